@@ -27,12 +27,16 @@ const CRATES: [&str; 13] = [
 const EXTENSIONS: [&str; 4] = ["rs", "txt", "toml", "lock"];
 
 fn main() -> io::Result<()> {
-    let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR for build scripts"));
-    let root =
-        package.ancestors().find(|dir| dir.join("broker-core").is_dir()).expect("the package is inside the workspace");
-    let of_crates = CRATES.iter().flat_map(|name| [format!("{name}/Cargo.toml"), format!("{name}/src")]);
+    let package = PathBuf::from(
+        env::var_os("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR for build scripts"),
+    );
+    let root = package
+        .ancestors()
+        .find(|dir| dir.join("broker-core").is_dir())
+        .expect("the package is inside the workspace");
+    let crate_paths = CRATES.iter().flat_map(|name| [format!("{name}/Cargo.toml"), format!("{name}/src")]);
     let mut files = Vec::new();
-    for name in of_crates.chain(["Cargo.toml".to_owned(), "Cargo.lock".to_owned()]) {
+    for name in crate_paths.chain(["Cargo.toml".to_owned(), "Cargo.lock".to_owned()]) {
         // Cargo resolves this from the package, so a copy of the checkout keeps its cache.
         let up = "../".repeat(package.components().count() - root.components().count());
         println!("cargo::rerun-if-changed={up}{name}");

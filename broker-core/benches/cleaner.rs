@@ -10,20 +10,20 @@ use std::time::Duration;
 
 use broker_core::disk::Disk;
 use broker_core::log::{
-    AppendTerms, CleaningStep, CleaningTerms, LoadState, Log, LogConfig, Origin, Verification,
+    CleanerLimits, CleaningStep, LeaderAppendParams, LoadState, Log, LogConfig, Origin, Verification,
 };
 use broker_core::testing::MemDisk;
 use codecs::StdCodecs;
 use wire::Rope;
 use wire::batch::{BatchBuilder, BatchOptions};
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 
 const NOW: Now = Now { mono: Instant(0), wall_ms: 1_700_000_000_000 };
 const MIB: u64 = 1 << 20;
 const LIMIT: Duration = Duration::from_millis(50);
 /// Kafka's `log.cleaner.dedupe.buffer.size`.
 const BUFFER: u64 = 128 * MIB;
-const TIMES: usize = 3;
+const RUNS: usize = 3;
 
 /// Key distribution of a log.
 #[derive(Clone, Copy, Debug)]
@@ -36,17 +36,17 @@ enum Records {
 }
 
 /// Generates the batches of a log.
-struct Source {
+struct BatchSource {
     records: Records,
-    made: Vec<Rope>,
+    batches: Vec<Rope>,
     next: u64,
 }
 
-impl Source {
-    fn new(records: Records) -> Source {
-        let mut source = Source { records, made: Vec::new(), next: 1 };
+impl BatchSource {
+    fn new(records: Records) -> BatchSource {
+        let mut source = BatchSource { records, batches: Vec::new(), next: 1 };
         if let Records::Few = records {
-            source.made = (0..1_024).map(|_| source.batch(16, 1_000)).collect();
+            source.batches = (0..1_024).map(|_| source.batch(16, 1_000)).collect();
         }
         source
     }
@@ -63,23 +63,25 @@ impl Source {
             self.next = drawn;
             builder.append(NOW.wall_ms, Some(key.as_bytes()), Some(&value), &[]);
         }
-        Rope::from(builder.finish(&StdCodecs, &BatchOptions::default()).expect("the batch is within the size limit"))
+        Rope::from(
+            builder.finish(&StdCodecs, &BatchOptions::default()).expect("the batch is within the size limit"),
+        )
     }
 
     fn take(&mut self, at: usize) -> Rope {
         match self.records {
-            Records::Few => self.made[at % self.made.len()].clone(),
+            Records::Few => self.batches[at % self.batches.len()].clone(),
             Records::Many => self.batch(200, 80),
         }
     }
 }
 
-fn filled(bytes: u64, source: &mut Source, disk: &mut MemDisk) -> Log {
+fn filled(bytes: u64, source: &mut BatchSource, disk: &mut MemDisk) -> Log {
     let config = LogConfig { compact: true, delete: false, segment_bytes: 16 << 20, ..LogConfig::default() };
     disk.mkdir("data").expect("the disk has no faults");
-    let (mut log, _) =
-        Log::open("data/t-0", config, LoadState::NEW, NOW, disk, &StdCodecs).expect("a new log opens on a disk without faults");
-    let terms = AppendTerms {
+    let (mut log, _) = Log::open("data/t-0", config, LoadState::NEW, NOW, disk, &StdCodecs)
+        .expect("a new log opens on a disk without faults");
+    let params = LeaderAppendParams {
         leader_epoch: 0,
         origin: Origin::Coordinator,
         verification: Verification::Off,
@@ -87,7 +89,8 @@ fn filled(bytes: u64, source: &mut Source, disk: &mut MemDisk) -> Log {
     };
     let mut at = 0;
     while log.size_bytes() < bytes {
-        log.append_on_terms(NOW, disk, &StdCodecs, &source.take(at), &terms).expect("the disk has no capacity limit");
+        log.append_as_leader_with(NOW, disk, &StdCodecs, &source.take(at), &params)
+            .expect("the disk has no capacity limit");
         at += 1;
     }
     let end = log.log_end_offset();
@@ -96,7 +99,7 @@ fn filled(bytes: u64, source: &mut Source, disk: &mut MemDisk) -> Log {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Taken {
+struct Measurement {
     passes: usize,
     time: Duration,
     longest: Duration,
@@ -105,44 +108,44 @@ struct Taken {
 }
 
 /// Cleans until nothing is dirty.
-fn clean(log: &mut Log, disk: &mut MemDisk, terms: CleaningTerms) -> Taken {
-    let before = forget_peak();
-    let mut taken = Taken::default();
-    let begun = processor_time();
-    while let Some(dirt) = log.dirtiness(NOW.wall_ms, disk).expect("the disk has no faults") {
+fn clean(log: &mut Log, disk: &mut MemDisk, params: CleanerLimits) -> Measurement {
+    let before = reset_peak_memory();
+    let mut taken = Measurement::default();
+    let start = cpu_time();
+    while let Some(range) = log.cleanable_range(NOW.wall_ms, disk).expect("the disk has no faults") {
         taken.passes += 1;
-        let mut step_begun = processor_time();
-        log.begin_cleaning(NOW.wall_ms, &dirt, terms);
+        let mut step_start = cpu_time();
+        log.start_cleaning(NOW.wall_ms, &range, params);
         loop {
             let step = log.clean_step(NOW, disk, &StdCodecs).expect("the disk has no faults");
-            let now = processor_time();
-            taken.longest = taken.longest.max(now - step_begun);
+            let now = cpu_time();
+            taken.longest = taken.longest.max(now - step_start);
             match step {
-                CleaningStep::Worked(_) => {}
+                CleaningStep::Progress(_) => {}
                 CleaningStep::Waiting => {
                     for (ticket, result) in disk.take_synced() {
-                        log.synced(ticket, result);
+                        log.on_synced(ticket, result);
                     }
                 }
                 CleaningStep::Done(_) => {
                     // Replaced segments are removed after file.delete.delay.ms.
                     let later = Now { mono: Instant(61_000_000_000), ..NOW };
                     log.on_timer(later, disk).expect("the disk has no faults");
-                    disk.collect();
+                    disk.collect_garbage();
                     break;
                 }
-                CleaningStep::Ended => unreachable!("nothing ends it"),
+                CleaningStep::Aborted => unreachable!("nothing ends it"),
             }
-            step_begun = processor_time();
+            step_start = cpu_time();
         }
     }
-    taken.time = processor_time() - begun;
+    taken.time = cpu_time() - start;
     taken.memory = status("VmHWM:").saturating_sub(before);
     taken
 }
 
 /// Returns the CPU time of this process, which excludes other load on the machine.
-fn processor_time() -> Duration {
+fn cpu_time() -> Duration {
     cpu_time::ProcessTime::now().as_duration()
 }
 
@@ -154,20 +157,20 @@ fn status(line: &str) -> u64 {
 }
 
 /// Resets the peak memory counter and returns the current usage in KiB.
-fn forget_peak() -> u64 {
+fn reset_peak_memory() -> u64 {
     // If the system does not support this, the peak covers all runs so far.
     let _ = std::fs::write("/proc/self/clear_refs", "5");
     status("VmRSS:")
 }
 
 /// Returns the best of several runs, each on a new log.
-fn measure(records: Records, mib: u64, dedupe_bytes: u64) -> Taken {
-    let mut best = Taken { time: Duration::MAX, longest: Duration::MAX, ..Taken::default() };
-    for _ in 0..TIMES {
+fn measure(records: Records, mib: u64, dedupe_bytes: u64) -> Measurement {
+    let mut best = Measurement { time: Duration::MAX, longest: Duration::MAX, ..Measurement::default() };
+    for _ in 0..RUNS {
         let mut disk = MemDisk::new();
-        let mut log = filled(mib * MIB, &mut Source::new(records), &mut disk);
-        let terms = CleaningTerms { step_bytes: 512 << 10, dedupe_bytes, fill: 900_000 };
-        let taken = clean(&mut log, &mut disk, terms);
+        let mut log = filled(mib * MIB, &mut BatchSource::new(records), &mut disk);
+        let params = CleanerLimits { step_bytes: 512 << 10, dedupe_bytes, load_factor: 900_000 };
+        let taken = clean(&mut log, &mut disk, params);
         best.passes = taken.passes;
         best.memory = best.memory.max(taken.memory);
         best.time = best.time.min(taken.time);
@@ -177,8 +180,8 @@ fn measure(records: Records, mib: u64, dedupe_bytes: u64) -> Taken {
 }
 
 fn main() {
-    let given: Vec<u64> = std::env::args().filter_map(|arg| arg.parse().ok()).collect();
-    let sizes = if given.is_empty() { vec![64, 256, 1_024] } else { given };
+    let args: Vec<u64> = std::env::args().filter_map(|arg| arg.parse().ok()).collect();
+    let sizes = if args.is_empty() { vec![64, 256, 1_024] } else { args };
     println!(
         "{:<6} {:>6} {:>10} {:>7} {:>9} {:>8} {:>11} {:>10}",
         "keys", "MiB", "buffer KiB", "passes", "ms", "ns/KiB", "longest ms", "memory MiB"

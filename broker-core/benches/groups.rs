@@ -17,28 +17,28 @@ fn main() {
     let topics: SortedMap<Uuid, i32> = (1..=10).map(|n| (Uuid([n; 16]), 100)).collect();
     for assignor in [Assignor::Uniform, Assignor::Range] {
         for alike in [true, false] {
-            let words =
+            let label =
                 format!("{}, {} topics", assignor.name(), if alike { "the same" } else { "different" });
             let first =
-                measure(&words, "from nothing", || assign(assignor, &topics, alike, 0..200, &Targets::new()));
-            measure(&words, "one more", || assign(assignor, &topics, alike, 0..201, &first));
-            measure(&words, "half of them gone", || assign(assignor, &topics, alike, 100..200, &first));
+                measure(&label, "from nothing", || assign(assignor, &topics, alike, 0..200, &Targets::new()));
+            measure(&label, "one more", || assign(assignor, &topics, alike, 0..201, &first));
+            measure(&label, "half of them gone", || assign(assignor, &topics, alike, 100..200, &first));
         }
     }
 }
 
 /// Reports the slowest of several runs.
-fn measure(words: &str, what: &str, run: impl Fn() -> Targets) -> Targets {
+fn measure(label: &str, what: &str, run: impl Fn() -> Targets) -> Targets {
     let mut worst = Duration::ZERO;
     for _ in 0..20 {
         let start = Instant::now();
         let targets = run();
         worst = worst.max(start.elapsed());
         let all: usize = targets.values().flat_map(|target| target.values().map(SortedSet::len)).sum();
-        assert_eq!(all, 1_000, "{words}, {what}");
+        assert_eq!(all, 1_000, "{label}, {what}");
     }
     let verdict = if worst < LIMIT { "" } else { "  over the limit" };
-    println!("{words:32} {what:20} {worst:>10.2?}{verdict}");
+    println!("{label:32} {what:20} {worst:>10.2?}{verdict}");
     run()
 }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use codecs::StdCodecs;
 use wire::Rope;
 use wire::batch::{BatchBuilder, BatchOptions, Batches};
-use wire::drive::Now;
+use wire::sans_io::Now;
 
 const APPENDS: u32 = 100_000;
 
@@ -32,14 +32,14 @@ fn now() -> Now {
 }
 
 /// Prints the average time of `count` operations.
-fn report(what: &str, count: u32, start: Instant) {
-    println!("{what:<44} {:>8} ns", start.elapsed().as_nanos() / u128::from(count));
+fn report(label: &str, count: u32, start: Instant) {
+    println!("{label:<44} {:>8} ns", start.elapsed().as_nanos() / u128::from(count));
 }
 
 fn main() {
     let mut disk = MemDisk::new();
     let mut log = open("data/leader-0", true, &mut disk);
-    for (what, records, value) in
+    for (label, records, value) in
         [("append, 1 record of 100 B", 1, 100), ("append, 100 records of 100 B", 100, 100)]
     {
         let batch = batch(records, value);
@@ -48,7 +48,7 @@ fn main() {
             let info = log.append_as_leader(now(), &mut disk, &StdCodecs, &batch, 0, Origin::Client);
             black_box(info.expect("a valid batch"));
         }
-        report(what, APPENDS / records as u32, start);
+        report(label, APPENDS / records as u32, start);
     }
 
     let end = log.log_end_offset();

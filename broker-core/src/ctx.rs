@@ -4,7 +4,7 @@
 //! holds the core's only interfaces to the outside: files, codecs, outputs, connections and the node's RNG.
 
 use wire::Codecs;
-use wire::drive::Now;
+use wire::sans_io::Now;
 
 use crate::config::NodeConfig;
 use crate::coordinator::CoordinatorTopics;

@@ -146,7 +146,7 @@ pub enum Event {
     LogRecovered {
         partition: TopicPartition,
         /// Bytes removed.
-        bytes_cut: u64,
+        bytes_truncated: u64,
         /// Log end offset after the truncation.
         log_end_offset: i64,
     },
@@ -179,13 +179,13 @@ pub enum Event {
     ConnectionRefused {
         peer: String,
         /// Human-readable reason.
-        why: String,
+        reason: String,
     },
     /// A log directory failed and is offline.
     LogDirOffline {
         dir: String,
         /// Human-readable reason.
-        why: String,
+        reason: String,
     },
 
     // --- the quorum
@@ -215,12 +215,10 @@ pub enum Event {
     LeaderResigned {
         epoch: i32,
         /// Human-readable reason.
-        why: String,
+        reason: String,
     },
     /// The high watermark of the metadata log advanced.
-    MetadataCommitted {
-        high_watermark: i64,
-    },
+    MetadataCommitted { high_watermark: i64 },
     /// Batches were appended to this node's metadata log.
     MetadataAppended {
         /// The appended batches, for checkers that compare nodes.
@@ -241,7 +239,7 @@ pub enum Event {
         /// Voter ids, ascending.
         voters: Vec<i32>,
         /// True if this node is the quorum leader and therefore wrote the record.
-        leads: bool,
+        is_leader: bool,
     },
     /// A snapshot of the metadata was written.
     SnapshotWritten {
@@ -260,13 +258,9 @@ pub enum Event {
 
     // --- the controller
     /// This node became the active controller.
-    ControllerActivated {
-        epoch: i32,
-    },
+    ControllerActivated { epoch: i32 },
     /// This node is no longer the active controller.
-    ControllerResigned {
-        epoch: i32,
-    },
+    ControllerResigned { epoch: i32 },
     /// A broker registered.
     BrokerRegistered {
         broker: i32,
@@ -276,18 +270,11 @@ pub enum Event {
         clean: bool,
     },
     /// A broker was fenced.
-    BrokerFenced {
-        broker: i32,
-        reason: FenceReason,
-    },
+    BrokerFenced { broker: i32, reason: FenceReason },
     /// A broker was unfenced.
-    BrokerUnfenced {
-        broker: i32,
-    },
+    BrokerUnfenced { broker: i32 },
     /// A broker's controlled shutdown was accepted.
-    BrokerInControlledShutdown {
-        broker: i32,
-    },
+    BrokerInControlledShutdown { broker: i32 },
     /// A topic was created.
     TopicCreated {
         topic: Arc<str>,
@@ -296,10 +283,7 @@ pub enum Event {
         partitions: i32,
     },
     /// A topic was deleted.
-    TopicDeleted {
-        topic: Arc<str>,
-        topic_id: Uuid,
-    },
+    TopicDeleted { topic: Arc<str>, topic_id: Uuid },
     /// A partition's leader, ISR, ELR or replicas changed, and the change is committed.
     PartitionChanged {
         partition: TopicPartition,
@@ -335,17 +319,9 @@ pub enum Event {
         log_end_offset: i64,
     },
     /// The leader's ISR shrank, and the change is committed.
-    IsrShrunk {
-        partition: TopicPartition,
-        from: Vec<i32>,
-        to: Vec<i32>,
-    },
+    IsrShrunk { partition: TopicPartition, from: Vec<i32>, to: Vec<i32> },
     /// The leader's ISR expanded, and the change is committed.
-    IsrExpanded {
-        partition: TopicPartition,
-        from: Vec<i32>,
-        to: Vec<i32>,
-    },
+    IsrExpanded { partition: TopicPartition, from: Vec<i32>, to: Vec<i32> },
     /// Records were appended.
     RecordsAppended {
         partition: TopicPartition,
@@ -413,9 +389,7 @@ pub enum Event {
         epoch: i32,
     },
     /// This broker is no longer the coordinator for a partition of a coordinator topic.
-    CoordinatorUnloaded {
-        partition: TopicPartition,
-    },
+    CoordinatorUnloaded { partition: TopicPartition },
     /// A group changed its state.
     GroupStateChanged {
         group: Arc<str>,
@@ -441,7 +415,7 @@ pub enum Event {
         /// Member id.
         member: Arc<str>,
         /// The reason in Kafka's wording, for example `session expired`.
-        why: Arc<str>,
+        reason: Arc<str>,
     },
     /// The assignment of a group in one generation. With the classic protocol, emitted when the group
     /// leader's assignment is committed. With KIP-848, emitted when the partitions that members own or are
@@ -459,14 +433,9 @@ pub enum Event {
         offsets: Vec<(TopicPartition, i64)>,
     },
     /// Offsets of a group were deleted or have expired.
-    OffsetsRemoved {
-        group: Arc<str>,
-        partitions: Vec<TopicPartition>,
-    },
+    OffsetsRemoved { group: Arc<str>, partitions: Vec<TopicPartition> },
     /// A group was deleted.
-    GroupDeleted {
-        group: Arc<str>,
-    },
+    GroupDeleted { group: Arc<str> },
     /// A transactional id changed its state, and the change is committed.
     TransactionStateChanged {
         transactional_id: Arc<str>,
@@ -494,7 +463,7 @@ pub enum Event {
         partition: TopicPartition,
         count: u32,
         /// The reason in Kafka's wording, for example `retention time 60000ms breach`.
-        why: Arc<str>,
+        reason: Arc<str>,
     },
     /// A cleaner pass started. From now on, segments below `up_to` may be replaced by cleaned ones, one at a
     /// time.
@@ -519,9 +488,7 @@ pub enum Event {
         throttle_ms: u64,
     },
     /// A condition that Kafka logs as a warning or error and that no other event covers.
-    Warning {
-        text: String,
-    },
+    Warning { text: String },
 }
 
 impl Event {

@@ -73,7 +73,7 @@
 
 use alloc::string::String;
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Endpoint};
+use wire::sans_io::{ConnError, ConnId, Endpoint};
 
 use crate::disk::{DiskError, Ticket};
 use crate::event::Event;
@@ -110,13 +110,10 @@ pub enum Input {
     ConnectFailed {
         /// The id from the `Connect` output.
         conn: ConnId,
-        why: ConnError,
+        reason: ConnError,
     },
     /// A complete frame, without its 4-byte size prefix.
-    Frame {
-        conn: ConnId,
-        frame: Rope,
-    },
+    Frame { conn: ConnId, frame: Rope },
     /// A peer announced a frame larger than `Node::frame_limit`. The frame was not read.
     Oversized {
         conn: ConnId,
@@ -133,10 +130,7 @@ pub enum Input {
         bytes_left: usize,
     },
     /// A connection was closed. The id is no longer valid.
-    Closed {
-        conn: ConnId,
-        why: ConnError,
-    },
+    Closed { conn: ConnId, reason: ConnError },
     /// A sync or replace completed.
     Synced {
         /// The ticket returned by the disk.
@@ -177,21 +171,21 @@ pub enum Output {
     Close {
         conn: ConnId,
         /// Human-readable reason.
-        why: String,
+        reason: String,
     },
     Event(Event),
     /// The node halts on a fatal error, as Kafka's fault handlers do, for example when its last log directory
     /// fails.
     Halt {
         /// Human-readable reason.
-        why: String,
+        reason: String,
     },
     /// A requested shutdown has completed, and the process may exit.
     Stopped,
 }
 
 /// The outputs of one call, in order, and the driver's counter of connection ids.
-pub type Outputs = wire::drive::Outputs<Output>;
+pub type Outputs = wire::sans_io::Outputs<Output>;
 
 impl From<Event> for Output {
     fn from(event: Event) -> Output {

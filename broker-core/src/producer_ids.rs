@@ -6,11 +6,11 @@
 //! COORDINATOR_LOAD_IN_PROGRESS and retry. Unused ids are lost when the process exits. Follows
 //! `RPCProducerIdManager`.
 
-use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdRequest, InitProducerIdResponse,
 };
+use wire::sans_io::{Instant, Nanos};
 use wire::{Message, Reader};
 
 use crate::ctx::Ctx;
@@ -37,10 +37,10 @@ struct Block {
 impl Block {
     const EMPTY: Block = Block { first: 0, size: 0, claimed: 0 };
 
-    fn of(response: &AllocateProducerIdsResponse) -> Option<Block> {
+    fn from_response(response: &AllocateProducerIdsResponse) -> Option<Block> {
         let (first, size) = (response.producer_id_start, i64::from(response.producer_id_len));
-        let whole = first >= 0 && size > 0 && first.checked_add(size).is_some();
-        whole.then_some(Block { first, size, claimed: 0 })
+        let valid = first >= 0 && size > 0 && first.checked_add(size).is_some();
+        valid.then_some(Block { first, size, claimed: 0 })
     }
 
     fn claim(&mut self) -> Option<i64> {
@@ -53,7 +53,7 @@ impl Block {
     }
 
     /// Returns true, once per block, when the next block should be prefetched.
-    fn is_nearly_used_up(&self) -> bool {
+    fn should_prefetch(&self) -> bool {
         self.claimed == self.size * 9 / 10
     }
 }
@@ -99,29 +99,29 @@ impl ProducerIds {
             Some(id) => id,
             None => {
                 let Some(block) = self.next.take() else {
-                    self.ask(ctx, broker_epoch);
+                    self.request_next_block(ctx, broker_epoch);
                     return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
                 };
                 self.current = block;
                 self.current.claim().expect("a new block is not empty")
             }
         };
-        if self.current.is_nearly_used_up() {
-            self.ask(ctx, broker_epoch);
+        if self.current.should_prefetch() {
+            self.request_next_block(ctx, broker_epoch);
         }
         Ok(id)
     }
 
     /// Requests the next block, unless it is already available, requested, or in backoff.
-    fn ask(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
+    fn request_next_block(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
         if self.next.is_some() || self.attempt.is_some() || self.not_before > ctx.now.mono {
             return;
         }
         self.attempt = Some(Attempt::new(ctx.now.mono));
-        self.pursue(ctx, broker_epoch);
+        self.send_if_due(ctx, broker_epoch);
     }
 
-    fn pursue(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
+    fn send_if_due(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
         let now = ctx.now.mono;
         let Some(attempt) = &mut self.attempt else { return };
         if attempt.due().is_none_or(|at| at > now) {
@@ -144,16 +144,20 @@ impl ProducerIds {
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64, outcome: CallOutcome) {
         let now = ctx.now.mono;
         let Some(attempt) = &mut self.attempt else { return };
-        let CallOutcome::Answered { body, version } = outcome else {
+        let CallOutcome::Response { body, version } = outcome else {
             attempt.failed(now);
-            return self.pursue(ctx, broker_epoch);
+            return self.send_if_due(ctx, broker_epoch);
         };
         let response = AllocateProducerIdsResponse::decode(&mut Reader::new(&body), version);
         if response.as_ref().is_ok_and(|r| r.error_code == ErrorCode::NOT_CONTROLLER.0) {
             return attempt.not_controller(now);
         }
         self.attempt = None;
-        let block = response.ok().filter(|r| r.error_code == ErrorCode::NONE.0).as_ref().and_then(Block::of);
+        let block = response
+            .ok()
+            .filter(|r| r.error_code == ErrorCode::NONE.0)
+            .as_ref()
+            .and_then(Block::from_response);
         match block {
             Some(block) => self.next = Some(block),
             // The controller does not know this registration yet, or no longer accepts it.
@@ -168,12 +172,12 @@ impl ProducerIds {
 
     /// Retries the pending block request.
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, broker_epoch: i64) {
-        self.pursue(ctx, broker_epoch);
+        self.send_if_due(ctx, broker_epoch);
     }
 }
 
 /// Validates an InitProducerId request, with or without a transactional id.
-pub(crate) fn check(ctx: &Ctx<'_>, request: &InitProducerIdRequest<'_>) -> Result<(), ErrorCode> {
+pub(crate) fn validate_request(ctx: &Ctx<'_>, request: &InitProducerIdRequest<'_>) -> Result<(), ErrorCode> {
     if (request.producer_id == NO_PRODUCER_ID) != (request.producer_epoch == NO_PRODUCER_EPOCH) {
         return Err(ErrorCode::INVALID_REQUEST);
     }

@@ -8,20 +8,20 @@ mod counted;
 
 // The node's test harness imports these from its crate root.
 use broker_core::{config, event, io, node, raft, testing};
-use counted::{Cluster, KINDS, OffsetsWay, PARTITIONS, Spent};
+use counted::{Allocations, Cluster, KINDS, OffsetsAllocations, PARTITIONS};
 use wire::Compression;
 
 /// Extra allocations allowed for a request that is five or ten times as large. They come from growth by
 /// doubling in compression buffers and per-partition vectors.
-const DOUBLING: u64 = 24;
+const EXTRA_ALLOCATIONS: u64 = 24;
 /// Extra bytes allowed when no records are copied.
-const BYTES: u64 = 512;
+const EXTRA_BYTES: u64 = 512;
 
 /// Counts the allocations of a request with the given number of partitions.
-type Count = fn(&mut Cluster, i32) -> OffsetsWay;
+type Count = fn(&mut Cluster, i32) -> OffsetsAllocations;
 
 #[test]
-fn no_record_costs_an_allocation_on_its_way() {
+fn allocations_do_not_grow_with_the_number_of_records() {
     let mut cluster = Cluster::new();
     for kind in &KINDS {
         // Even compressed, both exceed 1 KiB. A smaller batch is kept in one piece and needs fewer
@@ -35,33 +35,33 @@ fn no_record_costs_an_allocation_on_its_way() {
             ("consume", few.consume, many.consume),
         ];
         for (step, few, many) in steps {
-            let more = if plain || step != "produce" { 2 } else { DOUBLING };
-            let words = format!("{}, {step}: {few:?} for 2,000, {many:?} for 10,000", kind.name);
-            assert!(few.count > 0 && many.count <= few.count + more, "{words}");
+            let more = if plain || step != "produce" { 2 } else { EXTRA_ALLOCATIONS };
+            let label = format!("{}, {step}: {few:?} for 2,000, {many:?} for 10,000", kind.name);
+            assert!(few.count > 0 && many.count <= few.count + more, "{label}");
             // Record bytes are copied only for compression or decompression.
-            assert!(more > 2 || many.bytes <= few.bytes + BYTES, "{words}");
+            assert!(more > 2 || many.bytes <= few.bytes + EXTRA_BYTES, "{label}");
         }
     }
 }
 
 #[test]
-fn no_partition_of_a_commit_costs_an_allocation() {
+fn offset_commit_allocations_do_not_grow_with_partitions() {
     let mut cluster = Cluster::new();
-    let ways: [(&str, Count); 3] = [
+    let paths: [(&str, Count); 3] = [
         ("OffsetCommit", |cluster, n| cluster.offset_commit(n, "")),
         ("TxnOffsetCommit", Cluster::txn_commit),
         ("OffsetFetch", Cluster::offset_fetch),
     ];
-    let more = |few: Spent, many: Spent| many.count.saturating_sub(few.count);
-    for (name, way) in ways {
-        let (few, many) = (way(&mut cluster, PARTITIONS / 10), way(&mut cluster, PARTITIONS));
-        let words = format!("{name}: {few:?} for {}, {many:?} for {PARTITIONS}", PARTITIONS / 10);
-        assert!(few.request.count > 0 && more(few.request, many.request) <= DOUBLING, "{words}");
-        assert!(more(few.commit, many.commit) <= DOUBLING, "{words}");
+    let more = |few: Allocations, many: Allocations| many.count.saturating_sub(few.count);
+    for (name, path) in paths {
+        let (few, many) = (path(&mut cluster, PARTITIONS / 10), path(&mut cluster, PARTITIONS));
+        let label = format!("{name}: {few:?} for {}, {many:?} for {PARTITIONS}", PARTITIONS / 10);
+        assert!(few.request.count > 0 && more(few.request, many.request) <= EXTRA_ALLOCATIONS, "{label}");
+        assert!(more(few.commit, many.commit) <= EXTRA_ALLOCATIONS, "{label}");
     }
     // Offset metadata is allocated three times: when it is decoded, read back and stored.
     let few = cluster.offset_commit(PARTITIONS / 10, "from the nightly job").request;
     let many = cluster.offset_commit(PARTITIONS, "from the nightly job").request;
     let partitions = (PARTITIONS - PARTITIONS / 10) as u64;
-    assert!(more(few, many) <= 3 * partitions + DOUBLING, "{few:?} {many:?}");
+    assert!(more(few, many) <= 3 * partitions + EXTRA_ALLOCATIONS, "{few:?} {many:?}");
 }

@@ -43,7 +43,7 @@ pub fn all() -> Vec<(String, String, &'static str)> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_first_lab_comes_with_the_binary() {
+    fn the_first_lab_is_built_in() {
         let (path, text) = super::find("kill-broker-1").unwrap();
         assert_eq!(path, "scenarios/labs/kill-broker-1.json");
         assert!(text.contains("ISR"));

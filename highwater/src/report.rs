@@ -127,7 +127,7 @@ impl Report {
         let violations = self.0.violations.iter().map(|violation| Violation {
             name: violation.name.clone(),
             subject: violation.subject.clone(),
-            guaranteed: violation.promised,
+            guaranteed: violation.guaranteed,
             count: violation.count,
             explanation: violation.explanation.clone(),
         });
@@ -157,7 +157,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let styled = reports::terminal::render(&self.0);
         // Test output ends up in CI logs, where text from a scenario must not be read as a workflow command.
-        write!(f, "{}", anstream::adapter::strip_str(&reports::plain::unheard(&styled)))
+        write!(f, "{}", anstream::adapter::strip_str(&reports::plain::escape_workflow_commands(&styled)))
     }
 }
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use sim::explain;
 use sim::runner::{self, Outcome, RunOptions};
-use sim::scenario::{self, Sheet};
-use sim::text::{file_word, word};
+use sim::scenario::{self, ScenarioFile};
+use sim::text::{shell_quote, shell_quote_path};
 
 use crate::{Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
 
@@ -26,7 +26,7 @@ use crate::{Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
 /// ```
 #[derive(Clone)]
 pub struct Scenario {
-    file: Arc<Sheet>,
+    file: Arc<ScenarioFile>,
     /// The argument that makes `highwater run` load the same scenario, quoted. `None` if it exists only in memory.
     argument: Option<String>,
     seed: Option<u64>,
@@ -39,7 +39,7 @@ impl Scenario {
     /// Loads a scenario file. In `cargo test`, a relative path starts at the directory of the package.
     pub fn from_file(path: impl AsRef<Path>) -> Result<Scenario, Error> {
         let path = path.as_ref();
-        Ok(Scenario::new(scenario::load(path).map_err(Error::from_load)?, Some(file_word(path))))
+        Ok(Scenario::new(scenario::load(path).map_err(Error::from_load)?, Some(shell_quote_path(path))))
     }
 
     /// Parses the text of a scenario file.
@@ -56,7 +56,7 @@ impl Scenario {
             Error::new(ErrorKind::Unreadable, message)
         })?;
         let file = scenario::parse(Path::new(&path), text).map_err(Error::from_load)?;
-        Ok(Scenario::new(file, Some(word(name).into_owned())))
+        Ok(Scenario::new(file, Some(shell_quote(name).into_owned())))
     }
 
     /// Starts building a scenario in code.
@@ -64,7 +64,7 @@ impl Scenario {
         ScenarioBuilder::new(title)
     }
 
-    fn new(file: Sheet, argument: Option<String>) -> Scenario {
+    fn new(file: ScenarioFile, argument: Option<String>) -> Scenario {
         let file = Arc::new(file);
         Scenario { file, argument, seed: None, variant: None, overrides: Vec::new(), mutants: Vec::new() }
     }
@@ -142,7 +142,7 @@ impl Scenario {
         } else {
             // The command carries the scenario itself, so that it works when copied from a CI log.
             let document = self.file.document(variant, &overrides).map_err(Error::from_load)?.to_string();
-            (format!("printf %s {} | highwater run /dev/stdin", word(&document)), String::new())
+            (format!("printf %s {} | highwater run /dev/stdin", shell_quote(&document)), String::new())
         };
         Ok(Prepared { scenario, program, arguments })
     }

@@ -5,15 +5,15 @@ use std::path::Path;
 
 use sim::mutants::{self, Mutant};
 use sim::scenario::nearest::nearest;
-use sim::scenario::{Scenario, Sheet};
-use sim::text::word;
+use sim::scenario::{Scenario, ScenarioFile};
+use sim::text::shell_quote;
 
 use crate::{Error, ErrorKind, builtin};
 
 /// Returns the path and text of a built-in scenario, or of one that `highwater explore` generates.
 pub fn by_name(name: &str) -> Option<(String, String)> {
     let built_in = builtin::find(name).map(|(path, text)| (path, text.to_owned()));
-    built_in.or_else(|| sim::explore::named(name).map(|text| (format!("{name}.json"), text)))
+    built_in.or_else(|| sim::explore::text_by_name(name).map(|text| (format!("{name}.json"), text)))
 }
 
 /// Returns the help line for a name that is not a built-in scenario.
@@ -30,7 +30,7 @@ pub fn help_for_unknown(path: &Path) -> String {
 
 /// Applies a variant, overrides and mutants. Also returns `overrides`, extended by one that enables the mutants.
 pub fn apply(
-    file: &Sheet,
+    file: &ScenarioFile,
     variant: Option<&str>,
     overrides: &[String],
     mutants: &[String],
@@ -43,7 +43,7 @@ pub fn apply(
     }
     let mut overrides = overrides.to_vec();
     let mut scenario = file.with_overrides(variant, &overrides).map_err(Error::from_load)?;
-    if let Some(enable_mutants) = mutants::addition(&scenario.cluster.mutants, mutants) {
+    if let Some(enable_mutants) = mutants::add_override(&scenario.cluster.mutants, mutants) {
         overrides.push(enable_mutants);
         scenario = file.with_overrides(variant, &overrides).map_err(Error::from_load)?;
     }
@@ -54,13 +54,13 @@ pub fn apply(
 pub fn arguments(variant: Option<&str>, overrides: &[String], mutants: &[String]) -> String {
     let mut line = String::new();
     if let Some(variant) = variant {
-        let _ = write!(line, " --variant {}", word(variant));
+        let _ = write!(line, " --variant {}", shell_quote(variant));
     }
     for change in overrides {
-        let _ = write!(line, " --set {}", word(change));
+        let _ = write!(line, " --set {}", shell_quote(change));
     }
     for mutant in mutants {
-        let _ = write!(line, " --mutant {}", word(mutant));
+        let _ = write!(line, " --mutant {}", shell_quote(mutant));
     }
     line
 }

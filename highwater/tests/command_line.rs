@@ -20,7 +20,7 @@ fn stderr(output: &Output) -> String {
 }
 
 #[test]
-fn alone_it_prints_a_guide_with_the_first_command() {
+fn no_arguments_prints_the_guide() {
     let output = highwater(&[]);
     assert_eq!(output.status.code(), Some(0));
     assert!(stdout(&output).contains("highwater run kill-broker-1"));
@@ -28,14 +28,14 @@ fn alone_it_prints_a_guide_with_the_first_command() {
 }
 
 #[test]
-fn the_first_lab_tells_its_story_in_80_columns() {
+fn the_first_lab_report_fits_80_columns() {
     let output = highwater(&["run", "kill-broker-1", "--seed", "7"]);
     let page = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{page}");
     for line in page.lines() {
         assert!(line.chars().count() <= 80, "{line}");
     }
-    for told in [
+    for printed in [
         "kill broker-1",
         "broker-1 fenced",
         "leader 1 -> 2 in epoch 1",
@@ -43,14 +43,14 @@ fn the_first_lab_tells_its_story_in_80_columns() {
         "ISR 2,3 -> 1,2,3",
         "No checker found anything.",
     ] {
-        assert!(page.contains(told), "{told} is not in\n{page}");
+        assert!(page.contains(printed), "{printed} is not in\n{page}");
     }
     assert_eq!(page.lines().last(), Some("highwater run kill-broker-1 --seed 7"));
     assert!(!page.contains('\u{1b}'), "no colours but on a terminal");
 }
 
 #[test]
-fn json_is_one_document_with_the_words_of_the_format() {
+fn json_output_is_one_document_with_the_documented_keys() {
     let output = highwater(&["run", "stop-broker-1", "--seed", "7", "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["scenario"], "stop-broker-1");
@@ -64,7 +64,7 @@ fn json_is_one_document_with_the_words_of_the_format() {
 }
 
 #[test]
-fn broken_scenarios_exit_with_2_and_say_where() {
+fn invalid_scenarios_exit_with_2_and_a_location() {
     let broken = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/tests/broken/unknown-verb.json");
     let output = highwater(&["run", broken.to_str().unwrap()]);
     assert_eq!(output.status.code(), Some(2));
@@ -78,7 +78,7 @@ fn broken_scenarios_exit_with_2_and_say_where() {
 }
 
 #[test]
-fn an_expectation_that_does_not_hold_exits_with_1_and_the_rest_is_not_run() {
+fn a_failed_expectation_exits_with_1_and_skips_later_steps() {
     let output =
         highwater(&["run", "stop-broker-1", "--seed", "7", "--json", "--set", "/steps/1/expect/isr_size=2"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -89,7 +89,7 @@ fn an_expectation_that_does_not_hold_exits_with_1_and_the_rest_is_not_run() {
 }
 
 #[test]
-fn what_finally_does_not_allow_exits_with_3() {
+fn a_disallowed_violation_exits_with_3() {
     let output =
         highwater(&["run", "acks-1-loses", "--seed", "7", "--json", "--set", "/finally/violations=[]"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -115,7 +115,7 @@ fn a_record_replays_and_an_altered_one_is_refused() {
 }
 
 #[test]
-fn a_record_of_another_build_is_played_and_gets_the_verdict_of_this_run() {
+fn a_record_of_another_build_gets_the_verdict_of_the_new_run() {
     for commit in ["59ac24d", "c284c01"] {
         let output =
             highwater(&["replay", &format!("{}/tests/records/{commit}.rec", env!("CARGO_MANIFEST_DIR"))]);
@@ -130,7 +130,7 @@ fn a_record_of_another_build_is_played_and_gets_the_verdict_of_this_run() {
 }
 
 #[test]
-fn only_a_record_of_the_same_build_shows_a_lack_of_determinism() {
+fn only_a_record_of_the_same_build_reports_nondeterminism() {
     let path = temp("build.record");
     assert_eq!(
         highwater(&["run", "sticky-partitioner", "--seed", "7", "--record", &path]).status.code(),
@@ -181,7 +181,7 @@ fn small(name: &str, steps: &str) -> String {
 }
 
 #[test]
-fn lines_of_parts_merge_to_the_digest_of_the_whole() {
+fn merged_shards_have_the_digest_of_the_full_sweep() {
     let scenario = small("merged", r#"{ "kill": "broker-2" }, { "wait": "12s" }"#);
     let matrix = ["--matrix", "/topics/0/config/retention.ms=1000,2000"];
     let sweep = |more: &[&str]| {
@@ -235,7 +235,11 @@ fn lines_of_parts_merge_to_the_digest_of_the_whole() {
     let other = text.replace(&digest, &digest.replace("b3", "b4")).replace("(build ", "(build 0");
     std::fs::write(c, text.clone() + &other).unwrap();
     let mixed = sweep(&["--merge", a, b, c]);
-    assert!(mixed.status.code() == Some(2) && stderr(&mixed).contains("different results in two builds"), "{}", stderr(&mixed));
+    assert!(
+        mixed.status.code() == Some(2) && stderr(&mixed).contains("different results in two builds"),
+        "{}",
+        stderr(&mixed)
+    );
 }
 
 #[test]
@@ -266,7 +270,7 @@ fn a_sweep_stops_at_the_first_run_that_does_not_pass() {
 }
 
 #[test]
-fn an_interrupted_sweep_prints_what_it_has() {
+fn an_interrupted_sweep_prints_partial_results() {
     let scenario = small("interrupted", r#"{ "wait": "10s" }"#);
     let file = temp("interrupted.jsonl");
     // Lines left by an earlier test run would be mistaken for this one's.
@@ -313,16 +317,20 @@ fn a_budget_ends_a_sweep() {
 }
 
 #[test]
-fn a_search_may_end_with_its_time() {
+fn until_violation_may_exhaust_its_budget() {
     let scenario = small("search", r#"{ "wait": "10s" }"#);
     let sweep = ["sweep", &scenario, "--seeds", "1..1000000", "--budget", "300ms", "--until-violation"];
     let output = highwater(&sweep);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    assert!(stdout(&output).contains("stopped early: the time budget (--budget) ran out"), "{}", stdout(&output));
+    assert!(
+        stdout(&output).contains("stopped early: the time budget (--budget) ran out"),
+        "{}",
+        stdout(&output)
+    );
 }
 
 #[test]
-fn ci_systems_are_told_of_a_run() {
+fn a_run_writes_ci_reports() {
     let (junit, sarif) = (temp("run.xml"), temp("run.sarif"));
     let output = highwater(&[
         "run",
@@ -371,7 +379,7 @@ fn a_wrong_matrix_or_event_is_refused_with_a_remedy() {
 }
 
 #[test]
-fn a_record_that_is_cut_off_is_refused() {
+fn a_truncated_record_is_refused() {
     let path = temp("cut.record");
     let output = highwater(&["run", "stop-broker-1", "--seed", "7", "--record", &path]);
     assert_eq!(output.status.code(), Some(0));
@@ -380,13 +388,13 @@ fn a_record_that_is_cut_off_is_refused() {
         std::fs::write(&path, &bytes[..length]).unwrap();
         let output = highwater(&["replay", &path]);
         assert_eq!(output.status.code(), Some(2), "{length}");
-        let told = stderr(&output);
-        assert!(told.contains("cut.record: ") && told.contains("help: "), "{length}: {told}");
+        let printed = stderr(&output);
+        assert!(printed.contains("cut.record: ") && printed.contains("help: "), "{length}: {printed}");
     }
 }
 
 #[test]
-fn the_schema_and_the_list_of_scenarios() {
+fn schema_and_scenario_list_are_printed() {
     let schema: serde_json::Value = serde_json::from_slice(&highwater(&["schema"]).stdout).unwrap();
     assert_eq!(schema["$schema"], "http://json-schema.org/draft-07/schema#");
     let list = stdout(&highwater(&["scenarios"]));
@@ -417,10 +425,10 @@ fn explained(lab: &str, name: &str) -> serde_json::Value {
 fn a_loss_under_acks_1_is_explained_and_its_remedy_helps() {
     let found = explained("acks-1-loses", "lost-write");
     let text = found["explanation"].as_str().unwrap();
-    for told in
+    for printed in
         ["was appended by broker-1", "nobody had copied it", "(acks=1)", "broker-1 was killed", "was elected"]
     {
-        assert!(text.contains(told), "{told} is not in: {text}");
+        assert!(text.contains(printed), "{printed} is not in: {text}");
     }
     assert_eq!(found["remedy"]["settings"][0], "shop: acks=all");
 }
@@ -429,9 +437,10 @@ fn a_loss_under_acks_1_is_explained_and_its_remedy_helps() {
 fn an_unclean_election_is_explained_and_its_remedy_helps() {
     let found = explained("unclean-election", "lost-write");
     let text = found["explanation"].as_str().unwrap();
-    for told in ["broker-1 was killed", "broker-2 was elected", "an unclean election: it was not in the ISR"]
+    for printed in
+        ["broker-1 was killed", "broker-2 was elected", "an unclean election: it was not in the ISR"]
     {
-        assert!(text.contains(told), "{told} is not in: {text}");
+        assert!(text.contains(printed), "{printed} is not in: {text}");
     }
     let setting = "topic purchases: unclean.leader.election.enable=false";
     assert_eq!(found["remedy"]["settings"][0], setting);
@@ -441,17 +450,17 @@ fn an_unclean_election_is_explained_and_its_remedy_helps() {
 fn a_power_loss_is_explained_and_its_remedy_helps() {
     let found = explained("power-loss", "lost-write");
     let text = found["explanation"].as_str().unwrap();
-    for told in ["broker-2 and broker-3 copied it", "lost power", "found its log ending at"] {
-        assert!(text.contains(told), "{told} is not in: {text}");
+    for printed in ["broker-2 and broker-3 copied it", "lost power", "found its log ending at"] {
+        assert!(text.contains(printed), "{printed} is not in: {text}");
     }
     assert_eq!(found["remedy"]["settings"][0], "topic purchases: flush.messages=1");
 }
 
 #[test]
-fn kafka_commands_complain_as_kafkas_do_to_the_last_space() {
+fn kafka_command_errors_match_kafka_exactly() {
     let output = highwater(&["kafka-topics", "--list"]);
-    let why = "--bootstrap-server must be specified";
-    assert_eq!(stderr(&output), format!("{why}\njava.lang.IllegalArgumentException: {why}\n\n"));
+    let reason = "--bootstrap-server must be specified";
+    assert_eq!(stderr(&output), format!("{reason}\njava.lang.IllegalArgumentException: {reason}\n\n"));
     let output = highwater(&["kafka-topics"]);
     assert!(stderr(&output).ends_with("Display Kafka version.                 \n"));
     for words in [&["kafka-dump-log"][..], &["kafka-dump-log", "--print-data-log"]] {

@@ -15,41 +15,41 @@ fn exercises() -> Vec<PathBuf> {
 }
 
 fn verdict(path: &Path, text: String, seed: u64) -> (Verdict, Option<String>) {
-    let sheet = scenario::parse(path, text).unwrap_or_else(|e| panic!("{e}"));
-    let sheet = sheet.variant(None).expect("the base variant is valid");
-    let report = runner::run(&sheet, &RunOptions::of_seed(seed)).expect("the scenario runs").report;
-    (report.verdict, report.why)
+    let file = scenario::parse(path, text).unwrap_or_else(|e| panic!("{e}"));
+    let file = file.variant(None).expect("the base variant is valid");
+    let report = runner::run(&file, &RunOptions::of_seed(seed)).expect("the scenario runs").report;
+    (report.verdict, report.reason)
 }
 
 /// Checks that `highwater grade` accepts the exercise's own scenario and rejects it without the decisive
 /// step.
-fn marks_alike(name: &str, sheet: &scenario::Sheet, without: String) {
-    let exercise = sheet.variant(None).expect("the base variant is valid");
+fn assert_grading_agrees(name: &str, file: &scenario::ScenarioFile, without: String) {
+    let exercise = file.variant(None).expect("the base variant is valid");
     let own = shell::grade(&exercise, &exercise, 1).expect("the session can be graded");
     assert!(own.is_solved(), "{name}: {own:#?}");
     let without = scenario::parse(Path::new("without.json"), without).unwrap_or_else(|e| panic!("{e}"));
     let without = without.variant(None).expect("the base variant is valid");
-    let marked = shell::grade(&exercise, &without, 1).expect("the session can be graded");
-    assert!(!marked.is_solved(), "{name} without its decisive step: {marked:#?}");
+    let graded = shell::grade(&exercise, &without, 1).expect("the session can be graded");
+    assert!(!graded.is_solved(), "{name} without its decisive step: {graded:#?}");
 }
 
 #[test]
-fn the_decisive_step_decides() {
+fn exercises_fail_without_their_decisive_step() {
     for path in exercises() {
         let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
-        let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
+        let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         for seed in 1..=3 {
-            let (told, why) = verdict(&path, sheet.text.clone(), seed);
-            assert_eq!(told, Verdict::Pass, "{name}, seed {seed}: {why:?}");
+            let (printed, reason) = verdict(&path, file.text.clone(), seed);
+            assert_eq!(printed, Verdict::Pass, "{name}, seed {seed}: {reason:?}");
         }
-        let mut without = sheet.document(None, &[]).expect("a document");
+        let mut without = file.document(None, &[]).expect("a document");
         let steps = without["steps"].as_array_mut().expect("steps");
         let count = steps.len();
         steps.retain(|step| step["label"] != "the decisive step");
         assert_eq!(steps.len() + 1, count, "{name} has one decisive step");
-        let (told, _) = verdict(&path, without.to_string(), 1);
-        assert_eq!(told, Verdict::Expectation, "{name} without its decisive step");
-        marks_alike(&name, &sheet, without.to_string());
+        let (printed, _) = verdict(&path, without.to_string(), 1);
+        assert_eq!(printed, Verdict::Expectation, "{name} without its decisive step");
+        assert_grading_agrees(&name, &file, without.to_string());
     }
 }
 
@@ -62,7 +62,7 @@ fn pages() -> Vec<String> {
     paths.iter().map(|path| std::fs::read_to_string(path).expect("a page")).collect()
 }
 
-fn named(name: &str) -> scenario::Sheet {
+fn named(name: &str) -> scenario::ScenarioFile {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let paths = ["course", "labs"].map(|part| folder.join(part).join(format!("{name}.json")));
     let path = paths.iter().find(|path| path.exists()).unwrap_or_else(|| panic!("no scenario {name}"));
@@ -78,23 +78,23 @@ fn typed(page: &str) -> Option<(&str, &str)> {
 }
 
 #[test]
-fn what_the_pages_say_to_type_solves_their_exercises() {
+fn documented_commands_solve_their_exercises() {
     let all = pages();
     let all: Vec<(&str, &str)> = all.iter().filter_map(|page| typed(page)).collect();
     assert_eq!(all.len(), 11, "all but the last, which measures");
     for (name, lines) in all {
-        let sheet = named(name);
-        let exercise = sheet.variant(None).expect("the base variant is valid");
-        let mut shell = shell::Shell::new(Some(sheet.document(None, &[]).expect("a document")), 1);
+        let file = named(name);
+        let exercise = file.variant(None).expect("the base variant is valid");
+        let mut shell = shell::Shell::new(Some(file.document(None, &[]).expect("a document")), 1);
         let reply = shell.line(lines.trim_end());
         let (_, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{name}: {}", reply.text));
         let session =
             scenario::parse(Path::new("my.json"), text.clone()).unwrap_or_else(|e| panic!("{name}: {e}"));
         let session = session.variant(None).expect("the saved session is valid");
-        let grade = shell::grade(&exercise, &session, 1).unwrap_or_else(|why| panic!("{name}: {why}"));
+        let grade = shell::grade(&exercise, &session, 1).unwrap_or_else(|reason| panic!("{name}: {reason}"));
         assert!(grade.is_solved(), "{name}: {grade:#?}\n{}", reply.text);
-        let (told, why) = verdict(Path::new("my.json"), text, 1);
-        assert_eq!(told, Verdict::Pass, "{name}, played again: {why:?}");
+        let (printed, reason) = verdict(Path::new("my.json"), text, 1);
+        assert_eq!(printed, Verdict::Pass, "{name}, played again: {reason:?}");
     }
 }
 

@@ -88,19 +88,19 @@ fn paths_that_the_documents_name_exist() {
     for document in pages().into_iter().chain(others) {
         for block in mentions(&read(&document)) {
             // A bare file name in a bullet is relative to the path at the start of the bullet.
-            let mut place = None;
+            let mut base_dir = None;
             for mention in block.iter().filter(|m| path.is_match(m) && !not_ours.is_match(m)) {
                 // Links are relative to their page, and paths in backticks to the root.
                 let page = root().join(&document);
                 let linked = page.parent().expect("a folder").join(mention);
                 let here = if linked.exists() { linked } else { root().join(mention) };
-                if !here.exists() && !place.as_ref().is_some_and(|p: &PathBuf| p.join(mention).exists()) {
+                if !here.exists() && !base_dir.as_ref().is_some_and(|p: &PathBuf| p.join(mention).exists()) {
                     missing.push(format!("{document}: {mention}"));
                 }
-                if mention.contains('/') && here.exists() && place.is_none() {
+                if mention.contains('/') && here.exists() && base_dir.is_none() {
                     let dir =
                         if here.is_dir() { here } else { here.parent().expect("a directory").to_owned() };
-                    place = Some(dir);
+                    base_dir = Some(dir);
                 }
                 checked += 1;
             }
@@ -152,7 +152,7 @@ fn readme_is_short_and_leads_to_every_page() {
 }
 
 #[test]
-fn the_format_s_page_is_written_from_its_tables() {
+fn the_format_reference_is_up_to_date() {
     assert!(
         read("docs/format.md") == scenario::reference::markdown(),
         "the tables of the scenario format have changed: highwater schema --markdown > docs/format.md"
@@ -172,14 +172,15 @@ fn the_table_of_labs_is_complete() {
     assert_eq!(rows.iter().map(|(name, _)| name.clone()).collect::<BTreeSet<_>>(), files);
     let variant = regex(r"Variant `([\w-]+)`");
     for (name, text) in &rows {
-        let sheet = scenario::load(&root().join(format!("scenarios/labs/{name}.json"))).expect("the lab loads");
-        let told: Vec<String> = variant.captures_iter(text).map(|c| c[1].to_owned()).collect();
-        assert_eq!(told, sheet.variants, "{name}");
+        let file =
+            scenario::load(&root().join(format!("scenarios/labs/{name}.json"))).expect("the lab loads");
+        let printed: Vec<String> = variant.captures_iter(text).map(|c| c[1].to_owned()).collect();
+        assert_eq!(printed, file.variants, "{name}");
     }
 }
 
 #[test]
-fn the_commands_are_all_named() {
+fn all_commands_are_documented() {
     let named: BTreeSet<String> = mentions(&read("docs/kafka.md"))
         .into_iter()
         .flatten()
@@ -189,7 +190,7 @@ fn the_commands_are_all_named() {
 }
 
 #[test]
-fn the_exit_codes_are_those_of_the_verdicts() {
+fn documented_exit_codes_match_the_verdicts() {
     let page = read("docs/output.md");
     for verdict in [
         Verdict::Pass,
@@ -215,26 +216,26 @@ fn block(document: &str, language: &str, with: &str) -> String {
 }
 
 fn run(path: &str, text: &str, seed: u64) -> reports::RunReport {
-    let sheet = scenario::parse(Path::new(path), text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
-    let scenario = sheet.variant(None).expect("the base variant is valid");
+    let file = scenario::parse(Path::new(path), text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
+    let scenario = file.variant(None).expect("the base variant is valid");
     let reproduce = format!("highwater run {path} --seed {seed}");
     let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
     runner::run(&scenario, &options).expect("the scenario runs").report
 }
 
 #[test]
-fn the_example_runs_and_its_mistake_is_told() {
+fn the_example_runs_and_its_mistake_is_diagnosed() {
     let example = block("docs/scenarios.md", "json", "A broker that freezes");
     assert_eq!(run("my-own.json", &example, 1).verdict, Verdict::Pass);
     let broken = example.replace("\"isr_size\": 2", "\"isr_sise\": 2");
     let refused = scenario::parse(Path::new("my-own.json"), broken).expect_err("a key that is not there");
-    let told = block("docs/scenarios.md", "text", "isr_sise");
-    assert_eq!(refused.to_string().trim_end(), told.trim_end());
+    let printed = block("docs/scenarios.md", "text", "isr_sise");
+    assert_eq!(refused.to_string().trim_end(), printed.trim_end());
 }
 
 /// Each line of the excerpt must appear in the output, in order. Numbers of more than one digit may differ.
 #[test]
-fn the_excerpt_is_what_is_printed() {
+fn the_excerpt_matches_the_output() {
     // The speedup over real time may have a single digit on a busy machine.
     let number = regex(r"[0-9a-f]{12,}|[0-9]+x\b|[0-9][0-9.]+");
     let space = regex(r"\s+");

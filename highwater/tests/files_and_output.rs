@@ -24,19 +24,19 @@ fn command(folder: &Path, args: &[&str]) -> Command {
 }
 
 /// Returns the exit code and everything that was printed.
-fn told(output: &Output) -> (Option<i32>, String) {
+fn code_and_output(output: &Output) -> (Option<i32>, String) {
     let text = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
     (output.status.code(), String::from_utf8(text).unwrap())
 }
 
-fn refused(folder: &Path, args: &[&str], why: &str) {
-    let (code, text) = told(&highwater(folder, args));
+fn refused(folder: &Path, args: &[&str], message: &str) {
+    let (code, text) = code_and_output(&highwater(folder, args));
     assert_eq!(code, Some(2), "{args:?}: {text}");
-    assert!(text.contains(why), "{why} is not in {text}");
+    assert!(text.contains(message), "{message} is not in {text}");
 }
 
 #[test]
-fn files_are_read_however_they_were_saved() {
+fn files_are_read_in_any_common_encoding() {
     let folder = folder("saved");
     let text = QUICK.replace("TITLE", "Æ, ø og å");
     let utf16 =
@@ -52,7 +52,7 @@ fn files_are_read_however_they_were_saved() {
         std::fs::write(folder.join(name), bytes).unwrap();
     }
     for (name, _) in &files[..3] {
-        let (code, text) = told(&highwater(&folder, &["run", name, "--seed", "1"]));
+        let (code, text) = code_and_output(&highwater(&folder, &["run", name, "--seed", "1"]));
         assert!(code == Some(0) && text.contains("Æ, ø og å\n"), "{name}: {text}");
     }
     refused(&folder, &["run", "latin.json"], "latin.json:1:13: the byte 0xC6 is not UTF-8 text");
@@ -68,15 +68,27 @@ fn files_are_read_however_they_were_saved() {
 }
 
 #[test]
-fn nothing_that_is_read_is_overwritten() {
+fn inputs_are_never_overwritten() {
     let folder = folder("overwritten");
     std::fs::write(folder.join("a.json"), QUICK).unwrap();
     for option in ["--record", "--edn", "--trace", "--junit", "--sarif"] {
-        refused(&folder, &["run", "a.json", "--seed", "1", option, "./a.json"], "is an input of this command");
+        refused(
+            &folder,
+            &["run", "a.json", "--seed", "1", option, "./a.json"],
+            "is an input of this command",
+        );
     }
-    refused(&folder, &["run", "a.json", "--edn", "b", "--record", "b"], "this file is also the output of --record");
+    refused(
+        &folder,
+        &["run", "a.json", "--edn", "b", "--record", "b"],
+        "this file is also the output of --record",
+    );
     refused(&folder, &["run", "a.json", "--edn", "no/b"], "its directory does not exist");
-    refused(&folder, &["sweep", "a.json", "--seeds", "1..2", "--jsonl", "a.json"], "is an input of this command");
+    refused(
+        &folder,
+        &["sweep", "a.json", "--seeds", "1..2", "--jsonl", "a.json"],
+        "is an input of this command",
+    );
     refused(&folder, &["shrink", "a.json", "--seed", "1", "--out", "a.json"], "is an input of this command");
     assert_eq!(std::fs::read_to_string(folder.join("a.json")).unwrap(), QUICK);
 }
@@ -87,7 +99,7 @@ fn disks_of_two_runs_are_not_mixed() {
     std::fs::write(folder.join("a.json"), QUICK).unwrap();
     let run = ["run", "a.json", "--keep-disks", "disks", "--seed"];
     for _ in 0..2 {
-        let (code, text) = told(&highwater(&folder, &[&run[..], &["1"]].concat()));
+        let (code, text) = code_and_output(&highwater(&folder, &[&run[..], &["1"]].concat()));
         assert_eq!(code, Some(0), "the same run again has the same disks: {text}");
     }
     refused(&folder, &[&run[..], &["2"]].concat(), "which would be mixed");
@@ -105,7 +117,7 @@ fn lines_of_another_sweep_are_not_merged() {
     let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(folder.join("lines"), utf16).unwrap();
     let merge = ["--seeds", "1..2", "--merge", "lines"];
-    let (code, text) = told(&highwater(&folder, &[&["sweep", "a.json"], &merge[..]].concat()));
+    let (code, text) = code_and_output(&highwater(&folder, &[&["sweep", "a.json"], &merge[..]].concat()));
     assert_eq!(code, Some(0), "{text}");
     refused(
         &folder,
@@ -117,12 +129,13 @@ fn lines_of_another_sweep_are_not_merged() {
 }
 
 #[test]
-fn text_of_a_file_stays_text_and_the_last_line_can_be_pasted() {
+fn scenario_text_is_sanitized_and_the_reproduce_line_can_be_pasted() {
     let folder = folder("pasted");
     let name = "-it's a \"lab\".json";
     let text = QUICK.replace("TITLE", "\\u001b[2Jlow\\n  ::warning::stock");
     std::fs::write(folder.join(name), text).unwrap();
-    let (code, page) = told(&highwater(&folder, &["run", "--seed", "1", "--set", "/about=it's", "--", name]));
+    let (code, page) =
+        code_and_output(&highwater(&folder, &["run", "--seed", "1", "--set", "/about=it's", "--", name]));
     assert_eq!(code, Some(0), "{page}");
     assert!(page.contains("␛[2Jlow\n") && !page.contains('\u{1b}'), "{page}");
     assert!(!page.lines().any(|line| line.trim_start().starts_with("::")), "{page}");
@@ -130,7 +143,7 @@ fn text_of_a_file_stays_text_and_the_last_line_can_be_pasted() {
     let shell = format!("{}{again}", env!("CARGO_BIN_EXE_highwater"));
     let output =
         Command::new("sh").args(["-c", &shell]).current_dir(&folder).env("NO_COLOR", "1").output().unwrap();
-    let (code, pasted) = told(&output);
+    let (code, pasted) = code_and_output(&output);
     assert_eq!(code, Some(0), "{again}: {pasted}");
     let digest = |page: &str| page.lines().find(|line| line.starts_with("digest")).map(str::to_owned);
     assert_eq!(digest(&pasted), digest(&page));
@@ -138,7 +151,7 @@ fn text_of_a_file_stays_text_and_the_last_line_can_be_pasted() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_result_that_cannot_be_written_is_no_success() {
+fn a_failed_write_to_stdout_is_an_error() {
     let folder = folder("full");
     std::fs::write(folder.join("a.json"), QUICK).unwrap();
     for args in [
@@ -151,7 +164,7 @@ fn a_result_that_cannot_be_written_is_no_success() {
     ] {
         let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
         let output = command(&folder, args).stdout(full).output().unwrap();
-        let (code, text) = told(&output);
+        let (code, text) = code_and_output(&output);
         assert_eq!(code, Some(2), "{args:?}: {text}");
         assert!(text.contains("standard output cannot be written: No space left"), "{args:?}: {text}");
         // A closed pipe.
@@ -169,7 +182,7 @@ fn a_command_runs_in_the_background_again() {
           { "command": "kafka-console-consumer --bootstrap-server broker-1:9092 --topic a", "background": "reader" },
           { "wait": "1s" }, { "stop": "reader" } ] } } ] }"#;
     std::fs::write(folder.join("a.json"), text).unwrap();
-    let (code, text) = told(&highwater(&folder, &["run", "a.json", "--seed", "1"]));
+    let (code, text) = code_and_output(&highwater(&folder, &["run", "a.json", "--seed", "1"]));
     assert_eq!(code, Some(0), "{text}");
     assert!(text.contains("stop reader = reader.3"), "{text}");
 }

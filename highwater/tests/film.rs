@@ -40,24 +40,24 @@ fn a_film_is_written_plain_or_compressed() {
 }
 
 #[test]
-fn a_film_overwrites_nothing_that_is_read() {
+fn a_film_never_overwrites_an_input() {
     let folder = folder("film-refused");
     std::fs::hard_link(folder.join("lab.json"), folder.join("linked.json")).unwrap();
-    for (film, why) in [
+    for (film, message) in [
         ("lab.json", "would be overwritten"),
         ("linked.json", "would be overwritten"),
         ("none/a.json", "its directory does not exist"),
     ] {
         let done = highwater(&folder, &["run", "lab.json", "--film", film]);
-        let told = String::from_utf8_lossy(&done.stderr).into_owned();
-        assert!(done.status.code() == Some(2) && told.contains(why), "{told}");
+        let messages = String::from_utf8_lossy(&done.stderr).into_owned();
+        assert!(done.status.code() == Some(2) && messages.contains(message), "{messages}");
     }
     assert_eq!(std::fs::read_to_string(folder.join("lab.json")).unwrap(), LAB);
 }
 
 /// The segments of each connection reassemble to the frames that were sent, and each frame has a comment.
 #[test]
-fn a_capture_has_every_request_with_its_meaning() {
+fn a_capture_has_every_request_with_a_decoded_comment() {
     use etherparse::{SlicedPacket, TransportSlice};
     use pcap_file::pcapng::blocks::enhanced_packet::EnhancedPacketOption;
     use pcap_file::pcapng::{Block, PcapNgReader};
@@ -88,16 +88,16 @@ fn a_capture_has_every_request_with_its_meaning() {
             stream = rest.get(u32::from_be_bytes(*size) as usize..).expect("whole frames");
         }
     }
-    for told in
+    for messages in
         ["Produce request, version 13, from shop: {", "Fetch response, version", "AlterPartition request"]
     {
-        assert!(comments.contains(told), "{told}");
+        assert!(comments.contains(messages), "{messages}");
     }
     assert!(!comments.contains("not a Kafka protocol request"));
 }
 
 #[test]
-fn a_picture_shows_the_partition_and_the_moment_that_are_asked_for() {
+fn a_picture_shows_the_requested_partition_and_time() {
     let folder = folder("svg");
     let draw = |more: &[&str]| {
         highwater(&folder, &[&["run", "min-isr", "--seed", "7", "--json", "--svg", "a.svg"], more].concat())
@@ -108,14 +108,14 @@ fn a_picture_shows_the_partition_and_the_moment_that_are_asked_for() {
     assert_eq!(draw(&["--svg-of", "logs:purchases-0", "--svg-at", "5s"]).status.code(), Some(0));
     let picture = std::fs::read_to_string(folder.join("a.svg")).unwrap();
     assert!(picture.contains(">offset<") && picture.contains(">5.00 s<"), "{picture}");
-    for (more, why) in [
+    for (more, message) in [
         (["--svg-of", "orders-0"], "the run had no partition orders-0"),
         (["--svg-of", "orders"], "expected a partition such as orders-0"),
         (["--svg-at", "5"], "expected a time of the run"),
     ] {
         let done = draw(&more);
-        let told = String::from_utf8_lossy(&done.stderr).into_owned();
-        assert!(done.status.code() == Some(2) && told.contains(why), "{told}");
+        let messages = String::from_utf8_lossy(&done.stderr).into_owned();
+        assert!(done.status.code() == Some(2) && messages.contains(message), "{messages}");
     }
 }
 
@@ -138,9 +138,9 @@ fn a_sweep_writes_pages_for_the_first_runs_that_failed() {
     ];
     let done = highwater(&folder, &[&sweep[..], &["--json"]].concat());
     assert_eq!(done.status.code(), Some(1), "{}", String::from_utf8_lossy(&done.stderr));
-    let told: Value = serde_json::from_slice(&done.stdout).unwrap();
-    assert_eq!(told["pages"][0]["file"], "pages/of/lab-seed-5.html");
-    assert_eq!(told["pages"].as_array().unwrap().len(), 2);
+    let messages: Value = serde_json::from_slice(&done.stdout).unwrap();
+    assert_eq!(messages["pages"][0]["file"], "pages/of/lab-seed-5.html");
+    assert_eq!(messages["pages"].as_array().unwrap().len(), 2);
     let junit = std::fs::read_to_string(folder.join("a.xml")).unwrap();
     assert!(
         junit.contains("Page: pages/of/lab-seed-6.html") && !junit.contains("lab-seed-7.html"),

@@ -81,7 +81,7 @@ fn seconds(world: &World, more: u64) -> SimTime {
 }
 
 /// Starts everything and waits until all brokers are unfenced.
-async fn up(stage: &mut Stage) {
+async fn up(stage: &mut Simulation) {
     for proc in stage.world().procs().collect::<Vec<_>>() {
         stage.start(proc).await.expect("the process is not running yet");
     }
@@ -93,8 +93,8 @@ async fn up(stage: &mut Stage) {
             return;
         }
     }
-    let told: Vec<String> = stage.world_mut().take_happened().iter().map(|h| format!("{h:?}")).collect();
-    panic!("not all brokers are unfenced:\n{}", told.join("\n"));
+    let result: Vec<String> = stage.world_mut().take_events().iter().map(|h| format!("{h:?}")).collect();
+    panic!("not all brokers are unfenced:\n{}", result.join("\n"));
 }
 
 fn proc(world: &World, name: &str) -> ProcId {
@@ -102,15 +102,15 @@ fn proc(world: &World, name: &str) -> ProcId {
 }
 
 /// Runs a tool on the lab host and returns its standard output.
-async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
+async fn tool(stage: &mut Simulation, line: &str, stdin: &str) -> String {
     let words = line.split_whitespace().map(str::to_owned).collect();
     let spec = CommandSpec { words, ..CommandSpec::default() };
-    let maker: ClientMaker = Arc::new(move |boot| {
+    let maker: ClientFactory = Arc::new(move |boot| {
         Ok(Process::Command(Box::new(CommandProcess::new(spec.clone(), client::Rng::from_seed(boot.seed)))))
     });
     let name = format!("command at {}", stage.world().now().0);
     let tool = stage.world_mut().add_proc(ProcSpec::client(&name, "lab", maker));
-    stage.world_mut().take_happened();
+    stage.world_mut().take_events();
     stage.start(tool).await.expect("the tool has not been started yet");
     stage.world_mut().stdin(tool, Bytes::from(stdin.to_owned())).expect("the tool is running");
     stage.world_mut().close_stdin(tool).expect("the tool is running");
@@ -119,10 +119,10 @@ async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
     while stage.world().state(tool) != ProcState::Down && stage.world().now() < until {
         stage.step().expect("the simulator does not fail");
     }
-    for happened in stage.world_mut().take_happened() {
-        match happened.what {
-            What::Stdout(text) if happened.proc == Some(tool) => stdout += &text,
-            What::Stderr(text) if happened.proc == Some(tool) => stderr += &text,
+    for happened in stage.world_mut().take_events() {
+        match event.kind {
+            SimEventKind::Stdout(text) if event.proc == Some(tool) => stdout += &text,
+            SimEventKind::Stderr(text) if event.proc == Some(tool) => stderr += &text,
             _ => {}
         }
     }
@@ -134,7 +134,8 @@ async fn tool(stage: &mut Stage, line: &str, stdin: &str) -> String {
 /// wrote.
 fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
     let (_, number) = partition.rsplit_once('-').expect("topic-partition");
-    let options = DumpOptions::parse(["--files", SEGMENT, "--print-data-log"]).expect("the options are valid");
+    let options =
+        DumpOptions::parse(["--files", SEGMENT, "--print-data-log"]).expect("the options are valid");
     let content = Bytes::from(test_data::file(&format!("failover/broker-{broker}/{partition}/{SEGMENT}")));
     let dumped = dump(&options, &StdCodecs, &mut |_| Some(content.clone()));
     assert_eq!((dumped.exit, dumped.stderr.as_str()), (0, ""), "{partition}");
@@ -152,7 +153,7 @@ fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
 }
 
 /// Reads a whole partition with the console consumer.
-async fn read(stage: &mut Stage, topic: &str, partition: i32) -> Vec<String> {
+async fn read(stage: &mut Simulation, topic: &str, partition: i32) -> Vec<String> {
     let line = format!(
         "kafka-console-consumer --bootstrap-server broker-1:9092 --topic {topic} --partition {partition} \
          --offset earliest --timeout-ms 4000 --formatter-property print.timestamp=true \
@@ -162,13 +163,13 @@ async fn read(stage: &mut Stage, topic: &str, partition: i32) -> Vec<String> {
     tool(stage, &line, "").await.lines().map(str::to_owned).collect()
 }
 
-async fn offsets(stage: &mut Stage, what: &str) -> Vec<String> {
+async fn offsets(stage: &mut Simulation, what: &str) -> Vec<String> {
     let line = format!("kafka-get-offsets --bootstrap-server broker-2:9092 {what}");
     tool(stage, &line, "").await.lines().map(str::to_owned).collect()
 }
 
 /// Returns a file's current contents on a simulated disk, and its original contents in the archive.
-fn now_and_then(world: &World, node: &str, path: &str) -> (Vec<u8>, Vec<u8>) {
+fn current_and_original(world: &World, node: &str, path: &str) -> (Vec<u8>, Vec<u8>) {
     let host = world.host(node).expect("the host was added");
     let now = world.file(host, format!("{LOG_DIR}/{path}").trim_start_matches('/'));
     let now = now.unwrap_or_else(|| panic!("{node} has lost {path}"));
@@ -176,12 +177,12 @@ fn now_and_then(world: &World, node: &str, path: &str) -> (Vec<u8>, Vec<u8>) {
 }
 
 #[test]
-fn nodes_serve_what_kafka_wrote_and_go_on_from_there() {
-    let told = run(kafkas_world(7), async |stage| {
+fn nodes_serve_and_extend_logs_written_by_kafka() {
+    let result = run(kafkas_world(7), async |stage| {
         up(stage).await;
         let until = seconds(stage.world(), 10);
         stage.run_until(until).expect("the simulator does not fail");
-        same_cluster(stage).await;
+        assert_same_cluster(stage).await;
 
         let earliest = offsets(stage, "--topic purchases|p2 --time earliest").await;
         assert_eq!(earliest, ["p2:0:0", "p2:1:0", "purchases:0:3", "purchases:1:0", "purchases:2:0"]);
@@ -200,17 +201,17 @@ fn nodes_serve_what_kafka_wrote_and_go_on_from_there() {
         for broker in BROKERS {
             for partition in 0..3 {
                 let (node, path) = (format!("broker-{broker}"), format!("purchases-{partition}/{SEGMENT}"));
-                let (now, then) = now_and_then(stage.world(), &node, &path);
+                let (now, then) = current_and_original(stage.world(), &node, &path);
                 assert!(now == then, "{node} changed {path}: {} and {} bytes", now.len(), then.len());
             }
         }
-        goes_on(stage).await;
+        assert_appends_continue(stage).await;
     });
-    told.expect("the simulator does not fail");
+    result.expect("the simulator does not fail");
 }
 
 /// Checks that the quorum, the brokers and the topics match the metadata log.
-async fn same_cluster(stage: &mut Stage) {
+async fn assert_same_cluster(stage: &mut Simulation) {
     let status =
         tool(stage, "kafka-metadata-quorum --bootstrap-server broker-1:9092 describe --status", "").await;
     let field = |name: &str| {
@@ -259,7 +260,7 @@ async fn same_cluster(stage: &mut Stage) {
 }
 
 /// Checks that new records are appended after Kafka's on every replica.
-async fn goes_on(stage: &mut Stage) {
+async fn assert_appends_continue(stage: &mut Simulation) {
     let line = "kafka-console-producer --bootstrap-server broker-1:9092 --topic purchases";
     tool(stage, line, "one more\n").await;
     let mut appended = 0;
@@ -272,7 +273,7 @@ async fn goes_on(stage: &mut Stage) {
     }
     assert_eq!(appended, 1, "one record, at the end of one partition");
     let grown = |node: &str, path: &str| {
-        let (now, then) = now_and_then(stage.world(), node, path);
+        let (now, then) = current_and_original(stage.world(), node, path);
         assert!(now.starts_with(&then), "{node}: {path} does not begin with what Kafka wrote");
         now.len() > then.len()
     };
@@ -291,7 +292,8 @@ fn unpack(root: &str, below: &Path) -> PathBuf {
     for (path, content) in test_data::files() {
         if path.starts_with(root) {
             let at = below.join(&path);
-            std::fs::create_dir_all(at.parent().expect("the path has a parent")).expect("the directory can be created");
+            std::fs::create_dir_all(at.parent().expect("the path has a parent"))
+                .expect("the directory can be created");
             std::fs::write(&at, content).expect("the file can be written");
         }
     }
@@ -299,7 +301,7 @@ fn unpack(root: &str, below: &Path) -> PathBuf {
 }
 
 #[test]
-fn the_binary_dumps_kafkas_logs_as_kafkas_tool_did() {
+fn dump_log_matches_kafkas_output() {
     let below = Path::new(env!("CARGO_TARGET_TMPDIR")).join("golden-dump");
     let (offsets, transactions) = ("--offsets-decoder", "--transaction-log-decoder");
     for (root, dir, decoder, dump) in [

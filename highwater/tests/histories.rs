@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use sim::checkers::jepsen::{History, Options, SubVia, judge};
+use sim::checkers::jepsen::{History, Options, SubVia, check};
 use sim::runner::{RunOptions, run};
 use sim::scenario;
 
@@ -22,7 +22,7 @@ fn highwater(args: &[&str]) -> Output {
 fn found(text: &str, options: &Options) -> (BTreeSet<&'static str>, BTreeSet<&'static str>) {
     let history =
         History::parse(text).unwrap_or_else(|problem| panic!("{}", problem.render("history", text, false)));
-    let verdict = judge(&history, options);
+    let verdict = check(&history, options);
     assert_eq!(verdict.unknown, []);
     let names =
         |allowed| verdict.found.iter().filter(|f| f.allowed.is_some() == allowed).map(|f| f.name).collect();
@@ -36,11 +36,11 @@ fn planted_anomalies_are_found_by_name() {
     for file in std::fs::read_dir(data()).unwrap() {
         let path = file.unwrap().path();
         let text = std::fs::read_to_string(&path).unwrap();
-        let said = |word: &str| {
+        let reported = |word: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(word));
             line.into_iter().flat_map(str::split_whitespace).collect::<BTreeSet<&str>>()
         };
-        let (bad, allowed) = (said("; finds: "), said("; allows: "));
+        let (bad, allowed) = (reported("; finds: "), reported("; allows: "));
         planted += usize::from(!bad.is_empty());
         assert_eq!(found(&text, &Options::default()), (bad, allowed), "{}", path.display());
     }
@@ -69,7 +69,7 @@ fn options_decide_what_is_allowed() {
 
 /// Runs whose guarantees hold produce a history without anomalies.
 #[test]
-fn histories_of_correct_runs_say_nothing() {
+fn histories_of_correct_runs_have_no_anomalies() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for (file, variant, seed) in [
         ("labs/kill-broker-1", None, 7),
@@ -85,13 +85,13 @@ fn histories_of_correct_runs_say_nothing() {
         assert_eq!(outcome.report.verdict, reports::Verdict::Pass, "{file}");
         let (bad, _) = found(&text, &Options::default());
         assert_eq!(bad, BTreeSet::new(), "{file}, seed {seed}");
-        ends_with_a_reader_of_everything(&text);
+        assert_ends_with_a_full_read(&text);
     }
 }
 
 /// Each violation of a run that a history can express is also found in that run's history.
 #[test]
-fn histories_show_what_their_runs_name() {
+fn histories_show_the_violations_of_their_runs() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let mut compared = 0;
     for (file, seed) in [
@@ -137,7 +137,7 @@ fn shown_as(name: &str) -> Option<&'static [&'static str]> {
 }
 
 /// Jepsen's checker requires a fresh process that reads all keys and then polls once more.
-fn ends_with_a_reader_of_everything(text: &str) {
+fn assert_ends_with_a_full_read(text: &str) {
     let last = text.lines().last().unwrap();
     assert!(last.contains(":type :ok, :f :poll, :value [[:poll {}]]"), "{last}");
     let process = last.split(", ").find(|part| part.starts_with(":process")).unwrap();
@@ -147,18 +147,18 @@ fn ends_with_a_reader_of_everything(text: &str) {
 }
 
 #[test]
-fn check_tells_what_it_found_and_exits_with_3() {
+fn check_reports_anomalies_and_exits_with_3() {
     let path = data().join("lost-write.edn");
     let output = highwater(&["check", path.to_str().unwrap()]);
     let page = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(3), "{page}");
-    for told in [
+    for message in [
         "lost-write.edn: 6 operations of 2 processes",
         "lost-write (1): a value that was acknowledged is missing",
         "    line 7: {:index 3, :time 30,",
         "Not allowed: lost-write, poll-skip, unseen",
     ] {
-        assert!(page.contains(told), "{told} is not in\n{page}");
+        assert!(page.contains(message), "{message} is not in\n{page}");
     }
     let output = highwater(&["check", path.to_str().unwrap(), "--json"]);
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -172,9 +172,9 @@ fn check_tells_what_it_found_and_exits_with_3() {
 
 /// Each case is an input, the location of the error, and its message.
 #[test]
-fn what_is_no_history_is_refused_with_its_place() {
+fn invalid_histories_are_rejected_with_a_location() {
     // The location is given as the text found there; "" is the end of the input.
-    for (text, points_to, told) in [
+    for (text, points_to, message) in [
         ("{:process 0, :type :invoke, :f :poll, :value [[:poll]]", "", "the text ends here, expected }"),
         (
             "\n{:process 0 :type :okay :f :poll :value [[:poll]]}",
@@ -225,7 +225,7 @@ fn what_is_no_history_is_refused_with_its_place() {
     ] {
         let problem = History::parse(text).expect_err(text);
         let page = problem.render("history.edn", text, false);
-        assert!(page.contains(told), "{told} is not in\n{page}");
+        assert!(page.contains(message), "{message} is not in\n{page}");
         let at = if points_to.is_empty() { text.len() } else { text.find(points_to).unwrap() };
         assert_eq!(problem.span.start, at, "{page}");
         let (line, column) =
@@ -251,7 +251,7 @@ fn what_is_no_history_is_refused_with_its_place() {
 
 /// No input may take long to check, whatever it contains.
 #[test]
-fn hostile_histories_are_judged_or_refused() {
+fn hostile_histories_are_checked_or_rejected_quickly() {
     let mut many = String::new();
     // Huge offsets, keys and values, and as many processes as operations, all open at once, twice.
     for round in 0..2i64 {
@@ -283,16 +283,16 @@ fn hostile_histories_are_judged_or_refused() {
 /// Random histories with logs that are correct or wrong in many ways. Each file records the verdict of
 /// Jepsen's own checker, without and with `:ww-deps`, omitting its hints that a cycle exists somewhere.
 #[test]
-fn histories_are_judged_as_by_jepsen() {
+fn verdicts_match_jepsen() {
     let mut judged = 0;
     for file in std::fs::read_dir(data().parent().unwrap().join("judged")).unwrap() {
         let path = file.unwrap().path();
         let text = std::fs::read_to_string(&path).unwrap();
         for (word, ww_deps) in [("; without:", false), ("; with:", true)] {
-            let said = text.lines().find_map(|line| line.strip_prefix(word)).unwrap();
-            let said: BTreeSet<&str> = said.split_whitespace().collect();
+            let reported = text.lines().find_map(|line| line.strip_prefix(word)).unwrap();
+            let reported: BTreeSet<&str> = reported.split_whitespace().collect();
             let options = Options { ww_deps: Some(ww_deps), strict: true, ..Options::default() };
-            assert_eq!(found(&text, &options).0, said, "{}, {word}", path.display());
+            assert_eq!(found(&text, &options).0, reported, "{}, {word}", path.display());
         }
         judged += 1;
     }

@@ -24,10 +24,10 @@ fn a_compose_file_becomes_a_scenario_that_runs() {
     let (compose, out) = (compose.display().to_string(), folder.join("lab.json").display().to_string());
 
     let imported = highwater(&["import", &compose, "--out", &out]);
-    let told = String::from_utf8_lossy(&imported.stderr);
+    let messages = String::from_utf8_lossy(&imported.stderr);
     assert!(
-        imported.status.success() && told.contains("broker-1") && told.contains("highwater run"),
-        "{told}"
+        imported.status.success() && messages.contains("broker-1") && messages.contains("highwater run"),
+        "{messages}"
     );
     let scenario = std::fs::read_to_string(&out).expect("the scenario was written");
     assert!(scenario.contains("\"num.partitions\": 7"), "{scenario}");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use bytes::Bytes;
-use client::command::dump_log::{DumpOptions, Dumped, dump};
+use client::command::dump_log::{DumpOptions, DumpOutput, dump};
 use codecs::StdCodecs;
 
 /// All files below a directory, sorted.
@@ -22,9 +22,10 @@ fn files(below: &Path) -> Vec<PathBuf> {
     found
 }
 
-fn dumped(file: &Path, more: &[&str]) -> Dumped {
+fn dumped(file: &Path, more: &[&str]) -> DumpOutput {
     let path = file.to_str().expect("a path of the test's own");
-    let options = DumpOptions::parse(["--files", path].iter().chain(more).copied()).expect("the options are valid");
+    let options =
+        DumpOptions::parse(["--files", path].iter().chain(more).copied()).expect("the options are valid");
     let dumped = dump(&options, &StdCodecs, &mut |path| std::fs::read(path).ok().map(Bytes::from));
     assert_eq!((dumped.exit, dumped.stderr.as_str()), (0, ""), "{path}");
     dumped
@@ -58,7 +59,7 @@ fn index(file: &Path) -> usize {
 }
 
 #[test]
-fn every_segment_and_index_of_every_node_is_whole() {
+fn every_segment_and_index_of_every_node_is_valid() {
     let disks = Path::new(env!("CARGO_TARGET_TMPDIR")).join("keep-disks");
     let _ = std::fs::remove_dir_all(&disks);
     let output = Command::new(env!("CARGO_BIN_EXE_highwater"))

@@ -3,18 +3,18 @@
 
 use std::process::{Command, Output};
 
-use sim::world::chance::derive;
+use sim::world::rng::derive;
 
 const NODES: [&str; 4] = ["broker-1", "broker-2", "broker-3", "controller-101"];
 
 /// Returns a scenario that kills a random node `kills` times and restarts it, possibly while others are still
 /// down.
 fn scenario(kills: u32) -> String {
-    let mut chance = derive(15, "kills");
+    let mut rng = derive(15, "kills");
     let mut steps = String::new();
     for _ in 0..kills {
-        let node = NODES[chance.below(NODES.len() as u64) as usize];
-        let (down, up) = (chance.below(400), chance.below(600));
+        let node = NODES[rng.below(NODES.len() as u64) as usize];
+        let (down, up) = (rng.below(400), rng.below(600));
         steps += &format!(
             r#"{{ "kill": "{node}" }}, {{ "wait": "{down}ms" }}, {{ "start": "{node}" }}, {{ "wait": "{up}ms" }},
 "#
@@ -51,19 +51,19 @@ fn highwater(words: &[&str]) -> Output {
     clippy::disallowed_methods,
     reason = "it says how long the test is to take, and is no part of a run"
 )]
-fn no_kill_of_any_node_loses_what_was_acknowledged() {
+fn random_kills_lose_no_acknowledged_message() {
     let kills = std::env::var("KILLS").map_or(20, |kills| kills.parse().expect("KILLS is a number"));
     let home = tempfile::tempdir().unwrap();
     let [file, history] =
         ["kills.json", "history.edn"].map(|name| home.path().join(name).display().to_string());
     std::fs::write(&file, scenario(kills)).unwrap();
     let run = highwater(&["run", &file, "--seed", "1", "--live", "--edn", &history]);
-    let told = String::from_utf8_lossy(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{told}{}", String::from_utf8_lossy(&run.stderr));
+    let printed = String::from_utf8_lossy(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{printed}{}", String::from_utf8_lossy(&run.stderr));
     // The client history is also checked on its own, using only what the clients sent and received.
     let check = highwater(&["check", &history]);
-    let told = String::from_utf8_lossy(&check.stdout);
-    assert_eq!(check.status.code(), Some(0), "{told}{}", String::from_utf8_lossy(&check.stderr));
+    let printed = String::from_utf8_lossy(&check.stdout);
+    assert_eq!(check.status.code(), Some(0), "{printed}{}", String::from_utf8_lossy(&check.stderr));
     let text = std::fs::read_to_string(&history).unwrap();
     let acknowledged = text.lines().filter(|line| line.contains(":ok") && line.contains(":send")).count();
     assert!(acknowledged > 1000, "{acknowledged} messages were acknowledged");

@@ -57,7 +57,7 @@ fn a_scenario_has_its_verdict_on_real_nodes() {
 }
 
 #[test]
-fn what_does_not_hold_fails_the_run_and_what_cannot_be_done_is_refused_at_its_place() {
+fn failed_expectations_fail_and_unsupported_steps_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let steps = |step: &str| {
         format!(
@@ -74,11 +74,11 @@ fn what_does_not_hold_fails_the_run_and_what_cannot_be_done_is_refused_at_its_pl
     assert_eq!(output.status.code(), Some(1), "{page}");
     assert!(page.contains("EXPECTATION NOT MET") && page.contains("found leader 1"), "{page}");
     let output = run(dir.path(), &steps(r#"{ "wipe": "broker-1" }"#), &[]);
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("s.json:4:") && said.contains("leave out --live"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("s.json:4:") && printed.contains("leave out --live"), "{printed}");
     let output = run(dir.path(), &wrong, &["--kafka-home", dir.path().to_str().unwrap()]);
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("is not Apache Kafka's directory"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("is not Apache Kafka's directory"), "{printed}");
 }

@@ -46,7 +46,7 @@ fn a_sheet_from_a_pipe_ends_with_the_code_of_its_last_command() {
 }
 
 #[test]
-fn a_saved_session_runs_with_the_digest_that_was_told() {
+fn a_saved_session_runs_with_the_reported_digest() {
     let folder = folder("shell-save");
     std::fs::write(folder.join("mine.txt"), "keep me").unwrap();
     let sheet =
@@ -66,7 +66,7 @@ fn a_saved_session_runs_with_the_digest_that_was_told() {
 }
 
 #[test]
-fn a_scenario_gives_the_cluster() {
+fn a_scenario_defines_the_cluster() {
     let folder = folder("shell-scenario");
     let sheet = "kafka-topics --bootstrap-server localhost:9092 --describe --topic purchases | grep -c Partition:\nstatus\n";
     let output = shell(&folder, &["kill-broker-1", "--seed", "7"], sheet);
@@ -78,7 +78,7 @@ fn a_scenario_gives_the_cluster() {
 
 /// Exercise 4 of the course, with and without the kill.
 #[test]
-fn a_saved_session_is_marked() {
+fn a_saved_session_is_graded() {
     let folder = folder("shell-grade");
     let grade = |exercise: &str, session: &str| {
         let output = Command::new(env!("CARGO_BIN_EXE_highwater"))
@@ -90,14 +90,14 @@ fn a_saved_session_is_marked() {
     };
     let sheet = "wait 10s\ndocker kill broker-1\nwait 30s\ndocker start broker-1\nwait 20s\nsave my-4.json\n";
     shell(&folder, &["kill-broker-1", "--seed", "1"], sheet);
-    let (code, told) = grade("exercise-4", "my-4.json");
-    assert!(code == Some(0) && told.contains("kill-broker-1: solved"), "{told}");
+    let (code, messages) = grade("exercise-4", "my-4.json");
+    assert!(code == Some(0) && messages.contains("kill-broker-1: solved"), "{messages}");
 
     shell(&folder, &["kill-broker-1", "--seed", "1"], "wait 60s\nsave idle.json\n");
-    let (code, told) = grade("exercise-4", "idle.json");
+    let (code, messages) = grade("exercise-4", "idle.json");
     assert!(
-        code == Some(1) && told.contains("when broker-1 is down") && told.contains("not solved yet"),
-        "{told}"
+        code == Some(1) && messages.contains("when broker-1 is down") && messages.contains("not solved yet"),
+        "{messages}"
     );
     assert_eq!(grade("exercise-12", "my-4.json").0, Some(2));
     assert_eq!(grade("exercise-4", "none.json").0, Some(2));

@@ -27,7 +27,7 @@ fn temp(name: &str) -> String {
 }
 
 /// A write is lost because only its leader had it; everything else in the scenario is irrelevant.
-const LOSES: &str = r#"{
+const LOSES_A_WRITE: &str = r#"{
   "title": "A write is lost among much that happens",
   "cluster": { "brokers": 3, "controllers": 1, "config": { "num.recovery.threads.per.data.dir": 1 } },
   "topics": [
@@ -55,9 +55,9 @@ const LOSES: &str = r#"{
 }"#;
 
 #[test]
-fn a_record_becomes_a_few_fixed_steps_that_show_the_same() {
+fn a_record_shrinks_to_a_few_steps_with_the_same_violation() {
     let (scenario, record, out) = (temp("loses.json"), temp("loses.rec"), temp("shrunk.json"));
-    std::fs::write(&scenario, LOSES).unwrap();
+    std::fs::write(&scenario, LOSES_A_WRITE).unwrap();
     let run = highwater(&["run", &scenario, "--seed", "5", "--record", &record, "--json"]);
     assert_eq!(run.status.code(), Some(3), "{}", stderr(&run));
     let shrunk = highwater(&[
@@ -72,11 +72,11 @@ fn a_record_becomes_a_few_fixed_steps_that_show_the_same() {
         "--json",
     ]);
     assert_eq!(shrunk.status.code(), Some(0), "{}", stderr(&shrunk));
-    let told = document(&shrunk);
-    let (before, after) = (&told["before"], &told["after"]);
-    assert!(after["steps"].as_u64().unwrap() <= 5, "{told}");
-    assert!(after["steps"].as_u64() < before["steps"].as_u64(), "{told}");
-    assert!(after["virtual_seconds"].as_f64() < before["virtual_seconds"].as_f64(), "{told}");
+    let printed = document(&shrunk);
+    let (before, after) = (&printed["before"], &printed["after"]);
+    assert!(after["steps"].as_u64().unwrap() <= 5, "{printed}");
+    assert!(after["steps"].as_u64() < before["steps"].as_u64(), "{printed}");
+    assert!(after["virtual_seconds"].as_f64() < before["virtual_seconds"].as_f64(), "{printed}");
     let text = std::fs::read_to_string(&out).unwrap();
     assert!(!text.contains("idle") && !text.contains(".."), "{text}");
     let again = document(&highwater(&["run", &out, "--seed", "5", "--json"]));
@@ -87,14 +87,14 @@ fn a_record_becomes_a_few_fixed_steps_that_show_the_same() {
 }
 
 #[test]
-fn what_cannot_be_shrunk_is_refused_with_a_remedy() {
+fn unshrinkable_input_is_rejected_with_help() {
     let scenario = temp("refused.json");
-    std::fs::write(&scenario, LOSES).unwrap();
+    std::fs::write(&scenario, LOSES_A_WRITE).unwrap();
     let refused = |args: &[&str], why: &str| {
         let output = highwater(&[&["shrink"], args].concat());
         assert_eq!(output.status.code(), Some(2), "{args:?}");
-        let told = stderr(&output);
-        assert!(told.contains(why) && told.contains("help: "), "{args:?}: {told}");
+        let printed = stderr(&output);
+        assert!(printed.contains(why) && printed.contains("help: "), "{args:?}: {printed}");
     };
     refused(&[&scenario], "a seed is required");
     refused(&[&scenario, "--seed", "5", "--variant", "safe"], "there is nothing to shrink");
@@ -109,11 +109,14 @@ fn what_cannot_be_shrunk_is_refused_with_a_remedy() {
     let bytes = std::fs::read(&record).unwrap();
     std::fs::write(&cut, &bytes[..bytes.len() / 2]).unwrap();
     refused(&[&cut], "cut-in-half.rec: ");
-    refused(&[&record, "--seed", "5"], "is a record: it already contains the seed, variant, --set and --mutant");
+    refused(
+        &[&record, "--seed", "5"],
+        "is a record: it already contains the seed, variant, --set and --mutant",
+    );
 }
 
 /// Two replicas are in sync where three are expected, among irrelevant clients and faults.
-const NOT_WHOLE: &str = r#"{
+const SHRUNK_ISR: &str = r#"{
   "title": "The ISR is whole after a failure",
   "cluster": { "brokers": 3, "controllers": 1 },
   "topics": [{ "name": "orders", "partitions": 2, "replication_factor": 3 }, { "name": "other" }],
@@ -129,9 +132,9 @@ const NOT_WHOLE: &str = r#"{
 }"#;
 
 #[test]
-fn an_expectation_goes_on_to_fail_for_its_reason() {
+fn a_shrunk_expectation_fails_for_the_same_reason() {
     let (scenario, out) = (temp("not-whole.json"), temp("not-whole-shrunk.json"));
-    std::fs::write(&scenario, NOT_WHOLE).unwrap();
+    std::fs::write(&scenario, SHRUNK_ISR).unwrap();
     let shrunk = highwater(&["shrink", &scenario, "--seed", "3", "--out", &out, "--budget", "60s", "--json"]);
     assert_eq!(shrunk.status.code(), Some(0), "{}", stderr(&shrunk));
     let text = std::fs::read_to_string(&out).unwrap();

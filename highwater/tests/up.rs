@@ -25,9 +25,9 @@ fn up() -> Up {
     let mut command = highwater(&home, &["up", "--port", "0", "--quiet"]);
     let mut process = command.args(session).stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(process.stdout.take().unwrap()).lines().map(Result::unwrap);
-    let told: Vec<String> = lines.take_while(|line| !line.starts_with("ready in ")).collect();
-    assert_eq!(told.len(), 4, "{told:?}");
-    let port = told[0].split_whitespace().find_map(|word| word.strip_prefix("localhost:")).unwrap();
+    let printed: Vec<String> = lines.take_while(|line| !line.starts_with("ready in ")).collect();
+    assert_eq!(printed.len(), 4, "{printed:?}");
+    let port = printed[0].split_whitespace().find_map(|word| word.strip_prefix("localhost:")).unwrap();
     Up { process, port: port.to_owned(), home }
 }
 
@@ -39,7 +39,7 @@ impl Up {
 
     /// Runs a `ctl` command and returns the resulting status of a node or link. A healthy link has an empty
     /// status.
-    fn after(&self, line: &str, whom: &str) -> String {
+    fn after(&self, line: &str, subject: &str) -> String {
         let output = self.ctl(line);
         let text = String::from_utf8(output.stdout).unwrap();
         assert_eq!(
@@ -48,8 +48,8 @@ impl Up {
             "{line}: {text}{}",
             String::from_utf8_lossy(&output.stderr)
         );
-        let told = text.lines().find(|line| line.starts_with(whom));
-        told.and_then(|line| line.rsplit("  ").next()).unwrap_or_default().to_owned()
+        let printed = text.lines().find(|line| line.starts_with(subject));
+        printed.and_then(|line| line.rsplit("  ").next()).unwrap_or_default().to_owned()
     }
 
     fn refused(&self, line: &str) -> String {
@@ -68,7 +68,7 @@ impl Drop for Up {
 }
 
 #[test]
-fn a_cluster_is_broken_and_mended_by_a_word() {
+fn ctl_injects_and_heals_faults() {
     let mut up = up();
     assert_eq!(up.after("status", "broker-1"), "running");
     assert_eq!(up.after("kill broker-1", "broker-1"), "down");
@@ -93,16 +93,18 @@ fn a_cluster_is_broken_and_mended_by_a_word() {
     let stop = format!("kill -TERM {}", up.process.id());
     assert!(Command::new("sh").args(["-c", &stop]).status().unwrap().success());
     assert_eq!(up.process.wait().unwrap().code(), Some(0));
-    assert!(up.refused("status").contains(&format!("no cluster of this user is running on port {}", up.port)));
+    assert!(
+        up.refused("status").contains(&format!("no cluster of this user is running on port {}", up.port))
+    );
 }
 
 #[test]
-fn a_properties_file_may_hold_anything_and_have_no_end() {
+fn malformed_and_endless_properties_files_are_handled() {
     let home = tempfile::tempdir().unwrap();
     let refused = |file: &str, why: &str| {
-        let told = highwater(&home, &["broker", "--config", file]).output().unwrap();
-        let text = String::from_utf8_lossy(&told.stderr);
-        assert_eq!(told.status.code(), Some(1), "{text}");
+        let printed = highwater(&home, &["broker", "--config", file]).output().unwrap();
+        let text = String::from_utf8_lossy(&printed.stderr);
+        assert_eq!(printed.status.code(), Some(1), "{text}");
         assert!(text.starts_with(&format!("error: {file}: ")) && text.contains(why), "{text}");
     };
     refused("/dev/zero", "more than 1048576 bytes");

@@ -139,7 +139,7 @@ fn a_broker_with_more_logs_than_one_step_opens_restarts_without_a_finding() {
 }
 
 #[test]
-fn a_run_that_passes_says_what_it_lost_and_a_sweep_counts_it() {
+fn a_passing_run_reports_its_losses_and_a_sweep_counts_them() {
     let page = text(&highwater(&["run", "acks-1-loses", "--seed", "7"]));
     let (_, last_lines) = page.rsplit_once("PASS").unwrap();
     assert!(

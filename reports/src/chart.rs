@@ -6,7 +6,7 @@ use std::fmt::Write;
 /// Block characters, filled from the bottom in eighths.
 const BLOCKS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 /// Marks a value of zero.
-const NOTHING: char = '·';
+const ZERO_MARK: char = '·';
 /// Height of a chart in lines.
 const HEIGHT: usize = 8;
 /// Width of the axis labels in columns.
@@ -16,27 +16,27 @@ const MARGIN: usize = 8;
 pub fn has_gap(values: &[u64]) -> bool {
     let mut sorted = values.to_vec();
     sorted.sort_unstable();
-    let usual = sorted.get(sorted.len() / 2).copied().unwrap_or(0);
-    let busy = |value: &u64| *value * 2 > usual;
+    let median = sorted.get(sorted.len() / 2).copied().unwrap_or(0);
+    let busy = |value: &u64| *value * 2 > median;
     let first = values.iter().position(busy).unwrap_or(0);
     let last = values.iter().rposition(busy).unwrap_or(0);
-    usual > 0 && values.len() >= 10 && !values[first..=last].iter().all(busy)
+    median > 0 && values.len() >= 10 && !values[first..=last].iter().all(busy)
 }
 
 /// Averages `values` into at most `width` columns. Returns the seconds per column and the means.
 fn columns(values: &[u64], width: usize) -> (usize, Vec<f64>) {
-    let each = values.len().div_ceil(width.max(1)).max(1);
+    let per_column = values.len().div_ceil(width.max(1)).max(1);
     let mean = |part: &[u64]| part.iter().sum::<u64>() as f64 / part.len() as f64;
-    (each, values.chunks(each).map(mean).collect())
+    (per_column, values.chunks(per_column).map(mean).collect())
 }
 
 /// Renders a sparkline of at most `width` columns.
-pub fn line(values: &[u64], width: usize) -> String {
+pub fn sparkline(values: &[u64], width: usize) -> String {
     let (_, means) = columns(values, width);
-    let most = means.iter().copied().fold(1.0, f64::max);
+    let max = means.iter().copied().fold(1.0, f64::max);
     let block = |mean: &f64| match *mean {
-        0.0 => NOTHING,
-        mean => BLOCKS[((mean / most * 8.0).round() as usize).clamp(1, 8)],
+        0.0 => ZERO_MARK,
+        mean => BLOCKS[((mean / max * 8.0).round() as usize).clamp(1, 8)],
     };
     means.iter().map(block).collect()
 }
@@ -44,30 +44,30 @@ pub fn line(values: &[u64], width: usize) -> String {
 /// Renders per-second `values`, starting at second `first`, in at most `width` columns. The `alert` threshold
 /// is drawn as a dashed line.
 pub fn chart(values: &[u64], first: u64, width: usize, alert: Option<u64>) -> String {
-    let (each, means) = columns(values, width.saturating_sub(MARGIN + 1));
-    let most = means.iter().copied().fold(1.0, f64::max).max(alert.unwrap_or(0) as f64);
-    let height = |value: f64| value / most * HEIGHT as f64;
-    let rung = alert.map(|alert| (height(alert as f64).ceil() as usize).clamp(1, HEIGHT) - 1);
+    let (per_column, means) = columns(values, width.saturating_sub(MARGIN + 1));
+    let max = means.iter().copied().fold(1.0, f64::max).max(alert.unwrap_or(0) as f64);
+    let height = |value: f64| value / max * HEIGHT as f64;
+    let alert_row = alert.map(|alert| (height(alert as f64).ceil() as usize).clamp(1, HEIGHT) - 1);
     let mut text = String::new();
     for row in (0..HEIGHT).rev() {
         let label = match row {
-            _ if rung == Some(row) => alert.map_or(String::new(), |alert| alert.to_string()),
-            _ if row == HEIGHT - 1 => format!("{most:.0}"),
+            _ if alert_row == Some(row) => alert.map_or(String::new(), |alert| alert.to_string()),
+            _ if row == HEIGHT - 1 => format!("{max:.0}"),
             _ => String::new(),
         };
         let cell = |mean: &f64| {
             let eighths = ((height(*mean) - row as f64) * 8.0).round().clamp(0.0, 8.0) as usize;
-            if eighths == 0 && rung == Some(row) { '-' } else { BLOCKS[eighths] }
+            if eighths == 0 && alert_row == Some(row) { '-' } else { BLOCKS[eighths] }
         };
         let cells: String = means.iter().map(cell).collect();
         let _ = writeln!(text, "{label:>MARGIN$}|{}", cells.trim_end());
     }
     let _ = writeln!(text, "{:>MARGIN$}+{}", 0, "-".repeat(means.len()));
-    let (begin, end) = (format!("{first} s"), format!("{} s", first + values.len() as u64));
-    let gap = means.len().saturating_sub(begin.len() + end.len()).max(1);
-    let _ = write!(text, "{:>MARGIN$} {begin}{}{end}", "", " ".repeat(gap));
-    if each > 1 {
-        let _ = write!(text, "  (a column is {each} s)");
+    let (start, end) = (format!("{first} s"), format!("{} s", first + values.len() as u64));
+    let gap = means.len().saturating_sub(start.len() + end.len()).max(1);
+    let _ = write!(text, "{:>MARGIN$} {start}{}{end}", "", " ".repeat(gap));
+    if per_column > 1 {
+        let _ = write!(text, "  (a column is {per_column} s)");
     }
     text + "\n"
 }
@@ -98,18 +98,18 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_is_seen_and_a_beginning_is_none() {
+    fn has_gap_ignores_the_ramp_up() {
         assert!(has_gap(&failover()));
         assert!(!has_gap(&[0, 0, 50, 50, 50, 50, 50, 50, 50, 50, 50, 20]));
         assert!(!has_gap(&[0; 60]) && !has_gap(&[]) && !has_gap(&[5, 0, 5]));
     }
 
     #[test]
-    fn a_line_has_a_character_for_each_second_or_for_several() {
-        assert_eq!(line(&[0, 1, 4, 8], 80), "·▁▄█");
-        assert_eq!(line(&failover(), 80).chars().count(), 30);
-        assert_eq!(line(&failover(), 10).chars().count(), 10);
-        assert_eq!(line(&[], 10), "");
+    fn sparkline_averages_seconds_to_fit_its_width() {
+        assert_eq!(sparkline(&[0, 1, 4, 8], 80), "·▁▄█");
+        assert_eq!(sparkline(&failover(), 80).chars().count(), 30);
+        assert_eq!(sparkline(&failover(), 10).chars().count(), 10);
+        assert_eq!(sparkline(&[], 10), "");
     }
 
     #[test]

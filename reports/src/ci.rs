@@ -54,58 +54,58 @@ pub struct Failure {
 impl Failure {
     /// Returns the detail, followed by the command that reproduces the failure.
     pub fn text(&self) -> String {
-        let again = if self.reproduce.is_empty() { "" } else { "Reproduce with: " };
-        format!("{}\n{again}{}", self.detail.trim_end(), self.reproduce).trim().to_owned()
+        let label = if self.reproduce.is_empty() { "" } else { "Reproduce with: " };
+        format!("{}\n{label}{}", self.detail.trim_end(), self.reproduce).trim().to_owned()
     }
 }
 
 /// Returns the line at which a failed run is reported: that of the failed step, or of the last step before
 /// the first violation.
-pub fn place(report: &RunReport) -> usize {
+pub fn failure_line(report: &RunReport) -> usize {
     let failed = report.steps.iter().find(|s| s.held == Some(false));
-    let found = report.violations.iter().find(|v| v.promised).or(report.violations.first());
-    let line = match (failed, found) {
+    let violation = report.violations.iter().find(|v| v.guaranteed).or(report.violations.first());
+    let line = match (failed, violation) {
         (Some(step), _) => step.line,
-        (None, Some(found)) => line_at(report, found.at_seconds),
+        (None, Some(violation)) => line_at(report, violation.at_seconds),
         (None, None) => report.steps.iter().rfind(|s| s.held.is_some()).map_or(1, |s| s.line),
     };
     line.max(1)
 }
 
 fn line_at(report: &RunReport, seconds: f64) -> usize {
-    let begun = report.steps.iter().rfind(|s| s.held.is_some() && s.at_seconds <= seconds);
-    begun.map_or(1, |step| step.line.max(1))
+    let started = report.steps.iter().rfind(|s| s.held.is_some() && s.at_seconds <= seconds);
+    started.map_or(1, |step| step.line.max(1))
 }
 
 /// Builds the suite of a run: a case for each step that checks something, one for the checkers, and one for
 /// any other failure.
-pub fn of_run(report: &RunReport, file: String) -> Suite {
+pub fn run_suite(report: &RunReport, file: String) -> Suite {
     let mut name = report.scenario.clone();
     if let Some(variant) = &report.variant {
         name.push_str(&format!(" ({variant})"));
     }
     let mut cases: Vec<Case> =
-        report.steps.iter().enumerate().filter_map(|(at, s)| step(report, at, s)).collect();
-    cases.push(checkers(report));
+        report.steps.iter().enumerate().filter_map(|(index, s)| step_case(report, index, s)).collect();
+    cases.push(checkers_case(report));
     if report.verdict != Verdict::Violation && !cases.iter().any(|c| matches!(c.outcome, Outcome::Failed(_)))
     {
-        cases.push(end(report));
+        cases.push(verdict_case(report));
     }
     Suite { name, file, seconds: report.wall_seconds, cases }
 }
 
 /// Builds the suite of a scenario that could not be run: one error at the line given in the diagnostic (`-->
 /// FILE:LINE:COLUMN`).
-pub fn of_refusal(file: &str, why: &str) -> Suite {
-    let place = why.lines().find_map(|line| line.trim_start().strip_prefix("--> "));
-    let line = place.and_then(|place| place.rsplit(':').nth(1)).and_then(|line| line.parse().ok());
-    let message = why.lines().next().unwrap_or_default();
+pub fn invalid_scenario_suite(file: &str, diagnostic: &str) -> Suite {
+    let location = diagnostic.lines().find_map(|line| line.trim_start().strip_prefix("--> "));
+    let line = location.and_then(|location| location.rsplit(':').nth(1)).and_then(|line| line.parse().ok());
+    let message = diagnostic.lines().next().unwrap_or_default();
     let failure = Failure {
         rule: "invalid".to_owned(),
         error: true,
         line: line.unwrap_or(1),
         message: message.strip_prefix("error: ").unwrap_or(message).to_owned(),
-        detail: why.to_owned(),
+        detail: diagnostic.to_owned(),
         reproduce: String::new(),
     };
     let outcome = Outcome::Failed(vec![failure]);
@@ -113,39 +113,40 @@ pub fn of_refusal(file: &str, why: &str) -> Suite {
     Suite { name: file.to_owned(), file: file.to_owned(), seconds: 0.0, cases: vec![case] }
 }
 
-fn step(report: &RunReport, at: usize, step: &StepReport) -> Option<Case> {
-    if !step.verb.is_check() && step.held != Some(false) {
+fn step_case(report: &RunReport, index: usize, step_case: &StepReport) -> Option<Case> {
+    if !step_case.verb.is_check() && step_case.held != Some(false) {
         return None;
     }
-    let text = if step.text.is_empty() { step.verb.word() } else { &step.text };
-    let outcome = match step.held {
+    let text = if step_case.text.is_empty() { step_case.verb.word() } else { &step_case.text };
+    let outcome = match step_case.held {
         Some(true) => Outcome::Passed,
         None => Outcome::Skipped("an earlier step failed".to_owned()),
         Some(false) => Outcome::Failed(vec![Failure {
             rule: "expectation".to_owned(),
             error: false,
-            line: step.line.max(1),
-            message: format!("step {} does not hold: {text}", step.index),
-            detail: step.detail.clone(),
+            line: step_case.line.max(1),
+            message: format!("step {} does not hold: {text}", step_case.index),
+            detail: step_case.detail.clone(),
             reproduce: report.reproduce.clone(),
         }]),
     };
     // The position in the report makes the names of repeated steps unique.
     Some(Case {
-        name: format!("step {} #{at}: {text}", step.index),
+        name: format!("step {} #{index}: {text}", step_case.index),
         seconds: 0.0,
-        line: step.line.max(1),
+        line: step_case.line.max(1),
         outcome,
     })
 }
 
-fn checkers(report: &RunReport) -> Case {
+fn checkers_case(report: &RunReport) -> Case {
     let failed = report.verdict == Verdict::Violation;
     let outcome = if failed {
-        let mut failures: Vec<Failure> = report.violations.iter().map(|v| violation(report, v)).collect();
+        let mut failures: Vec<Failure> =
+            report.violations.iter().map(|v| violation_failure(report, v)).collect();
         if failures.is_empty() {
             // A violation that `finally` expects was not found.
-            failures.push(whole(report));
+            failures.push(verdict_failure(report));
         }
         Outcome::Failed(failures)
     } else {
@@ -154,38 +155,38 @@ fn checkers(report: &RunReport) -> Case {
     Case { name: "checkers".to_owned(), seconds: report.wall_seconds, line: 1, outcome }
 }
 
-fn violation(report: &RunReport, found: &ViolationReport) -> Failure {
-    let promised = match (&found.reason, found.promised) {
+fn violation_failure(report: &RunReport, finding: &ViolationReport) -> Failure {
+    let qualifier = match (&finding.reason, finding.guaranteed) {
         (_, true) => ", a guarantee of this configuration".to_owned(),
         (Some(reason), _) => format!(" ({reason})"),
         (None, _) => String::new(),
     };
     Failure {
-        rule: found.name.clone(),
+        rule: finding.name.clone(),
         error: false,
-        line: line_at(report, found.at_seconds),
-        message: format!("{} on {}{promised}", found.name, found.subject),
-        detail: found.explanation.clone(),
+        line: line_at(report, finding.at_seconds),
+        message: format!("{} on {}{qualifier}", finding.name, finding.subject),
+        detail: finding.explanation.clone(),
         reproduce: report.reproduce.clone(),
     }
 }
 
-fn end(report: &RunReport) -> Case {
+fn verdict_case(report: &RunReport) -> Case {
     let outcome = match report.verdict {
         Verdict::Pass => Outcome::Passed,
-        _ => Outcome::Failed(vec![whole(report)]),
+        _ => Outcome::Failed(vec![verdict_failure(report)]),
     };
     Case { name: "the end".to_owned(), seconds: 0.0, line: 1, outcome }
 }
 
-fn whole(report: &RunReport) -> Failure {
-    let why = report.why.clone().unwrap_or_default();
+fn verdict_failure(report: &RunReport) -> Failure {
+    let reason = report.reason.clone().unwrap_or_default();
     Failure {
-        rule: report.verdict.word().to_owned(),
+        rule: report.verdict.name().to_owned(),
         error: matches!(report.verdict, Verdict::Crash | Verdict::Nondeterministic),
-        line: place(report),
-        message: format!("{}: {}", report.verdict.word(), why.lines().next().unwrap_or_default()),
-        detail: why,
+        line: failure_line(report),
+        message: format!("{}: {}", report.verdict.name(), reason.lines().next().unwrap_or_default()),
+        detail: reason,
         reproduce: report.reproduce.clone(),
     }
 }

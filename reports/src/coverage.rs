@@ -70,7 +70,7 @@ impl Sketch {
     pub fn to_text(&self) -> String {
         let digit = |n: usize| char::from(DIGITS[n & 63]);
         let full = self.ranks.iter().enumerate().filter(|(_, rank)| **rank > 0);
-        full.flat_map(|(at, rank)| [digit(at >> 6), digit(at), digit(usize::from(*rank))]).collect()
+        full.flat_map(|(index, rank)| [digit(index >> 6), digit(index), digit(usize::from(*rank))]).collect()
     }
 
     /// Parses the output of [`Sketch::to_text`].
@@ -98,25 +98,25 @@ mod tests {
         z ^ (z >> 31)
     }
 
-    fn of(range: std::ops::Range<u64>) -> Sketch {
+    fn sketch_of(range: std::ops::Range<u64>) -> Sketch {
         let mut sketch = Sketch::default();
         range.for_each(|n| sketch.add(hash(n)));
         sketch
     }
 
     #[test]
-    fn the_count_is_near() {
+    fn count_is_within_the_error_bound() {
         for n in [0, 1, 5, 50, 1_000, 20_000, 300_000] {
-            let count = of(0..n).count() as f64;
+            let count = sketch_of(0..n).count() as f64;
             assert!((count - n as f64).abs() <= 1.0 + n as f64 * 0.05, "{n}: {count}");
         }
     }
 
     #[test]
-    fn parts_merge_to_the_whole_and_texts_read_back() {
-        let whole = of(0..5_000);
-        let mut parts = of(3_000..5_000);
-        parts.merge(&of(0..3_500));
+    fn sketches_merge_and_round_trip_as_text() {
+        let whole = sketch_of(0..5_000);
+        let mut parts = sketch_of(3_000..5_000);
+        parts.merge(&sketch_of(0..3_500));
         assert_eq!(parts, whole);
         assert_eq!(Sketch::parse(&whole.to_text()), Some(whole));
         assert_eq!(Sketch::parse(""), Some(Sketch::default()));

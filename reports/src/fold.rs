@@ -4,7 +4,7 @@
 use crate::{TimelineEntry, Tone};
 
 /// Minimum number of similar lines that are folded.
-const MANY: usize = 4;
+const MIN_FOLDED: usize = 4;
 /// Number of lines that are shown of a folded group.
 const SHOWN: usize = 2;
 
@@ -19,35 +19,35 @@ pub enum Line<'a> {
 /// Returns the lines to print for a timeline.
 pub fn lines(timeline: &[TimelineEntry]) -> Vec<Line<'_>> {
     let together = |a: &TimelineEntry, b: &TimelineEntry| {
-        told(a) && told(b) && a.who == b.who && (a.at_seconds - b.at_seconds).abs() < 0.0005
+        is_event(a) && is_event(b) && a.actor == b.actor && (a.at_seconds - b.at_seconds).abs() < 0.0005
     };
-    timeline.chunk_by(together).flat_map(folded).collect()
+    timeline.chunk_by(together).flat_map(fold_block).collect()
 }
 
 /// True if the entry is an event, as opposed to a step, a note or command output.
-fn told(entry: &TimelineEntry) -> bool {
+fn is_event(entry: &TimelineEntry) -> bool {
     matches!(entry.tone, Tone::Plain | Tone::Good | Tone::Bad)
 }
 
 /// Folds the entries of one node at one instant, grouping similar ones.
-fn folded(block: &[TimelineEntry]) -> Vec<Line<'_>> {
+fn fold_block(block: &[TimelineEntry]) -> Vec<Line<'_>> {
     let mut kinds: Vec<(String, Vec<&TimelineEntry>)> = Vec::new();
     for entry in block {
-        let shape = shape(&entry.text);
-        match kinds.iter_mut().find(|(known, _)| *known == shape) {
-            Some((_, alike)) => alike.push(entry),
-            None => kinds.push((shape, vec![entry])),
+        let template = template(&entry.text);
+        match kinds.iter_mut().find(|(known, _)| *known == template) {
+            Some((_, similar)) => similar.push(entry),
+            None => kinds.push((template, vec![entry])),
         }
     }
-    if kinds.iter().all(|(_, alike)| alike.len() < MANY) {
+    if kinds.iter().all(|(_, similar)| similar.len() < MIN_FOLDED) {
         return block.iter().map(Line::Entry).collect();
     }
     let mut lines = Vec::new();
-    for (_, alike) in kinds {
-        let shown = if alike.len() < MANY { alike.len() } else { SHOWN };
-        lines.extend(alike[..shown].iter().map(|entry| Line::Entry(entry)));
-        if shown < alike.len() {
-            lines.push(Line::More(alike.len() - shown, alike[shown]));
+    for (_, similar) in kinds {
+        let shown = if similar.len() < MIN_FOLDED { similar.len() } else { SHOWN };
+        lines.extend(similar[..shown].iter().map(|entry| Line::Entry(entry)));
+        if shown < similar.len() {
+            lines.push(Line::More(similar.len() - shown, similar[shown]));
         }
     }
     lines
@@ -55,15 +55,15 @@ fn folded(block: &[TimelineEntry]) -> Vec<Line<'_>> {
 
 /// Returns `text` with its numbers masked. Lines with the same template differ only in partitions, nodes and
 /// offsets.
-fn shape(text: &str) -> String {
-    let mut shape = String::with_capacity(text.len());
+fn template(text: &str) -> String {
+    let mut template = String::with_capacity(text.len());
     for c in text.chars() {
         let c = if c.is_ascii_digit() || c == ',' { '#' } else { c };
-        if c != '#' || !shape.ends_with('#') {
-            shape.push(c);
+        if c != '#' || !template.ends_with('#') {
+            template.push(c);
         }
     }
-    shape
+    template
 }
 
 #[cfg(test)]
@@ -71,11 +71,11 @@ mod tests {
     use super::*;
 
     fn entry(at_seconds: f64, text: &str, tone: Tone) -> TimelineEntry {
-        TimelineEntry { at_seconds, who: "controller-101".to_owned(), text: text.to_owned(), tone }
+        TimelineEntry { at_seconds, actor: "controller-101".to_owned(), text: text.to_owned(), tone }
     }
 
     #[test]
-    fn forty_partitions_that_lose_their_leader_are_three_lines() {
+    fn forty_leader_changes_fold_to_three_lines() {
         let mut timeline = vec![entry(1.0, "broker-1 fenced: its session expired", Tone::Bad)];
         timeline.extend((0..40).map(|p| {
             entry(1.0, &format!("orders-{p}: ISR 1,2,3 -> {},3 (broker fenced)", p % 2), Tone::Bad)
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_lines_and_what_commands_print_stay_in_their_order() {
+    fn short_groups_and_command_output_keep_their_order() {
         let mut timeline: Vec<_> = (0..3).map(|p| entry(1.0, &format!("orders-{p} a"), Tone::Bad)).collect();
         timeline.insert(1, entry(1.0, "something else", Tone::Good));
         timeline.extend((0..9).map(|p| entry(1.0, &format!("orders {p}"), Tone::Output)));

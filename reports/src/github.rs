@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use crate::ci::{Outcome, Suite};
-use crate::plain::shown;
+use crate::plain::sanitize;
 
 /// Returns one `::error` command per failure.
 pub fn annotations(suite: &Suite) -> String {
@@ -12,9 +12,9 @@ pub fn annotations(suite: &Suite) -> String {
     for case in &suite.cases {
         let Outcome::Failed(failures) = &case.outcome else { continue };
         for failure in failures {
-            let (file, title) = (property(&suite.file), property(&failure.message));
+            let (file, title) = (escape_property(&suite.file), escape_property(&failure.message));
             let text = failure.text();
-            let text = data(if text.is_empty() { &failure.message } else { &text });
+            let text = escape_data(if text.is_empty() { &failure.message } else { &text });
             let _ = writeln!(lines, "::error file={file},line={},title={title}::{text}", failure.line);
         }
     }
@@ -22,19 +22,19 @@ pub fn annotations(suite: &Suite) -> String {
 }
 
 /// Escapes the message after the second `::`, as GitHub's toolkit does.
-fn data(text: &str) -> String {
-    shown(text).replace('%', "%25").replace('\n', "%0A")
+fn escape_data(text: &str) -> String {
+    sanitize(text).replace('%', "%25").replace('\n', "%0A")
 }
 
 /// Escapes the value of a property before the second `::`.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_line_each() {
+    fn one_annotation_per_failure() {
         let text = super::annotations(&crate::ci::example());
         assert_eq!(text.lines().count(), 2);
         assert_eq!(
@@ -43,7 +43,7 @@ mod tests {
                 "::error file=scenarios/a.json,line=12,title=lost-write on purchases-0::shop-7 <&> was acknowledged.%0ANobody found it: 100 %25.%0AReproduce with: highwater run a.json --seed 7"
             )
         );
-        assert_eq!(super::property("a: b, c"), "a%3A b%2C c");
-        assert_eq!(super::property("a\r\n::b\u{1b}[2J"), "a%0A%3A%3Ab␛[2J");
+        assert_eq!(super::escape_property("a: b, c"), "a%3A b%2C c");
+        assert_eq!(super::escape_property("a\r\n::b\u{1b}[2J"), "a%0A%3A%3Ab␛[2J");
     }
 }

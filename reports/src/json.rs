@@ -181,8 +181,8 @@ impl<'a> Document<'a> {
             variant: report.variant.as_deref(),
             seed: report.seed,
             digest: simulated.then_some(&report.digest),
-            verdict: report.verdict.word(),
-            why: report.why.as_deref(),
+            verdict: report.verdict.name(),
+            why: report.reason.as_deref(),
             virtual_seconds: round(report.virtual_seconds, 3),
             wall_seconds: round(report.wall_seconds, 4),
             events: report.events,
@@ -219,19 +219,19 @@ fn step(step: &StepReport) -> Step<'_> {
 }
 
 fn violation(violation: &ViolationReport) -> Violation<'_> {
-    let events = violation.story.as_ref().map(|story| {
+    let events = violation.analysis.as_ref().map(|story| {
         let events = story.rows.iter().map(|row| KeyEvent {
             at_seconds: round(row.at_seconds, 3),
-            who: &row.who,
+            who: &row.actor,
             event: &row.event,
             offsets: &row.offsets,
         });
         events.collect()
     });
-    let remedy = violation.story.as_ref().and_then(|story| story.remedy.as_ref());
+    let remedy = violation.analysis.as_ref().and_then(|story| story.remedy.as_ref());
     Violation {
         name: &violation.name,
-        promised: violation.promised,
+        promised: violation.guaranteed,
         reason: violation.reason.as_deref(),
         evidence: violation.evidence.as_deref(),
         at_seconds: round(violation.at_seconds, 3),

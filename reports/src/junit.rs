@@ -5,12 +5,12 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::ci::{Case, Outcome, Suite};
-use crate::plain::{line, shown};
+use crate::plain::{sanitize, sanitize_line};
 
 /// Serializes the suite as a JUnit XML document.
 pub fn document(suite: &Suite) -> String {
     let mut report = Report::new("highwater");
-    let mut tests = TestSuite::new(line(&suite.name));
+    let mut tests = TestSuite::new(sanitize_line(&suite.name));
     tests.set_time(duration(suite.seconds));
     tests.add_test_cases(suite.cases.iter().map(|c| case(suite, c)));
     report.add_test_suite(tests);
@@ -24,9 +24,9 @@ fn duration(seconds: f64) -> Duration {
 fn case(suite: &Suite, case: &Case) -> TestCase {
     let status = match &case.outcome {
         Outcome::Passed => TestCaseStatus::success(),
-        Outcome::Skipped(why) => {
+        Outcome::Skipped(reason) => {
             let mut status = TestCaseStatus::skipped();
-            status.set_message(line(why));
+            status.set_message(sanitize_line(reason));
             status
         }
         Outcome::Failed(failures) => {
@@ -34,19 +34,19 @@ fn case(suite: &Suite, case: &Case) -> TestCase {
             let kind = if error { NonSuccessKind::Error } else { NonSuccessKind::Failure };
             let mut status = TestCaseStatus::non_success(kind);
             if let Some(first) = failures.first() {
-                status.set_type(line(&first.rule)).set_message(line(&first.message));
+                status.set_type(sanitize_line(&first.rule)).set_message(sanitize_line(&first.message));
             }
             let texts: Vec<String> = failures
                 .iter()
                 .map(|f| format!("{}:{}: {}\n{}", suite.file, f.line, f.message, f.text()))
                 .collect();
             // Characters that XML forbids would be dropped, so they are made visible instead.
-            status.set_description(shown(&texts.join("\n\n")));
+            status.set_description(sanitize(&texts.join("\n\n")));
             status
         }
     };
-    let mut test = TestCase::new(line(&case.name), status);
-    test.set_classname(line(&suite.name)).set_time(duration(case.seconds));
+    let mut test = TestCase::new(sanitize_line(&case.name), status);
+    test.set_classname(sanitize_line(&suite.name)).set_time(duration(case.seconds));
     test
 }
 
@@ -55,7 +55,7 @@ mod tests {
     use crate::ci::Outcome;
 
     #[test]
-    fn no_character_is_lost_and_none_is_forbidden() {
+    fn control_characters_are_escaped() {
         let mut suite = crate::ci::example();
         suite.name = "a\tb".to_owned();
         let Outcome::Failed(failures) = &mut suite.cases[1].outcome else { panic!() };
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_suite() {
+    fn suite_serializes_to_junit_xml() {
         let text = super::document(&crate::ci::example());
         for part in [
             r#"<testsuite name="a" tests="3" skipped="1" errors="1" failures="0""#,

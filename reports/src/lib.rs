@@ -55,7 +55,7 @@ impl Verdict {
     ];
 
     /// Returns the verdict's name in the JSON document.
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Verdict::Pass => "pass",
             Verdict::Expectation => "expectation",
@@ -96,7 +96,7 @@ pub struct RunReport {
     pub verdict: Verdict,
     /// The reason for a verdict other than `pass`, unless a violation explains it. One sentence or a few
     /// lines.
-    pub why: Option<String>,
+    pub reason: Option<String>,
     /// Virtual duration of the run.
     pub virtual_seconds: f64,
     /// Wall-clock duration of the run.
@@ -184,7 +184,7 @@ pub struct ViolationReport {
     /// Name of the checker.
     pub name: String,
     /// True if the configuration guarantees that this cannot happen.
-    pub promised: bool,
+    pub guaranteed: bool,
     /// The exemption, if the guarantee does not apply.
     pub reason: Option<String>,
     /// The events that show `reason` for the first of the records, as sentences.
@@ -198,24 +198,24 @@ pub struct ViolationReport {
     /// Number of occurrences of this kind on this subject.
     pub count: u64,
     /// The key events and a remedy, if the violation was analyzed.
-    pub story: Option<StoryReport>,
+    pub analysis: Option<ExplanationReport>,
 }
 
 /// The explanation of a violation.
 #[derive(Clone, Debug, PartialEq, Default)]
-pub struct StoryReport {
+pub struct ExplanationReport {
     /// The key events in chronological order.
-    pub rows: Vec<StoryRow>,
+    pub rows: Vec<KeyEventRow>,
     /// A change that would have prevented the violation.
     pub remedy: Option<RemedyReport>,
 }
 
 /// A key event in the explanation of a violation.
 #[derive(Clone, Debug, PartialEq, Default)]
-pub struct StoryRow {
+pub struct KeyEventRow {
     pub at_seconds: f64,
     /// The node or client concerned.
-    pub who: String,
+    pub actor: String,
     pub event: String,
     /// The offsets concerned; empty if there are none.
     pub offsets: String,
@@ -290,7 +290,7 @@ pub struct GroupReport {
 pub struct TimelineEntry {
     pub at_seconds: f64,
     /// The source of the entry: a node, a client or a step (`step 3`).
-    pub who: String,
+    pub actor: String,
     pub text: String,
     pub tone: Tone,
 }

@@ -5,33 +5,33 @@
 use std::borrow::Cow;
 
 /// Replaces each character that a terminal would interpret or hide with a visible symbol. Newlines are kept.
-pub fn shown(text: &str) -> Cow<'_, str> {
-    if text.chars().all(|c| sign(c).is_none()) {
+pub fn sanitize(text: &str) -> Cow<'_, str> {
+    if text.chars().all(|c| replacement(c).is_none()) {
         return Cow::Borrowed(text);
     }
-    let mut shown = String::with_capacity(text.len() + 8);
+    let mut sanitize = String::with_capacity(text.len() + 8);
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
-        match sign(c) {
+        match replacement(c) {
             // CRLF becomes LF.
             Some(_) if c == '\r' && chars.peek() == Some(&'\n') => {}
-            Some(sign) => shown.push_str(sign.encode_utf8(&mut [0; 4])),
-            None => shown.push(c),
+            Some(replacement) => sanitize.push_str(replacement.encode_utf8(&mut [0; 4])),
+            None => sanitize.push(c),
         }
     }
-    Cow::Owned(shown)
+    Cow::Owned(sanitize)
 }
 
 /// Like [`sanitize`], but also replaces newlines.
-pub fn line(text: &str) -> Cow<'_, str> {
-    match shown(text) {
+pub fn sanitize_line(text: &str) -> Cow<'_, str> {
+    match sanitize(text) {
         shown if shown.contains('\n') => Cow::Owned(shown.replace('\n', "\u{240a}")),
         shown => shown,
     }
 }
 
 /// Returns the replacement for a character that must not be printed as is.
-fn sign(c: char) -> Option<char> {
+fn replacement(c: char) -> Option<char> {
     match c {
         '\n' => None,
         '\t' => Some(' '),
@@ -47,25 +47,25 @@ fn sign(c: char) -> Option<char> {
 }
 
 /// Defuses GitHub workflow commands by inserting a backslash before a leading `::` and into `##[`.
-pub fn unheard(page: &str) -> Cow<'_, str> {
+pub fn escape_workflow_commands(page: &str) -> Cow<'_, str> {
     if !page.contains("::") && !page.contains("##[") {
         return Cow::Borrowed(page);
     }
-    let mut heard = String::with_capacity(page.len() + 8);
+    let mut escaped = String::with_capacity(page.len() + 8);
     for line in page.split_inclusive('\n') {
-        let begins = text_begins(line);
-        let (before, rest) = line.split_at(begins);
-        heard.push_str(before);
+        let start = text_start(line);
+        let (before, rest) = line.split_at(start);
+        escaped.push_str(before);
         if rest.starts_with("::") {
-            heard.push('\\');
+            escaped.push('\\');
         }
-        heard.push_str(&rest.replace("##[", "##\\["));
+        escaped.push_str(&rest.replace("##[", "##\\["));
     }
-    Cow::Owned(heard)
+    Cow::Owned(escaped)
 }
 
 /// Returns the offset of a line's text after leading whitespace and ANSI styles.
-fn text_begins(line: &str) -> usize {
+fn text_start(line: &str) -> usize {
     let mut rest = line;
     loop {
         rest = rest.trim_start();
@@ -74,7 +74,7 @@ fn text_begins(line: &str) -> usize {
             style[end..].strip_prefix('m')
         });
         match style {
-            Some(behind) => rest = behind,
+            Some(after) => rest = after,
             None => return line.len() - rest.len(),
         }
     }
@@ -85,27 +85,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_terminal_obeys_is_shown() {
+    fn control_characters_are_made_visible() {
         for (text, want) in [
             ("plain – ä 漢\nnext", "plain – ä 漢\nnext"),
             ("done \u{1b}[2J\u{1b}[H", "done ␛[2J␛[H"),
             ("a\tb\r\nc\rd\u{7}\u{7f}", "a b\nc␍d␇␡"),
             ("\u{9b}2J \u{202e}txt.exe\u{202c}", "\u{fffd}2J \u{fffd}txt.exe\u{fffd}"),
         ] {
-            assert_eq!(shown(text), want);
+            assert_eq!(sanitize(text), want);
         }
-        assert_eq!(line("a\nb"), "a␊b");
+        assert_eq!(sanitize_line("a\nb"), "a␊b");
     }
 
     #[test]
-    fn no_line_is_a_command_of_github() {
+    fn workflow_commands_are_escaped() {
         for (page, want) in [
             ("a::b\nIPv6 is ::1\n", "a::b\nIPv6 is ::1\n"),
             ("::warning::low", "\\::warning::low"),
             ("x\n  \u{1b}[1;31m ::stop-commands::x\n", "x\n  \u{1b}[1;31m \\::stop-commands::x\n"),
             ("told ##[error]no ##[x]\n", "told ##\\[error]no ##\\[x]\n"),
         ] {
-            assert_eq!(unheard(page), want);
+            assert_eq!(escape_workflow_commands(page), want);
         }
     }
 }

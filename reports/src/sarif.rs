@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::ci::{Failure, Outcome, Suite};
-use crate::plain::shown;
+use crate::plain::sanitize;
 
 /// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure.
 pub fn document(suite: &Suite, version: &str) -> Value {
@@ -46,7 +46,7 @@ fn result(suite: &Suite, failure: &Failure) -> Value {
     json!({
         "ruleId": failure.rule,
         "level": "error",
-        "message": { "text": shown(&format!("{}\n{}", failure.message, failure.text())) },
+        "message": { "text": sanitize(&format!("{}\n{}", failure.message, failure.text())) },
         "locations": [{
             "physicalLocation": {
                 "artifactLocation": { "uri": uri(&suite.file) },
@@ -65,15 +65,15 @@ fn uri(path: &str) -> String {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn rules_and_results() {
+    fn document_has_rules_and_results() {
         let document = super::document(&crate::ci::example(), "0.1.0");
         let run = &document["runs"][0];
         assert_eq!(run["tool"]["driver"]["rules"].as_array().unwrap().len(), 1);
         assert_eq!(run["results"].as_array().unwrap().len(), 2);
         assert_eq!(run["results"][0]["ruleId"], "lost-write");
-        let place = &run["results"][0]["locations"][0]["physicalLocation"];
-        assert_eq!(place["artifactLocation"]["uri"], "scenarios/a.json");
-        assert_eq!(place["region"]["startLine"], 12);
+        let location = &run["results"][0]["locations"][0]["physicalLocation"];
+        assert_eq!(location["artifactLocation"]["uri"], "scenarios/a.json");
+        assert_eq!(location["region"]["startLine"], 12);
         assert_eq!(super::uri("a b/ä.json"), "a%20b/%C3%A4.json");
     }
 }

@@ -16,25 +16,25 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Maximum share of a run's time that all checkers together may take.
 const BUDGET: f64 = 0.25;
 /// Number of chaos seeds to sum over, since each seed has a different cluster and different faults.
-const CHAOTIC: u64 = 8;
+const CHAOS_SEEDS: u64 = 8;
 
 /// Returns the name, scenario, seeds and number of repetitions of each benchmark case.
 fn cases() -> Vec<(&'static str, Scenario, Vec<u64>, usize)> {
     let scenario = |path: &str, variant| {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(path);
-        let sheet = load(&path).expect("a scenario of this repository");
-        sheet.variant(variant).expect("one of its variants")
+        let file = load(&path).expect("a scenario of this repository");
+        file.variant(variant).expect("one of its variants")
     };
     let failover = "bench/reference-failover.json";
     vec![
         ("failover", scenario(failover, None), vec![7], 12),
         ("failover, keys", scenario(failover, Some("keys")), vec![7], 12),
-        ("minutes of chaos", scenario("chaos/everything.json", None), (1..=CHAOTIC).collect(), 4),
+        ("minutes of chaos", scenario("chaos/everything.json", None), (1..=CHAOS_SEEDS).collect(), 4),
     ]
 }
 
 /// Returns the best time of a run with all checkers, and with none.
-fn measure(scenario: &Scenario, seed: u64, repeated: usize) -> (Duration, Duration) {
+fn measure(scenario: &Scenario, seed: u64, repetitions: usize) -> (Duration, Duration) {
     let timed = |checked: bool| {
         let options = RunOptions { skip_checkers: !checked, ..RunOptions::of_seed(seed) };
         let start = cpu_time::ProcessTime::now();
@@ -42,7 +42,7 @@ fn measure(scenario: &Scenario, seed: u64, repeated: usize) -> (Duration, Durati
         (start.elapsed(), outcome.trail.end)
     };
     let (mut with, mut without) = (Duration::MAX, Duration::MAX);
-    for _ in 0..repeated {
+    for _ in 0..repetitions {
         let ((a, first), (b, second)) = (timed(true), timed(false));
         assert_eq!(first, second, "checkers change nothing");
         (with, without) = (with.min(a), without.min(b));
@@ -52,17 +52,17 @@ fn measure(scenario: &Scenario, seed: u64, repeated: usize) -> (Duration, Durati
 
 fn main() {
     println!("{:<22}{:>12}{:>12}{:>10}", "", "checked ms", "without ms", "share");
-    let mut held = true;
-    for (name, scenario, seeds, repeated) in cases() {
+    let mut within_budget = true;
+    for (name, scenario, seeds, repetitions) in cases() {
         let (mut with, mut without) = (Duration::ZERO, Duration::ZERO);
         for seed in seeds {
-            let (a, b) = measure(&scenario, seed, repeated);
+            let (a, b) = measure(&scenario, seed, repetitions);
             (with, without) = (with + a, without + b);
         }
         let share = 1.0 - without.as_secs_f64() / with.as_secs_f64();
-        held &= share <= BUDGET;
+        within_budget &= share <= BUDGET;
         let ms = |taken: Duration| taken.as_secs_f64() * 1e3;
         println!("{name:<22}{:>12.1}{:>12.1}{:>9.1}%", ms(with), ms(without), share * 100.0);
     }
-    assert!(held, "all checkers together take more than {:.0} % of a run", BUDGET * 100.0);
+    assert!(within_budget, "all checkers together take more than {:.0} % of a run", BUDGET * 100.0);
 }

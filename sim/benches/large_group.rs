@@ -14,7 +14,7 @@ use sim::runner::build;
 use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::load;
 use sim::world;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -26,18 +26,18 @@ const STEADY: Nanos = Nanos::from_secs(20);
 const REBALANCED: Nanos = Nanos::from_secs(60);
 
 /// Returns the CPU time used by this process.
-fn processor_time() -> Duration {
+fn cpu_time() -> Duration {
     cpu_time::ProcessTime::now().as_duration()
 }
 
 /// Runs for `span`, and returns the duration of the longest step and the number of steps.
-fn longest(stage: &mut world::Stage, span: Nanos) -> Result<(Duration, u64), RunFailure> {
-    let until = stage.world().now() + span;
+fn longest(sim: &mut world::Simulation, span: Nanos) -> Result<(Duration, u64), RunFailure> {
+    let until = sim.world().now() + span;
     let (mut longest, mut steps) = (Duration::ZERO, 0);
-    while stage.world().next_at().is_some_and(|next| next <= until) {
-        let start = processor_time();
-        stage.step()?;
-        longest = longest.max(processor_time().saturating_sub(start));
+    while sim.world().next_at().is_some_and(|next| next <= until) {
+        let start = cpu_time();
+        sim.step()?;
+        longest = longest.max(cpu_time().saturating_sub(start));
         steps += 1;
     }
     Ok((longest, steps))
@@ -45,25 +45,25 @@ fn longest(stage: &mut world::Stage, span: Nanos) -> Result<(Duration, u64), Run
 
 fn measure(variant: Option<&str>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/bench/large-group.json");
-    let sheet = load(&path).expect("a scenario of this repository");
-    let scenario = Arc::new(sheet.variant(variant).expect("one of its variants"));
-    let mut player = ScenarioRunner::new(scenario.clone(), SEED);
+    let file = load(&path).expect("a scenario of this repository");
+    let scenario = Arc::new(file.variant(variant).expect("one of its variants"));
+    let mut runner = ScenarioRunner::new(scenario.clone(), SEED);
     let world = build::world(&scenario, SEED).expect("it can be built");
-    let (_, measured) = world::run_in(world::Runtime::Plain, world, async move |stage| {
-        player.begin(stage).await?;
-        let first = longest(stage, STEADY)?;
-        let member = stage.world().proc("billing.1").expect("it runs");
-        stage.kill(member).await.expect("it runs");
-        let second = longest(stage, REBALANCED)?;
+    let (_, measured) = world::run_in(world::Runtime::Plain, world, async move |sim| {
+        runner.begin(sim).await?;
+        let first = longest(sim, STEADY)?;
+        let member = sim.world().proc("billing.1").expect("it runs");
+        sim.kill(member).await.expect("it runs");
+        let second = longest(sim, REBALANCED)?;
         Ok::<_, RunFailure>((first, second))
     })
     .expect("the world runs");
     let (first, second) = measured.expect("nothing stops it");
-    for (what, (longest, steps)) in [("joining", first), ("after a death", second)] {
+    for (label, (longest, steps)) in [("joining", first), ("after a death", second)] {
         let ms = longest.as_secs_f64() * 1e3;
-        let name = format!("{} {what}, longest of {steps} steps", variant.unwrap_or("range"));
-        let held = if ms <= 50.0 { "held" } else { "NOT HELD" };
-        println!("{name:60} {ms:9.2} ms   <= 50   {held}");
+        let name = format!("{} {label}, longest of {steps} steps", variant.unwrap_or("range"));
+        let within_budget = if ms <= 50.0 { "held" } else { "NOT HELD" };
+        println!("{name:60} {ms:9.2} ms   <= 50   {within_budget}");
     }
 }
 

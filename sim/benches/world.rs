@@ -12,9 +12,11 @@ use std::sync::Arc;
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use bytes::Bytes;
-use sim::world::{Between, Machine, MachineMaker, Make, ProcSpec, SimTime, WorkCost, World, WorldSpec, run};
+use sim::world::{
+    Between, Machine, MachineFactory, ProcSpec, ProcessFactory, SimTime, WorkCost, World, WorldSpec, run,
+};
 use wire::Rope;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -25,14 +27,14 @@ const FRAMES: u64 = 2_000_000;
 
 /// Replies to each frame with a prebuilt frame.
 #[derive(Clone)]
-struct Player {
+struct PingPong {
     frame: Rope,
     /// Peer to connect to; `None` on the accepting side.
     to: Option<Endpoint>,
-    begun: bool,
+    started: bool,
 }
 
-impl Machine for Player {
+impl Machine for PingPong {
     fn handle(&mut self, _: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
         match input {
             Input::Frame { conn, frame } => {
@@ -40,7 +42,7 @@ impl Machine for Player {
                 out.items.push(Output::Send { conn, frame: self.frame.clone() });
             }
             Input::Timer => {
-                self.begun = true;
+                self.started = true;
                 let conn = out.next_conn();
                 let to = self.to.clone().expect("only the connecting side has a timer");
                 out.items.push(Output::Connect { conn, to });
@@ -57,7 +59,7 @@ impl Machine for Player {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (self.to.is_some() && !self.begun).then_some(Instant(1_000_000))
+        (self.to.is_some() && !self.started).then_some(Instant(1_000_000))
     }
 
     fn listeners(&self) -> Vec<(u16, Listener)> {
@@ -90,26 +92,26 @@ fn world(payload: usize, cost: WorkCost) -> f64 {
     for pair in 0..PAIRS {
         for side in 0..2 {
             let to = (side == 1).then(|| Endpoint::new(format!("server-{pair}"), 9092));
-            let player = Player { frame: frame.clone(), to, begun: false };
-            let make: MachineMaker = Arc::new(move |_| player.box_clone());
+            let player = PingPong { frame: frame.clone(), to, started: false };
+            let make: MachineFactory = Arc::new(move |_| player.box_clone());
             let name = format!("{}-{pair}", ["server", "client"][side]);
             procs.push(world.add_proc(ProcSpec {
                 host: name.clone(),
                 name,
                 start: Between::exactly(Nanos::ZERO),
                 cost,
-                make: Make::Machine(make),
+                factory: ProcessFactory::Machine(make),
             }));
         }
     }
     let mut frames = 0;
     let taken = nanos(|| {
-        let (world, ()) = run(world, async move |stage| {
+        let (world, ()) = run(world, async move |sim| {
             for proc in procs {
-                stage.start(proc).await.expect("the process has not been started yet");
+                sim.start(proc).await.expect("the process has not been started yet");
             }
-            while stage.world().counts().frames < FRAMES {
-                stage.step().expect("the processes exchange frames forever");
+            while sim.world().counts().frames < FRAMES {
+                sim.step().expect("the processes exchange frames forever");
             }
         })
         .expect("the simulation does not fail");
@@ -125,8 +127,8 @@ fn bare_heap(pending: u64) -> f64 {
     let mut random = 88_172_645_463_325_252u64;
     let taken = nanos(|| {
         for seq in pending..pending + FRAMES {
-            let Reverse((at, what)) = heap.pop().expect("every pop is followed by a push");
-            black_box(what);
+            let Reverse((at, payload)) = heap.pop().expect("every pop is followed by a push");
+            black_box(payload);
             random ^= random << 13;
             random ^= random >> 7;
             random ^= random << 17;
@@ -148,9 +150,9 @@ fn main() {
         ("frame of 16 KiB", |_| world(16_384, WorkCost::NODE)),
     ];
     // `cargo bench … -- "100 B"` runs only the cases whose names contain that text.
-    let wanted = std::env::args().skip(1).find(|arg| !arg.starts_with('-')).unwrap_or_default();
+    let filter = std::env::args().skip(1).find(|arg| !arg.starts_with('-')).unwrap_or_default();
     let mut heap = None;
-    for (name, measure) in cases.into_iter().filter(|(name, _)| name.contains(&wanted)) {
+    for (name, measure) in cases.into_iter().filter(|(name, _)| name.contains(&filter)) {
         let best = (0..3).map(|_| measure(pending)).fold(f64::MAX, f64::min);
         let heap = *heap.get_or_insert(best);
         println!("{name:36} {best:8.1} ns  {:5.1} × the first", best / heap);

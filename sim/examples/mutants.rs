@@ -18,7 +18,8 @@ fn main() -> ExitCode {
     let mut silence = None;
     let mut args = std::env::args().skip(1);
     while let Some(arg) = args.next() {
-        let mut number = || args.next().and_then(|n| n.parse::<f64>().ok()).expect("the option is followed by a number");
+        let mut number =
+            || args.next().and_then(|n| n.parse::<f64>().ok()).expect("the option is followed by a number");
         match arg.as_str() {
             "--budget" => budget = number(),
             "--jobs" => jobs = number() as usize,
@@ -29,26 +30,28 @@ fn main() -> ExitCode {
     }
     if let Some(seeds) = silence {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let loud = hunt::silence(&names, seeds, jobs);
-        loud.iter().for_each(|line| println!("{line}"));
-        println!("{} runs reported a violation without a mutant", loud.len());
-        return ExitCode::from(u8::from(!loud.is_empty()));
+        let false_alarms = hunt::false_alarms(&names, seeds, jobs);
+        false_alarms.iter().for_each(|line| println!("{line}"));
+        println!("{} runs reported a violation without a mutant", false_alarms.len());
+        return ExitCode::from(u8::from(!false_alarms.is_empty()));
     }
-    let wanted = Mutant::all().filter(|m| match names.is_empty() {
+    let selected = Mutant::all().filter(|m| match names.is_empty() {
         true => hunt::unproven(*m).is_none(),
         false => names.iter().any(|n| n == m.name()),
     });
     let mut missed = 0;
     let mut found = Vec::new();
-    for mutant in wanted {
+    for mutant in selected {
         let hunt = Hunt { mutant: Some(mutant), budget_seconds: budget, jobs };
         let result = hunt::explore(&hunt);
-        println!("{}", result.line());
+        println!("{}", result.summary());
         missed += usize::from(result.caught.is_none());
         found.push(result);
     }
     if write {
-        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate directory is inside the workspace");
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
+            .parent()
+            .expect("the crate directory is inside the workspace");
         std::fs::write(root.join("docs/mutants.md"), hunt::document(&found))
             .expect("docs/mutants.md can be written");
     }

@@ -20,8 +20,8 @@ fn main() {
         None => 1,
     };
     let path = args.first().expect("the first argument is a scenario file");
-    let sheet = load(Path::new(path)).expect("the scenario file is valid");
-    let scenario = sheet.variant(args.get(1).map(String::as_str)).expect("the scenario has this variant");
+    let file = load(Path::new(path)).expect("the scenario file is valid");
+    let scenario = file.variant(args.get(1).map(String::as_str)).expect("the scenario has this variant");
     let outcome = run(&scenario, &RunOptions::of_seed(seed)).expect("the scenario can be run");
-    println!("{} {} frames {}", outcome.report.verdict.word(), outcome.report.frames, outcome.report.digest);
+    println!("{} {} frames {}", outcome.report.verdict.name(), outcome.report.frames, outcome.report.digest);
 }

@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_have_one_name() {
+    fn checker_names_are_unique() {
         let mut names: Vec<&str> = Checker::ALL.iter().map(|checker| checker.name()).collect();
         names.sort_unstable();
         names.dedup();

@@ -25,7 +25,7 @@ pub struct Coverage {
     /// Addresses of names that are already in the set. This cache pays off because most events are of a few
     /// kinds.
     recent: [usize; RECENT],
-    things: BTreeMap<u64, u64>,
+    components: BTreeMap<u64, u64>,
     state: u64,
 }
 
@@ -34,7 +34,7 @@ impl Default for Coverage {
         Coverage {
             reached: coverage::Coverage::default(),
             recent: [0; RECENT],
-            things: BTreeMap::new(),
+            components: BTreeMap::new(),
             state: 0,
         }
     }
@@ -56,7 +56,7 @@ impl Coverage {
     }
 
     #[inline(always)]
-    pub(crate) fn kind(&mut self, name: &'static str) {
+    pub(crate) fn record_kind(&mut self, name: &'static str) {
         let address = name.as_ptr() as usize;
         let slot = &mut self.recent[(address >> 2) % RECENT];
         if *slot != address {
@@ -66,55 +66,57 @@ impl Coverage {
     }
 
     /// Sets one component of the state, and records the new state if it changed.
-    fn thing(&mut self, key: u64, value: u64) {
+    fn set_component(&mut self, key: u64, value: u64) {
         let new = xxh3_64(&[key.to_le_bytes(), value.to_le_bytes()].concat());
-        let old = self.things.insert(key, new).unwrap_or(0);
+        let old = self.components.insert(key, new).unwrap_or(0);
         if old != new {
             self.state ^= old ^ new;
             self.reached.states.add(xxh3_64(&self.state.to_le_bytes()));
         }
     }
 
-    pub fn node(&mut self, id: i32, event: &Event) {
-        self.kind(event.into());
-        let of = |what: &str, id: i32| xxh3_64(format!("{what} {id}").as_bytes());
-        let named = |what: &str, name: &str| xxh3_64(format!("{what} {name}").as_bytes());
+    pub fn on_node_event(&mut self, id: i32, event: &Event) {
+        self.record_kind(event.into());
+        let key_by_id = |label: &str, id: i32| xxh3_64(format!("{label} {id}").as_bytes());
+        let key_by_name = |label: &str, name: &str| xxh3_64(format!("{label} {name}").as_bytes());
         match event {
             Event::PartitionChanged { partition, after, .. } if !partition.topic.starts_with("__") => {
                 let key =
                     xxh3_64(format!("partition {}-{}", partition.topic, partition.partition).as_bytes());
                 let leader = u64::from(after.leader.cast_unsigned());
                 let sizes = [after.isr.len(), after.elr.len(), after.replicas.len()];
-                self.thing(key, sizes.iter().fold(leader, |value, n| value << 8 | *n as u64));
+                self.set_component(key, sizes.iter().fold(leader, |value, n| value << 8 | *n as u64));
             }
             Event::RaftRoleChanged { role, leader, .. } => {
                 let leader = leader.map_or(0, |id| u64::from(id.cast_unsigned()) + 1);
-                self.thing(of("raft", id), leader << 8 | *role as u64);
+                self.set_component(key_by_id("raft", id), leader << 8 | *role as u64);
             }
-            Event::BrokerFenced { broker, .. } => self.thing(of("fenced", *broker), 1),
-            Event::BrokerUnfenced { broker } => self.thing(of("fenced", *broker), 0),
-            Event::LogDirOffline { dir, .. } => self.thing(named("directory", dir) ^ of("of", id), 1),
+            Event::BrokerFenced { broker, .. } => self.set_component(key_by_id("fenced", *broker), 1),
+            Event::BrokerUnfenced { broker } => self.set_component(key_by_id("fenced", *broker), 0),
+            Event::LogDirOffline { dir, .. } => {
+                self.set_component(key_by_name("directory", dir) ^ key_by_id("of", id), 1)
+            }
             Event::GroupStateChanged { group, to, .. } => {
-                self.thing(named("group", group), xxh3_64(to.as_bytes()))
+                self.set_component(key_by_name("group", group), xxh3_64(to.as_bytes()))
             }
             Event::GroupAssigned { group, members, .. } => {
-                self.thing(named("members", group), members.len() as u64);
+                self.set_component(key_by_name("members", group), members.len() as u64);
             }
             Event::TransactionStateChanged { transactional_id, to, .. } => {
-                self.thing(named("transaction", transactional_id), xxh3_64(to.as_bytes()));
+                self.set_component(key_by_name("transaction", transactional_id), xxh3_64(to.as_bytes()));
             }
             _ => {}
         }
     }
 
-    pub fn client(&mut self, event: &ClientEvent) {
-        self.kind(event.into());
+    pub fn on_client_event(&mut self, event: &ClientEvent) {
+        self.record_kind(event.into());
     }
 
     /// Records the start or exit of a process.
-    pub fn process(&mut self, name: &str, event: &ProcEvent) {
+    pub fn on_process_event(&mut self, name: &str, event: &ProcEvent) {
         let up = u64::from(matches!(event, ProcEvent::Started { .. }));
-        self.thing(xxh3_64(format!("process {name}").as_bytes()), up);
+        self.set_component(xxh3_64(format!("process {name}").as_bytes()), up);
     }
 }
 
@@ -127,13 +129,13 @@ mod tests {
     }
 
     #[test]
-    fn a_state_that_comes_again_counts_once() {
+    fn recurring_state_is_counted_once() {
         let mut coverage = Coverage::default();
         for _ in 0..5 {
-            coverage.node(101, &fenced(1));
-            coverage.node(101, &fenced(2));
-            coverage.node(101, &Event::BrokerUnfenced { broker: 2 });
-            coverage.node(101, &Event::BrokerUnfenced { broker: 1 });
+            coverage.on_node_event(101, &fenced(1));
+            coverage.on_node_event(101, &fenced(2));
+            coverage.on_node_event(101, &Event::BrokerUnfenced { broker: 2 });
+            coverage.on_node_event(101, &Event::BrokerUnfenced { broker: 1 });
         }
         let wanted = ["BrokerFenced".to_owned(), "LogTruncated".to_owned()];
         let report = coverage.report(&wanted);
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_those_of_the_events() {
+    fn kinds_are_the_event_names() {
         assert!(kinds().contains(&"LogTruncated") && kinds().contains(&"GroupJoined"));
         let name: &'static str = (&fenced(1)).into();
         assert_eq!(name, "BrokerFenced");

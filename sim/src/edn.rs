@@ -8,10 +8,10 @@
 use std::fmt::Write;
 use std::ops::Range;
 
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
 /// Maximum nesting depth of forms. Real input, whether handwritten or generated, stays far below it.
-pub const DEEPEST: usize = 64;
+pub const MAX_DEPTH: usize = 64;
 
 /// A form with its source span.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,14 +86,14 @@ fn clip(text: &str) -> String {
 #[derive(Clone, Debug)]
 pub struct Forms<'t> {
     text: &'t str,
-    at: usize,
+    pos: usize,
     /// Nesting depth at `pos`.
     depth: usize,
 }
 
 /// The terminator of a sequence of forms.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum End {
+enum Terminator {
     Text,
     Bracket(u8),
 }
@@ -101,30 +101,30 @@ enum End {
 impl<'t> Forms<'t> {
     pub fn new(text: &'t str) -> Forms<'t> {
         // Skip the byte order mark that some editors write.
-        let at = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
-        Forms { text, at, depth: 0 }
+        let pos = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
+        Forms { text, pos, depth: 0 }
     }
 
     /// Returns the next form, or `None` at the end of the text.
-    pub fn next_form(&mut self) -> Result<Option<Node<'t>>, Problem> {
-        self.form_before(End::Text)
+    pub fn next_form(&mut self) -> Result<Option<Node<'t>>, Diagnostic> {
+        self.form_before(Terminator::Text)
     }
 
     /// Enters the vector that starts here, if there is one. [`Forms::next_in_vector`] then yields its
     /// elements.
     pub fn enter_vector(&mut self) -> bool {
         self.skip_space();
-        let begins = self.byte() == Some(b'[');
-        if begins {
-            self.at += 1;
+        let is_vector = self.byte() == Some(b'[');
+        if is_vector {
+            self.pos += 1;
             self.depth += 1;
         }
-        begins
+        is_vector
     }
 
     /// Returns the next element of the entered vector, or `None` at its end.
-    pub fn next_in_vector(&mut self) -> Result<Option<Node<'t>>, Problem> {
-        let next = self.form_before(End::Bracket(b']'))?;
+    pub fn next_in_vector(&mut self) -> Result<Option<Node<'t>>, Diagnostic> {
+        let next = self.form_before(Terminator::Bracket(b']'))?;
         if next.is_none() {
             self.depth -= 1;
         }
@@ -132,17 +132,17 @@ impl<'t> Forms<'t> {
     }
 
     fn byte(&self) -> Option<u8> {
-        self.text.as_bytes().get(self.at).copied()
+        self.text.as_bytes().get(self.pos).copied()
     }
 
     /// Skips whitespace, commas and comments.
     fn skip_space(&mut self) {
         while let Some(byte) = self.byte() {
             match byte {
-                b' ' | b'\t' | b'\n' | b'\r' | 0x0c | b',' => self.at += 1,
+                b' ' | b'\t' | b'\n' | b'\r' | 0x0c | b',' => self.pos += 1,
                 b';' => {
-                    let rest = &self.text[self.at..];
-                    self.at += rest.find('\n').unwrap_or(rest.len());
+                    let rest = &self.text[self.pos..];
+                    self.pos += rest.find('\n').unwrap_or(rest.len());
                 }
                 _ => break,
             }
@@ -150,25 +150,25 @@ impl<'t> Forms<'t> {
     }
 
     /// Returns the next form, or consumes the terminator `end` and returns `None`.
-    fn form_before(&mut self, end: End) -> Result<Option<Node<'t>>, Problem> {
+    fn form_before(&mut self, end: Terminator) -> Result<Option<Node<'t>>, Diagnostic> {
         loop {
             self.skip_space();
-            let start = self.at;
+            let start = self.pos;
             let Some(byte) = self.byte() else {
                 return match end {
-                    End::Text => Ok(None),
-                    End::Bracket(close) => Err(Problem::new(
+                    Terminator::Text => Ok(None),
+                    Terminator::Bracket(close) => Err(Diagnostic::new(
                         start..start,
                         format!("the text ends here, expected {}", char::from(close)),
                     )),
                 };
             };
-            if end == End::Bracket(byte) {
-                self.at += 1;
+            if end == Terminator::Bracket(byte) {
+                self.pos += 1;
                 return Ok(None);
             }
-            if self.text[self.at..].starts_with("#_") {
-                self.at += 2;
+            if self.text[self.pos..].starts_with("#_") {
+                self.pos += 2;
                 self.discard(start)?;
                 continue;
             }
@@ -177,10 +177,10 @@ impl<'t> Forms<'t> {
     }
 
     /// Skips the form that a `#_` at `start` discards.
-    fn discard(&mut self, start: usize) -> Result<(), Problem> {
-        self.nested(start, |forms| match forms.form_before(End::Text)? {
+    fn discard(&mut self, start: usize) -> Result<(), Diagnostic> {
+        self.nested(start, |forms| match forms.form_before(Terminator::Text)? {
             Some(_) => Ok(()),
-            None => Err(Problem::new(start..start + 2, "#_ discards the next form, but there is none")),
+            None => Err(Diagnostic::new(start..start + 2, "#_ discards the next form, but there is none")),
         })
     }
 
@@ -188,11 +188,11 @@ impl<'t> Forms<'t> {
     fn nested<T>(
         &mut self,
         start: usize,
-        inner: impl FnOnce(&mut Self) -> Result<T, Problem>,
-    ) -> Result<T, Problem> {
-        if self.depth >= DEEPEST {
-            let text = format!("forms are nested more than {DEEPEST} deep here");
-            return Err(Problem::new(start..start + 1, text));
+        inner: impl FnOnce(&mut Self) -> Result<T, Diagnostic>,
+    ) -> Result<T, Diagnostic> {
+        if self.depth >= MAX_DEPTH {
+            let text = format!("forms are nested more than {MAX_DEPTH} deep here");
+            return Err(Diagnostic::new(start..start + 1, text));
         }
         self.depth += 1;
         let result = inner(self);
@@ -201,8 +201,8 @@ impl<'t> Forms<'t> {
     }
 
     /// Parses the form at the current position, whose first byte is `byte`.
-    fn form(&mut self, byte: u8) -> Result<Node<'t>, Problem> {
-        let start = self.at;
+    fn form(&mut self, byte: u8) -> Result<Node<'t>, Diagnostic> {
+        let start = self.pos;
         let form = match byte {
             b'(' => Form::List(self.collection(1, b')')?),
             b'[' => Form::Vector(self.collection(1, b']')?),
@@ -212,21 +212,21 @@ impl<'t> Forms<'t> {
             b'\\' => self.character()?,
             b')' | b']' | b'}' => {
                 let text = format!("found {}, but no bracket is open that it could close", char::from(byte));
-                return Err(Problem::new(start..start + 1, text));
+                return Err(Diagnostic::new(start..start + 1, text));
             }
             _ => self.atom()?,
         };
-        Ok(Node { span: start..self.at, form })
+        Ok(Node { span: start..self.pos, form })
     }
 
     /// Parses the forms between brackets. The opening bracket is `open` bytes long.
-    fn collection(&mut self, open: usize, close: u8) -> Result<Vec<Node<'t>>, Problem> {
-        let start = self.at;
-        self.at += open;
+    fn collection(&mut self, open: usize, close: u8) -> Result<Vec<Node<'t>>, Diagnostic> {
+        let start = self.pos;
+        self.pos += open;
         self.nested(start, |forms| {
             let mut all = Vec::new();
             while let Some(node) =
-                forms.form_before(End::Bracket(close)).map_err(|p| opened_at(p, forms.text, start))?
+                forms.form_before(Terminator::Bracket(close)).map_err(|p| opened_at(p, forms.text, start))?
             {
                 all.push(node);
             }
@@ -234,14 +234,14 @@ impl<'t> Forms<'t> {
         })
     }
 
-    fn map(&mut self) -> Result<Form<'t>, Problem> {
+    fn map(&mut self) -> Result<Form<'t>, Diagnostic> {
         let all = self.collection(1, b'}')?;
         let mut pairs = Vec::with_capacity(all.len() / 2);
         let mut all = all.into_iter();
         while let Some(key) = all.next() {
             let Some(value) = all.next() else {
                 let text = format!("a map needs a value for each key, but {} has none", key.form.describe());
-                return Err(Problem::new(key.span, text));
+                return Err(Diagnostic::new(key.span, text));
             };
             pairs.push((key, value));
         }
@@ -249,90 +249,90 @@ impl<'t> Forms<'t> {
     }
 
     /// Parses a form that starts with `#`.
-    fn dispatch(&mut self) -> Result<Form<'t>, Problem> {
-        let start = self.at;
+    fn dispatch(&mut self) -> Result<Form<'t>, Diagnostic> {
+        let start = self.pos;
         match self.text.as_bytes().get(start + 1) {
             Some(b'{') => Ok(Form::Set(self.collection(2, b'}')?)),
             Some(b'#') => {
-                self.at += 2;
+                self.pos += 2;
                 let name = self.token();
                 match name {
-                    "Inf" | "-Inf" | "NaN" => Ok(Form::Number(&self.text[start..self.at])),
+                    "Inf" | "-Inf" | "NaN" => Ok(Form::Number(&self.text[start..self.pos])),
                     _ => {
                         let text = format!("##{} is not a number in EDN", clip(name));
-                        Err(Problem::new(start..self.at, text))
+                        Err(Diagnostic::new(start..self.pos, text))
                     }
                 }
             }
             _ => {
-                self.at += 1;
+                self.pos += 1;
                 let tag = self.token();
                 if !tag.starts_with(|c: char| c.is_alphabetic()) {
                     let text = "found #, expected #{, #_, ## or a tag";
-                    return Err(Problem::new(start..start + 1, text));
+                    return Err(Diagnostic::new(start..start + 1, text));
                 }
-                let inner = self.nested(start, |forms| forms.form_before(End::Text))?;
+                let inner = self.nested(start, |forms| forms.form_before(Terminator::Text))?;
                 let Some(inner) = inner else {
                     let text = format!("no form follows the tag #{}", clip(tag));
-                    return Err(Problem::new(start..self.at, text));
+                    return Err(Diagnostic::new(start..self.pos, text));
                 };
                 Ok(Form::Tagged(tag, Box::new(inner)))
             }
         }
     }
 
-    fn string(&mut self) -> Result<Form<'t>, Problem> {
-        let start = self.at;
+    fn string(&mut self) -> Result<Form<'t>, Diagnostic> {
+        let start = self.pos;
         let bytes = self.text.as_bytes();
-        let mut at = start + 1;
+        let mut pos = start + 1;
         loop {
-            match bytes.get(at) {
+            match bytes.get(pos) {
                 None => {
-                    return Err(Problem::new(start..start + 1, "a string begins here, but it never ends"));
+                    return Err(Diagnostic::new(start..start + 1, "a string begins here, but it never ends"));
                 }
                 Some(b'"') => break,
-                Some(b'\\') => at += 2,
-                Some(_) => at += 1,
+                Some(b'\\') => pos += 2,
+                Some(_) => pos += 1,
             }
         }
-        self.at = at + 1;
-        Ok(Form::Text(&self.text[start + 1..at]))
+        self.pos = pos + 1;
+        Ok(Form::Text(&self.text[start + 1..pos]))
     }
 
-    fn character(&mut self) -> Result<Form<'t>, Problem> {
-        let start = self.at;
-        self.at += 1;
-        let Some(first) = self.text[self.at..].chars().next().filter(|c| !c.is_whitespace()) else {
-            return Err(Problem::new(start..start + 1, "found \\, expected a character after it"));
+    fn character(&mut self) -> Result<Form<'t>, Diagnostic> {
+        let start = self.pos;
+        self.pos += 1;
+        let Some(first) = self.text[self.pos..].chars().next().filter(|c| !c.is_whitespace()) else {
+            return Err(Diagnostic::new(start..start + 1, "found \\, expected a character after it"));
         };
-        self.at += first.len_utf8();
+        self.pos += first.len_utf8();
         if first.is_alphanumeric() {
             self.token();
         }
-        Ok(Form::Character(&self.text[start + 1..self.at]))
+        Ok(Form::Character(&self.text[start + 1..self.pos]))
     }
 
     /// Consumes the characters up to the next delimiter.
     fn token(&mut self) -> &'t str {
         let ends = |c: char| c.is_whitespace() || ",;\"()[]{}\\".contains(c);
-        let rest = &self.text[self.at..];
+        let rest = &self.text[self.pos..];
         let token = &rest[..rest.find(ends).unwrap_or(rest.len())];
-        self.at += token.len();
+        self.pos += token.len();
         token
     }
 
     /// Parses a number, a keyword or a symbol.
-    fn atom(&mut self) -> Result<Form<'t>, Problem> {
-        let start = self.at;
+    fn atom(&mut self) -> Result<Form<'t>, Diagnostic> {
+        let start = self.pos;
         let token = self.token();
         if token.is_empty() {
             let found = self.text[start..].chars().next().map_or(String::new(), |c| c.to_string());
             let text = format!("found {found:?}, expected a form");
-            return Err(Problem::new(start..start + found.len(), text));
+            return Err(Diagnostic::new(start..start + found.len(), text));
         }
         if let Some(name) = token.strip_prefix(':') {
             return match name {
-                "" => Err(Problem::new(start..self.at, "found :, expected a keyword such as :poll")),
+                "" => Err(Diagnostic::new(start..self.pos, "found :, expected a keyword such as :poll")),
                 name => Ok(Form::Keyword(name)),
             };
         }
@@ -348,28 +348,28 @@ impl<'t> Forms<'t> {
         })
     }
 
-    fn number(&self, start: usize, token: &'t str) -> Result<Form<'t>, Problem> {
-        let whole = token.strip_suffix('N').unwrap_or(token);
-        let whole = whole.strip_prefix('+').unwrap_or(whole);
-        if let Ok(number) = whole.parse::<i64>() {
+    fn number(&self, start: usize, token: &'t str) -> Result<Form<'t>, Diagnostic> {
+        let integer = token.strip_suffix('N').unwrap_or(token);
+        let integer = integer.strip_prefix('+').unwrap_or(integer);
+        if let Ok(number) = integer.parse::<i64>() {
             return Ok(Form::Integer(number));
         }
         let is_number = |c: char| c.is_ascii_digit() || "+-.eEMNxX/rR".contains(c) || c.is_ascii_hexdigit();
         if token.chars().all(is_number) {
             return Ok(Form::Number(token));
         }
-        Err(Problem::new(start..self.at, format!("found {}, expected a number", clip(token))))
+        Err(Diagnostic::new(start..self.pos, format!("found {}, expected a number", clip(token))))
     }
 }
 
 /// Adds the line of the opening bracket to an error about an unexpected end of the text.
-fn opened_at(problem: Problem, text: &str, start: usize) -> Problem {
-    if problem.help.is_some() || problem.span.start < text.len() {
-        return problem;
+fn opened_at(diagnostic: Diagnostic, text: &str, start: usize) -> Diagnostic {
+    if diagnostic.help.is_some() || diagnostic.span.start < text.len() {
+        return diagnostic;
     }
     let line = text[..start].matches('\n').count() + 1;
     let open = text[start..].chars().next().unwrap_or(' ');
-    problem.help(format!("{open} on line {line} is still open"))
+    diagnostic.help(format!("{open} on line {line} is still open"))
 }
 
 #[cfg(test)]
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_form_is_read() {
+    fn parses_every_kind_of_form() {
         for (text, form) in [
             ("nil", Form::Nil),
             (" ,true;c\n", Form::Bool(true)),
@@ -413,8 +413,8 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_told_with_its_place() {
-        for (text, span, told) in [
+    fn syntax_errors_have_a_message_and_a_span() {
+        for (text, span, message) in [
             ("[1 2", 4..4, "the text ends here, expected ]"),
             ("[1 }", 3..4, "found }, but no bracket is open that it could close"),
             ("{:a}", 1..3, "a map needs a value for each key, but :a has none"),
@@ -427,20 +427,20 @@ mod tests {
             (":", 0..1, "found :, expected a keyword such as :poll"),
             ("\\", 0..1, "found \\, expected a character after it"),
         ] {
-            let problem = Forms::new(text).next_form().unwrap_err();
-            assert_eq!((problem.span, problem.text.as_str()), (span, told), "{text}");
+            let diagnostic = Forms::new(text).next_form().unwrap_err();
+            assert_eq!((diagnostic.span, diagnostic.text.as_str()), (span, message), "{text}");
         }
-        let problem = Forms::new("[\n{:a [1\n").next_form().unwrap_err();
-        assert_eq!(problem.help.as_deref(), Some("[ on line 2 is still open"));
+        let diagnostic = Forms::new("[\n{:a [1\n").next_form().unwrap_err();
+        assert_eq!(diagnostic.help.as_deref(), Some("[ on line 2 is still open"));
     }
 
     #[test]
-    fn no_depth_exhausts_the_stack() {
+    fn deep_nesting_does_not_overflow_the_stack() {
         for open in ["[", "(", "{", "#{", "#_", "#t ", "{[", "#_ [#t "] {
-            let problem = Forms::new(&open.repeat(100_000)).next_form().unwrap_err();
-            assert!(problem.text.contains("more than 64 deep"), "{open}: {}", problem.text);
+            let diagnostic = Forms::new(&open.repeat(100_000)).next_form().unwrap_err();
+            assert!(diagnostic.text.contains("more than 64 deep"), "{open}: {}", diagnostic.text);
         }
-        let text = format!("{}{}", "[".repeat(DEEPEST), "]".repeat(DEEPEST));
+        let text = format!("{}{}", "[".repeat(MAX_DEPTH), "]".repeat(MAX_DEPTH));
         assert!(Forms::new(&text).next_form().is_ok());
     }
 
@@ -456,7 +456,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(text in r#"[ \[\]{}()#_:;"\\0-9a-zN.+-/,é\n]{0,60}"#) {
+        fn arbitrary_input_does_not_panic(text in r#"[ \[\]{}()#_:;"\\0-9a-zN.+-/,é\n]{0,60}"#) {
             let mut forms = Forms::new(&text);
             let entered = forms.enter_vector();
             loop {
@@ -464,8 +464,8 @@ mod tests {
                 match next {
                     Ok(Some(node)) => prop_assert!(text.get(node.span).is_some()),
                     Ok(None) => break,
-                    Err(problem) => {
-                        prop_assert!(text.get(problem.span).is_some());
+                    Err(diagnostic) => {
+                        prop_assert!(text.get(diagnostic.span).is_some());
                         break;
                     }
                 }

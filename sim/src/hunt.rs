@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use reports::{RunReport, Verdict};
 
 use crate::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
-use crate::mutants::{Mutant, addition};
+use crate::mutants::{Mutant, add_override};
 use crate::runner::{self, RunOptions};
 use crate::scenario::{self, Scenario};
 
@@ -24,7 +24,7 @@ pub const SCENARIOS: [&str; 8] =
 const STRICT: [&str; 2] = ["replication", "transactions"];
 
 /// Subject prefix of the one topic that may lose records in those scenarios (`acks=1` and unclean elections).
-const SCRAP: &str = "scrap-";
+const LOSSY_PREFIX: &str = "scrap-";
 
 /// The target and the budget of a search.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +48,7 @@ pub struct Caught {
 
 /// The result of a search.
 #[derive(Clone, Debug)]
-pub struct Result {
+pub struct HuntResult {
     pub mutant: Option<Mutant>,
     /// The run in which an expected checker fired, if any.
     pub caught: Option<Caught>,
@@ -60,9 +60,9 @@ pub struct Result {
     pub found: BTreeMap<String, (u64, &'static str, u64)>,
 }
 
-impl Result {
+impl HuntResult {
     /// Returns a one-line summary.
-    pub fn line(&self) -> String {
+    pub fn summary(&self) -> String {
         let name = self.mutant.map_or("(none)", Mutant::name);
         let caught = match &self.caught {
             Some(c) => format!("{} in {} seed {}", c.checker, c.scenario, c.seed),
@@ -79,16 +79,18 @@ impl Result {
 
 /// Returns the path of an exploration scenario.
 pub fn path(name: &str) -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate's directory is inside the workspace");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the crate's directory is inside the workspace");
     root.join(format!("scenarios/explore/{name}.json"))
 }
 
 /// Loads an exploration scenario, optionally with a mutant.
 pub fn scenario(name: &str, mutant: Option<Mutant>) -> Scenario {
-    let sheet = scenario::load(&path(name)).expect("the scenarios in scenarios/explore are valid");
+    let file = scenario::load(&path(name)).expect("the scenarios in scenarios/explore are valid");
     let names: Vec<String> = mutant.iter().map(|m| m.name().to_owned()).collect();
-    let changes: Vec<String> = addition(&[], &names).into_iter().collect();
-    sheet.with_overrides(None, &changes).expect("the name of an existing mutant is a valid override")
+    let changes: Vec<String> = add_override(&[], &names).into_iter().collect();
+    file.with_overrides(None, &changes).expect("the name of an existing mutant is a valid override")
 }
 
 /// Runs one seed. Returns the names of the checkers with non-exempt findings, and of any other kind of
@@ -97,18 +99,19 @@ pub fn findings(scenario: &Scenario, seed: u64) -> Vec<String> {
     let options = RunOptions::of_seed(seed);
     match runner::run(scenario, &options) {
         Ok(outcome) => names(&outcome.report, STRICT.contains(&scenario.name.as_str())),
-        Err(why) => vec![format!("error: {why}")],
+        Err(reason) => vec![format!("error: {reason}")],
     }
 }
 
 fn names(report: &RunReport, strict: bool) -> Vec<String> {
     // In a strict scenario, an unclean election is no exemption, because the configuration rules it out.
-    let counts = report.violations.iter().filter(|v| v.promised || strict && !v.subject.starts_with(SCRAP));
+    let counts =
+        report.violations.iter().filter(|v| v.guaranteed || strict && !v.subject.starts_with(LOSSY_PREFIX));
     let mut names: Vec<String> = counts.map(|v| v.name.clone()).collect();
     match report.verdict {
         Verdict::Crash => names.push("assertion".to_owned()),
         Verdict::Liveness => names.push("liveness".to_owned()),
-        Verdict::Expectation => names.push(format!("step: {}", report.why.as_deref().unwrap_or(""))),
+        Verdict::Expectation => names.push(format!("step: {}", report.reason.as_deref().unwrap_or(""))),
         Verdict::Pass | Verdict::Violation | Verdict::Nondeterministic | Verdict::Interrupted => {}
     }
     names.sort();
@@ -122,31 +125,31 @@ pub fn entry(mutant: Mutant) -> Option<&'static Entry> {
 }
 
 /// Sweeps the scenarios in turn until an expected checker fires or the budget is spent.
-pub fn explore(hunt: &Hunt) -> Result {
+pub fn explore(hunt: &Hunt) -> HuntResult {
     let entry = hunt.mutant.and_then(entry);
     let scenarios: Vec<(&'static str, Scenario)> =
         SCENARIOS.iter().map(|name| (*name, scenario(name, hunt.mutant))).collect();
-    let taken = runner::stopwatch();
+    let elapsed = runner::stopwatch();
     // `first` is the number of the first run that caught the mutant. Earlier runs are still awaited, so the
     // result does not depend on thread timing.
     let (next, runs, first) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(u64::MAX));
-    let all = Mutex::new((BTreeMap::new(), BTreeMap::new()));
+    let results = Mutex::new((BTreeMap::new(), BTreeMap::new()));
     let work = || {
         loop {
             let n = next.fetch_add(1, Ordering::SeqCst);
-            if n > first.load(Ordering::SeqCst) || taken() >= hunt.budget_seconds {
+            if n > first.load(Ordering::SeqCst) || elapsed() >= hunt.budget_seconds {
                 return;
             }
             let (name, scenario) = &scenarios[(n % scenarios.len() as u64) as usize];
             let seed = n / scenarios.len() as u64 + 1;
             let found = findings(scenario, seed);
             runs.fetch_add(1, Ordering::SeqCst);
-            let mut all = all.lock().expect("no worker panics while holding the results lock");
+            let mut results = results.lock().expect("no worker panics while holding the results lock");
             for checker in found {
-                all.1.entry(checker.clone()).or_insert((0, *name, seed)).0 += 1;
+                results.1.entry(checker.clone()).or_insert((0, *name, seed)).0 += 1;
                 if entry.is_some_and(|e| e.is_caught_by(&checker)) {
                     first.fetch_min(n, Ordering::SeqCst);
-                    all.0.entry(n).or_insert(Caught { checker, scenario: name, seed });
+                    results.0.entry(n).or_insert(Caught { checker, scenario: name, seed });
                 }
             }
         }
@@ -156,17 +159,18 @@ pub fn explore(hunt: &Hunt) -> Result {
             scope.spawn(work);
         }
     });
-    let (mut caught, found): (BTreeMap<u64, Caught>, _) = all.into_inner().expect("no worker panicked while holding the results lock");
+    let (mut caught, found): (BTreeMap<u64, Caught>, _) =
+        results.into_inner().expect("no worker panicked while holding the results lock");
     let caught = caught.pop_first().map(|(_, caught)| caught);
-    Result { mutant: hunt.mutant, caught, runs: runs.into_inner(), seconds: taken(), found }
+    HuntResult { mutant: hunt.mutant, caught, runs: runs.into_inner(), seconds: elapsed(), found }
 }
 
 /// Runs the named scenarios (all, if `names` is empty) without a mutant for the seeds 1 to `seeds`. Returns
 /// their findings, which should be none.
-pub fn silence(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
+pub fn false_alarms(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
     let wanted = SCENARIOS.into_iter().filter(|name| names.is_empty() || names.contains(name));
     let scenarios: Vec<(&'static str, Scenario)> = wanted.map(|name| (name, scenario(name, None))).collect();
-    let (next, loud) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
+    let (next, alarms) = (AtomicU64::new(0), Mutex::new(BTreeMap::new()));
     let work = || {
         loop {
             let n = next.fetch_add(1, Ordering::SeqCst);
@@ -177,7 +181,10 @@ pub fn silence(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
             let (name, scenario) = &scenarios[at as usize];
             let found = findings(scenario, seed);
             if !found.is_empty() {
-                loud.lock().expect("no worker panics while holding the results lock").insert((at, seed), (*name, found));
+                alarms
+                    .lock()
+                    .expect("no worker panics while holding the results lock")
+                    .insert((at, seed), (*name, found));
             }
         }
     };
@@ -186,17 +193,17 @@ pub fn silence(names: &[&str], seeds: u64, jobs: usize) -> Vec<String> {
             scope.spawn(work);
         }
     });
-    let loud = loud.into_inner().expect("no worker panicked while holding the results lock");
-    loud.into_iter().map(|((_, seed), (name, found))| format!("{name} seed {seed}: {found:?}")).collect()
+    let alarms = alarms.into_inner().expect("no worker panicked while holding the results lock");
+    alarms.into_iter().map(|((_, seed), (name, found))| format!("{name} seed {seed}: {found:?}")).collect()
 }
 
 /// Returns the reason why no checker is required to catch a mutant, if there is one.
 pub fn unproven(mutant: Mutant) -> Option<&'static str> {
-    UNPROVEN.iter().find(|(name, _)| *name == mutant.name()).map(|(_, why)| *why)
+    UNPROVEN.iter().find(|(name, _)| *name == mutant.name()).map(|(_, reason)| *reason)
 }
 
 /// Renders `docs/mutants.md`.
-pub fn document(results: &[Result]) -> String {
+pub fn document(results: &[HuntResult]) -> String {
     let mut text = String::from(HEAD);
     for result in results {
         let Some(mutant) = result.mutant.filter(|mutant| unproven(*mutant).is_none()) else { continue };
@@ -207,7 +214,7 @@ pub fn document(results: &[Result]) -> String {
         text.push_str(&format!(
             "| `{}` | {} | {} | {checker} | {run} | {} | {:.1} |\n",
             mutant.name(),
-            mutant.story(),
+            mutant.description(),
             mutant.origin(),
             result.runs,
             result.seconds
@@ -215,11 +222,11 @@ pub fn document(results: &[Result]) -> String {
     }
     text.push_str(UNPROVEN_HEAD);
     for mutant in Mutant::all() {
-        let Some(why) = unproven(mutant) else { continue };
+        let Some(reason) = unproven(mutant) else { continue };
         text.push_str(&format!(
-            "| `{}` | {} | {} | {why} |\n",
+            "| `{}` | {} | {} | {reason} |\n",
             mutant.name(),
-            mutant.story(),
+            mutant.description(),
             mutant.origin()
         ));
     }

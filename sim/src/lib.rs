@@ -6,6 +6,7 @@
 mod checker_names;
 pub mod checkers;
 pub mod coverage;
+pub mod diagnostic;
 pub mod edn;
 pub mod explain;
 pub mod explore;
@@ -13,7 +14,6 @@ pub mod film;
 #[cfg(feature = "mutants")]
 pub mod hunt;
 pub mod mutants;
-pub mod problem;
 pub mod runner;
 pub mod scenario;
 pub mod shrink;

@@ -14,7 +14,7 @@ use wire::sorted::{SortedMap, SortedSet};
 const ROWS: usize = 58;
 
 /// JSON pointers at which a twin may differ, in addition to settings, mutants and controllers.
-const OTHERWISE: [(&str, &str); 11] = [
+const ALLOWED_DIFFERENCES: [(&str, &str); 11] = [
     ("A08", "/steps/0/command"),
     ("A16", "/steps/6"),
     ("A21", "/steps/0/command"),
@@ -44,7 +44,7 @@ fn files() -> SortedSet<String> {
 }
 
 /// Returns the rows of the tables in README.md, keyed by their first cell.
-fn told() -> SortedMap<String, Vec<String>> {
+fn catalogue() -> SortedMap<String, Vec<String>> {
     let text = std::fs::read_to_string(folder().join("README.md")).unwrap();
     let cells = |line: &str| -> Vec<String> {
         line.trim().trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect()
@@ -60,18 +60,18 @@ fn read(name: &str) -> Value {
 }
 
 #[test]
-fn every_row_is_shown_with_its_twin_or_has_a_reason() {
-    let (files, told) = (files(), told());
+fn every_row_has_a_scenario_and_twin_or_a_reason() {
+    let (files, catalogue) = (files(), catalogue());
     for id in ids() {
-        let row = told.get(&id).unwrap_or_else(|| panic!("README.md does not tell of {id}"));
+        let row = catalogue.get(&id).unwrap_or_else(|| panic!("README.md does not tell of {id}"));
         let shown = files.contains(&id);
         assert_eq!(shown, files.contains(&format!("{id}-repaired")), "{id}: one of two files is missing");
         // A row with a scenario has six cells; any other row has only a reason.
         assert_eq!(row.len(), if shown { 6 } else { 2 }, "{id} in README.md: {row:?}");
         if shown {
-            let found = wanted_violations(&read(&id));
-            let wanted = if found.is_empty() { "none".to_owned() } else { found.join(", ") };
-            assert_eq!(row[4], wanted, "{id}: the violations in README.md");
+            let found = expected_violations(&read(&id));
+            let expected = if found.is_empty() { "none".to_owned() } else { found.join(", ") };
+            assert_eq!(row[4], expected, "{id}: the violations in README.md");
         }
     }
     let known: SortedSet<String> = ids().flat_map(|id| [id.clone(), format!("{id}-repaired")]).collect();
@@ -79,15 +79,15 @@ fn every_row_is_shown_with_its_twin_or_has_a_reason() {
 }
 
 /// Returns the violations that a scenario's `finally` expects.
-fn wanted_violations(sheet: &Value) -> Vec<String> {
-    let names = sheet["finally"]["violations"].as_array().expect("exactly these: a list of names");
+fn expected_violations(document: &Value) -> Vec<String> {
+    let names = document["finally"]["violations"].as_array().expect("exactly these: a list of names");
     names.iter().map(|name| name.as_str().expect("a name").to_owned()).collect()
 }
 
 /// Strips the parts in which twins naturally differ: texts, expectations, expected command output, and
 /// `finally`.
-fn bare(mut sheet: Value) -> Value {
-    fn bare_steps(steps: &mut Value) {
+fn strip_texts(mut document: Value) -> Value {
+    fn strip_step_texts(steps: &mut Value) {
         for step in steps.as_array_mut().into_iter().flatten() {
             let step = step.as_object_mut().expect("a step is an object");
             if step.contains_key("expect") {
@@ -98,15 +98,15 @@ fn bare(mut sheet: Value) -> Value {
                 step.remove(words);
             }
             if let Some(repeat) = step.get_mut("repeat") {
-                bare_steps(&mut repeat["steps"]);
+                strip_step_texts(&mut repeat["steps"]);
             }
         }
     }
     for text in ["title", "about", "from", "finally"] {
-        sheet.as_object_mut().expect("a scenario is an object").remove(text);
+        document.as_object_mut().expect("a scenario is an object").remove(text);
     }
-    bare_steps(&mut sheet["steps"]);
-    sheet
+    strip_step_texts(&mut document["steps"]);
+    document
 }
 
 /// Collects the JSON pointers at which two values differ.
@@ -130,13 +130,13 @@ fn differences(at: &str, a: &Value, b: &Value, found: &mut Vec<String>) {
 }
 
 #[test]
-fn twins_differ_in_what_prevents_the_anomaly_and_in_nothing_else() {
+fn twins_differ_only_in_what_prevents_the_anomaly() {
     for id in files().iter().filter(|name| !name.ends_with("-repaired")) {
-        let otherwise: Vec<&str> =
-            OTHERWISE.iter().filter(|(of, _)| of == id).map(|(_, pointer)| *pointer).collect();
-        let (mut shows, twin) = (bare(read(id)), bare(read(&format!("{id}-repaired"))));
+        let allowed: Vec<&str> =
+            ALLOWED_DIFFERENCES.iter().filter(|(of, _)| of == id).map(|(_, pointer)| *pointer).collect();
+        let (mut shows, twin) = (strip_texts(read(id)), strip_texts(read(&format!("{id}-repaired"))));
         // A step that the twin does not have.
-        for pointer in &otherwise {
+        for pointer in &allowed {
             let step = pointer.strip_prefix("/steps/").and_then(|step| step.parse::<usize>().ok());
             if let Some(step) = step.filter(|_| {
                 twin["steps"].as_array().unwrap().len() < shows["steps"].as_array().unwrap().len()
@@ -149,7 +149,7 @@ fn twins_differ_in_what_prevents_the_anomaly_and_in_nothing_else() {
         found.retain(|at| {
             let setting = at.contains("/config/") || at.ends_with("/config");
             let version = at.starts_with("/cluster/mutants") || at == "/cluster/controllers";
-            !(setting || version || otherwise.iter().any(|pointer| at.starts_with(pointer)))
+            !(setting || version || allowed.iter().any(|pointer| at.starts_with(pointer)))
         });
         assert_eq!(found, Vec::<String>::new(), "{id} and its twin differ in more than what prevents it");
     }
@@ -164,10 +164,14 @@ const STILL_LOST: [(&str, &[&str]); 2] = [
 ];
 
 #[test]
-fn a_twin_finds_nothing_or_only_the_loss_before() {
+fn twin_expects_no_violation_except_the_underlying_loss() {
     for id in files().iter().filter(|name| !name.ends_with("-repaired")) {
         let lost = STILL_LOST.iter().find(|(of, _)| of == id).map_or(&[][..], |(_, found)| *found);
-        assert_eq!(wanted_violations(&read(&format!("{id}-repaired"))), lost, "{id}-repaired: exactly this");
+        assert_eq!(
+            expected_violations(&read(&format!("{id}-repaired"))),
+            lost,
+            "{id}-repaired: exactly this"
+        );
     }
 }
 
@@ -178,38 +182,38 @@ const WITHOUT_REMEDY: [(&str, &str); 3] =
     [("A04", "ConsistentRead"), ("A04", "inconsistent-offsets"), ("A04", "lost-write")];
 
 /// Runs a file with one seed, and lists what is missing from the explanations of its violations.
-fn untold(name: &str) -> Vec<String> {
-    let sheet = scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
-    let scenario = sheet.variant(None).unwrap_or_else(|e| panic!("{e}"));
+fn explanation_gaps(name: &str) -> Vec<String> {
+    let document = scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
+    let scenario = document.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(7);
     let Outcome { mut report, findings, .. } = runner::run(&scenario, &options).unwrap();
     sim::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
     let mut missing = Vec::new();
     for violation in &report.violations {
         let what = format!("{name}: {} on {}", violation.name, violation.subject);
-        let story = violation.story.as_ref().unwrap_or_else(|| panic!("{what} is not explained"));
+        let explanation = violation.analysis.as_ref().unwrap_or_else(|| panic!("{what} is not explained"));
         // The checker's own row is always present.
-        if story.rows.len() < 2 || violation.explanation.matches(". ").count() < 1 {
+        if explanation.rows.len() < 2 || violation.explanation.matches(". ").count() < 1 {
             missing.push(format!("{what} has no story: {}", violation.explanation));
         }
-        let remedy = story.remedy.as_ref().map(|remedy| remedy.helps);
+        let remedy = explanation.remedy.as_ref().map(|remedy| remedy.helps);
         let excepted = WITHOUT_REMEDY.contains(&(name, violation.name.as_str()));
         if remedy != (!excepted).then_some(Some(true)) {
-            missing.push(format!("{what} has the remedy {:?}", story.remedy));
+            missing.push(format!("{what} has the remedy {:?}", explanation.remedy));
         }
     }
     missing
 }
 
 #[test]
-fn every_violation_has_its_story_and_a_remedy_that_held() {
+fn every_violation_has_an_explanation_and_a_verified_remedy() {
     let shown = files().into_iter().filter(|name| !name.ends_with("-repaired"));
-    let found: Vec<String> = shown.filter(|name| !wanted_violations(&read(name)).is_empty()).collect();
+    let found: Vec<String> = shown.filter(|name| !expected_violations(&read(name)).is_empty()).collect();
     let next = AtomicUsize::new(0);
     let work = || {
         let mut missing = Vec::new();
         while let Some(name) = found.get(next.fetch_add(1, Ordering::SeqCst)) {
-            missing.extend(untold(name));
+            missing.extend(explanation_gaps(name));
         }
         missing
     };
@@ -223,10 +227,11 @@ fn every_violation_has_its_story_and_a_remedy_that_held() {
 /// A run takes 0.1 s in a release build but several seconds in a debug build. This test therefore only loads
 /// the files, and `.ci/run` sweeps them.
 #[test]
-fn every_file_can_be_run() {
+fn every_file_loads() {
     for name in files() {
-        let sheet = scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
-        assert!(sheet.variants.is_empty(), "{name}: a twin is a file of its own");
-        sheet.variant(None).unwrap_or_else(|e| panic!("{e}"));
+        let document =
+            scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
+        assert!(document.variants.is_empty(), "{name}: a twin is a file of its own");
+        document.variant(None).unwrap_or_else(|e| panic!("{e}"));
     }
 }

@@ -18,47 +18,47 @@ fn json(path: &str) -> Value {
 }
 
 fn run(scenario: &Value, seed: u64) -> RunReport {
-    let sheet =
+    let file =
         scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let scenario = sheet.variant(None).unwrap();
+    let scenario = file.variant(None).unwrap();
     let options = RunOptions::of_seed(seed);
     runner::run(&scenario, &options).unwrap().report
 }
 
 /// Returns a run's findings, without the parts that depend on their wording.
-fn found(report: &RunReport) -> Vec<(String, bool, Option<String>)> {
-    report.violations.iter().map(|v| (v.name.clone(), v.promised, v.reason.clone())).collect()
+fn findings_of(report: &RunReport) -> Vec<(String, bool, Option<String>)> {
+    report.violations.iter().map(|v| (v.name.clone(), v.guaranteed, v.reason.clone())).collect()
 }
 
 /// Checks that replacing chaos with its fixed steps gives the same run: the same frames, verdict and
 /// findings, with the same exemptions.
-fn fixed_is_the_same(chaotic: &Value, seed: u64) -> RunReport {
+fn assert_fixed_steps_give_same_run(chaotic: &Value, seed: u64) -> RunReport {
     let drawn = run(chaotic, seed);
     assert!(!drawn.schedule.is_empty(), "seed {seed}: something happens");
-    let fixed = chaos::fixed(&chaos::settled(chaotic, &drawn), &drawn.schedule).unwrap();
+    let fixed = chaos::fixed(&chaos::with_drawn_options(chaotic, &drawn), &drawn.schedule).unwrap();
     let again = run(&fixed, seed);
     assert_eq!(
         (&drawn.digest, drawn.verdict),
         (&again.digest, again.verdict),
         "seed {seed}: {:?}",
-        again.why
+        again.reason
     );
-    assert_eq!(found(&drawn), found(&again), "seed {seed}");
+    assert_eq!(findings_of(&drawn), findings_of(&again), "seed {seed}");
     assert!(again.schedule.is_empty());
     drawn
 }
 
 #[test]
-fn a_fixed_schedule_is_the_same_run() {
+fn fixed_schedule_gives_the_same_run() {
     let small = json("chaos/chaos-small.json");
-    (1..=10).for_each(|seed| drop(fixed_is_the_same(&small, seed)));
-    fixed_is_the_same(&json("chaos/everything.json"), 6);
+    (1..=10).for_each(|seed| drop(assert_fixed_steps_give_same_run(&small, seed)));
+    assert_fixed_steps_give_same_run(&json("chaos/everything.json"), 6);
 }
 
 /// A violation is not exempted although chaos powers off one broker after another. Chaos chose them so that
 /// enough others held the lost data, and the fixed steps record this as `covered`.
 #[test]
-fn what_is_found_under_chaos_is_found_with_fixed_steps() {
+fn fixed_steps_reproduce_the_findings_of_chaos() {
     let mut chaotic = json("chaos/chaos-small.json");
     chaotic["cluster"]["mutants"] = json!(["high-watermark-is-log-end"]);
     // The violation happens after the power losses, which affect more brokers than the guarantee allows to
@@ -70,7 +70,7 @@ fn what_is_found_under_chaos_is_found_with_fixed_steps() {
         (json!("20s"), json!(false), json!({ "power_off": 1, "wipe": 1 }));
     chaotic["steps"].as_array_mut().unwrap().extend([json!({ "start": "shop" }), json!({ "wait": "2s" })]);
     for seed in 1..=2 {
-        let report = fixed_is_the_same(&chaotic, seed);
+        let report = assert_fixed_steps_give_same_run(&chaotic, seed);
         assert_eq!(report.verdict, Verdict::Violation, "seed {seed}");
         let covered = report.schedule.iter().filter(|s| s.step["covered"] == true).count();
         assert!(covered > 2, "seed {seed}: {covered}");
@@ -89,7 +89,7 @@ fn what_is_found_under_chaos_is_found_with_fixed_steps() {
 /// Whether enough other nodes hold the lost data is decided at the time of the loss, regardless of what the
 /// file claims.
 #[test]
-fn a_loss_is_covered_only_by_others_who_have_it() {
+fn loss_is_covered_only_if_other_nodes_hold_the_data() {
     let exempt = |mutants: &[&str], faults: Value| {
         let mut steps = vec![json!({ "wait": "2s" })];
         steps.extend(faults.as_array().unwrap().iter().cloned());
@@ -102,8 +102,8 @@ fn a_loss_is_covered_only_by_others_who_have_it() {
             "steps": steps,
         });
         let report = run(&scenario, 1);
-        assert!(!report.violations.is_empty(), "{:?}", report.why);
-        report.violations.iter().all(|v| !v.promised)
+        assert!(!report.violations.is_empty(), "{:?}", report.reason);
+        report.violations.iter().all(|v| !v.guaranteed)
     };
     let off = |who: Value, covered: bool| json!({ "power_off": who, "unsynced": "lost", "covered": covered });
     let all = json!(["broker-1", "broker-2", "broker-3"]);
@@ -119,11 +119,11 @@ fn a_loss_is_covered_only_by_others_who_have_it() {
 
 /// The kept properties hold at every instant, no guarantee is violated, and the cluster converges.
 #[test]
-fn what_is_kept_is_never_broken() {
+fn kept_properties_are_never_broken() {
     let mut kinds = wire::sorted::SortedSet::new();
     for seed in 1..=8 {
         let report = run(&json("chaos/chaos-small.json"), seed);
-        assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.why);
+        assert_eq!(report.verdict, Verdict::Pass, "seed {seed}: {:?}", report.reason);
         assert_eq!(report.warnings, Vec::<String>::new(), "seed {seed}");
         for scheduled in &report.schedule {
             kinds.extend(scheduled.step.as_object().unwrap().keys().cloned());
@@ -135,7 +135,7 @@ fn what_is_kept_is_never_broken() {
 /// Each kind that `keep` can cover produces the expected scenario steps in the schedule, and violates no
 /// guarantee.
 #[test]
-fn each_kind_does_what_its_name_says() {
+fn each_fault_kind_produces_its_steps() {
     let kinds: [(&str, &[&str]); 7] = [
         ("crash_loop", &["kill", "start"]),
         ("wipe", &["wipe", "start"]),
@@ -155,15 +155,15 @@ fn each_kind_does_what_its_name_says() {
         });
         scenario["steps"][1]["chaos"]["for"] = json!("20s");
         scenario["steps"][1]["chaos"]["faults"] = json!({ kind: 1 });
-        let mut found = String::new();
+        let mut findings_of = String::new();
         for seed in 1..=3 {
             let report = run(&scenario, seed);
-            assert_eq!(report.verdict, Verdict::Pass, "{kind}, seed {seed}: {:?}", report.why);
+            assert_eq!(report.verdict, Verdict::Pass, "{kind}, seed {seed}: {:?}", report.reason);
             assert_eq!(report.warnings, Vec::<String>::new(), "{kind}, seed {seed}");
-            report.schedule.iter().for_each(|s| found.push_str(&s.step.to_string()));
+            report.schedule.iter().for_each(|s| findings_of.push_str(&s.step.to_string()));
         }
         for word in words {
-            assert!(found.contains(word), "{kind} without {word}: {found}");
+            assert!(findings_of.contains(word), "{kind} without {word}: {findings_of}");
         }
     }
 }
@@ -171,10 +171,10 @@ fn each_kind_does_what_its_name_says() {
 /// A kind that `keep` cannot cover is drawn only if it has an explicit weight, and then exempts its
 /// consequences.
 #[test]
-fn what_nothing_covers_has_to_be_named() {
+fn uncoverable_kinds_need_an_explicit_weight() {
     let drawn = |scenario: &Value| {
-        let sheet = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
-        let steps = sheet.variant(None).unwrap().steps;
+        let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
+        let steps = file.variant(None).unwrap().steps;
         let scenario::Verb::Chaos(chaos) = &steps[1].verb else { panic!("{:?}", steps[1]) };
         chaos.faults.iter().map(|(kind, weight)| (kind.word(), *weight)).collect::<Vec<_>>()
     };
@@ -193,7 +193,7 @@ fn what_nothing_covers_has_to_be_named() {
         let report = run(&scenario, 1);
         let schedule: String = report.schedule.iter().map(|s| s.step.to_string()).collect();
         assert!(words.iter().all(|word| schedule.contains(word)), "{kind}: {schedule}");
-        let promised: Vec<_> = report.violations.iter().filter(|v| v.promised).collect();
+        let promised: Vec<_> = report.violations.iter().filter(|v| v.guaranteed).collect();
         assert!(promised.is_empty(), "{kind}: {promised:?}");
     }
 }
@@ -211,10 +211,10 @@ fn a_swarm_draws_clusters() {
     let mut seen = wire::sorted::SortedSet::new();
     for seed in 1..=8 {
         let drawn = run(&scenario, seed);
-        assert_eq!(drawn.verdict.word(), "pass", "seed {seed}: {:?}", drawn.why);
+        assert_eq!(drawn.verdict.name(), "pass", "seed {seed}: {:?}", drawn.reason);
         seen.insert((drawn.options["drawn /cluster/brokers"].clone(), drawn.options["brokers"].clone()));
         if seed < 3 {
-            let again = run(&chaos::settled(&scenario, &drawn), seed);
+            let again = run(&chaos::with_drawn_options(&scenario, &drawn), seed);
             assert_eq!(drawn.digest, again.digest, "seed {seed}");
         }
     }
@@ -224,24 +224,24 @@ fn a_swarm_draws_clusters() {
 
 /// The explanation of a finding refers to the cluster that the seed drew, and uses the times of that run.
 #[test]
-fn what_a_swarm_shows_is_explained_by_its_own_times() {
+fn swarm_finding_is_explained_with_the_drawn_cluster() {
     let mut scenario = json("chaos/chaos-small.json");
     scenario["cluster"]["mutants"] = json!(["high-watermark-is-log-end"]);
     scenario["swarm"] = json!({ "/cluster/brokers": [5], "/cluster/controllers": [5] });
-    let sheet = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
-    let scenario = sheet.variant(None).unwrap();
+    let file = scenario::parse(Path::new("chaos.json"), scenario.to_string()).unwrap();
+    let scenario = file.variant(None).unwrap();
     let options = RunOptions::of_seed(1);
     let runner::Outcome { mut report, findings, .. } = runner::run(&scenario, &options).unwrap();
     sim::explain::explain(&scenario, &options, &findings, &mut report, false).unwrap();
     let violation = &report.violations[0];
-    let rows = &violation.story.as_ref().unwrap().rows;
+    let rows = &violation.analysis.as_ref().unwrap().rows;
     assert_eq!(rows.last().unwrap().at_seconds, violation.at_seconds);
     // The file itself has three nodes of each role.
-    assert!(rows.iter().any(|row| row.who.ends_with(['4', '5'])), "{rows:?}");
+    assert!(rows.iter().any(|row| row.actor.ends_with(['4', '5'])), "{rows:?}");
 }
 
 #[test]
-fn a_chaos_that_is_repeated_has_no_fixed_steps() {
+fn chaos_inside_a_repeat_cannot_be_fixed() {
     let mut scenario = json("chaos/chaos-small.json");
     let steps = scenario["steps"].clone();
     scenario["steps"] = json!([{ "repeat": { "times": 2, "steps": steps } }]);

@@ -37,7 +37,7 @@ fn masked(text: &str) -> (String, String) {
 }
 
 #[test]
-fn the_topic_is_described_as_kafka_describes_it() {
+fn describe_output_matches_kafka() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/labs/kill-broker-1.json");
     let scenario = scenario::load(&path).unwrap_or_else(|e| panic!("{e}")).variant(None).unwrap();
     for seed in [1, 7] {

@@ -15,27 +15,27 @@ fn with(pointer: &str, value: Value) -> Result<Scenario, String> {
         "steps": [{ "wait": "1s" }, { "wait": "1s" }],
     });
     *file.pointer_mut(pointer).unwrap() = value;
-    let sheet = scenario::parse("extremes.json".as_ref(), file.to_string());
-    sheet.and_then(|sheet| sheet.variant(None)).map_err(|error| error.to_string())
+    let scenario_file = scenario::parse("extremes.json".as_ref(), file.to_string());
+    scenario_file.and_then(|scenario_file| scenario_file.variant(None)).map_err(|error| error.to_string())
 }
 
 fn passes(pointer: &str, value: Value) {
     let report = runner::run(&with(pointer, value).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
-    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.why);
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
 }
 
-fn is_refused(pointer: &str, value: Value, why: &str) {
-    let told = with(pointer, value).unwrap_err();
-    assert!(told.contains(why) && told.contains("extremes.json:1:"), "{told}");
+fn assert_rejected(pointer: &str, value: Value, message: &str) {
+    let output = with(pointer, value).unwrap_err();
+    assert!(output.contains(message) && output.contains("extremes.json:1:"), "{output}");
 }
 
-fn command_fails(line: &str, why: &str) {
+fn command_fails(line: &str, message: &str) {
     let line = format!("{line} --bootstrap-server broker-1:9092");
-    passes("/steps/1", json!({ "command": line, "exit": 1, "prints_error": [why] }));
+    passes("/steps/1", json!({ "command": line, "exit": 1, "prints_error": [message] }));
 }
 
 #[test]
-fn a_node_outlives_a_name_that_fits_into_the_request_and_not_into_the_answer() {
+fn node_survives_a_name_that_fits_the_request_but_not_the_response() {
     let name = "a".repeat(32_760);
     command_fails(&format!("kafka-topics --create --topic {name}"), "UnknownServerException");
     command_fails(
@@ -52,7 +52,7 @@ fn a_node_outlives_a_name_that_fits_into_the_request_and_not_into_the_answer() {
 }
 
 #[test]
-fn a_command_ends_on_a_text_that_fits_into_no_request() {
+fn command_fails_on_a_string_too_long_for_a_request() {
     for line in [
         "kafka-configs --alter --topic t --add-config retention.ms=",
         "kafka-console-consumer --topic ",
@@ -63,7 +63,7 @@ fn a_command_ends_on_a_text_that_fits_into_no_request() {
 }
 
 #[test]
-fn a_tool_makes_no_record_of_gigabytes() {
+fn tool_rejects_a_record_size_of_gigabytes() {
     for tool in ["kafka-producer-perf-test --throughput 1", "kafka-e2e-latency --producer-acks 1"] {
         command_fails(
             &format!("{tool} --topic t --num-records 1 --record-size 2147483647"),
@@ -73,7 +73,7 @@ fn a_tool_makes_no_record_of_gigabytes() {
 }
 
 #[test]
-fn a_text_of_the_file_that_fits_into_no_request_is_refused() {
+fn scenario_string_too_long_for_a_request_is_rejected() {
     let long = "a".repeat(32_768);
     for (pointer, value) in [
         ("/cluster/config", json!({ "broker.rack": long })),
@@ -81,25 +81,37 @@ fn a_text_of_the_file_that_fits_into_no_request_is_refused() {
         ("/clients/c/producer/config", json!({ "client.id": long })),
         ("/clients/c", json!({ "consumer": { "topics": ["t"], "group": long } })),
     ] {
-        is_refused(pointer, value, "found a string of 32768 bytes");
+        assert_rejected(pointer, value, "found a string of 32768 bytes");
     }
 }
 
 #[test]
-fn what_could_never_do_anything_is_refused() {
+fn ineffective_commands_and_settings_are_rejected() {
     let admin = |line: &str| json!({ "admin": { "every": "1s", "command": line } });
-    is_refused(
+    assert_rejected(
         "/clients/c",
         admin("kafka-topics --bootstrap-server broker-1:9092 --lsit"),
         "not a recognized option",
     );
-    is_refused("/clients/c", admin("kafka-topics --bootstrap-server broker-3:9092 --list"), "No resolvable");
-    is_refused("/clients/c/producer/config", json!({ "interceptor.classes": "my.Own" }), "has no effect");
-    is_refused("/cluster/config", json!({ "group.consumer.assignors": "range,my.Own" }), "has no effect");
+    assert_rejected(
+        "/clients/c",
+        admin("kafka-topics --bootstrap-server broker-3:9092 --list"),
+        "No resolvable",
+    );
+    assert_rejected(
+        "/clients/c/producer/config",
+        json!({ "interceptor.classes": "my.Own" }),
+        "has no effect",
+    );
+    assert_rejected(
+        "/cluster/config",
+        json!({ "group.consumer.assignors": "range,my.Own" }),
+        "has no effect",
+    );
 }
 
 #[test]
-fn a_period_may_be_none_or_for_ever() {
+fn periods_may_be_zero_or_unbounded() {
     for name in [
         "connections.max.idle.ms",
         "leader.imbalance.check.interval.seconds",
@@ -111,7 +123,7 @@ fn a_period_may_be_none_or_for_ever() {
 }
 
 #[test]
-fn what_is_no_date_is_not_taken_for_one() {
+fn invalid_dates_are_rejected() {
     for date in ["9223372036854775807-01-01T00:00:00.000", "2026-01-01T00:00:00.000+0€"] {
         let line = "kafka-consumer-groups --bootstrap-server broker-1:9092 --reset-offsets --group g --topic t --execute";
         passes(

@@ -38,7 +38,7 @@ fn former_bugs_stay_fixed() {
             let outcome = runner::run(&scenario, &RunOptions::of_seed(seed));
             let report =
                 outcome.unwrap_or_else(|error| panic!("{name}, seed {seed}: {about}\n{error}")).report;
-            assert_eq!(report.verdict, Verdict::Pass, "{name}, seed {seed}: {about}\n{:?}", report.why);
+            assert_eq!(report.verdict, Verdict::Pass, "{name}, seed {seed}: {about}\n{:?}", report.reason);
         }
     }
 }

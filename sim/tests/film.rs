@@ -4,8 +4,8 @@ use std::path::Path;
 
 use reports::RunReport;
 use serde_json::Value;
-use sim::film::document::About;
-use sim::film::fact::Told;
+use sim::film::document::FilmMetadata;
+use sim::film::fact::FactKind;
 use sim::film::{Fate, Film, Message};
 use sim::runner::{self, RunOptions};
 use sim::scenario;
@@ -20,15 +20,15 @@ fn filmed(lab: &str, seed: u64) -> (RunReport, Value) {
 /// Like [`filmed`], with overrides.
 fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, Value) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));
-    let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
-    let scenario = sheet.with_overrides(None, set).unwrap();
+    let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
+    let scenario = file.with_overrides(None, set).unwrap();
     let run = |film| runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(seed) }).unwrap();
     let (outcome, plain) = (run(true), run(false));
     assert_eq!(outcome.trail, plain.trail, "a film changes nothing");
     assert!(plain.film.is_none());
     let text = |outcome: &runner::Outcome| {
         let report = &outcome.report;
-        let about = About { program: "test", scenario: &scenario, text: &sheet.text, set: &[], report };
+        let about = FilmMetadata { program: "test", scenario: &scenario, text: &file.text, set: &[], report };
         outcome.film.as_ref().expect("a film").to_json(&about)
     };
     let told = text(&outcome);
@@ -63,7 +63,7 @@ fn facts<'a>(film: &'a Value, kind: &'a str) -> impl DoubleEndedIterator<Item = 
 }
 
 #[test]
-fn a_film_ends_as_its_report_does() {
+fn final_state_of_a_film_matches_the_report() {
     let (report, film) = filmed("kill-broker-1", 7);
     let process = |id: i32| {
         let names = film["processes"].as_array().unwrap();
@@ -71,20 +71,20 @@ fn a_film_ends_as_its_report_does() {
     };
     let appends = rows(&film, "appends", ["process", "partition", "last"]);
     let watermarks = rows(&film, "watermarks", ["process", "partition", "offset"]);
-    for (place, partition) in film["partitions"].as_array().unwrap().iter().enumerate() {
+    for (index, partition) in film["partitions"].as_array().unwrap().iter().enumerate() {
         let name = format!("{}-{}", partition["topic"].as_str().unwrap(), partition["partition"]);
-        let want = report.partitions.iter().find(|p| p.partition == name).unwrap();
-        let last = facts(&film, "partition").rfind(|fact| fact["partition"] == place).unwrap();
-        assert_eq!(last["leader"].as_i64(), want.leader.map(i64::from));
-        assert_eq!(last["epoch"], want.leader_epoch);
+        let expected = report.partitions.iter().find(|p| p.partition == name).unwrap();
+        let last = facts(&film, "partition").rfind(|fact| fact["partition"] == index).unwrap();
+        assert_eq!(last["leader"].as_i64(), expected.leader.map(i64::from));
+        assert_eq!(last["epoch"], expected.leader_epoch);
         let isr: Vec<i64> = last["isr"].as_array().unwrap().iter().filter_map(Value::as_i64).collect();
-        let mut all = want.isr.clone();
+        let mut all = expected.isr.clone();
         all.sort_unstable();
         assert_eq!(isr.len(), all.len());
-        let leader = (process(want.leader.unwrap()), place as i64);
+        let leader = (process(expected.leader.unwrap()), index as i64);
         let of = |rows: &[[i64; 3]]| rows.iter().rfind(|row| (row[0], row[1]) == leader).map(|row| row[2]);
-        assert_eq!(of(&appends).map(|last| last + 1), want.log_end);
-        assert_eq!(of(&watermarks), want.high_watermark);
+        assert_eq!(of(&appends).map(|last| last + 1), expected.log_end);
+        assert_eq!(of(&watermarks), expected.high_watermark);
     }
     let fates = rows(&film, "messages", ["fate", "made", "answered"]);
     assert_eq!(fates.len() as u64, report.clients["shop"].sent);
@@ -92,7 +92,7 @@ fn a_film_ends_as_its_report_does() {
 }
 
 #[test]
-fn why_leads_from_the_acknowledgement_back_to_the_kill() {
+fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
     let (_, film) = filmed("kill-broker-1", 7);
     let mut fact = facts(&film, "acknowledged").next().expect("the producer waited");
     assert!(fact["count"].as_u64() > Some(800), "{fact}");
@@ -109,7 +109,7 @@ fn why_leads_from_the_acknowledgement_back_to_the_kill() {
 }
 
 #[test]
-fn lost_messages_are_those_that_were_cut() {
+fn lost_messages_are_those_that_were_truncated() {
     let (report, film) = filmed("unclean-election", 7);
     let messages = rows(&film, "messages", ["offset", "fate"]);
     let lost: Vec<i64> = messages.iter().filter(|[_, fate]| *fate == 4).map(|[offset, _]| *offset).collect();
@@ -123,7 +123,7 @@ fn lost_messages_are_those_that_were_cut() {
 }
 
 #[test]
-fn each_frame_has_a_way_and_a_cause_above_it() {
+fn each_frame_has_a_direction_and_an_earlier_cause() {
     for lab in ["consumer-group-of-two", "transaction-torn", "quorum-of-three"] {
         let (report, film) = filmed(lab, 3);
         let frames = rows(&film, "frames", ["taken", "from", "to", "api", "cause", "answer"]);
@@ -136,9 +136,9 @@ fn each_frame_has_a_way_and_a_cause_above_it() {
         }
         // Only responses to requests from before the film started are unknown: at most one per direction.
         let unknown: Vec<_> = frames.iter().filter(|frame| frame[3] < 0).collect();
-        let ways: SortedSet<_> = unknown.iter().map(|frame| (frame[1], frame[2])).collect();
+        let directions: SortedSet<_> = unknown.iter().map(|frame| (frame[1], frame[2])).collect();
         assert!(
-            unknown.iter().all(|frame| frame[5] == 1) && ways.len() == unknown.len(),
+            unknown.iter().all(|frame| frame[5] == 1) && directions.len() == unknown.len(),
             "{lab}: {unknown:?}"
         );
     }
@@ -162,7 +162,7 @@ fn a_copy_has_the_key_of_its_original() {
 }
 
 #[test]
-fn settings_are_told_as_they_stand_and_as_they_change() {
+fn initial_settings_and_their_changes_are_recorded() {
     let (_, film) = filmed("min-isr", 7);
     let settings: Vec<_> =
         facts(&film, "setting").map(|f| (&f["resource"], &f["name"], &f["value"])).collect();
@@ -175,33 +175,33 @@ fn settings_are_told_as_they_stand_and_as_they_change() {
 
 /// Returns the waits (message count, start and end) of a producer that created a message every 100 ms and got
 /// responses at the given times, in milliseconds.
-fn waits(answers: &[u64], change: impl Fn(&mut [Message])) -> Vec<(u64, u64, u64)> {
+fn waits(responses: &[u64], change: impl Fn(&mut [Message])) -> Vec<(u64, u64, u64)> {
     let ms = |at: u64| at * 1_000_000;
     let one = |(number, answer): (usize, &u64)| Message {
-        made: ms(100 * (number as u64 + 1)),
-        answered: Some(ms(*answer)),
+        created: ms(100 * (number as u64 + 1)),
+        completed: Some(ms(*answer)),
         fate: Fate::Acknowledged,
         ..Message::default()
     };
-    let mut messages: Vec<Message> = answers.iter().enumerate().map(one).collect();
+    let mut messages: Vec<Message> = responses.iter().enumerate().map(one).collect();
     change(&mut messages);
     let mut film = Film { messages: [(0, messages)].into(), ..Film::default() };
-    film.waits();
-    let told = film.facts.iter().filter_map(|fact| match fact.told {
-        Told::Acknowledged { count, since: SimTime(since), .. } => Some((count, since, fact.at.0)),
+    film.add_stalls();
+    let told = film.facts.iter().filter_map(|fact| match fact.kind {
+        FactKind::Acknowledged { count, since: SimTime(since), .. } => Some((count, since, fact.at.0)),
         _ => None,
     });
     told.map(|(count, since, until)| (count, since / 1_000_000, until / 1_000_000)).collect()
 }
 
 #[test]
-fn a_wait_ends_with_the_first_answer_and_counts_all_that_waited() {
+fn wait_ends_at_the_first_response_and_counts_all_waiting_messages() {
     assert_eq!(waits(&[110, 1_500, 1_500, 1_501], |_| {}), [(3, 200, 1_500)]);
 }
 
 #[test]
-fn nobody_waits_where_nothing_was_on_its_way_or_nothing_came_of_it() {
+fn no_wait_is_reported_without_pending_or_acknowledged_messages() {
     assert_eq!(waits(&[110, 210, 310], |_| {}), []);
-    assert_eq!(waits(&[110, 5_001], |messages| messages[1].made = 5_000_000_000), []);
+    assert_eq!(waits(&[110, 5_001], |messages| messages[1].created = 5_000_000_000), []);
     assert_eq!(waits(&[110, 1_500], |messages| messages[1].fate = Fate::Failed), []);
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use regex::Regex;
 use serde_json::Value;
-use sim::film::document::About;
+use sim::film::document::FilmMetadata;
 use sim::runner::{self, RunOptions};
 use sim::scenario;
 
@@ -19,8 +19,13 @@ fn film_of(lab: &str) -> Value {
     let options = RunOptions::of_seed(7);
     let mut outcome = runner::run(&scenario, &RunOptions { film: true, ..options.clone() }).unwrap();
     sim::explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).unwrap();
-    let about =
-        About { program: "test", scenario: &scenario, text: &sheet.text, set: &[], report: &outcome.report };
+    let about = FilmMetadata {
+        program: "test",
+        scenario: &scenario,
+        text: &sheet.text,
+        set: &[],
+        report: &outcome.report,
+    };
     serde_json::from_str(&outcome.film.as_ref().unwrap().to_json(&about)).unwrap()
 }
 

@@ -10,7 +10,7 @@ use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{self, Client, ClientKind, Scenario};
 use sim::world;
 
-fn sheet(name: &str) -> scenario::Sheet {
+fn load_lab(name: &str) -> scenario::ScenarioFile {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{name}.json"));
     scenario::load(&path).unwrap_or_else(|e| panic!("{e}"))
 }
@@ -43,7 +43,7 @@ fn assert_no_burst(scenario: &Scenario, report: &reports::RunReport) {
 
 #[test]
 fn course_exercises_expect_steady_traffic() {
-    for scenario in all_of("course") {
+    for scenario in load_folder("course") {
         let has_rate = |step: &scenario::Step| match &step.verb {
             scenario::Verb::Expect(expect) => expect.any(scenario::ExpectField::is_rate),
             _ => false,
@@ -55,24 +55,24 @@ fn course_exercises_expect_steady_traffic() {
 }
 
 /// Loads all scenarios of a folder, with all their variants.
-fn all_of(folder: &str) -> Vec<Scenario> {
+fn load_folder(folder: &str) -> Vec<Scenario> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(folder);
     let paths = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
     let mut paths: Vec<_> = paths.filter(|path| path.extension().is_some_and(|e| e == "json")).collect();
     paths.sort();
     let mut all = Vec::new();
     for path in paths {
-        let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
+        let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let variants: Vec<Option<&str>> =
-            std::iter::once(None).chain(sheet.variants.iter().map(|v| Some(v.as_str()))).collect();
-        all.extend(variants.into_iter().map(|variant| sheet.variant(variant).unwrap()));
+            std::iter::once(None).chain(file.variants.iter().map(|v| Some(v.as_str()))).collect();
+        all.extend(variants.into_iter().map(|variant| file.variant(variant).unwrap()));
     }
     all
 }
 
 #[test]
-fn every_lab_and_variant_ends_as_it_promises() {
-    let labs = all_of("labs");
+fn every_lab_and_variant_passes() {
+    let labs = load_folder("labs");
     assert!(labs.len() >= 24, "only {} labs", labs.len());
     for scenario in labs {
         for seed in [1, 2] {
@@ -83,17 +83,17 @@ fn every_lab_and_variant_ends_as_it_promises() {
 
 /// Runs the example with which the manual explains the scenario format.
 #[test]
-fn the_example_of_the_format_ends_as_it_promises() {
+fn format_example_passes() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/example.json");
-    let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
+    let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
     for seed in 1..=3 {
-        passes(&sheet.variant(None).unwrap(), seed);
+        passes(&file.variant(None).unwrap(), seed);
     }
 }
 
 #[test]
-fn whoever_dies_at_whatever_instant() {
-    for scenario in all_of("kills") {
+fn kill_scenarios_pass_over_several_seeds() {
+    for scenario in load_folder("kills") {
         for seed in 1..=3 {
             passes(&scenario, seed);
         }
@@ -112,13 +112,13 @@ fn seconds_from(report: &reports::RunReport, step: &str, text: &str) -> f64 {
 fn a_kill_takes_nine_seconds_and_a_stop_less_than_one() {
     for seed in 1..=3 {
         let killed =
-            runner::run(&sheet("kill-broker-1").variant(None).unwrap(), &options(seed)).unwrap().report;
+            runner::run(&load_lab("kill-broker-1").variant(None).unwrap(), &options(seed)).unwrap().report;
         let failover = seconds_from(&killed, "kill broker-1", "purchases-0: leader 1 -> 2");
         assert!((8.5..=10.5).contains(&failover), "seed {seed}: {failover} s");
         let on_two_replicas = seconds_from(&killed, "purchases-0: leader 1 -> 2", "start broker-1");
         assert!(on_two_replicas >= 8.0, "seed {seed}: {on_two_replicas} s");
         let stopped =
-            runner::run(&sheet("stop-broker-1").variant(None).unwrap(), &options(seed)).unwrap().report;
+            runner::run(&load_lab("stop-broker-1").variant(None).unwrap(), &options(seed)).unwrap().report;
         let handover = seconds_from(&stopped, "stop broker-1", "purchases-0: leader 1 -> 2");
         assert!(handover < 1.0, "seed {seed}: {handover} s");
     }
@@ -127,32 +127,32 @@ fn a_kill_takes_nine_seconds_and_a_stop_less_than_one() {
 /// Runs a scenario up to a step, clones the world and the runner there, and runs both to the end.
 fn digests_of_a_clone(scenario: &Scenario, seed: u64, at: usize) -> (String, String) {
     let scenario = Arc::new(scenario.clone());
-    let player = ScenarioRunner::new(scenario.clone(), seed);
+    let runner = ScenarioRunner::new(scenario.clone(), seed);
     let world = build::world(&scenario, seed).unwrap();
-    let (world, player) = world::run(world, async move |stage| {
-        let mut player = player;
-        player.begin(stage).await?;
-        while player.steps_executed() < at && player.step(stage).await? {}
-        Ok::<ScenarioRunner, RunFailure>(player)
+    let (world, runner) = world::run(world, async move |sim| {
+        let mut runner = runner;
+        runner.begin(sim).await?;
+        while runner.steps_executed() < at && runner.step(sim).await? {}
+        Ok::<ScenarioRunner, RunFailure>(runner)
     })
     .unwrap();
-    let player = player.unwrap();
-    let rest = |world: world::World, player: ScenarioRunner| {
-        let (world, ended) = world::run(world, async move |stage| {
-            let mut player = player;
-            while player.step(stage).await? {}
-            player.finish(stage).await
+    let runner = runner.unwrap();
+    let rest = |world: world::World, runner: ScenarioRunner| {
+        let (world, ended) = world::run(world, async move |sim| {
+            let mut runner = runner;
+            while runner.step(sim).await? {}
+            runner.finish(sim).await
         })
         .unwrap();
         ended.unwrap();
         world.digest().end
     };
-    (rest(world.clone(), player.clone()), rest(world, player))
+    (rest(world.clone(), runner.clone()), rest(world, runner))
 }
 
 #[test]
 fn a_world_that_was_cloned_at_any_step_ends_with_the_same_digest() {
-    let scenario = sheet("kill-broker-1").variant(None).unwrap();
+    let scenario = load_lab("kill-broker-1").variant(None).unwrap();
     let never_cloned = runner::run(&scenario, &options(7)).unwrap().trail.end;
     let steps = ScenarioRunner::new(Arc::new(scenario.clone()), 7).step_count();
     assert!(steps >= 10);

@@ -6,13 +6,13 @@ use sim::runner::{self, RunOptions};
 use sim::scenario::{self, Scenario};
 
 fn load(file: &Value) -> Result<Scenario, String> {
-    let sheet = scenario::parse("large.json".as_ref(), file.to_string());
-    sheet.and_then(|sheet| sheet.variant(None)).map_err(|error| error.to_string())
+    let scenario_file = scenario::parse("large.json".as_ref(), file.to_string());
+    scenario_file.and_then(|scenario_file| scenario_file.variant(None)).map_err(|error| error.to_string())
 }
 
 fn passes(file: &Value) -> RunReport {
     let report = runner::run(&load(file).unwrap(), &RunOptions::of_seed(1)).unwrap().report;
-    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.why);
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
     report
 }
 

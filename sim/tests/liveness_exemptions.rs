@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex};
 
 use reports::Verdict;
 use serde_json::{Value, json};
-use sim::explore::excuse::{self, Excuse, Subject};
+use sim::explore::excuse::{self, LivenessExemption, Subject};
 use sim::runner::ScenarioRunner;
 use sim::runner::group_history::GroupHistory;
 use sim::runner::script::Script;
-use sim::runner::view::Look;
+use sim::runner::view::SimView;
 use sim::runner::{self, RunOptions};
 use sim::scenario::{self, Scenario};
 use sim::world::World;
@@ -18,27 +18,27 @@ use sim::world::World;
 /// Queries the exemptions of the given subjects after the last step.
 struct Probe {
     subjects: Vec<Subject>,
-    found: Vec<Option<Excuse>>,
+    found: Vec<Option<LivenessExemption>>,
 }
 
 impl Script for Probe {
     fn before_run(&mut self, player: &mut ScenarioRunner) {
-        player.observer.group_history = Some(Box::new(GroupHistory::of(&player.scenario)));
+        player.observer.group_history = Some(Box::new(GroupHistory::new(&player.scenario)));
     }
 
-    fn add_steps(&mut self, player: &mut ScenarioRunner, world: &World) -> bool {
-        self.found = self.subjects.iter().map(|of| excuse::of(of, &Look { player, world })).collect();
+    fn add_steps(&mut self, runner: &mut ScenarioRunner, world: &World) -> bool {
+        self.found = self.subjects.iter().map(|of| excuse::find(of, &SimView { runner, world })).collect();
         false
     }
 }
 
 fn parse(document: &Value) -> Scenario {
-    let sheet =
+    let file =
         scenario::parse(Path::new("test.json"), document.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    sheet.variant(None).unwrap_or_else(|e| panic!("{e}"))
+    file.variant(None).unwrap_or_else(|e| panic!("{e}"))
 }
 
-fn exemptions(document: &Value, subjects: &[Subject]) -> Vec<Option<Excuse>> {
+fn exemptions(document: &Value, subjects: &[Subject]) -> Vec<Option<LivenessExemption>> {
     let mut document = document.clone();
     document["finally"] = json!({ "within": "1s" });
     let probe = Arc::new(Mutex::new(Probe { subjects: subjects.to_vec(), found: Vec::new() }));
@@ -49,12 +49,12 @@ fn exemptions(document: &Value, subjects: &[Subject]) -> Vec<Option<Excuse>> {
     probe.found.clone()
 }
 
-fn of_lag(document: &Value) -> Option<Excuse> {
+fn lag_exemption(document: &Value) -> Option<LivenessExemption> {
     exemptions(document, &[Subject::Lag("billing".into())])[0]
 }
 
-fn of_calm(document: &Value) -> Option<Excuse> {
-    exemptions(document, &[Subject::Calm("billing".into())])[0]
+fn stability_exemption(document: &Value) -> Option<LivenessExemption> {
+    exemptions(document, &[Subject::StaysStable("billing".into())])[0]
 }
 
 fn anomaly(name: &str) -> Value {
@@ -78,7 +78,7 @@ fn stable() -> Value {
 
 #[test]
 fn new_partitions_are_exempt_only_if_the_static_leader_returned_after_they_were_added() {
-    assert_eq!(of_lag(&anomaly("A53")), Some(Excuse::AddedUnseen));
+    assert_eq!(lag_exemption(&anomaly("A53")), Some(LivenessExemption::AddedUnseen));
     // The member returns first. It is cut off when the partitions are added, so only they stay unread.
     let grow = anomaly("A53")["steps"][2].clone();
     let steps = json!([
@@ -92,13 +92,13 @@ fn new_partitions_are_exempt_only_if_the_static_leader_returned_after_they_were_
         .as_array_mut()
         .unwrap()
         .push(json!({ "expect": { "group": "billing", "lag": { "at_least": 1 } } }));
-    assert_eq!(of_lag(&document), None);
+    assert_eq!(lag_exemption(&document), None);
 }
 
 #[test]
 fn a_lost_rebalance_is_exempt_only_after_a_downgrade_and_a_move_of_the_coordinator() {
     let document = anomaly("A57");
-    assert_eq!(of_lag(&document), Some(Excuse::RebalanceForgotten));
+    assert_eq!(lag_exemption(&document), Some(LivenessExemption::RebalanceForgotten));
     let steps = document["steps"].as_array().unwrap();
     // The downgrade's rebalance completes. The one that the coordinator's move interrupts is a later one.
     let mut later = steps[..3].to_vec();
@@ -114,7 +114,7 @@ fn a_lost_rebalance_is_exempt_only_after_a_downgrade_and_a_move_of_the_coordinat
     ]);
     let mut document = with_steps("A57", later.into());
     document["clients"]["third"] = document["clients"]["old"].clone();
-    assert_eq!(of_lag(&document), None);
+    assert_eq!(lag_exemption(&document), None);
 }
 
 #[test]
@@ -122,8 +122,8 @@ fn a_rebalance_is_exempt_only_after_a_rebootstrap_of_the_leader() {
     let begins = json!({ "expect": { "group": "billing", "state": "PreparingRebalance" }, "within": "60s" });
     let first = anomaly("A55")["steps"][0].clone();
     let steps = json!([first, { "start": "billing" }, begins, stable(), begins]);
-    assert_eq!(of_calm(&with_steps("A55", steps)), Some(Excuse::Rebootstraps));
-    assert_eq!(of_calm(&with_steps("A55", json!([first, { "start": "billing" }, begins]))), None);
+    assert_eq!(stability_exemption(&with_steps("A55", steps)), Some(LivenessExemption::Rebootstraps));
+    assert_eq!(stability_exemption(&with_steps("A55", json!([first, { "start": "billing" }, begins]))), None);
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn a_rebalance_on_an_unreliable_network_is_exempt_only_after_a_timeout() {
         let consumer = json!({ "consumer": {
             "topics": ["purchases"], "group": "billing", "config": { "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000 },
         } });
-        of_calm(&json!({
+        stability_exemption(&json!({
             "title": "Packet loss", "cluster": { "brokers": 1, "network": { "loss": 0.001 } },
             "topics": [{ "name": "purchases", "partitions": 2, "replication_factor": 1 }],
             "clients": { "one": consumer, "two": consumer },
@@ -142,7 +142,7 @@ fn a_rebalance_on_an_unreliable_network_is_exempt_only_after_a_timeout() {
             ],
         }))
     };
-    assert_eq!(run("pause"), Some(Excuse::Unreliable));
+    assert_eq!(run("pause"), Some(LivenessExemption::Unreliable));
     assert_eq!(run("stop"), None);
 }
 
@@ -174,10 +174,10 @@ fn a_damaged_partition_exempts_only_what_depends_on_it() {
         Subject::Lag("billing".into()),
     ];
     let read = stranded(&[json!({ "stop": "bank" }), json!({ "wait": "12s" })]);
-    assert_eq!(exemptions(&read, &subjects)[3], Some(Excuse::Damaged));
+    assert_eq!(exemptions(&read, &subjects)[3], Some(LivenessExemption::Damaged));
     // The group has lag in payments-0 too, which nothing explains.
     let unread = stranded(&[cut_off("billing"), json!({ "wait": "2s" })]);
-    assert_eq!(exemptions(&unread, &subjects), [Some(Excuse::Damaged), None, None, None]);
+    assert_eq!(exemptions(&unread, &subjects), [Some(LivenessExemption::Damaged), None, None, None]);
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn a_partition_without_a_leader_is_exempt_only_if_its_last_leader_lost_its_disk(
     let no_leader = json!({ "expect": { "partition": "orders-0", "leader": "none" }, "within": "20s" });
     let back = json!({ "expect": { "node": "broker-2", "state": "running" }, "within": "30s" });
     let wiped = json!([{ "wait": "1s" }, off, no_leader, { "wipe": "broker-2" }, { "start": "broker-2" }, back, { "wait": "1s" }]);
-    assert_eq!(of_shop(wiped), Some(Excuse::Damaged));
+    assert_eq!(of_shop(wiped), Some(LivenessExemption::Damaged));
     assert_eq!(of_shop(json!([{ "wait": "1s" }, off, no_leader])), None);
 }
 
@@ -218,7 +218,7 @@ fn a_damaged_partition_of_the_offsets_topic_does_not_exempt_the_rest_of_the_clus
 fn lost_commits_exempt_only_the_records_that_had_been_committed() {
     let run = |last: Value| {
         let reader = json!({ "topics": ["purchases"], "group": "billing", "config": { "auto.offset.reset": "earliest" } });
-        of_lag(&json!({
+        lag_exemption(&json!({
             "title": "Commits are lost", "cluster": { "brokers": 1 },
             "topics": [{ "name": "purchases", "assignment": [[1]], "config": { "flush.messages": 1 } }],
             "clients": {
@@ -236,7 +236,7 @@ fn lost_commits_exempt_only_the_records_that_had_been_committed() {
             ],
         }))
     };
-    assert_eq!(run(json!({ "wait": "1s" })), Some(Excuse::CommitsLost));
+    assert_eq!(run(json!({ "wait": "1s" })), Some(LivenessExemption::CommitsLost));
     assert_eq!(run(json!({ "start": "late" })), None);
 }
 
@@ -244,7 +244,7 @@ fn lost_commits_exempt_only_the_records_that_had_been_committed() {
 fn a_topic_without_a_reader_does_not_exempt_the_other_topics_of_its_group() {
     let run = |last: Value| {
         let reader = |topic: &str| json!({ "consumer": { "topics": [topic], "group": "billing", "config": { "auto.offset.reset": "earliest" } } });
-        of_lag(&json!({
+        lag_exemption(&json!({
             "title": "Two subscriptions", "cluster": { "brokers": 1 },
             "topics": [{ "name": "orders", "replication_factor": 1 }, { "name": "payments", "replication_factor": 1 }],
             "clients": {
@@ -254,6 +254,6 @@ fn a_topic_without_a_reader_does_not_exempt_the_other_topics_of_its_group() {
             "steps": [stable(), { "stop": "two" }, { "wait": "6s" }, last, { "wait": "12s" }],
         }))
     };
-    assert_eq!(run(json!({ "stop": "shop" })), Some(Excuse::NobodyReads));
+    assert_eq!(run(json!({ "stop": "shop" })), Some(LivenessExemption::NoSubscriber));
     assert_eq!(run(cut_off("one")), None);
 }

@@ -9,13 +9,14 @@ use sim::scenario;
 
 /// Runs steps on a cluster, and asserts that they pass.
 fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {
-    let sheet = json!({
+    let file = json!({
         "title": "Nodes", "cluster": cluster, "topics": topics, "clients": clients, "steps": steps,
     });
-    let sheet = scenario::parse(Path::new("nodes.json"), sheet.to_string()).unwrap_or_else(|e| panic!("{e}"));
+    let file = scenario::parse(Path::new("nodes.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
-    let report =
-        runner::run(&sheet.variant(None).expect("the base scenario is valid"), &options).expect("it runs").report;
+    let report = runner::run(&file.variant(None).expect("the base scenario is valid"), &options)
+        .expect("it runs")
+        .report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
 }
 
@@ -24,7 +25,7 @@ fn command(line: &str, prints: &[&str]) -> Value {
 }
 
 #[test]
-fn a_broker_that_returns_within_its_session_waits_for_its_end() {
+fn restarted_broker_waits_for_its_old_session_to_expire() {
     let topics = json!([{ "name": "t", "assignment": [[1, 2, 3]] }]);
     let isr = |n: u32| json!({ "topic": "t", "isr_size": n });
     let cluster = json!({ "brokers": 3, "controllers": 1, "config": { "broker.session.timeout.ms": 20000 } });
@@ -49,7 +50,7 @@ fn a_broker_that_returns_within_its_session_waits_for_its_end() {
 }
 
 #[test]
-fn a_client_is_told_what_its_listener_advertises() {
+fn client_gets_the_advertised_address_of_its_listener() {
     let listeners = |id: u32| {
         json!({ "config": {
             "listeners": "INTERNAL://:9092,EXTERNAL://:8081",
@@ -82,7 +83,7 @@ fn a_client_is_told_what_its_listener_advertises() {
 }
 
 #[test]
-fn what_is_advertised_at_localhost_is_reached_from_the_lab_host_only() {
+fn localhost_listener_is_reachable_only_from_the_lab_host() {
     let listeners = |id: u32| {
         json!({ "config": {
             "listeners": "INTERNAL://:9092,HOST://:8080",
@@ -114,7 +115,7 @@ fn what_is_advertised_at_localhost_is_reached_from_the_lab_host_only() {
 }
 
 #[test]
-fn a_command_runs_where_the_line_says() {
+fn command_runs_on_the_host_that_its_line_names() {
     let cluster = json!({ "brokers": 2, "controllers": 1, "config": { "default.replication.factor": 2 } });
     let steps = json!([
         command("docker compose exec broker-2 kafka-topics --bootstrap-server localhost:9092 --list", &["t"]),

@@ -10,10 +10,10 @@ use sim::scenario;
 const PINNED: &str = "b3e39cb631eb53d3e68e5ee299e00fb4b2";
 
 #[test]
-fn the_pinned_digest_is_as_it_was() {
+fn pinned_digest_is_unchanged() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
-    let sheet = scenario::load(&root.join("scenarios/labs/stop-broker-1.json")).expect("it loads");
-    let scenario = sheet.variant(None).expect("the base scenario is valid");
+    let file = scenario::load(&root.join("scenarios/labs/stop-broker-1.json")).expect("it loads");
+    let scenario = file.variant(None).expect("the base scenario is valid");
     let options = RunOptions::of_seed(7);
     let digest = runner::run(&scenario, &options).expect("it runs").report.digest;
     assert_eq!(

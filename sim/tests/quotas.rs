@@ -15,7 +15,7 @@ const COUNT: u32 = 600;
 const SIZE: u32 = 1_000;
 
 fn run(clients: &Value, steps: &Value) -> RunReport {
-    let sheet = json!({
+    let file = json!({
         "title": "A client with a quota",
         "cluster": { "brokers": 1, "controllers": 1 },
         "topics": [{ "name": "t", "partitions": 1, "replication_factor": 1 }],
@@ -23,13 +23,14 @@ fn run(clients: &Value, steps: &Value) -> RunReport {
         "steps": steps,
         "finally": { "violations": [] },
     });
-    let sheet = scenario::parse(Path::new("quota.json"), sheet.to_string()).unwrap_or_else(|e| panic!("{e}"));
+    let file = scenario::parse(Path::new("quota.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
-    let report =
-        runner::run(&sheet.variant(None).expect("the base scenario is valid"), &options).expect("it runs").report;
+    let report = runner::run(&file.variant(None).expect("the base scenario is valid"), &options)
+        .expect("it runs")
+        .report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
-    let told = report.timeline.iter().filter(|entry| entry.text.contains("_byte_rate, throttled for "));
-    assert_eq!(told.count(), 1, "the timeline tells of it once");
+    let entries = report.timeline.iter().filter(|entry| entry.text.contains("_byte_rate, throttled for "));
+    assert_eq!(entries.count(), 1, "the timeline tells of it once");
     report
 }
 
@@ -48,7 +49,7 @@ fn between(report: &RunReport, from: usize, to: usize) -> f64 {
 
 /// One full window's worth of bytes may pass at once. The rest passes at the quota's rate, within one sample.
 /// Kafka 4.3.1 takes 63 s for this producer's workload.
-fn as_the_quota_says(seconds: f64) {
+fn assert_matches_quota(seconds: f64) {
     let all = f64::from(COUNT * SIZE) / QUOTA;
     assert!((all - 11.0..=all * 1.1).contains(&seconds), "{seconds} s, with a quota worth {all} s");
 }
@@ -72,7 +73,7 @@ fn throttle_time_does_not_count_against_the_request_timeout() {
 }
 
 #[test]
-fn a_producer_takes_as_long_as_its_quota_says() {
+fn producer_is_throttled_to_its_quota() {
     let producer = |start: &str| {
         json!({ "producer": {
             "topic": "t", "rate": "100/s", "count": COUNT, "size": SIZE, "start": start,
@@ -91,11 +92,11 @@ fn a_producer_takes_as_long_as_its_quota_says() {
     ]);
     let report = run(&clients, &steps);
     assert!(between(&report, 2, 3) < 7.0, "who has no quota is as fast as it wants");
-    as_the_quota_says(between(&report, 4, 5));
+    assert_matches_quota(between(&report, 4, 5));
 }
 
 #[test]
-fn a_consumer_takes_as_long_as_its_quota_says() {
+fn consumer_is_throttled_to_its_quota() {
     let clients = json!({
         "shop": { "producer": { "topic": "t", "rate": "200/s", "count": COUNT, "size": SIZE } },
         "billing": { "consumer": {
@@ -110,5 +111,5 @@ fn a_consumer_takes_as_long_as_its_quota_says() {
         { "expect": { "client": "billing", "received": COUNT }, "within": "100s" },
     ]);
     let report = run(&clients, &steps);
-    as_the_quota_says(between(&report, 2, 3));
+    assert_matches_quota(between(&report, 2, 3));
 }

@@ -13,8 +13,8 @@ fn every_lab_has_one_digest_in_both_runtimes() {
     let mut compared = 0;
     for entry in std::fs::read_dir(labs).expect("the labs") {
         let path = entry.expect("an entry").path();
-        let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
-        let scenario = sheet.variant(None).expect("the base scenario is valid");
+        let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
+        let scenario = file.variant(None).expect("the base scenario is valid");
         let options = RunOptions::of_seed(3);
         let digest = |runtime| {
             runner::run(&scenario, &RunOptions { runtime, ..options.clone() }).expect("it runs").report.digest

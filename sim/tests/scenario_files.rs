@@ -9,9 +9,9 @@ fn root() -> PathBuf {
 }
 
 #[test]
-fn the_first_lab_reads_as_it_is_written() {
-    let sheet = scenario::load(&root().join("scenarios/labs/kill-broker-1.json")).unwrap();
-    let scenario = sheet.variant(None).unwrap();
+fn first_lab_parses_to_the_expected_model() {
+    let scenario_file = scenario::load(&root().join("scenarios/labs/kill-broker-1.json")).unwrap();
+    let scenario = scenario_file.variant(None).unwrap();
     assert_eq!(scenario.cluster.brokers(), [1, 2, 3]);
     assert_eq!(scenario.cluster.controllers(), [101]);
     assert_eq!(scenario.topics[0].assignment.as_ref().unwrap()[2], [3, 1, 2]);
@@ -22,7 +22,7 @@ fn the_first_lab_reads_as_it_is_written() {
     let kill = scenario.steps.iter().find(|s| s.verb.word() == "kill").unwrap();
     assert!(kill.note.as_ref().unwrap().starts_with("Like pulling the process"));
     let Verb::Expect(expect) = &scenario.steps[5].verb else { panic!("step 5 expects") };
-    assert_eq!(expect.on, Subject::Partition("purchases".into(), 0));
+    assert_eq!(expect.subject, Subject::Partition("purchases".into(), 0));
     assert_eq!(expect.fields.len(), 3);
     assert_eq!(scenario.warnings, Vec::<String>::new());
 }
@@ -65,7 +65,7 @@ fn broken_files_are_refused_with_their_messages() {
             Err(_) => scenario::load(&shown),
         };
         let message = match result {
-            Err(e @ (LoadError::Refused { .. } | LoadError::Unreadable { .. })) => format!("{e}\n"),
+            Err(e @ (LoadError::Invalid { .. } | LoadError::Unreadable { .. })) => format!("{e}\n"),
             Ok(_) => panic!("{} was accepted", shown.display()),
         };
         let expected = path.with_extension("txt");
@@ -77,7 +77,7 @@ fn broken_files_are_refused_with_their_messages() {
 }
 
 #[test]
-fn the_schema_knows_every_verb_and_is_the_one_in_the_tree() {
+fn schema_covers_every_verb_and_matches_the_committed_file() {
     let schema = scenario::format::schema();
     let steps = &schema["definitions"]["a step"]["properties"];
     for verb in scenario::VERBS {

@@ -16,18 +16,18 @@ fn run(scenario: &scenario::Scenario, seed: u64) -> RunReport {
 }
 
 /// Runs the scenario for one kind of fault, with all its variants.
-fn ends_as_it_promises(name: &str) {
+fn assert_passes(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/single-faults/{name}.json"));
-    let sheet = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
-    for variant in std::iter::once(None).chain(sheet.variants.iter().map(|v| Some(v.as_str()))) {
-        let report = run(&sheet.variant(variant).unwrap(), 1);
+    let scenario_file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
+    for variant in std::iter::once(None).chain(scenario_file.variants.iter().map(|v| Some(v.as_str()))) {
+        let report = run(&scenario_file.variant(variant).unwrap(), 1);
         let page = reports::terminal::render(&report);
         assert_eq!(report.verdict, Verdict::Pass, "{name} ({}):\n{page}", variant.unwrap_or("as it stands"));
     }
 }
 
 #[test]
-fn every_scenario_of_the_folder_is_played_here() {
+fn every_scenario_in_the_folder_has_a_test() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/single-faults");
     let here = include_str!("single_faults.rs");
     for file in std::fs::read_dir(folder).unwrap() {
@@ -38,72 +38,72 @@ fn every_scenario_of_the_folder_is_played_here() {
 }
 
 #[test]
-fn a_log_directory_fails_and_the_broker_lives_on() {
-    ends_as_it_promises("disk-write-error");
+fn broker_survives_a_failed_log_directory() {
+    assert_passes("disk-write-error");
 }
 
 #[test]
 fn a_node_halts_without_its_metadata_log_or_its_last_directory() {
-    ends_as_it_promises("disk-metadata-dir");
+    assert_passes("disk-metadata-dir");
 }
 
 #[test]
 fn a_disk_that_stalls_costs_the_leadership() {
-    ends_as_it_promises("disk-slow");
+    assert_passes("disk-slow");
 }
 
 #[test]
-fn flipped_bits_are_found_by_whoever_reads_them() {
-    ends_as_it_promises("disk-bit-flip");
+fn flipped_bits_are_detected_on_read() {
+    assert_passes("disk-bit-flip");
 }
 
 #[test]
-fn a_sync_that_lies_loses_what_was_acknowledged() {
-    ends_as_it_promises("disk-lying-sync");
+fn lying_sync_loses_acknowledged_records() {
+    assert_passes("disk-lying-sync");
 }
 
 #[test]
-fn a_stale_disk_is_caught_up_and_that_of_another_refused() {
-    ends_as_it_promises("disk-stale");
+fn stale_disk_catches_up_and_foreign_disk_is_rejected() {
+    assert_passes("disk-stale");
 }
 
 #[test]
-fn the_network_does_what_networks_do() {
-    ends_as_it_promises("links");
+fn network_fault_scenarios_pass() {
+    assert_passes("links");
 }
 
 #[test]
 fn processes_crash_in_loops_freeze_and_lose_their_disks() {
-    ends_as_it_promises("processes");
+    assert_passes("processes");
 }
 
 #[test]
-fn time_outs_do_not_read_wall_clocks() {
-    ends_as_it_promises("clocks");
+fn timeouts_do_not_depend_on_wall_clocks() {
+    assert_passes("clocks");
 }
 
 #[test]
-fn a_hostile_client_stops_nobody() {
-    ends_as_it_promises("hostile-client");
+fn hostile_client_crashes_no_node() {
+    assert_passes("hostile-client");
 }
 
 #[test]
-fn a_hostile_client_does_all_that_it_can() {
+fn hostile_client_uses_every_attack() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/single-faults/hostile-client.json");
     let scenario = Arc::new(scenario::load(&path).unwrap().variant(None).unwrap());
-    let mut player = ScenarioRunner::new(scenario.clone(), 3);
+    let mut runner = ScenarioRunner::new(scenario.clone(), 3);
     let world = build::world(&scenario, 3).unwrap();
-    let (_, counts) = world::run(world, async move |stage| {
-        player.begin(stage).await?;
-        while player.steps_executed() < 3 && player.step(stage).await? {}
-        let mallory = stage.world().proc("mallory").expect("it was started");
-        let machine = stage.world().machine::<Hostile>(mallory).expect("it runs");
+    let (_, counts) = world::run(world, async move |sim| {
+        runner.begin(sim).await?;
+        while runner.steps_executed() < 3 && runner.step(sim).await? {}
+        let mallory = sim.world().proc("mallory").expect("it was started");
+        let machine = sim.world().machine::<Hostile>(mallory).expect("it runs");
         Ok::<Counts, RunFailure>(machine.counts.clone())
     })
     .unwrap();
     let counts = counts.unwrap();
     assert_eq!(counts.sent.len(), sim::scenario::Attack::ALL.len(), "{counts:?}");
-    assert!(counts.answered > 100 && counts.closed > 100, "{counts:?}");
+    assert!(counts.responses > 100 && counts.closed > 100, "{counts:?}");
 }
 
 /// Runs one step on a small cluster, and describes how it ended.
@@ -116,14 +116,14 @@ fn step(step: &str) -> String {
   "steps": [ {{ "wait": "1s" }}, {step} ]
 }}"#
     );
-    let sheet = scenario::parse(Path::new("step.json"), text).unwrap_or_else(|e| panic!("{e}"));
-    let report = run(&sheet.variant(None).unwrap(), 1);
-    report.why.unwrap_or_default()
+    let scenario_file = scenario::parse(Path::new("step.json"), text).unwrap_or_else(|e| panic!("{e}"));
+    let report = run(&scenario_file.variant(None).unwrap(), 1);
+    report.reason.unwrap_or_default()
 }
 
 #[test]
-fn what_cannot_be_is_refused_in_words() {
-    for (played, says) in [
+fn impossible_steps_are_rejected_with_a_message() {
+    for (played, expected) in [
         (
             r#"{ "disk": { "node": "broker-3", "fault": "bit_flip", "partition": "orders-0" } }"#,
             "orders-0 is not stored on broker-3 now; it is on broker-1, broker-2",
@@ -141,8 +141,8 @@ fn what_cannot_be_is_refused_in_words() {
             "restore: broker-1 is running: only a node that is down can get another disk",
         ),
     ] {
-        let why = step(played);
-        assert!(why.contains(says), "{played}: {why}");
+        let message = step(played);
+        assert!(message.contains(expected), "{played}: {message}");
     }
     assert_eq!(
         step(r#"{ "disk": { "node": "broker-2", "fault": "slow", "stall": "1ms", "dir": "disks/b" } }"#),

@@ -8,12 +8,12 @@ use sim::runner::{self, RunOptions};
 use sim::scenario;
 
 /// Builds a scenario that moves 500 KB from broker-1 to broker-3.
-fn scenario(throttle: &str, of_throttle: &[&str]) -> Value {
+fn scenario(throttle: &str, expected_output: &[&str]) -> Value {
     let tool =
         "kafka-reassign-partitions --bootstrap-server broker-1:9092 --reassignment-json-file move.json";
     let topic = json!({ "topic": "purchases", "partition": 0, "replicas": [3, 2] });
     let files = json!({ "move.json": { "version": 1, "partitions": [topic] } });
-    let prints = [of_throttle, &["Successfully started partition reassignment for purchases-0"]].concat();
+    let prints = [expected_output, &["Successfully started partition reassignment for purchases-0"]].concat();
     let describe = "kafka-configs --bootstrap-server broker-1:9092 --describe --all --entity-type";
     json!({
         "title": "A throttled move",
@@ -42,11 +42,11 @@ fn scenario(throttle: &str, of_throttle: &[&str]) -> Value {
 }
 
 /// Returns the duration of the move, in virtual seconds.
-fn move_takes(sheet: &Value, seed: u64) -> f64 {
-    let sheet = scenario::parse(Path::new("throttled-move.json"), sheet.to_string())
+fn move_seconds(document: &Value, seed: u64) -> f64 {
+    let document = scenario::parse(Path::new("throttled-move.json"), document.to_string())
         .unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(seed);
-    let report = runner::run(&sheet.variant(None).unwrap(), &options).unwrap().report;
+    let report = runner::run(&document.variant(None).unwrap(), &options).unwrap().report;
     let page = reports::terminal::render(&report);
     assert_eq!(report.verdict, Verdict::Pass, "seed {seed}:\n{page}");
     report.steps[2].at_seconds - report.steps[1].at_seconds
@@ -58,9 +58,9 @@ fn half_a_megabyte_at_50_kilobytes_a_second_takes_ten_seconds() {
         let warning = "Warning: You must run --verify periodically, until the reassignment completes, to ensure the \
                        throttle is removed.";
         let limit = "The inter-broker throttle limit was set to 50000 B/s";
-        let throttled = move_takes(&scenario("--throttle 50000", &[warning, limit]), seed);
+        let throttled = move_seconds(&scenario("--throttle 50000", &[warning, limit]), seed);
         assert!((9.0..=12.5).contains(&throttled), "seed {seed}: {throttled} s");
-        let unthrottled = move_takes(&scenario("", &[]), seed);
+        let unthrottled = move_seconds(&scenario("", &[]), seed);
         assert!(unthrottled < 1.0, "seed {seed}: {unthrottled} s");
     }
 }

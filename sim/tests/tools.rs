@@ -13,7 +13,7 @@ const BROKERS: &str = "broker-1:9092,broker-2:9092,broker-3:9092";
 /// Runs `steps` after `producer` has sent its messages, and returns the output of the last command. A tool
 /// that keeps running is stopped at its timeout, which ends the scenario.
 fn last_output(producer: Value, steps: &[Value]) -> CommandOutput {
-    let sheet = json!({
+    let file = json!({
         "title": "Tools",
         "about": "What do the tools say of a cluster?",
         "cluster": { "brokers": 3, "controllers": 1, "config": { "replica.lag.time.max.ms": 5000 } },
@@ -21,8 +21,8 @@ fn last_output(producer: Value, steps: &[Value]) -> CommandOutput {
         "clients": { "shop": { "producer": producer } },
         "steps": steps,
     });
-    let sheet = scenario::parse(Path::new("tools.json"), sheet.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let scenario = sheet.variant(None).unwrap_or_else(|e| panic!("{e}"));
+    let file = scenario::parse(Path::new("tools.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
+    let scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(3);
     let report = runner::run(&scenario, &options).unwrap().report;
     let page = reports::terminal::render(&report);
@@ -69,7 +69,7 @@ fn replicas_that_agree_have_no_lag() {
 /// Connections to the dead broker are refused immediately, and it disappears from the metadata once its
 /// session expires. The other replicas are compared in every round; the data that it lacks is not verified.
 #[test]
-fn a_dead_broker_holds_up_no_verification() {
+fn dead_broker_does_not_block_replica_verification() {
     let dead = json!({ "kill": "broker-3" });
     let output = last_output(three_hundred(), &[json!({ "wait": "8s" }), dead, verify(20)]);
     let reports = reports_of(&output);
@@ -81,7 +81,7 @@ fn a_dead_broker_holds_up_no_verification() {
 /// broker-3 is up and responds, but receives nothing from its leaders, so new records reach only two
 /// replicas.
 #[test]
-fn a_replica_that_lags_is_told_by_how_much() {
+fn lag_of_a_replica_is_reported() {
     let producer = json!({ "topic": "purchases", "rate": "100/s", "count": 1500 });
     let cut = json!({ "cut": { "between": [["broker-3"], ["broker-1", "broker-2"]] } });
     let steps = [json!({ "wait": "3s" }), cut.clone(), json!({ "wait": "25s" }), verify(15)];
@@ -113,7 +113,7 @@ fn consume(extra: &str) -> Value {
 }
 
 /// Returns the JSON lines with the given name.
-fn told<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
+fn lines_named<'a>(lines: &'a [Value], name: &str) -> Vec<&'a Value> {
     lines.iter().filter(|line| line["name"] == name).collect()
 }
 
@@ -126,7 +126,7 @@ fn consumed_all(output: &CommandOutput) -> Vec<Value> {
     assert_eq!(lines.last().unwrap()["name"], "shutdown_complete");
     let mut next = [0; 3];
     for part in
-        told(&lines, "records_consumed").iter().flat_map(|line| line["partitions"].as_array().unwrap())
+        lines_named(&lines, "records_consumed").iter().flat_map(|line| line["partitions"].as_array().unwrap())
     {
         let number = |name: &str| part[name].as_i64().unwrap();
         let at = &mut next[number("partition") as usize];
@@ -134,7 +134,7 @@ fn consumed_all(output: &CommandOutput) -> Vec<Value> {
         *at = number("maxOffset") + 1;
     }
     assert_eq!(next.iter().sum::<i64>(), 300, "{}", output.stdout);
-    let commits = told(&lines, "offsets_committed");
+    let commits = lines_named(&lines, "offsets_committed");
     assert!(!commits.is_empty() && commits.iter().all(|line| line["success"] == true), "{}", output.stdout);
     lines
 }
@@ -144,7 +144,7 @@ fn a_verifiable_consumer_reads_commits_and_leaves() {
     for protocol in ["", "--group-protocol consumer"] {
         let output = last_output(three_hundred(), &[json!({ "wait": "8s" }), consume(protocol)]);
         let lines = consumed_all(&output);
-        let assigned = told(&lines, "partitions_assigned");
+        let assigned = lines_named(&lines, "partitions_assigned");
         let all: usize = assigned.iter().map(|line| line["partitions"].as_array().unwrap().len()).sum();
         assert_eq!(all, 3, "{}", output.stdout);
         let groups = format!("kafka-consumer-groups --bootstrap-server {BROKERS} --describe --group vg");

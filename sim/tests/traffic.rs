@@ -7,13 +7,13 @@ use sim::runner::{self, RunOptions};
 use sim::scenario;
 
 #[test]
-fn a_run_tells_the_same_however_its_traffic_is_heard() {
+fn report_is_the_same_on_the_fast_and_general_path() {
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     for name in
         ["labs/acks-1-loses", "labs/consumer-group-of-two", "labs/transaction-torn", "chaos/chaos-small"]
     {
-        let sheet = scenario::load(&scenarios.join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
-        let scenario = sheet.variant(None).expect("the base scenario is valid");
+        let file = scenario::load(&scenarios.join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
+        let scenario = file.variant(None).expect("the base scenario is valid");
         let report = |film| {
             let outcome =
                 runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(3) }).expect("it runs");

@@ -13,9 +13,9 @@ use client::ClientEvent;
 use client::mutant::Mutants;
 use client::workload::{ProducerClient, ProducerSpec, Rate};
 use sim::world::*;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
 use wire::frame::encode_request;
 use wire::messages::{CreateTopicsRequest, create_topics_request::CreatableTopic};
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 const BROKERS: [i32; 3] = [1, 2, 3];
@@ -48,16 +48,16 @@ fn node(id: i32, role: &str) -> ProcSpec {
 
 /// Creates the topic `purchases` once, then idles.
 #[derive(Clone, Default)]
-struct TopicMaker {
-    asked: bool,
-    answered: bool,
+struct TopicCreator {
+    sent: bool,
+    responded: bool,
 }
 
-impl Machine for TopicMaker {
+impl Machine for TopicCreator {
     fn handle(&mut self, _: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
         match input {
             Input::Timer => {
-                self.asked = true;
+                self.sent = true;
                 let conn = out.next_conn();
                 out.items.push(Output::Connect { conn, to: Endpoint::new("broker-1", 9092) });
             }
@@ -73,14 +73,14 @@ impl Machine for TopicMaker {
                 let frame = encode_request(7, 1, Some("maker"), &request).expect("it can be encoded");
                 out.items.push(Output::Send { conn, frame });
             }
-            Input::Frame { .. } => self.answered = true,
-            Input::Closed { .. } => assert!(self.answered, "closed before the answer"),
+            Input::Frame { .. } => self.responded = true,
+            Input::Closed { .. } => assert!(self.responded, "closed before the answer"),
             other => panic!("{other:?}"),
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.asked).then_some(Instant(0))
+        (!self.sent).then_some(Instant(0))
     }
 
     fn listeners(&self) -> Vec<(u16, Listener)> {
@@ -110,9 +110,9 @@ fn lab(seed: u64) -> World {
         host: "lab".into(),
         start: Between::exactly(Nanos::ZERO),
         cost: WorkCost::NONE,
-        make: Make::Machine(Arc::new(|_| Box::new(TopicMaker::default()))),
+        factory: ProcessFactory::Machine(Arc::new(|_| Box::new(TopicCreator::default()))),
     });
-    let shop: ClientMaker = Arc::new(|boot: ClientBoot| {
+    let shop: ClientFactory = Arc::new(|boot: ClientBoot| {
         let spec = ProducerSpec {
             name: "shop".into(),
             bootstrap: BROKERS.map(|id| Endpoint::new(format!("broker-{id}"), 9092)).to_vec(),
@@ -137,71 +137,73 @@ fn lab(seed: u64) -> World {
 
 /// Counts of the events that the test observes.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Told {
+struct Observed {
     acked: usize,
     failed: usize,
     fenced: Vec<(u64, i32)>,
     led: Vec<u64>,
 }
 
-fn listen(stage: &mut Stage, told: &mut Told) {
-    for happened in stage.world_mut().take_happened() {
-        let ms = happened.at.0 / 1_000_000;
-        match happened.what {
-            What::Client(ClientEvent::BatchAcked { records, .. }) => told.acked += records.len(),
-            What::Client(ClientEvent::BatchFailed { records, .. }) => told.failed += records.len(),
-            What::Node(Event::BrokerFenced { broker, .. }) => told.fenced.push((ms, broker)),
-            What::Node(Event::BecameLeader { .. }) => told.led.push(ms),
+fn collect_events(sim: &mut Simulation, observed: &mut Observed) {
+    for happened in sim.world_mut().take_events() {
+        let ms = event.at.0 / 1_000_000;
+        match event.kind {
+            SimEventKind::Client(ClientEvent::BatchAcked { records, .. }) => observed.acked += records.len(),
+            SimEventKind::Client(ClientEvent::BatchFailed { records, .. }) => {
+                observed.failed += records.len()
+            }
+            SimEventKind::Node(Event::BrokerFenced { broker, .. }) => observed.fenced.push((ms, broker)),
+            SimEventKind::Node(Event::BecameLeader { .. }) => observed.led.push(ms),
             _ => {}
         }
     }
 }
 
-async fn up(stage: &mut Stage) {
+async fn up(sim: &mut Simulation) {
     for name in ["controller-101", "broker-1", "broker-2", "broker-3"] {
-        let proc = stage.world().proc(name).expect("it was added");
-        stage.start(proc).await.expect("it is down");
+        let proc = sim.world().proc(name).expect("it was added");
+        sim.start(proc).await.expect("it is down");
     }
-    stage.run_until(at(8)).expect("the cluster comes up");
+    sim.run_until(at(8)).expect("the cluster comes up");
     for id in BROKERS {
-        let node = stage.world().node(stage.world().proc(&format!("broker-{id}")).unwrap()).unwrap();
+        let node = sim.world().node(sim.world().proc(&format!("broker-{id}")).unwrap()).unwrap();
         assert_eq!(node.state(), NodeState::Running, "broker-{id}");
     }
     for name in ["maker", "shop"] {
-        let proc = stage.world().proc(name).expect("it was added");
-        stage.start(proc).await.expect("it is down");
+        let proc = sim.world().proc(name).expect("it was added");
+        sim.start(proc).await.expect("it is down");
     }
-    stage.run_until(at(15)).expect("the topic is made");
+    sim.run_until(at(15)).expect("the topic is made");
 }
 
-async fn failover(stage: &mut Stage, told: &mut Told) {
-    let victim = stage.world().proc("broker-1").unwrap();
-    stage.kill(victim).await.expect("it runs");
-    stage.run_until(at(35)).expect("leaders move");
-    stage.start(victim).await.expect("it is down");
-    stage.run_until(at(50)).expect("it returns");
-    listen(stage, told);
+async fn failover(sim: &mut Simulation, observed: &mut Observed) {
+    let victim = sim.world().proc("broker-1").unwrap();
+    sim.kill(victim).await.expect("it runs");
+    sim.run_until(at(35)).expect("leaders move");
+    sim.start(victim).await.expect("it is down");
+    sim.run_until(at(50)).expect("it returns");
+    collect_events(sim, observed);
 }
 
 #[test]
-fn a_cluster_fails_over_and_its_digest_is_that_of_its_clone() {
-    let story = |seed| {
-        run(lab(seed), async move |stage| {
-            up(stage).await;
-            let maker: &TopicMaker = stage.world().machine(stage.world().proc("maker").unwrap()).unwrap();
-            assert!(maker.answered, "the topic was created");
-            let clone = stage.world().clone();
-            let mut told = Told::default();
-            failover(stage, &mut told).await;
-            (clone, told)
+fn cluster_fails_over_and_its_clone_has_the_same_digest() {
+    let driver = |seed| {
+        run(lab(seed), async move |sim| {
+            up(sim).await;
+            let maker: &TopicCreator = sim.world().machine(sim.world().proc("maker").unwrap()).unwrap();
+            assert!(maker.responded, "the topic was created");
+            let clone = sim.world().clone();
+            let mut observed = Observed::default();
+            failover(sim, &mut observed).await;
+            (clone, observed)
         })
         .expect("the simulator holds")
     };
-    let (world, (clone, told)) = story(7);
-    assert!(told.acked > 4_000 && told.failed == 0, "{told:?}");
-    let (fenced, broker) = told.fenced[told.fenced.len() - 1];
-    assert!(broker == 1 && (23_000..26_000).contains(&fenced), "nine seconds after the kill: {told:?}");
-    assert!(told.led.iter().any(|ms| (fenced..fenced + 500).contains(ms)), "{told:?}");
+    let (world, (clone, observed)) = driver(7);
+    assert!(observed.acked > 4_000 && observed.failed == 0, "{observed:?}");
+    let (fenced, broker) = observed.fenced[observed.fenced.len() - 1];
+    assert!(broker == 1 && (23_000..26_000).contains(&fenced), "nine seconds after the kill: {observed:?}");
+    assert!(observed.led.iter().any(|ms| (fenced..fenced + 500).contains(ms)), "{observed:?}");
     let image = |name: &str| world.node(world.proc(name).unwrap()).expect("it runs").image().clone();
     let topic = image("broker-2").topics.topic_named("purchases").expect("it is there").clone();
     for partition in topic.partitions.values() {
@@ -212,40 +214,40 @@ fn a_cluster_fails_over_and_its_digest_is_that_of_its_clone() {
     let all: usize = ["broker-1", "broker-2", "broker-3", "controller-101"].map(files).iter().sum();
     assert!(world.disk_bytes_held() < all * 2 / 3, "{} of {all}", world.disk_bytes_held());
 
-    let (again, (_, twice)) = story(7);
-    assert_eq!(again.digest().parting(&world.digest()), None);
-    assert_eq!(told, twice);
-    assert_ne!(story(8).0.digest().end, world.digest().end);
+    let (again, (_, twice)) = driver(7);
+    assert_eq!(again.digest().divergence(&world.digest()), None);
+    assert_eq!(observed, twice);
+    assert_ne!(driver(8).0.digest().end, world.digest().end);
 
-    let (cloned, retold) = run(clone, async move |stage| {
-        let mut told = Told::default();
-        failover(stage, &mut told).await;
-        told
+    let (cloned, observed_clone) = run(clone, async move |sim| {
+        let mut observed = Observed::default();
+        failover(sim, &mut observed).await;
+        observed
     })
     .expect("the simulator holds");
     assert_eq!(cloned.digest(), world.digest());
-    assert_eq!(retold, told);
+    assert_eq!(observed_clone, observed);
 }
 
 #[test]
-fn a_broker_without_its_power_recovers_from_what_its_disk_kept() {
-    let (world, told) = run(lab(11), async move |stage| {
-        up(stage).await;
-        let victim = stage.world().proc("broker-2").unwrap();
-        let host = stage.world().host("broker-2").unwrap();
+fn broker_recovers_from_its_disk_after_a_power_loss() {
+    let (world, observed) = run(lab(11), async move |sim| {
+        up(sim).await;
+        let victim = sim.world().proc("broker-2").unwrap();
+        let host = sim.world().host("broker-2").unwrap();
         for second in [15, 35, 55] {
-            stage.run_until(at(second)).expect("it runs");
-            stage.power_off(host, Unsynced::ByChance).await.expect("it is on");
-            stage.run_until(at(second + 2)).expect("the others run");
-            stage.start(victim).await.expect("it is down");
+            sim.run_until(at(second)).expect("it runs");
+            sim.power_off(host, Unsynced::ByChance).await.expect("it is on");
+            sim.run_until(at(second + 2)).expect("the others run");
+            sim.start(victim).await.expect("it is down");
         }
-        stage.run_until(at(90)).expect("it returns");
-        let mut told = Told::default();
-        listen(stage, &mut told);
-        told
+        sim.run_until(at(90)).expect("it returns");
+        let mut observed = Observed::default();
+        collect_events(sim, &mut observed);
+        observed
     })
     .expect("the simulator holds");
-    assert!(told.acked > 7_000, "{told:?}");
+    assert!(observed.acked > 7_000, "{observed:?}");
     let log = |host: &str| world.file(world.host(host).unwrap(), "data/purchases-0/00000000000000000000.log");
     let (one, two) = (log("broker-1").expect("it has a replica"), log("broker-2").expect("it has a replica"));
     let both = one.len().min(two.len());

@@ -21,46 +21,46 @@ fn endpoint_type(listener: Listener) -> (i8, &'static str) {
 
 /// Handles a request received on `listener`. `controller` is the quorum leader; a broker reports an unfenced
 /// broker instead, selected by `random`.
-pub fn answer<'a>(
+pub fn handle<'a>(
     view: View<'a>,
     listener: Listener,
     version: i16,
     request: &DescribeClusterRequest,
     controller: Option<i32>,
-    chance: u32,
+    random: u32,
 ) -> DescribeClusterResponse<'a> {
-    let (own, own_name) = endpoint_type(listener);
-    let refuse = |error: ErrorCode, why: Cow<'static, str>| DescribeClusterResponse {
+    let (own_type, own_name) = endpoint_type(listener);
+    let error_response = |error: ErrorCode, message: Cow<'static, str>| DescribeClusterResponse {
         error_code: if version == 0 { ErrorCode::INVALID_REQUEST } else { error }.0,
-        error_message: Some(why),
+        error_message: Some(message),
         ..DescribeClusterResponse::default()
     };
-    let wanted = [Listener::Broker, Listener::Controller]
+    let requested = [Listener::Broker, Listener::Controller]
         .into_iter()
         .map(endpoint_type)
         .find(|(id, _)| *id == request.endpoint_type);
-    let Some((_, wanted_name)) = wanted else {
-        let why = format!("Unsupported endpoint type {}", request.endpoint_type);
-        return refuse(ErrorCode::UNSUPPORTED_ENDPOINT_TYPE, why.into());
+    let Some((_, requested_name)) = requested else {
+        let message = format!("Unsupported endpoint type {}", request.endpoint_type);
+        return error_response(ErrorCode::UNSUPPORTED_ENDPOINT_TYPE, message.into());
     };
-    if request.endpoint_type != own {
-        let why = format!(
-            "The request was sent to an endpoint of type {own_name}, but we wanted an endpoint of type {wanted_name}"
+    if request.endpoint_type != own_type {
+        let message = format!(
+            "The request was sent to an endpoint of type {own_name}, but we wanted an endpoint of type {requested_name}"
         );
-        return refuse(ErrorCode::MISMATCHED_ENDPOINT_TYPE, why.into());
+        return error_response(ErrorCode::MISMATCHED_ENDPOINT_TYPE, message.into());
     }
     let nodes = match listener {
         Listener::Broker | Listener::Client(_) => brokers(view, request.include_fenced_brokers),
         Listener::Controller => controllers(view),
     };
     let controller = match listener {
-        Listener::Broker | Listener::Client(_) => view.some_alive_broker(chance),
+        Listener::Broker | Listener::Client(_) => view.random_alive_broker(random),
         Listener::Controller => controller.unwrap_or(-1),
     };
     // The leader may be known before its registration is. It is reported as -1 until then.
     let known = nodes.iter().any(|n| n.broker_id == controller);
     DescribeClusterResponse {
-        endpoint_type: own,
+        endpoint_type: own_type,
         cluster_id: view.cluster_id.into(),
         controller_id: if known { controller } else { -1 },
         brokers: nodes,
@@ -72,10 +72,10 @@ pub fn answer<'a>(
     }
 }
 
-fn brokers(view: View<'_>, fenced_too: bool) -> Vec<DescribeClusterBroker<'_>> {
+fn brokers(view: View<'_>, include_fenced: bool) -> Vec<DescribeClusterBroker<'_>> {
     let name = view.listener;
-    let wanted = view.image.brokers.values().filter(|b| fenced_too || !b.fenced);
-    wanted
+    let selected = view.image.brokers.values().filter(|b| include_fenced || !b.fenced);
+    selected
         .filter_map(|broker| {
             let endpoint = broker.listener(name)?;
             Some(DescribeClusterBroker {

@@ -16,22 +16,22 @@ use wire::messages::{
 };
 
 use super::{View, is_valid_topic};
-use crate::config::{Described, Dynamic};
+use crate::config::{ConfigEntry, Dynamic};
 use crate::metadata::ResourceType;
 
 /// Handles a DescribeConfigs request.
-pub fn answer<'a>(view: View<'a>, request: &'a DescribeConfigsRequest<'a>) -> DescribeConfigsResponse<'a> {
+pub fn handle<'a>(view: View<'a>, request: &'a DescribeConfigsRequest<'a>) -> DescribeConfigsResponse<'a> {
     let results = request.resources.iter().map(|resource| match describe(view, resource) {
         Ok(described) => DescribeConfigsResult {
             error_code: ErrorCode::NONE.0,
             error_message: Some("".into()),
             resource_type: resource.resource_type,
             resource_name: Cow::Borrowed(&resource.resource_name),
-            configs: told(request, resource, described),
+            configs: config_results(request, resource, described),
         },
-        Err((error, why)) => DescribeConfigsResult {
+        Err((error, message)) => DescribeConfigsResult {
             error_code: error.0,
-            error_message: Some(why.into()),
+            error_message: Some(message.into()),
             resource_type: resource.resource_type,
             resource_name: Cow::Borrowed(&resource.resource_name),
             configs: Vec::new(),
@@ -43,19 +43,19 @@ pub fn answer<'a>(view: View<'a>, request: &'a DescribeConfigsRequest<'a>) -> De
 fn describe(
     view: View<'_>,
     resource: &DescribeConfigsResource<'_>,
-) -> Result<Vec<Described>, (ErrorCode, String)> {
-    let invalid = |why: String| Err((ErrorCode::INVALID_REQUEST, why));
+) -> Result<Vec<ConfigEntry>, (ErrorCode, String)> {
+    let invalid = |message: String| Err((ErrorCode::INVALID_REQUEST, message));
     let name = &*resource.resource_name;
     let id = view.config.node_id;
     let configs = &view.image.configs;
     match ResourceType::from_id(resource.resource_type) {
         Some(ResourceType::Topic) if !is_valid_topic(name) => {
-            Err((ErrorCode::INVALID_TOPIC_EXCEPTION, invalid_topic(name)))
+            Err((ErrorCode::INVALID_TOPIC_EXCEPTION, invalid_topic_message(name)))
         }
         Some(ResourceType::Topic) if view.image.topics.topic_named(name).is_none() => {
             Err((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, String::new()))
         }
-        Some(ResourceType::Topic) => Ok(view.config.describe_topic(Dynamic::of_topic(configs, id, name))),
+        Some(ResourceType::Topic) => Ok(view.config.describe_topic(Dynamic::for_topic(configs, id, name))),
         Some(ResourceType::Broker) if name.is_empty() => {
             Ok(match configs.overrides(ResourceType::Broker, "") {
                 Some(cluster) => view.config.describe_cluster_default(cluster),
@@ -63,7 +63,9 @@ fn describe(
             })
         }
         Some(ResourceType::Broker) => match name.parse::<i32>() {
-            Ok(asked) if asked == id => Ok(view.config.describe_node(Dynamic::of_broker(configs, id))),
+            Ok(requested) if requested == id => {
+                Ok(view.config.describe_node(Dynamic::for_broker(configs, id)))
+            }
             Ok(_) => {
                 invalid(format!("Unexpected broker id, expected {id} or empty string, but received {name}"))
             }
@@ -74,7 +76,7 @@ fn describe(
 }
 
 /// Returns the error message for an invalid topic name (`Topic.validate`).
-pub(crate) fn invalid_topic(name: &str) -> String {
+pub(crate) fn invalid_topic_message(name: &str) -> String {
     match name {
         "" => "Topic name is invalid: the empty string is not allowed".into(),
         "." | ".." => "Topic name is invalid: '.' or '..' is not allowed".into(),
@@ -88,10 +90,10 @@ pub(crate) fn invalid_topic(name: &str) -> String {
     }
 }
 
-fn told<'a>(
+fn config_results<'a>(
     request: &DescribeConfigsRequest<'_>,
     resource: &DescribeConfigsResource<'_>,
-    described: Vec<Described>,
+    described: Vec<ConfigEntry>,
 ) -> Vec<DescribeConfigsResourceResult<'a>> {
     let keys = resource.configuration_keys.as_deref().filter(|keys| !keys.is_empty());
     let wanted = described.into_iter().filter(|d| keys.is_none_or(|keys| keys.iter().any(|k| *k == d.name)));
@@ -157,7 +159,8 @@ pub fn list<'a>(
                 found.extend(view.image.brokers.keys().map(|id| resource(id.to_string().into())));
             }
             _ => {
-                let named = view.image.configs.resources().filter(|(of, _)| *of == kind);
+                let named =
+                    view.image.configs.resources().filter(|(resource_type, _)| *resource_type == kind);
                 found.extend(named.map(|(_, name)| resource((&**name).into())));
             }
         }

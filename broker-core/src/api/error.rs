@@ -17,26 +17,26 @@ impl ApiError {
         ApiError { code, message: Some(message.into()) }
     }
 
-    pub fn bare(code: ErrorCode) -> ApiError {
+    pub fn without_message(code: ErrorCode) -> ApiError {
         ApiError { code, message: None }
     }
 
     /// Returns the message in the form that responses use.
-    pub fn text(&self) -> Option<Cow<'static, str>> {
+    pub fn response_message(&self) -> Option<Cow<'static, str>> {
         self.message.clone().map(Cow::Owned)
     }
 
     /// Creates an error with the code's default message.
-    pub fn standard(code: ErrorCode) -> ApiError {
+    pub fn with_default_message(code: ErrorCode) -> ApiError {
         ApiError::new(code, code.message().to_string())
     }
 }
 
 /// Returns the error code and message of a result.
-pub(crate) fn code_and_text(result: &Result<(), ApiError>) -> (i16, Option<Cow<'static, str>>) {
+pub(crate) fn code_and_message(result: &Result<(), ApiError>) -> (i16, Option<Cow<'static, str>>) {
     match result {
         Ok(()) => (ErrorCode::NONE.0, None),
-        Err(error) => (error.code.0, error.text()),
+        Err(error) => (error.code.0, error.response_message()),
     }
 }
 

@@ -10,11 +10,11 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::frame::{RequestHeader, ResponseHeader, encode_request};
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::{CreateTopicsRequest, EnvelopeRequest, EnvelopeResponse};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Message, Reader, Rope};
 
@@ -97,8 +97,8 @@ pub struct Forwarder {
 impl Forwarder {
     /// Forwards a client's request. `frame` holds its header and body.
     pub fn forward(&mut self, ctx: &mut Ctx<'_>, token: RequestToken, frame: &Rope) {
-        let host = ctx.net.peer_address(token.conn).and_then(ipv4).unwrap_or([127, 0, 0, 1]);
-        self.begin(ctx, Origin::Client(token), frame.to_bytes(), host);
+        let host = ctx.net.peer_address(token.conn).and_then(parse_ipv4).unwrap_or([127, 0, 0, 1]);
+        self.enqueue(ctx, Origin::Client(token), frame.to_bytes(), host);
     }
 
     /// Sends CreateTopics for those of `names` whose creation is not already in progress.
@@ -132,18 +132,18 @@ impl Forwarder {
         let frame = frame.expect("topic names fit into a request");
         // Strip the size prefix: the Envelope carries the length of its request.
         let data = frame.slice(4, frame.len() - 4).to_bytes();
-        self.begin(ctx, Origin::AutoCreation(names), data, [127, 0, 0, 1]);
+        self.enqueue(ctx, Origin::AutoCreation(names), data, [127, 0, 0, 1]);
     }
 
-    fn begin(&mut self, ctx: &mut Ctx<'_>, origin: Origin, data: Bytes, host: [u8; 4]) {
+    fn enqueue(&mut self, ctx: &mut Ctx<'_>, origin: Origin, data: Bytes, host: [u8; 4]) {
         let id = self.next_id;
         self.next_id += 1;
         self.pending.insert(id, Pending { origin, data, host, attempt: Attempt::new(ctx.now.mono) });
-        self.pursue(ctx, id);
+        self.maybe_send(ctx, id);
     }
 
     /// Sends the request if its next attempt is due.
-    fn pursue(&mut self, ctx: &mut Ctx<'_>, id: u64) {
+    fn maybe_send(&mut self, ctx: &mut Ctx<'_>, id: u64) {
         let now = ctx.now.mono;
         let Some(pending) = self.pending.get_mut(&id) else { return };
         if let Some(at) = pending.attempt.due()
@@ -151,7 +151,7 @@ impl Forwarder {
         {
             match pending.attempt.next(now, ctx.net, Some(RETRY_TIMEOUT)) {
                 Next::Send(peer) => send(ctx, id, pending, peer),
-                Next::Expired => return self.end(ctx, id, Err(ErrorCode::REQUEST_TIMED_OUT)),
+                Next::Expired => return self.complete(ctx, id, Err(ErrorCode::REQUEST_TIMED_OUT)),
                 Next::Wait => {}
             }
         }
@@ -169,44 +169,45 @@ impl Forwarder {
     /// Handles the outcome of an Envelope request.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, call: ForwardCall, outcome: CallOutcome) {
         let Some(pending) = self.pending.get_mut(&call.id) else { return };
-        let CallOutcome::Answered { body, version } = outcome else {
+        let CallOutcome::Response { body, version } = outcome else {
             pending.attempt.failed(ctx.now.mono);
-            return self.pursue(ctx, call.id);
+            return self.maybe_send(ctx, call.id);
         };
         let Ok(response) = EnvelopeResponse::decode(&mut Reader::new(&body), version) else {
-            return self.end(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR));
+            return self.complete(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR));
         };
         match ErrorCode(response.error_code) {
             ErrorCode::NONE => {
                 let data = response.response_data.map(|data| Bytes::copy_from_slice(&data));
-                self.end(ctx, call.id, data.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR));
+                self.complete(ctx, call.id, data.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR));
             }
             ErrorCode::NOT_CONTROLLER => {
                 pending.attempt.not_controller(ctx.now.mono);
                 let due = pending.attempt.due();
                 self.arm(due);
             }
-            _ => self.end(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR)),
+            _ => self.complete(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR)),
         }
     }
 
     /// Completes a request by sending the controller's response, or the error, to the client.
-    fn end(&mut self, ctx: &mut Ctx<'_>, id: u64, result: Result<Bytes, ErrorCode>) {
+    fn complete(&mut self, ctx: &mut Ctx<'_>, id: u64, result: Result<Bytes, ErrorCode>) {
         let Some(pending) = self.pending.remove(&id) else { return };
         match (pending.origin, result) {
             (Origin::Client(token), Ok(response)) => {
                 // The broker enforces the throttle time that the controller returned
                 // (`sendForwardedResponse`).
-                if let Some(throttle) = throttle_of(token, &response) {
+                if let Some(throttle) = throttle_time(token, &response) {
                     ctx.net.throttle(token, ctx.now.mono + throttle);
                 }
                 ctx.net.respond_bytes(ctx.out, token, Rope::from(response));
             }
             (Origin::Client(token), Err(error)) => {
                 let mut body = Reader::from_slice(&pending.data);
-                RequestHeader::decode(&mut body).expect("the header was decoded before the request was forwarded");
+                RequestHeader::decode(&mut body)
+                    .expect("the header was decoded before the request was forwarded");
                 let body = pending.data.slice(body.position()..);
-                fail(ctx, token, &Rope::from(body), &ApiError::standard(error));
+                fail(ctx, token, &Rope::from(body), &ApiError::with_default_message(error));
             }
             (Origin::AutoCreation(names), _) => {
                 for name in &names {
@@ -230,7 +231,7 @@ impl Forwarder {
         self.due = None;
         let ids: Vec<u64> = self.pending.keys().copied().collect();
         for id in ids {
-            self.pursue(ctx, id);
+            self.maybe_send(ctx, id);
         }
     }
 }
@@ -290,14 +291,14 @@ fn send(ctx: &mut Ctx<'_>, id: u64, pending: &Pending, to: Peer) {
 
 /// Returns the throttle time of a controller response. In the APIs subject to the controller mutation quota
 /// it is the first field, in versions that have it.
-fn throttle_of(token: RequestToken, response: &[u8]) -> Option<Nanos> {
-    let since = match token.key {
+fn throttle_time(token: RequestToken, response: &[u8]) -> Option<Nanos> {
+    let min_version = match token.key {
         ApiKey::CreateTopics => 2,
         ApiKey::DeleteTopics => 1,
         ApiKey::CreatePartitions => 0,
         _ => return None,
     };
-    if token.version < since {
+    if token.version < min_version {
         return None;
     }
     let mut reader = Reader::from_slice(response);
@@ -307,7 +308,7 @@ fn throttle_of(token: RequestToken, response: &[u8]) -> Option<Nanos> {
 }
 
 /// Parses a dotted IPv4 address such as `10.0.0.7`.
-fn ipv4(text: &str) -> Option<[u8; 4]> {
+fn parse_ipv4(text: &str) -> Option<[u8; 4]> {
     let mut parts = text.split('.').map(|part| part.parse::<u8>().ok());
     let mut next = || parts.next().flatten();
     let address = [next()?, next()?, next()?, next()?];

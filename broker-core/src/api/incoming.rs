@@ -3,8 +3,8 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 
-use wire::drive::ConnId;
 use wire::frame::RequestHeader;
+use wire::sans_io::ConnId;
 use wire::{ApiKey, Reader, Rope, VersionRange};
 
 use crate::io::Listener;
@@ -119,14 +119,14 @@ pub fn advertised(key: ApiKey, listener: Listener) -> Option<VersionRange> {
 /// Returns true if a listener accepts this version. Not every advertised version is accepted: see
 /// [`broker_versions`](wire::ApiInfo::broker_versions) on Produce.
 #[inline]
-fn served(key: ApiKey, version: i16, listener: Listener) -> bool {
+fn is_supported(key: ApiKey, version: i16, listener: Listener) -> bool {
     const BROKER: u128 = mask(BROKER_APIS);
     const CONTROLLER: u128 = mask(CONTROLLER_APIS);
-    let of_listener = match listener {
+    let enabled = match listener {
         Listener::Broker | Listener::Client(_) => BROKER,
         Listener::Controller => CONTROLLER,
     };
-    of_listener & (1 << key as i16) != 0 && key.info().stable().is_some_and(|range| range.contains(version))
+    enabled & (1 << key as i16) != 0 && key.info().stable().is_some_and(|range| range.contains(version))
 }
 
 /// Returns a bit mask with one bit per API key.
@@ -146,7 +146,7 @@ pub struct Incoming {
     /// Identifies the request when responding.
     pub token: RequestToken,
     /// Position of the body in the frame.
-    pub body_at: usize,
+    pub body_position: usize,
     /// True for an ApiVersions request of an unsupported version, which gets a version 0 response without its
     /// body being parsed.
     pub unsupported_version: bool,
@@ -154,29 +154,29 @@ pub struct Incoming {
 
 /// Parses a request header. On error, returns the reason for closing the connection.
 #[inline]
-pub fn read(conn: ConnId, listener: Listener, frame: &Rope) -> Result<Incoming, String> {
+pub fn parse(conn: ConnId, listener: Listener, frame: &Rope) -> Result<Incoming, String> {
     let mut reader = Reader::new(frame);
     let header = RequestHeader::decode(&mut reader).map_err(|e| e.to_string())?;
     let Some(key) = header.key() else {
         return Err(format!("Unexpected api key: {}", header.api_key));
     };
     let version = header.api_version;
-    let supported = served(key, version, listener);
+    let supported = is_supported(key, version, listener);
     if !supported && key != ApiKey::ApiVersions {
         return Err(format!("Received request api key {key} with version {version} which is not enabled"));
     }
     let correlation_id = header.correlation_id;
     let token = RequestToken { conn, listener, key, version, correlation_id, envelope: None };
-    Ok(Incoming { token, body_at: reader.position(), unsupported_version: !supported })
+    Ok(Incoming { token, body_position: reader.position(), unsupported_version: !supported })
 }
 
 /// Parses the header of the request inside an Envelope. On error, returns the reason for rejecting the
 /// Envelope with INVALID_REQUEST.
-pub fn read_enveloped(outer: RequestToken, data: &[u8]) -> Result<Incoming, String> {
+pub fn parse_enveloped(outer: RequestToken, data: &[u8]) -> Result<Incoming, String> {
     let mut reader = Reader::from_slice(data);
     let header = RequestHeader::decode(&mut reader).map_err(|e| e.to_string())?;
     let forwardable = header.key().filter(|key| key.info().forwardable);
-    let Some(key) = forwardable.filter(|key| served(*key, header.api_version, outer.listener)) else {
+    let Some(key) = forwardable.filter(|key| is_supported(*key, header.api_version, outer.listener)) else {
         return Err(format!("API {} v{} is not forwardable", header.api_key, header.api_version));
     };
     let envelope = EnvelopeToken { version: outer.version, correlation_id: outer.correlation_id };
@@ -187,5 +187,5 @@ pub fn read_enveloped(outer: RequestToken, data: &[u8]) -> Result<Incoming, Stri
         envelope: Some(envelope),
         ..outer
     };
-    Ok(Incoming { token, body_at: reader.position(), unsupported_version: false })
+    Ok(Incoming { token, body_position: reader.position(), unsupported_version: false })
 }

@@ -15,37 +15,42 @@ use super::{CLUSTER_OPERATIONS, NO_OPERATIONS, TOPIC_OPERATIONS, View, is_intern
 use crate::metadata::{BrokerRegistration, PartitionRegistration, TopicImage};
 
 /// A Metadata response, with the topics to auto-create.
-pub struct Answer<'a> {
+pub struct MetadataResult<'a> {
     pub response: MetadataResponse<'a>,
     /// Valid names of requested topics that do not exist. Empty unless the client allows auto-creation.
     pub missing: Vec<Cow<'a, str>>,
 }
 
 /// Handles a Metadata request. `random` selects the broker that is reported as the controller.
-pub fn answer<'a>(view: View<'a>, version: i16, request: &'a MetadataRequest<'a>, chance: u32) -> Answer<'a> {
-    let mut result = Answer {
+pub fn handle<'a>(
+    view: View<'a>,
+    version: i16,
+    request: &'a MetadataRequest<'a>,
+    random: u32,
+) -> MetadataResult<'a> {
+    let mut result = MetadataResult {
         response: MetadataResponse {
             cluster_id: Some(view.cluster_id.into()),
-            controller_id: view.some_alive_broker(chance),
+            controller_id: view.random_alive_broker(random),
             brokers: brokers(view),
             ..MetadataResponse::default()
         },
         missing: Vec::new(),
     };
-    if let Some(invalid) = refused(version, request) {
+    if let Some(invalid) = invalid_request_errors(version, request) {
         result.response.topics = invalid;
         return result;
     }
     // Version 0 has no null array, so an empty list requests all topics.
-    let wanted = request.topics.as_deref().filter(|t| version > 0 || !t.is_empty());
-    result.response.topics = match wanted {
+    let requested = request.topics.as_deref().filter(|t| version > 0 || !t.is_empty());
+    result.response.topics = match requested {
         None => view.image.topics.iter_by_name().map(|t| topic(view, version, t)).collect(),
         Some(topics) => {
             let ids: SortedSet<Uuid> = topics.iter().map(|t| t.topic_id).filter(|id| !id.is_zero()).collect();
             if ids.is_empty() {
-                named(view, version, request, &mut result.missing)
+                topics_by_name(view, version, request, &mut result.missing)
             } else {
-                ids.into_iter().map(|id| with_id(view, version, id)).collect()
+                ids.into_iter().map(|id| topic_by_id(view, version, id)).collect()
             }
         }
     };
@@ -62,12 +67,15 @@ pub fn answer<'a>(view: View<'a>, version: i16, request: &'a MetadataRequest<'a>
 
 /// Before version 12, topics may only be requested by name. Returns an error for every topic if the request
 /// violates this.
-fn refused<'a>(version: i16, request: &MetadataRequest<'a>) -> Option<Vec<MetadataResponseTopic<'a>>> {
+fn invalid_request_errors<'a>(
+    version: i16,
+    request: &MetadataRequest<'a>,
+) -> Option<Vec<MetadataResponseTopic<'a>>> {
     let topics = request.topics.as_deref().filter(|_| version < 12)?;
-    let wrong = |t: &wire::messages::metadata_request::MetadataRequestTopic<'_>| {
+    let is_invalid = |t: &wire::messages::metadata_request::MetadataRequestTopic<'_>| {
         t.name.is_none() || !t.topic_id.is_zero()
     };
-    topics.iter().any(wrong).then(|| {
+    topics.iter().any(is_invalid).then(|| {
         let error = |t: &wire::messages::metadata_request::MetadataRequestTopic<'a>| MetadataResponseTopic {
             error_code: ErrorCode::INVALID_REQUEST.0,
             name: Some(t.name.clone().unwrap_or_default()),
@@ -78,7 +86,7 @@ fn refused<'a>(version: i16, request: &MetadataRequest<'a>) -> Option<Vec<Metada
     })
 }
 
-fn named<'a>(
+fn topics_by_name<'a>(
     view: View<'a>,
     version: i16,
     request: &'a MetadataRequest<'a>,
@@ -86,9 +94,9 @@ fn named<'a>(
 ) -> Vec<MetadataResponseTopic<'a>> {
     let topics = request.topics.as_deref().unwrap_or_default();
     let names: SortedSet<&str> = topics.iter().filter_map(|t| t.name.as_deref()).collect();
-    let (there, absent): (Vec<_>, Vec<_>) =
+    let (existing, absent): (Vec<_>, Vec<_>) =
         names.into_iter().partition(|name| view.image.topics.topic_named(name).is_some());
-    let mut answer: Vec<MetadataResponseTopic<'a>> = there
+    let mut found: Vec<MetadataResponseTopic<'a>> = existing
         .into_iter()
         .filter_map(|name| view.image.topics.topic_named(name))
         .map(|t| topic(view, version, t))
@@ -100,17 +108,17 @@ fn named<'a>(
         if valid && request.allow_auto_topic_creation {
             missing.push(Cow::Borrowed(name));
         }
-        answer.push(MetadataResponseTopic {
+        found.push(MetadataResponseTopic {
             error_code: error.0,
             name: Some(Cow::Borrowed(name)),
             is_internal: is_internal(name),
             ..MetadataResponseTopic::default()
         });
     }
-    answer
+    found
 }
 
-fn with_id(view: View<'_>, version: i16, id: Uuid) -> MetadataResponseTopic<'_> {
+fn topic_by_id(view: View<'_>, version: i16, id: Uuid) -> MetadataResponseTopic<'_> {
     match view.image.topics.topic(id) {
         Some(found) => topic(view, version, found),
         None => MetadataResponseTopic {
@@ -158,8 +166,9 @@ fn partition(
     let name = view.listener;
     let alive = |id: i32| view.image.broker(id).is_some_and(|b| !b.fenced && b.listener(name).is_some());
     // Version 0 omits unavailable replicas and reports REPLICA_NOT_AVAILABLE.
-    let tell = |ids: &[i32]| ids.iter().copied().filter(|&id| version > 0 || alive(id)).collect::<Vec<_>>();
-    let (replicas, isr) = (tell(&partition.replicas), tell(&partition.isr));
+    let visible =
+        |ids: &[i32]| ids.iter().copied().filter(|&id| version > 0 || alive(id)).collect::<Vec<_>>();
+    let (replicas, isr) = (visible(&partition.replicas), visible(&partition.isr));
     let leader = view.image.broker(partition.leader);
     let error = match leader {
         None => ErrorCode::LEADER_NOT_AVAILABLE,

@@ -45,11 +45,11 @@ pub struct View<'a> {
 impl<'a> View<'a> {
     /// Returns an unfenced broker selected by `random`, or -1. KRaft reports an arbitrary broker as the
     /// controller, because any broker forwards controller requests.
-    fn some_alive_broker(&self, chance: u32) -> i32 {
+    fn random_alive_broker(&self, random: u32) -> i32 {
         let alive = || self.image.brokers.values().filter(|b| !b.fenced);
         match alive().count() {
             0 => -1,
-            count => alive().nth(chance as usize % count).map_or(-1, |b| b.id),
+            count => alive().nth(random as usize % count).map_or(-1, |b| b.id),
         }
     }
 }

@@ -24,22 +24,22 @@ struct Filter<'r> {
 }
 
 /// Handles a DescribeClientQuotas request.
-pub fn answer<'a>(
+pub fn handle<'a>(
     view: View<'a>,
     request: &'a DescribeClientQuotasRequest<'a>,
 ) -> DescribeClientQuotasResponse<'a> {
     let filters = match filters(&request.components) {
         Ok(filters) => filters,
-        Err((error, why)) => {
+        Err((error, message)) => {
             return DescribeClientQuotasResponse {
                 error_code: error.0,
-                error_message: Some(why.into()),
+                error_message: Some(message.into()),
                 entries: None,
                 ..Default::default()
             };
         }
     };
-    let fits = |entity: &QuotaEntity| {
+    let is_match = |entity: &QuotaEntity| {
         let has = |filter: &Filter<'_>| {
             let part = entity.iter().find(|(kind, _)| **kind == *filter.kind);
             part.is_some_and(|(_, name)| filter.name.is_none_or(|wanted| name.as_deref() == wanted))
@@ -60,7 +60,7 @@ pub fn answer<'a>(
             })
             .collect(),
     };
-    let found = view.image.client_quotas.entities.iter().filter(|(entity, _)| fits(entity));
+    let found = view.image.client_quotas.entities.iter().filter(|(entity, _)| is_match(entity));
     DescribeClientQuotasResponse {
         error_message: None,
         entries: Some(found.map(entry).collect()),
@@ -69,7 +69,7 @@ pub fn answer<'a>(
 }
 
 fn filters<'r>(components: &'r [ComponentData<'r>]) -> Result<Vec<Filter<'r>>, (ErrorCode, String)> {
-    let invalid = |why: String| Err((ErrorCode::INVALID_REQUEST, why));
+    let invalid = |message: String| Err((ErrorCode::INVALID_REQUEST, message));
     let mut filters: Vec<Filter<'r>> = Vec::new();
     for component in components {
         let kind = &*component.entity_type;
@@ -80,8 +80,8 @@ fn filters<'r>(components: &'r [ComponentData<'r>]) -> Result<Vec<Filter<'r>>, (
             return invalid(format!("Entity type {kind} cannot appear more than once in the filter."));
         }
         if !matches!(kind, "user" | "client-id" | "ip") {
-            let why = format!("Custom entity type '{kind}' not supported");
-            return Err((ErrorCode::UNSUPPORTED_VERSION, why));
+            let message = format!("Custom entity type '{kind}' not supported");
+            return Err((ErrorCode::UNSUPPORTED_VERSION, message));
         }
         let name = match (component.match_type, component.match_.as_deref()) {
             (EXACT, Some(name)) => Some(Some(name)),

@@ -79,13 +79,13 @@ fn image() -> MetadataImage {
     image
 }
 
-fn ask(names: &[&'static str]) -> MetadataRequest<'static> {
+fn metadata_request(names: &[&'static str]) -> MetadataRequest<'static> {
     let topic = |n: &&'static str| MetadataRequestTopic { name: Some((*n).into()), topic_id: Uuid::ZERO };
     MetadataRequest { topics: Some(names.iter().map(topic).collect()), ..MetadataRequest::default() }
 }
 
 #[test]
-fn metadata_tells_who_leads_and_who_is_away() {
+fn metadata_reports_leaders_and_offline_replicas() {
     let (image, config) = (image(), config());
     let view = View {
         image: &image,
@@ -95,22 +95,22 @@ fn metadata_tells_who_leads_and_who_is_away() {
         kraft_version: 0,
     };
     let all = MetadataRequest { topics: None, ..Default::default() };
-    let response = metadata::answer(view, 13, &all, 1).response;
+    let response = metadata::handle(view, 13, &all, 1).response;
     let brokers: Vec<_> = response.brokers.iter().map(|b| (b.node_id, &*b.host, b.port)).collect();
     assert_eq!(brokers, [(1, "broker-1", 9092), (3, "broker-3", 9092)]);
     assert_eq!(response.controller_id, 3, "the second of two living brokers");
     let names: Vec<_> = response.topics.iter().map(|t| t.name.as_deref().unwrap()).collect();
     assert_eq!(names, ["a", "b", "c"]);
     let a = &response.topics[0].partitions;
-    let told: Vec<_> = a.iter().map(|p| (p.error_code, p.leader_id, p.leader_epoch)).collect();
-    assert_eq!(told, [(0, 1, 4), (ErrorCode::LEADER_NOT_AVAILABLE.0, -1, 4)]);
+    let reported: Vec<_> = a.iter().map(|p| (p.error_code, p.leader_id, p.leader_epoch)).collect();
+    assert_eq!(reported, [(0, 1, 4), (ErrorCode::LEADER_NOT_AVAILABLE.0, -1, 4)]);
     assert_eq!(a[0].replica_nodes, [1, 2, 3]);
     assert_eq!(a[0].isr_nodes, [1, 3]);
     assert_eq!(a[0].offline_replicas, [2]);
 }
 
 #[test]
-fn metadata_version_0_leaves_absent_replicas_out() {
+fn metadata_v0_omits_unavailable_replicas() {
     let (image, config) = (image(), config());
     let view = View {
         image: &image,
@@ -119,16 +119,16 @@ fn metadata_version_0_leaves_absent_replicas_out() {
         cluster_id: "cluster",
         kraft_version: 0,
     };
-    let all = ask(&[]);
-    let response = metadata::answer(view, 0, &all, 0).response;
+    let all = metadata_request(&[]);
+    let response = metadata::handle(view, 0, &all, 0).response;
     assert_eq!(response.topics.len(), 3, "an empty list asks for all");
     let c = &response.topics[2].partitions[0];
     assert_eq!((c.error_code, &c.replica_nodes[..]), (ErrorCode::REPLICA_NOT_AVAILABLE.0, &[1, 3][..]));
-    assert_eq!(metadata::answer(view, 1, &all, 0).response.topics.len(), 0);
+    assert_eq!(metadata::handle(view, 1, &all, 0).response.topics.len(), 0);
 }
 
 #[test]
-fn metadata_of_what_is_not_there() {
+fn metadata_reports_errors_for_unknown_topics() {
     let (image, config) = (image(), config());
     let view = View {
         image: &image,
@@ -138,14 +138,14 @@ fn metadata_of_what_is_not_there() {
         kraft_version: 0,
     };
     let errors = |version: i16, request: &MetadataRequest<'_>| -> Vec<i16> {
-        metadata::answer(view, version, request, 0).response.topics.iter().map(|t| t.error_code).collect()
+        metadata::handle(view, version, request, 0).response.topics.iter().map(|t| t.error_code).collect()
     };
     let unknown = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0;
-    let request = ask(&["zebra", "b", "no good"]);
+    let request = metadata_request(&["zebra", "b", "no good"]);
     assert_eq!(errors(13, &request), [0, ErrorCode::INVALID_TOPIC_EXCEPTION.0, unknown]);
-    let missing = metadata::answer(view, 13, &request, 0).missing;
+    let missing = metadata::handle(view, 13, &request, 0).missing;
     assert_eq!(missing, ["zebra"], "a name that no topic may have is not made");
-    let mut by_id = ask(&["x"]);
+    let mut by_id = metadata_request(&["x"]);
     by_id.topics.as_mut().unwrap()[0] = MetadataRequestTopic { topic_id: id(9), name: None };
     assert_eq!(errors(13, &by_id), [ErrorCode::UNKNOWN_TOPIC_ID.0]);
     assert_eq!(errors(11, &by_id), [ErrorCode::INVALID_REQUEST.0]);
@@ -169,7 +169,7 @@ fn pages(limit: i32, topics: &[&'static str]) -> Vec<String> {
             response_partition_limit: limit,
             cursor: cursor.take(),
         };
-        let response = topic_partitions::answer(view, &request);
+        let response = topic_partitions::handle(view, &request);
         let of = |t: &describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic<'_>| {
             alloc::format!("{}:{}", t.name.as_deref().unwrap(), t.partitions.len())
         };
@@ -187,7 +187,7 @@ fn pages(limit: i32, topics: &[&'static str]) -> Vec<String> {
 }
 
 #[test]
-fn descriptions_come_in_pages_sorted_by_name() {
+fn describe_topic_partitions_paginates_by_name() {
     assert_eq!(pages(2, &[]), ["a:2", "b:2", "b:1 c:1"]);
     assert_eq!(pages(1, &["c", "a"]), ["a:1", "a:1", "c:1"]);
     // The broker's own limit is 3.
@@ -196,7 +196,7 @@ fn descriptions_come_in_pages_sorted_by_name() {
 }
 
 #[test]
-fn a_cursor_must_point_into_the_list() {
+fn cursor_must_name_a_requested_topic() {
     let (image, config) = (image(), config());
     let view = View {
         image: &image,
@@ -211,13 +211,13 @@ fn a_cursor_must_point_into_the_list() {
             response_partition_limit: 10,
             cursor: Some(Cursor { topic_name: topic.into(), partition_index }),
         };
-        let response = topic_partitions::answer(view, &request);
+        let response = topic_partitions::handle(view, &request);
         assert_eq!(response.topics[0].error_code, ErrorCode::INVALID_REQUEST.0);
     }
 }
 
 #[test]
-fn versions_are_those_of_what_is_served() {
+fn api_versions_lists_the_enabled_apis() {
     let (image, config) = (image(), config());
     let view = View {
         image: &image,
@@ -231,7 +231,7 @@ fn versions_are_those_of_what_is_served() {
         client_software_version: "4.3.1".into(),
         ..ApiVersionsRequest::default()
     };
-    let response = versions::answer(view, Listener::Broker, 4, &request);
+    let response = versions::handle(view, Listener::Broker, 4, &request);
     assert_eq!(response.api_keys.len(), incoming::BROKER_APIS.len());
     let range = |key: ApiKey| {
         response.api_keys.iter().find(|a| a.api_key == key as i16).map(|a| (a.min_version, a.max_version))
@@ -242,17 +242,17 @@ fn versions_are_those_of_what_is_served() {
     assert_eq!(range(ApiKey::GetTelemetrySubscriptions), None);
     assert!(response.api_keys.is_sorted_by_key(|a| a.api_key));
     assert!(response.supported_features.iter().any(|f| f.min_version == 0));
-    let older = versions::answer(view, Listener::Broker, 3, &request);
+    let older = versions::handle(view, Listener::Broker, 3, &request);
     assert!(older.supported_features.iter().all(|f| f.min_version > 0));
     let nameless = ApiVersionsRequest { client_software_name: "".into(), ..request };
-    let refused = versions::answer(view, Listener::Broker, 3, &nameless);
+    let refused = versions::handle(view, Listener::Broker, 3, &nameless);
     assert_eq!(refused.error_code, ErrorCode::INVALID_REQUEST.0);
-    assert_eq!(versions::answer(view, Listener::Broker, 2, &nameless).error_code, 0);
-    assert_eq!(versions::unsupported(Listener::Broker).api_keys.len(), 1);
+    assert_eq!(versions::handle(view, Listener::Broker, 2, &nameless).error_code, 0);
+    assert_eq!(versions::unsupported_version_response(Listener::Broker).api_keys.len(), 1);
 }
 
 #[test]
-fn cluster_descriptions_are_of_the_endpoint_asked() {
+fn describe_cluster_checks_the_endpoint_type() {
     let (image, config) = (image(), config());
     let view = View {
         image: &image,
@@ -263,9 +263,9 @@ fn cluster_descriptions_are_of_the_endpoint_asked() {
     };
     let describe = |endpoint_type, include_fenced_brokers| {
         let request = DescribeClusterRequest { endpoint_type, include_fenced_brokers, ..Default::default() };
-        let response = cluster::answer(view, Listener::Broker, 2, &request, Some(101), 0);
-        let told: Vec<_> = response.brokers.iter().map(|b| (b.broker_id, b.is_fenced)).collect();
-        (response.error_code, response.controller_id, told)
+        let response = cluster::handle(view, Listener::Broker, 2, &request, Some(101), 0);
+        let reported: Vec<_> = response.brokers.iter().map(|b| (b.broker_id, b.is_fenced)).collect();
+        (response.error_code, response.controller_id, reported)
     };
     assert_eq!(describe(1, false), (0, 1, alloc::vec![(1, false), (3, false)]));
     assert_eq!(describe(1, true).2, [(1, false), (2, true), (3, false)]);
@@ -274,10 +274,10 @@ fn cluster_descriptions_are_of_the_endpoint_asked() {
 }
 
 #[test]
-fn what_no_listener_serves_closes_the_connection() {
-    use wire::drive::ConnId;
+fn unsupported_api_closes_the_connection() {
+    use wire::sans_io::ConnId;
     let frame = |bytes: &[u8]| wire::Rope::from(bytes::Bytes::copy_from_slice(bytes));
-    let read = |listener, bytes: &[u8]| incoming::read(ConnId(1), listener, &frame(bytes));
+    let read = |listener, bytes: &[u8]| incoming::parse(ConnId(1), listener, &frame(bytes));
     let header = |key: i16, version: i16| {
         [&key.to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 9], &[0xff, 0xff], &[0]].concat()
     };

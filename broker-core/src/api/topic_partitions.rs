@@ -16,7 +16,7 @@ use super::{TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
 use crate::metadata::{PartitionRegistration, TopicImage};
 
 /// Handles a DescribeTopicPartitions request.
-pub fn answer<'a>(
+pub fn handle<'a>(
     view: View<'a>,
     request: &'a DescribeTopicPartitionsRequest<'a>,
 ) -> DescribeTopicPartitionsResponse<'a> {
@@ -27,14 +27,14 @@ pub fn answer<'a>(
         request.topics.iter().map(|t| &*t.name).filter(|name| *name >= from).collect();
     let without_cursor_topic = !all && request.cursor.is_some() && !names.contains(from);
     if without_cursor_topic || first_partition < 0 {
-        return refused(request);
+        return invalid_request_response(request);
     }
     let limit = request.response_partition_limit.min(view.config.replica.max_request_partitions).max(1);
     let mut page = Page {
         view,
         from,
         first_partition: first_partition as usize,
-        left: limit as usize,
+        remaining: limit as usize,
         response: DescribeTopicPartitionsResponse::default(),
     };
     if all {
@@ -54,7 +54,9 @@ pub fn answer<'a>(
 }
 
 /// Builds a response with INVALID_REQUEST for every requested topic.
-fn refused<'a>(request: &'a DescribeTopicPartitionsRequest<'a>) -> DescribeTopicPartitionsResponse<'a> {
+fn invalid_request_response<'a>(
+    request: &'a DescribeTopicPartitionsRequest<'a>,
+) -> DescribeTopicPartitionsResponse<'a> {
     let topic = |name: &'a str| DescribeTopicPartitionsResponseTopic {
         error_code: ErrorCode::INVALID_REQUEST.0,
         name: Some(Cow::Borrowed(name)),
@@ -71,41 +73,41 @@ struct Page<'a> {
     from: &'a str,
     first_partition: usize,
     /// Number of partitions that still fit in the response.
-    left: usize,
+    remaining: usize,
     response: DescribeTopicPartitionsResponse<'a>,
 }
 
 impl<'a> Page<'a> {
     /// Adds as many of a topic's partitions as fit. Returns false if the page is full.
     fn add(&mut self, name: &'a str, topic: Option<&'a TopicImage>) -> bool {
-        if self.left == 0 {
+        if self.remaining == 0 {
             self.response.next_cursor = Some(Cursor { topic_name: name.into(), partition_index: 0 });
             return false;
         }
         let Some(topic) = topic else {
-            self.response.topics.push(unknown(name));
+            self.response.topics.push(unknown_topic(name));
             return true;
         };
         let start = if name == self.from { self.first_partition } else { 0 };
-        let there = topic.partitions.len();
-        let end = there.min(start.saturating_add(self.left));
-        let told: Vec<_> = topic
+        let partition_count = topic.partitions.len();
+        let end = partition_count.min(start.saturating_add(self.remaining));
+        let described: Vec<_> = topic
             .partitions
             .iter()
             .skip(start)
             .take(end.saturating_sub(start))
             .map(|(&index, p)| partition(self.view, index, p))
             .collect();
-        self.left -= told.len();
+        self.remaining -= described.len();
         self.response.topics.push(DescribeTopicPartitionsResponseTopic {
             error_code: ErrorCode::NONE.0,
             name: Some(name.into()),
             topic_id: topic.id,
             is_internal: is_internal(name),
-            partitions: told,
+            partitions: described,
             topic_authorized_operations: TOPIC_OPERATIONS,
         });
-        if end < there {
+        if end < partition_count {
             self.response.next_cursor = Some(Cursor { topic_name: name.into(), partition_index: end as i32 });
             return false;
         }
@@ -113,7 +115,7 @@ impl<'a> Page<'a> {
     }
 }
 
-fn unknown(name: &str) -> DescribeTopicPartitionsResponseTopic<'_> {
+fn unknown_topic(name: &str) -> DescribeTopicPartitionsResponseTopic<'_> {
     let error = match is_valid_topic(name) {
         true => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         false => ErrorCode::INVALID_TOPIC_EXCEPTION,

@@ -13,7 +13,7 @@ use crate::io::Listener;
 use crate::metadata::feature;
 
 /// Handles a request of a supported version.
-pub fn answer<'a>(
+pub fn handle<'a>(
     view: View<'a>,
     listener: Listener,
     version: i16,
@@ -60,7 +60,7 @@ pub fn answer<'a>(
 
 /// Builds the version 0 response to a request of an unsupported version. It lists the supported versions of
 /// ApiVersions.
-pub fn unsupported(listener: Listener) -> ApiVersionsResponse<'static> {
+pub fn unsupported_version_response(listener: Listener) -> ApiVersionsResponse<'static> {
     let own = advertised(ApiKey::ApiVersions, listener).expect("every listener serves ApiVersions");
     ApiVersionsResponse {
         error_code: ErrorCode::UNSUPPORTED_VERSION.0,

@@ -10,7 +10,7 @@ pub enum Assignor {
 }
 
 impl Assignor {
-    pub fn named(name: &str) -> Option<Assignor> {
+    pub fn from_name(name: &str) -> Option<Assignor> {
         match name.trim() {
             "uniform" => Some(Assignor::Uniform),
             "range" => Some(Assignor::Range),
@@ -19,11 +19,11 @@ impl Assignor {
     }
 
     /// Parses an entry of the broker setting: an assignor name or Kafka's class name.
-    pub fn configured(name: &str) -> Option<Assignor> {
+    pub fn from_config(name: &str) -> Option<Assignor> {
         match name.trim().rsplit('.').next()? {
             "UniformAssignor" => Some(Assignor::Uniform),
             "RangeAssignor" => Some(Assignor::Range),
-            name => Assignor::named(name),
+            name => Assignor::from_name(name),
         }
     }
 

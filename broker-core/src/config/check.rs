@@ -22,8 +22,8 @@ pub(super) fn check(config: &NodeConfig, controller_names: &[String]) -> Result<
     groups(config)
 }
 
-fn require(held: bool, settings: Settings, text: &str) -> Result<(), ConfigError> {
-    if held { Ok(()) } else { Err(conflict(settings, text)) }
+fn require(condition: bool, settings: Settings, text: &str) -> Result<(), ConfigError> {
+    if condition { Ok(()) } else { Err(conflict(settings, text)) }
 }
 
 /// Returns a numeric setting, which may be derived from a synonym in another unit.
@@ -32,7 +32,7 @@ fn number(config: &NodeConfig, name: &str) -> i64 {
 }
 
 /// List settings that must not be empty.
-const FILLED: Settings = &[
+const NON_EMPTY_LISTS: Settings = &[
     "advertised.listeners",
     "controller.listener.names",
     "group.consumer.assignors",
@@ -44,17 +44,17 @@ const FILLED: Settings = &[
 ];
 
 fn lists(config: &NodeConfig) -> Result<(), ConfigError> {
-    for name in FILLED {
+    for name in NON_EMPTY_LISTS {
         let Some(list) = config.given.get(*name) else { continue };
-        let about = core::slice::from_ref(name);
+        let settings = core::slice::from_ref(name);
         if list.trim().is_empty() {
             let text = format!(
                 "Configuration '{name}' must not be empty. Valid values include: any non-empty value"
             );
-            return Err(conflict(about, text));
+            return Err(conflict(settings, text));
         }
         if list.split(',').any(|element| element.trim().is_empty()) {
-            return Err(conflict(about, format!("Configuration '{name}' values must not be empty.")));
+            return Err(conflict(settings, format!("Configuration '{name}' values must not be empty.")));
         }
     }
     Ok(())
@@ -117,21 +117,21 @@ fn quorum(config: &NodeConfig) -> Result<(), ConfigError> {
         "If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap \
          controllers or controller.quorum.voters must contain a parseable set of controllers.",
     )?;
-    let shown = || voters.iter().map(Voter::to_string).collect::<Vec<_>>().join(",");
-    let votes = voters.iter().any(|v| v.id == id);
-    if config.roles.controller && !voters.is_empty() && !votes {
+    let voter_list = || voters.iter().map(Voter::to_string).collect::<Vec<_>>().join(",");
+    let is_voter = voters.iter().any(|v| v.id == id);
+    if config.roles.controller && !voters.is_empty() && !is_voter {
         let text = format!(
             "If process.roles contains the 'controller' role, the node id {id} must be included in the set of voters \
              controller.quorum.voters={}",
-            shown()
+            voter_list()
         );
         return Err(conflict(VOTERS, text));
     }
-    if !config.roles.controller && votes {
+    if !config.roles.controller && is_voter {
         let text = format!(
             "If process.roles contains just the 'broker' role, the node id {id} must not be included in the set of \
              voters controller.quorum.voters={}",
-            shown()
+            voter_list()
         );
         return Err(conflict(VOTERS, text));
     }
@@ -150,15 +150,15 @@ fn roles(config: &NodeConfig, controller_names: &[String]) -> Result<(), ConfigE
         NAMES,
         "controller.listener.names must contain at least one value",
     )?;
-    let of_controller = config.listeners.iter().any(|l| l.controller);
+    let has_controller_listener = config.listeners.iter().any(|l| l.controller);
     require(
-        !config.roles.controller || of_controller,
+        !config.roles.controller || has_controller_listener,
         NAMES,
         "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when \
          running the KRaft controller role",
     )?;
     require(
-        config.roles.controller || !of_controller,
+        config.roles.controller || !has_controller_listener,
         NAMES,
         "controller.listener.names must not contain a value appearing in the 'listeners' configuration when running \
          KRaft with just the broker role",
@@ -305,15 +305,15 @@ const BELOW: &[[&str; 2]] = &[
 ];
 
 fn groups(config: &NodeConfig) -> Result<(), ConfigError> {
-    type Holds = fn(&i64, &i64) -> bool;
-    let rules: [(&'static [[&str; 2]], Holds, &str); 3] = [
+    type Comparison = fn(&i64, &i64) -> bool;
+    let rules: [(&'static [[&str; 2]], Comparison, &str); 3] = [
         (AT_LEAST, i64::ge, "must be greater than or equal to"),
         (AT_MOST, i64::le, "must be less than or equal to"),
         (BELOW, i64::lt, "must be less than"),
     ];
-    for (pairs, holds, words) in rules {
+    for (pairs, compare, words) in rules {
         for pair in pairs {
-            if !holds(&number(config, pair[0]), &number(config, pair[1])) {
+            if !compare(&number(config, pair[0]), &number(config, pair[1])) {
                 return Err(conflict(pair, format!("{} {words} {}", pair[0], pair[1])));
             }
         }

@@ -118,8 +118,8 @@ impl ConfigKey {
 
     /// Parses and checks a value.
     pub fn parse(&self, text: &str) -> Result<Value, InvalidValue> {
-        let value = parse_kind(self.kind, text).map_err(|why| self.invalid(text, why))?;
-        self.check(&value).map_err(|(shown, why)| self.invalid(&shown, why))?;
+        let value = parse_kind(self.kind, text).map_err(|reason| self.invalid(text, reason))?;
+        self.check(&value).map_err(|(displayed, reason)| self.invalid(&displayed, reason))?;
         Ok(value)
     }
 
@@ -140,14 +140,16 @@ impl ConfigKey {
     fn check(&self, value: &Value) -> Result<(), (String, String)> {
         let (low, high) = match self.check {
             Check::Any => return Ok(()),
-            Check::OneOf(words) => return one_of(words, value),
-            Check::AnyCase(words) => return any_case(words, value),
+            Check::OneOf(allowed) => return one_of(allowed, value),
+            Check::AnyCase(allowed) => return any_case(allowed, value),
             Check::ThrottledReplicas => return self.throttled_replicas(value),
             Check::AtLeast(low) => (low, i64::MAX),
             Check::Between(low, high) => (low, high),
             Check::GzipLevel => match value {
                 Value::Number(-1 | 1..=9) => return Ok(()),
-                other => return Err((shown(other), "Value must be between 1 and 9 or equal to -1".into())),
+                other => {
+                    return Err((display_value(other), "Value must be between 1 and 9 or equal to -1".into()));
+                }
             },
         };
         let (number, unit) = match value {
@@ -156,10 +158,10 @@ impl ConfigKey {
             _ => return Ok(()),
         };
         if number < low.saturating_mul(unit) {
-            return Err((shown(value), format!("Value must be at least {low}")));
+            return Err((display_value(value), format!("Value must be at least {low}")));
         }
         if number > high.saturating_mul(unit) {
-            return Err((shown(value), format!("Value must be no more than {high}")));
+            return Err((display_value(value), format!("Value must be no more than {high}")));
         }
         Ok(())
     }
@@ -179,28 +181,28 @@ impl ConfigKey {
     }
 }
 
-fn one_of(words: &[&str], value: &Value) -> Result<(), (String, String)> {
-    let refused = match value {
-        Value::Text(text) if !words.contains(&text.as_str()) => text.clone(),
-        Value::List(list) => match list.iter().find(|e| !words.contains(&e.as_str())) {
+fn one_of(allowed: &[&str], value: &Value) -> Result<(), (String, String)> {
+    let invalid = match value {
+        Value::Text(text) if !allowed.contains(&text.as_str()) => text.clone(),
+        Value::List(list) => match list.iter().find(|e| !allowed.contains(&e.as_str())) {
             Some(element) => element.clone(),
             None => return Ok(()),
         },
         _ => return Ok(()),
     };
-    Err((refused, format!("String must be one of: {}", words.join(", "))))
+    Err((invalid, format!("String must be one of: {}", allowed.join(", "))))
 }
 
-fn any_case(words: &[&str], value: &Value) -> Result<(), (String, String)> {
+fn any_case(allowed: &[&str], value: &Value) -> Result<(), (String, String)> {
     match value {
-        Value::Text(text) if !words.iter().any(|word| word.eq_ignore_ascii_case(text)) => {
-            Err((text.clone(), format!("String must be one of (case insensitive): {}", words.join(", "))))
+        Value::Text(text) if !allowed.iter().any(|word| word.eq_ignore_ascii_case(text)) => {
+            Err((text.clone(), format!("String must be one of (case insensitive): {}", allowed.join(", "))))
         }
         _ => Ok(()),
     }
 }
 
-fn shown(value: &Value) -> String {
+fn display_value(value: &Value) -> String {
     match value {
         Value::Bool(b) => b.to_string(),
         Value::Number(n) => n.to_string(),
@@ -230,7 +232,7 @@ fn parse_kind(kind: Kind, text: &str) -> Result<Value, String> {
             Value::Number(trimmed.parse::<i16>().map_err(|_| "Not a number of type SHORT")?.into())
         }
         Kind::Long => Value::Number(trimmed.parse::<i64>().map_err(|_| "Not a number of type LONG")?),
-        Kind::Double => Value::Millionths(millionths(trimmed).ok_or("Not a number of type DOUBLE")?),
+        Kind::Double => Value::Millionths(parse_millionths(trimmed).ok_or("Not a number of type DOUBLE")?),
         Kind::List if trimmed.is_empty() => Value::List(Vec::new()),
         Kind::List => Value::List(trimmed.split(',').map(|e| e.trim().to_string()).collect()),
         Kind::Str | Kind::Class | Kind::Password => Value::Text(trimmed.to_string()),
@@ -238,7 +240,7 @@ fn parse_kind(kind: Kind, text: &str) -> Result<Value, String> {
 }
 
 /// Parses a decimal number with an optional exponent into millionths, saturating on overflow.
-fn millionths(text: &str) -> Option<i64> {
+fn parse_millionths(text: &str) -> Option<i64> {
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((m, e)) => (m, e.parse::<i32>().ok()?),
         None => (text, 0),
@@ -247,13 +249,13 @@ fn millionths(text: &str) -> Option<i64> {
         Some(rest) => (true, rest),
         None => (false, mantissa.strip_prefix('+').unwrap_or(mantissa)),
     };
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let all = whole.bytes().chain(fraction.bytes());
-    if whole.len() + fraction.len() == 0 || !all.clone().all(|b| b.is_ascii_digit()) {
+    let (integer_part, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let all = integer_part.bytes().chain(fraction.bytes());
+    if integer_part.len() + fraction.len() == 0 || !all.clone().all(|b| b.is_ascii_digit()) {
         return None;
     }
     // Scaling to millionths moves the decimal point `6 + exponent` digits to the right.
-    let keep = whole.len() as i64 + 6 + i64::from(exponent);
+    let keep = integer_part.len() as i64 + 6 + i64::from(exponent);
     let mut value: i64 = 0;
     let mut taken = 0;
     for digit in all {
@@ -274,7 +276,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_are_worded_as_kafkas() {
+    fn error_messages_match_kafka() {
         let int = key("min.insync.replicas", Kind::Int, None, Check::AtLeast(1), Update::ReadOnly);
         let text = |k: &ConfigKey, v: &str| k.parse(v).unwrap_err().to_string();
         assert_eq!(
@@ -307,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn fractions_are_read_without_floats() {
+    fn decimals_are_parsed_without_floats() {
         for (text, want) in [
             ("0.5", Some(500_000)),
             ("1", Some(1_000_000)),
@@ -319,7 +321,7 @@ mod tests {
             (".", None),
             ("1E", None),
         ] {
-            assert_eq!(millionths(text), want, "{text}");
+            assert_eq!(parse_millionths(text), want, "{text}");
         }
     }
 }

@@ -33,7 +33,7 @@ pub struct Dynamic<'a> {
 
 impl<'a> Dynamic<'a> {
     /// Returns the overrides that apply to broker `id`.
-    pub fn of_broker(configs: &'a ConfigurationsImage, id: i32) -> Dynamic<'a> {
+    pub fn for_broker(configs: &'a ConfigurationsImage, id: i32) -> Dynamic<'a> {
         Dynamic {
             topic: None,
             broker: configs.overrides(ResourceType::Broker, &id.to_string()),
@@ -42,8 +42,8 @@ impl<'a> Dynamic<'a> {
     }
 
     /// Returns the overrides that apply to `topic` on broker `id`.
-    pub fn of_topic(configs: &'a ConfigurationsImage, id: i32, topic: &str) -> Dynamic<'a> {
-        Dynamic { topic: configs.overrides(ResourceType::Topic, topic), ..Dynamic::of_broker(configs, id) }
+    pub fn for_topic(configs: &'a ConfigurationsImage, id: i32, topic: &str) -> Dynamic<'a> {
+        Dynamic { topic: configs.overrides(ResourceType::Topic, topic), ..Dynamic::for_broker(configs, id) }
     }
 
     /// Returns a broker quota, if it is set for this broker or cluster-wide.
@@ -83,7 +83,7 @@ pub struct Synonym {
 
 /// A setting as reported by DescribeConfigs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Described {
+pub struct ConfigEntry {
     pub name: &'static str,
     /// `None` for null values and secrets.
     pub value: Option<String>,
@@ -98,7 +98,7 @@ pub struct Described {
 
 /// Returns the settings that `name` falls back to when unset, each with its conversion factor to
 /// milliseconds.
-fn stand_ins(name: &str) -> &'static [(&'static str, i64)] {
+fn fallbacks(name: &str) -> &'static [(&'static str, i64)] {
     match name {
         "log.retention.ms" => &[("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)],
         "log.roll.ms" => &[("log.roll.hours", 3_600_000)],
@@ -127,7 +127,7 @@ impl NodeConfig {
         if let Some(value) = self.node_value(dynamic, server) {
             return Cow::Borrowed(value);
         }
-        for (other, factor) in stand_ins(server) {
+        for (other, factor) in fallbacks(server) {
             let value = self.node_value(dynamic, other).and_then(|v| v.trim().parse::<i64>().ok());
             if let Some(value) = value {
                 return Cow::Owned(if value < 0 { value } else { value.saturating_mul(*factor) }.to_string());
@@ -254,12 +254,12 @@ impl NodeConfig {
     }
 
     /// Describes every setting of a topic, sorted by name.
-    pub fn describe_topic(&self, dynamic: Dynamic<'_>) -> Vec<Described> {
+    pub fn describe_topic(&self, dynamic: Dynamic<'_>) -> Vec<ConfigEntry> {
         let all = TOPIC_KEYS.iter().filter(|k| !k.hidden);
         all.map(|key| self.describe_topic_key(key, dynamic)).collect()
     }
 
-    fn describe_topic_key(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> Described {
+    fn describe_topic_key(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> ConfigEntry {
         let mut synonyms = match key.server_synonym.and_then(node_key) {
             Some(server) => self.node_synonyms(server, dynamic),
             None => Vec::new(),
@@ -269,7 +269,7 @@ impl NodeConfig {
             let own = Synonym { name: key.name, value: Some(value.clone()), source: ConfigSource::Topic };
             synonyms.insert(0, own);
         }
-        Described {
+        ConfigEntry {
             name: key.name,
             value: Some(value),
             source: synonyms.first().map_or(ConfigSource::Default, |s| s.source),
@@ -281,7 +281,7 @@ impl NodeConfig {
     }
 
     /// Describes every setting of this broker, sorted by name.
-    pub fn describe_node(&self, dynamic: Dynamic<'_>) -> Vec<Described> {
+    pub fn describe_node(&self, dynamic: Dynamic<'_>) -> Vec<ConfigEntry> {
         let all = NODE_KEYS.iter().filter(|k| !k.hidden || self.given.contains_key(k.name));
         let set = |k: &&ConfigKey| {
             [dynamic.broker, dynamic.cluster].into_iter().flatten().any(|layer| layer.contains_key(k.name))
@@ -293,10 +293,10 @@ impl NodeConfig {
         described
     }
 
-    fn describe_node_key(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> Described {
+    fn describe_node_key(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> ConfigEntry {
         let synonyms = self.node_synonyms(key, dynamic);
         let value = self.node_value(dynamic, key.name).map(|v| key.canonical(v));
-        Described {
+        ConfigEntry {
             name: key.name,
             value: value.filter(|_| !key.sensitive()),
             source: synonyms.first().map_or(ConfigSource::Default, |s| s.source),
@@ -308,7 +308,7 @@ impl NodeConfig {
     }
 
     /// Describes the cluster-wide overrides, as `kafka-configs --entity-default` shows them.
-    pub fn describe_cluster_default(&self, cluster: &Overrides) -> Vec<Described> {
+    pub fn describe_cluster_default(&self, cluster: &Overrides) -> Vec<ConfigEntry> {
         let known = cluster.keys().filter_map(|name| broker_key(name));
         let dynamic = Dynamic { cluster: Some(cluster), ..Dynamic::default() };
         known
@@ -326,7 +326,7 @@ impl NodeConfig {
     /// Returns the values of a node setting in every layer that has one. Values of its fallback settings are
     /// included from the first of these on (`ConfigHelper.configSynonyms`).
     fn node_synonyms(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> Vec<Synonym> {
-        let keys = same_thing(key);
+        let keys = unit_synonyms(key);
         let layer = |source: ConfigSource| {
             keys.iter().filter_map(move |key| {
                 let text = match source {
@@ -347,15 +347,15 @@ impl NodeConfig {
 
 /// Returns the setting and its synonyms in other units, in order of precedence
 /// (`DynamicBrokerConfig.brokerConfigSynonyms`).
-fn same_thing(key: &'static ConfigKey) -> Vec<&'static ConfigKey> {
+fn unit_synonyms(key: &'static ConfigKey) -> Vec<&'static ConfigKey> {
     const UNITS: [&str; 4] =
         ["log.retention.ms", "log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms"];
-    let others = |first: &str| stand_ins(first).iter().map(|(other, _)| *other);
+    let others = |first: &str| fallbacks(first).iter().map(|(other, _)| *other);
     // `log.flush.scheduler.interval.ms` is the fallback of `log.flush.interval.ms`, but also a setting of its
     // own.
-    let among =
+    let has_fallback =
         |first: &&str| *first != "log.flush.interval.ms" && others(first).any(|other| other == key.name);
-    match UNITS.into_iter().find(|first| *first == key.name || among(first)) {
+    match UNITS.into_iter().find(|first| *first == key.name || has_fallback(first)) {
         Some(first) => core::iter::once(first).chain(others(first)).filter_map(node_key).collect(),
         None => alloc::vec![key],
     }

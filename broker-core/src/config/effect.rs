@@ -8,7 +8,7 @@ use super::listeners::protocols;
 use super::{Assignor, node_key, topic_key};
 
 /// A setting's name, its supported values besides the default, and the reason why others are unsupported.
-type Missing = (&'static str, &'static [&'static str], &'static str);
+type Unsupported = (&'static str, &'static [&'static str], &'static str);
 
 const CLASS: &str = "Java classes cannot be loaded";
 const ASSIGNORS: &str = "Java classes cannot be loaded: the available assignors are uniform and range";
@@ -17,7 +17,7 @@ const PLAIN: &str = "there is no TLS and no SASL yet: use PLAINTEXT";
 const CONNECTIONS: &str = "connections are not limited yet";
 
 #[rustfmt::skip]
-const NODE: &[Missing] = &[
+const NODE: &[Unsupported] = &[
     ("alter.config.policy.class.name", &[], CLASS),
     ("authorizer.class.name", &[], "there are no ACLs yet: all operations are allowed"),
     ("client.quota.callback.class", &[], CLASS),
@@ -42,27 +42,27 @@ const NODE: &[Missing] = &[
     ("unstable.feature.versions.enable", &[], "there are no unstable features"),
 ];
 
-const TOPIC: &[Missing] = &[
+const TOPIC: &[Unsupported] = &[
     ("remote.log.copy.disable", &[], TIERED),
     ("remote.log.delete.on.disable", &[], TIERED),
     ("remote.storage.enable", &[], TIERED),
 ];
 
 /// Returns the reason if this value of a node or topic setting has an effect in Kafka but none here.
-pub fn without_effect(of_topic: bool, name: &str, value: &str) -> Option<&'static str> {
+pub fn unsupported_reason(is_topic: bool, name: &str, value: &str) -> Option<&'static str> {
     if name == "listener.security.protocol.map" {
         let protocols = protocols(Some(value)).ok().flatten()?;
         return protocols.iter().any(|(_, protocol)| protocol != "PLAINTEXT").then_some(PLAIN);
     }
     if name == "group.consumer.assignors" {
-        return value.split(',').any(|name| Assignor::configured(name).is_none()).then_some(ASSIGNORS);
+        return value.split(',').any(|name| Assignor::from_config(name).is_none()).then_some(ASSIGNORS);
     }
-    let (table, key) = if of_topic { (TOPIC, topic_key(name)) } else { (NODE, node_key(name)) };
-    let (_, fine, why) = table.iter().find(|(known, ..)| *known == name)?;
+    let (table, key) = if is_topic { (TOPIC, topic_key(name)) } else { (NODE, node_key(name)) };
+    let (_, supported, reason) = table.iter().find(|(known, ..)| *known == name)?;
     let key = key?;
     let value = key.canonical(value);
     let default = key.default.map(|default| key.canonical(default)).unwrap_or_default();
-    (value != default && !fine.contains(&value.as_str())).then_some(why)
+    (value != default && !supported.contains(&value.as_str())).then_some(reason)
 }
 
 const CONTROLLERS: &str = "KRaft controllers store the metadata since Kafka 4.0, and need no such setting";
@@ -74,7 +74,7 @@ const QUOTAS: &str = "use the quotas of kafka-configs --entity-type clients";
 /// Settings that Kafka 4.3 no longer has, each with a hint at its replacement. A name that ends in a dot is a
 /// prefix.
 #[rustfmt::skip]
-const GONE: &[(&str, &str)] = &[
+const REMOVED: &[(&str, &str)] = &[
     ("advertised.host.name", "use advertised.listeners"),
     ("advertised.port", "use advertised.listeners"),
     ("broker.id.generation.enable", "each node has an explicit node.id"),
@@ -105,7 +105,7 @@ const GONE: &[(&str, &str)] = &[
 ];
 
 /// Returns a hint at the replacement of a setting that Kafka has removed.
-pub fn gone(name: &str) -> Option<&'static str> {
-    let is = |known: &str| if known.ends_with('.') { name.starts_with(known) } else { name == known };
-    GONE.iter().find(|(known, _)| is(known)).map(|(_, instead)| *instead)
+pub fn removed_setting_hint(name: &str) -> Option<&'static str> {
+    let is_match = |known: &str| if known.ends_with('.') { name.starts_with(known) } else { name == known };
+    REMOVED.iter().find(|(known, _)| is_match(known)).map(|(_, hint)| *hint)
 }

@@ -4,32 +4,33 @@
 use super::ConfigKey;
 
 /// Marks an empty slot.
-const FREE: u16 = u16::MAX;
+const EMPTY: u16 = u16::MAX;
 
 /// An open-addressing hash table with `N` slots over a list of settings, built at compile time.
 pub(super) struct Index<const N: usize> {
     keys: &'static [ConfigKey],
-    places: [u16; N],
+    slots: [u16; N],
 }
 
 impl<const N: usize> Index<N> {
-    pub const fn of(keys: &'static [ConfigKey]) -> Index<N> {
+    pub const fn new(keys: &'static [ConfigKey]) -> Index<N> {
         assert!(2 * keys.len() <= N, "the table must be at most half full");
-        let (mut places, mut at) = ([FREE; N], 0);
-        while at < keys.len() {
-            let mut place = hash(keys[at].name);
-            while places[place % N] != FREE {
-                place += 1;
+        let (mut slots, mut i) = ([EMPTY; N], 0);
+        while i < keys.len() {
+            let mut slot = hash(keys[i].name);
+            while slots[slot % N] != EMPTY {
+                slot += 1;
             }
-            places[place % N] = at as u16;
-            at += 1;
+            slots[slot % N] = i as u16;
+            i += 1;
         }
-        Index { keys, places }
+        Index { keys, slots }
     }
 
     pub fn get(&self, name: &str) -> Option<&'static ConfigKey> {
-        let mut taken = (hash(name)..).map_while(|place| self.keys.get(usize::from(self.places[place % N])));
-        taken.find(|key| key.name == name)
+        let mut candidates =
+            (hash(name)..).map_while(|slot| self.keys.get(usize::from(self.slots[slot % N])));
+        candidates.find(|key| key.name == name)
     }
 }
 
@@ -47,7 +48,7 @@ mod tests {
     use crate::config::{NODE_KEYS, TOPIC_KEYS, node_key, topic_key};
 
     #[test]
-    fn every_setting_is_found_by_its_name_and_by_no_other() {
+    fn lookup_finds_exactly_the_known_settings() {
         assert!(NODE_KEYS.iter().all(|key| node_key(key.name).is_some_and(|found| found.name == key.name)));
         assert!(TOPIC_KEYS.iter().all(|key| topic_key(key.name).is_some_and(|found| found.name == key.name)));
         for unknown in ["", "node", "log.retention.chock.interval.ms"] {

@@ -5,7 +5,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 
 use super::{ConfigError, conflict};
 
@@ -39,19 +39,19 @@ pub(super) fn parse(
     setting: &'static str,
     controller_names: &[String],
 ) -> Result<Vec<ListenerSpec>, ConfigError> {
-    let about: &'static [&'static str] = match setting {
+    let settings: &'static [&'static str] = match setting {
         "listeners" => &["listeners"],
         _ => &["advertised.listeners"],
     };
     let mut all: Vec<ListenerSpec> = Vec::new();
     for entry in text.split(',').map(str::trim).filter(|e| !e.is_empty()) {
-        let bad = || conflict(about, format!("Unable to parse {entry} to a broker endpoint"));
-        let (name, address) = entry.split_once("://").ok_or_else(bad)?;
-        let endpoint = parse_endpoint(address, "localhost").ok_or_else(bad)?;
+        let invalid = || conflict(settings, format!("Unable to parse {entry} to a broker endpoint"));
+        let (name, address) = entry.split_once("://").ok_or_else(invalid)?;
+        let endpoint = parse_endpoint(address, "localhost").ok_or_else(invalid)?;
         let name = name.to_uppercase();
         if all.iter().any(|l| l.name == name) {
             return Err(conflict(
-                about,
+                settings,
                 format!("Each listener must have a different name, {setting}: {text}"),
             ));
         }
@@ -62,7 +62,7 @@ pub(super) fn parse(
 }
 
 /// Parses `advertised.listeners`. Controller listeners that it omits are advertised as given in `listeners`.
-pub(super) fn advertise(
+pub(super) fn parse_advertised(
     listeners: &[ListenerSpec],
     text: &str,
     controller_names: &[String],
@@ -95,12 +95,12 @@ pub(super) fn advertise(
 /// the four protocols is then its own listener name, and controller listeners use PLAINTEXT.
 pub(super) fn protocols(map: Option<&str>) -> Result<Option<Vec<(String, String)>>, ConfigError> {
     let Some(map) = map else { return Ok(None) };
-    let about: &[&str] = &["listener.security.protocol.map"];
+    let settings: &[&str] = &["listener.security.protocol.map"];
     let mut all = Vec::new();
     for entry in map.split(',').map(str::trim).filter(|e| !e.is_empty()) {
         let (name, protocol) = entry.rsplit_once(':').ok_or_else(|| {
             conflict(
-                about,
+                settings,
                 format!("Error parsing configuration property 'listener.security.protocol.map': {entry}"),
             )
         })?;
@@ -108,7 +108,7 @@ pub(super) fn protocols(map: Option<&str>) -> Result<Option<Vec<(String, String)
         if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&&*protocol) {
             let text =
                 format!("Invalid security protocol `{protocol}` defined in listener.security.protocol.map");
-            return Err(conflict(about, text));
+            return Err(conflict(settings, text));
         }
         all.push((name.trim().to_uppercase(), protocol));
     }
@@ -119,25 +119,25 @@ pub(super) fn protocols(map: Option<&str>) -> Result<Option<Vec<(String, String)
 pub(super) fn parse_voters(entries: &[String]) -> Result<Vec<Voter>, ConfigError> {
     let mut voters = Vec::new();
     for entry in entries {
-        let bad = |why: &str| {
+        let invalid = |reason: &str| {
             let text = format!(
-                "Invalid value {} for configuration controller.quorum.voters: {why}",
+                "Invalid value {} for configuration controller.quorum.voters: {reason}",
                 entries.join(",")
             );
             conflict(&["controller.quorum.voters"], text)
         };
         let (id, address) = entry.split_once('@').ok_or_else(|| {
-            bad(&format!("No voter id was specified for `{entry}`, use the form id@host:port"))
+            invalid(&format!("No voter id was specified for `{entry}`, use the form id@host:port"))
         })?;
         let id = id
             .trim()
             .parse::<i32>()
-            .map_err(|_| bad(&format!("Failed to parse voter ID as an integer from {id}")))?;
+            .map_err(|_| invalid(&format!("Failed to parse voter ID as an integer from {id}")))?;
         let endpoint = parse_endpoint(address, "")
             .filter(|e| !e.host.is_empty())
-            .ok_or_else(|| bad(&format!("Failed to parse host name and port from {address}")))?;
+            .ok_or_else(|| invalid(&format!("Failed to parse host name and port from {address}")))?;
         if voters.iter().any(|v: &Voter| v.id == id) {
-            return Err(bad(&format!("voter {id} is given twice")));
+            return Err(invalid(&format!("voter {id} is given twice")));
         }
         voters.push(Voter { id, endpoint });
     }
@@ -146,11 +146,11 @@ pub(super) fn parse_voters(entries: &[String]) -> Result<Vec<Voter>, ConfigError
 
 /// Parses `controller.quorum.bootstrap.servers`.
 pub(super) fn parse_servers(entries: &[String]) -> Result<Vec<Endpoint>, ConfigError> {
-    let bad = |entry: &String| {
+    let invalid = |entry: &String| {
         let text = format!("Invalid url in controller.quorum.bootstrap.servers: {entry}");
         conflict(&["controller.quorum.bootstrap.servers"], text)
     };
-    entries.iter().map(|entry| parse_endpoint(entry, "").ok_or_else(|| bad(entry))).collect()
+    entries.iter().map(|entry| parse_endpoint(entry, "").ok_or_else(|| invalid(entry))).collect()
 }
 
 /// Parses `host:port`. An empty host becomes `default_host`.

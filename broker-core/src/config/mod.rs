@@ -22,27 +22,27 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::{Endpoint, Nanos};
+use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
 pub use assignor::Assignor;
 pub use def::{Check, ConfigKey, InvalidValue, Kind, Update, Value};
 pub use dynamic::{
-    ConfigSource, Described, Dynamic, Overrides, Synonym, validate_broker_override, validate_topic,
+    ConfigEntry, ConfigSource, Dynamic, Overrides, Synonym, validate_broker_override, validate_topic,
     validate_topic_values,
 };
-pub use effect::{gone, without_effect};
+pub use effect::{removed_setting_hint, unsupported_reason};
 pub use listeners::{ListenerSpec, Voter};
 pub use node_keys::{BROKER_QUOTA_KEYS, NODE_KEYS};
 pub use topic_keys::TOPIC_KEYS;
 
 use crate::io::Listener;
 use crate::mutant::Mutants;
-use quota::Samples;
+use quota::SampleWindow;
 
 /// Looks up a node setting.
 pub fn node_key(name: &str) -> Option<&'static ConfigKey> {
-    static INDEX: index::Index<1024> = index::Index::of(NODE_KEYS);
+    static INDEX: index::Index<1024> = index::Index::new(NODE_KEYS);
     INDEX.get(name)
 }
 
@@ -53,7 +53,7 @@ pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
 
 /// Looks up a topic setting.
 pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
-    static INDEX: index::Index<128> = index::Index::of(TOPIC_KEYS);
+    static INDEX: index::Index<128> = index::Index::new(TOPIC_KEYS);
     INDEX.get(name)
 }
 
@@ -232,7 +232,7 @@ pub struct ReplicaConfig {
     /// `producer.id.expiration.check.interval.ms`.
     pub producer_expiration_check_interval: Nanos,
     /// `replication.quota.window.num` and `replication.quota.window.size.seconds`.
-    pub quota_window: Samples,
+    pub quota_window: SampleWindow,
 }
 
 /// The static configuration of a node, parsed.
@@ -285,7 +285,7 @@ impl NodeConfig {
             };
             key.parse(value)?;
         }
-        let raw = Raw { given };
+        let raw = ValidatedProps { given };
         let roles = Roles {
             broker: raw.list("process.roles").iter().any(|r| r == "broker"),
             controller: raw.list("process.roles").iter().any(|r| r == "controller"),
@@ -298,7 +298,7 @@ impl NodeConfig {
         let controller_names = raw.list("controller.listener.names");
         let listeners = listeners::parse(&raw.text("listeners"), "listeners", &controller_names)?;
         let advertised = match raw.opt_text("advertised.listeners") {
-            Some(text) => listeners::advertise(&listeners, &text, &controller_names)?,
+            Some(text) => listeners::parse_advertised(&listeners, &text, &controller_names)?,
             None => listeners.clone(),
         };
         let mut log_dirs: Vec<String> = Vec::new();
@@ -343,7 +343,7 @@ impl NodeConfig {
             kinds: Vec::new(),
         };
         check::check(&config, &controller_names)?;
-        config.kinds = config.listeners.iter().enumerate().map(|(at, l)| config.kind(l, at)).collect();
+        config.kinds = config.listeners.iter().enumerate().map(|(index, l)| config.kind(l, index)).collect();
         Ok(config)
     }
 
@@ -357,14 +357,14 @@ impl NodeConfig {
     }
 
     /// Returns the kind of the listener at `index` in `listeners`.
-    pub fn listener_at(&self, place: usize) -> Listener {
-        self.kinds[place]
+    pub fn listener_at(&self, index: usize) -> Listener {
+        self.kinds[index]
     }
 
-    fn kind(&self, listener: &ListenerSpec, place: usize) -> Listener {
+    fn kind(&self, listener: &ListenerSpec, index: usize) -> Listener {
         match self.broker_listener() {
             _ if listener.controller => Listener::Controller,
-            Some(own) if own.name != listener.name => Listener::Client(place as u8),
+            Some(own) if own.name != listener.name => Listener::Client(index as u8),
             _ => Listener::Broker,
         }
     }
@@ -373,7 +373,7 @@ impl NodeConfig {
     pub fn listener_name(&self, listener: Listener) -> &str {
         let found = match listener {
             Listener::Broker => self.broker_listener(),
-            Listener::Client(place) => self.listeners.get(usize::from(place)),
+            Listener::Client(index) => self.listeners.get(usize::from(index)),
             Listener::Controller => self.controller_listener(),
         };
         found.map_or("PLAINTEXT", |l| l.name.as_str())
@@ -395,11 +395,11 @@ fn path(text: &str) -> String {
 }
 
 /// Typed access to properties that have already been validated.
-struct Raw<'a> {
+struct ValidatedProps<'a> {
     given: &'a SortedMap<String, String>,
 }
 
-impl Raw<'_> {
+impl ValidatedProps<'_> {
     fn value(&self, name: &str) -> Option<Value> {
         let key = node_key(name).unwrap_or_else(|| panic!("{name} is not a node setting"));
         let text = self.given.get(name).map(String::as_str).or(key.default)?;
@@ -528,7 +528,7 @@ impl Raw<'_> {
             retention_check_interval: self.millis("log.retention.check.interval.ms"),
             initial_task_delay: self.millis("log.initial.task.delay.ms"),
             producer_expiration_check_interval: self.millis("producer.id.expiration.check.interval.ms"),
-            quota_window: Samples {
+            quota_window: SampleWindow {
                 num: self.int("replication.quota.window.num") as u32,
                 seconds: self.int("replication.quota.window.size.seconds") as u32,
             },

@@ -12,14 +12,14 @@ pub const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 /// Number and length of samples: `quota.window.num` and `quota.window.size.seconds`, or their equivalents for
 /// replication and `alter.log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Samples {
+pub struct SampleWindow {
     /// Number of samples.
     pub num: u32,
     /// Length of each sample.
     pub seconds: u32,
 }
 
-impl Samples {
+impl SampleWindow {
     pub(crate) fn length_ms(self) -> u64 {
         u64::from(self.seconds) * 1000
     }
@@ -34,20 +34,20 @@ impl Samples {
 pub fn is_valid_list<'e>(elements: impl Iterator<Item = &'e str> + Clone) -> bool {
     let number = |digits: &str| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
     let replica = |element: &str| element.split_once(':').is_some_and(|(p, b)| number(p) && number(b));
-    elements.clone().all(|e| e.trim().is_empty() || replica(e.trim())) || is_every_replica(elements)
+    elements.clone().all(|e| e.trim().is_empty() || replica(e.trim())) || is_wildcard(elements)
 }
 
 /// Returns true if a stored list of throttled replicas includes this replica. Malformed elements are skipped,
 /// since lists are validated when they are set.
-pub fn lists(list: &str, partition: i32, broker: i32) -> bool {
-    let this = |element: &str| {
+pub fn list_contains(list: &str, partition: i32, broker: i32) -> bool {
+    let is_match = |element: &str| {
         let Some((p, b)) = element.trim().split_once(':') else { return false };
         p.parse() == Ok(partition) && b.parse() == Ok(broker)
     };
-    list.split(',').any(this) || is_every_replica(list.split(','))
+    list.split(',').any(is_match) || is_wildcard(list.split(','))
 }
 
-fn is_every_replica<'e>(elements: impl Iterator<Item = &'e str>) -> bool {
+fn is_wildcard<'e>(elements: impl Iterator<Item = &'e str>) -> bool {
     elements.map(str::trim).filter(|e| !e.is_empty()).eq(["*"])
 }
 
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_are_taken_and_refused_as_kafka_does() {
+    fn list_validation_matches_kafka() {
         // Whether Apache Kafka 4.3.1 accepted each list.
         for (list, valid) in [
             ("*", true),
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_names_replicas() {
+    fn list_matches_its_replicas() {
         for (list, partition, broker, named) in [
             ("", 0, 1, false),
             ("*", 7, 9, true),
@@ -100,7 +100,7 @@ mod tests {
             ("99999999999:1,,0:1", 0, 1, true),
             ("99999999999:1", 0, 1, false),
         ] {
-            assert_eq!(lists(list, partition, broker), named, "{list:?} of {partition}:{broker}");
+            assert_eq!(list_contains(list, partition, broker), named, "{list:?} of {partition}:{broker}");
         }
     }
 }

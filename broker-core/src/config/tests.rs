@@ -22,7 +22,7 @@ fn broker(extra: &[(&str, &str)]) -> Result<NodeConfig, ConfigError> {
 }
 
 #[test]
-fn the_tables_are_sorted_and_their_defaults_valid() {
+fn key_tables_are_sorted_and_defaults_are_valid() {
     for table in [NODE_KEYS, TOPIC_KEYS] {
         assert!(table.is_sorted_by(|a, b| a.name < b.name));
         for key in table {
@@ -54,7 +54,7 @@ fn a_broker_is_parsed_with_kafkas_defaults() {
 }
 
 #[test]
-fn what_kafka_refuses_is_refused() {
+fn invalid_settings_are_rejected_as_in_kafka() {
     for (extra, want) in [
         (("broker.rak", "a"), "unknown configuration broker.rak (did you mean broker.rack?)"),
         (("colour", "red"), "unknown configuration colour"),
@@ -86,7 +86,7 @@ fn what_kafka_refuses_is_refused() {
 }
 
 #[test]
-fn settings_that_do_not_go_together_are_refused() {
+fn conflicting_settings_are_rejected() {
     // Each case has the message of Apache Kafka 4.3.1 and the setting that the error points at.
     type Given = [(&'static str, &'static str)];
     let cases: &[(&Given, &str, &str)] = &[
@@ -168,7 +168,7 @@ fn settings_that_do_not_go_together_are_refused() {
 }
 
 #[test]
-fn a_client_is_told_the_endpoints_of_the_listener_that_it_came_by() {
+fn client_gets_the_endpoints_of_the_listener_it_connected_to() {
     let config = broker(&[
         ("listeners", "INTERNAL://broker-1:9092,EXTERNAL://broker-1:8081"),
         ("advertised.listeners", "INTERNAL://broker-1:9092,EXTERNAL://localhost:8081"),
@@ -181,8 +181,8 @@ fn a_client_is_told_the_endpoints_of_the_listener_that_it_came_by() {
 }
 
 #[test]
-fn settings_that_would_change_nothing() {
-    for (of_topic, name, value, missing) in [
+fn unsupported_settings_are_detected() {
+    for (is_topic, name, value, missing) in [
         (false, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", true),
         (false, "authorizer.class.name", "", false),
         (false, "listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT", true),
@@ -195,16 +195,19 @@ fn settings_that_would_change_nothing() {
         (true, "remote.storage.enable", "true", true),
         (true, "preallocate", "true", false),
     ] {
-        assert_eq!(without_effect(of_topic, name, value).is_some(), missing, "{name}={value}");
+        assert_eq!(unsupported_reason(is_topic, name, value).is_some(), missing, "{name}={value}");
     }
-    assert!(gone("zookeeper.connect").is_some() && gone("message.format.version").is_some());
-    assert!(gone("log.dirs").is_none());
+    assert!(
+        removed_setting_hint("zookeeper.connect").is_some()
+            && removed_setting_hint("message.format.version").is_some()
+    );
+    assert!(removed_setting_hint("log.dirs").is_none());
     let known = |name: &str| node_key(name).is_some() || topic_key(name).is_some();
     assert!(!["zookeeper.connect", "port", "log.message.format.version"].into_iter().any(known));
 }
 
 #[test]
-fn a_topics_setting_comes_from_the_first_layer_that_has_it() {
+fn topic_setting_resolves_by_layer_precedence() {
     let config = broker(&[("log.retention.hours", "1"), ("message.max.bytes", "2000")]).unwrap();
     let topic = overrides(&[("retention.ms", "60000"), ("cleanup.policy", "compact, delete")]);
     let own = overrides(&[("message.max.bytes", "3000")]);
@@ -221,7 +224,7 @@ fn a_topics_setting_comes_from_the_first_layer_that_has_it() {
 }
 
 /// Formats a setting as `kafka-configs --describe --all` does.
-fn line(described: &[Described], name: &str) -> String {
+fn line(described: &[ConfigEntry], name: &str) -> String {
     let d = described.iter().find(|d| d.name == name).unwrap();
     let source = |s: ConfigSource| match s {
         ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
@@ -291,7 +294,7 @@ fn settings_are_described_as_apache_kafka_describes_them() {
 }
 
 #[test]
-fn a_setting_in_force_is_followed_by_those_of_other_units() {
+fn synonyms_in_other_units_follow_the_effective_value() {
     let config = broker(&[("log.roll.hours", "1")]).unwrap();
     let cluster = overrides(&[("log.retention.ms", "3600000")]);
     let dynamic = Dynamic { cluster: Some(&cluster), ..Dynamic::default() };
@@ -311,7 +314,7 @@ fn a_setting_in_force_is_followed_by_those_of_other_units() {
 }
 
 #[test]
-fn overrides_are_refused_in_kafkas_words() {
+fn invalid_overrides_get_kafka_error_messages() {
     assert_eq!(validate_topic("nope", "2").unwrap_err(), "Unknown topic config name: nope");
     assert_eq!(
         validate_topic("min.insync.replicas", "zero").unwrap_err(),

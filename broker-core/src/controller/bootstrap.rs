@@ -36,7 +36,7 @@ mod tests {
     use crate::metadata::ImageDelta;
 
     #[test]
-    fn a_new_log_begins_as_kafkas_does() {
+    fn new_log_starts_with_kafkas_bootstrap_records() {
         let records = activation_records(&MetadataImage::default(), &[], "1");
         let kinds: Vec<&str> = records.iter().map(|r| r.name()).collect();
         assert_eq!(kinds.first(), Some(&"BeginTransactionRecord"));
@@ -45,15 +45,15 @@ mod tests {
     }
 
     #[test]
-    fn an_interrupted_bootstrap_is_aborted_and_begun_again() {
+    fn interrupted_bootstrap_is_aborted_and_retried() {
         let (mut image, mut delta) = (MetadataImage::default(), ImageDelta::default());
-        let whole = activation_records(&image, &[], "2");
-        for (offset, record) in whole.iter().take(4).enumerate() {
+        let complete = activation_records(&image, &[], "2");
+        for (offset, record) in complete.iter().take(4).enumerate() {
             image.apply(record, 1 + offset as i64, &mut delta).unwrap();
         }
         let again = activation_records(&image, &[], "2");
         assert_eq!(again[0].name(), "AbortTransactionRecord");
-        assert_eq!(again[1..], whole);
+        assert_eq!(again[1..], complete);
         for (offset, record) in again.iter().enumerate() {
             image.apply(record, 5 + offset as i64, &mut delta).unwrap();
         }

@@ -13,9 +13,9 @@ use wire::records::{
 };
 use wire::sorted::SortedSet;
 
-use super::Outcome;
+use super::ControllerResult;
 use super::heartbeat::{BrokerControlState, Heartbeat};
-use super::replication::Affected;
+use super::replication::BrokerChange;
 use super::state::{Env, State};
 use crate::api::error::ApiError;
 use crate::event::{ChangeReason, FenceReason};
@@ -39,14 +39,14 @@ impl State {
         env: &mut Env<'_>,
         request: &BrokerRegistrationRequest<'_>,
         version: i16,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let Registered { records, broker_epoch, clean_shutdown } =
             self.try_register_broker(env, request, version)?;
         let response = BrokerRegistrationResponse { broker_epoch, ..Default::default() };
-        Ok(Outcome {
+        Ok(ControllerResult {
             reason: ChangeReason::BrokerRegistered,
             clean_shutdown,
-            ..Outcome::of(records, AnyResponse::BrokerRegistration(response))
+            ..ControllerResult::new(records, AnyResponse::BrokerRegistration(response))
         })
     }
 
@@ -58,24 +58,24 @@ impl State {
     ) -> Result<Registered, ApiError> {
         let id = request.broker_id;
         if *request.cluster_id != *self.cluster_id {
-            let text =
+            let message =
                 format!("Expected cluster ID {}, but got cluster ID {}", self.cluster_id, request.cluster_id);
-            return Err(ApiError::new(ErrorCode::INCONSISTENT_CLUSTER_ID, text));
+            return Err(ApiError::new(ErrorCode::INCONSISTENT_CLUSTER_ID, message));
         }
         let existing = self.image.broker(id);
-        let amends = existing.is_some_and(|b| b.incarnation_id == request.incarnation_id);
-        if let Some(existing) = existing.filter(|_| !amends) {
+        let is_amendment = existing.is_some_and(|b| b.incarnation_id == request.incarnation_id);
+        if let Some(existing) = existing.filter(|_| !is_amendment) {
             // The previous incarnation's session stays valid until it times out, even after a clean shutdown
             // or fencing. A broker that restarts sooner retries until then.
             if self.heartbeats.has_valid_session(id, existing.epoch, env.now.mono) {
-                let text = "Another broker is registered with that broker id. If the broker was recently restarted \
+                let message = "Another broker is registered with that broker id. If the broker was recently restarted \
                             this should self-resolve once the heartbeat manager expires the broker's session.";
-                return Err(ApiError::new(ErrorCode::DUPLICATE_BROKER_REGISTRATION, text));
+                return Err(ApiError::new(ErrorCode::DUPLICATE_BROKER_REGISTRATION, message));
             }
         }
         if request.is_migrating_zk_broker {
-            let text = "Controller does not support registering ZK brokers.";
-            return Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, text));
+            let message = "Controller does not support registering ZK brokers.";
+            return Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, message));
         }
         self.check_directories(id, &request.log_dirs)?;
         let mut record = RegisterBrokerRecord {
@@ -92,7 +92,7 @@ impl State {
         let mut records = Vec::new();
         let existing_epoch = existing.map(|b| b.epoch);
         let mut clean_shutdown = true;
-        if amends {
+        if is_amendment {
             let existing = existing.expect("only an existing registration can be amended");
             record.fenced = existing.fenced;
             record.in_controlled_shutdown = existing.in_controlled_shutdown;
@@ -102,7 +102,7 @@ impl State {
             // A shutdown counts as clean only if the broker reports the epoch in which it happened.
             let clean = version >= 3 && existing_epoch == Some(request.previous_broker_epoch)
                 || self.mutants.has(Mutant::UncleanShutdownKeepsIsr);
-            self.shut_down_records(env, id, clean, &mut records);
+            self.shutdown_records(env, id, clean, &mut records);
             clean_shutdown = clean || existing_epoch.is_none();
             if let Some(epoch) = existing_epoch {
                 self.heartbeats.remove_session(id, epoch);
@@ -114,7 +114,7 @@ impl State {
     }
 
     fn check_directories(&self, broker: i32, log_dirs: &[Uuid]) -> Result<(), ApiError> {
-        let invalid = |text: &str| Err(ApiError::new(ErrorCode::INVALID_REGISTRATION, text));
+        let invalid = |message: &str| Err(ApiError::new(ErrorCode::INVALID_REGISTRATION, message));
         if log_dirs.is_empty() {
             return invalid("No directories specified in request");
         }
@@ -142,12 +142,12 @@ impl State {
             if range.contains(level) {
                 return Ok(());
             }
-            let text = format!(
+            let message = format!(
                 "Unable to register because the broker does not support finalized version {level} of {name}. The \
                  broker wants a version between {} and {}, inclusive.",
                 range.min, range.max
             );
-            Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, text))
+            Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, message))
         };
         let mut features = Vec::new();
         for f in &request.features {
@@ -161,27 +161,32 @@ impl State {
                 max_supported_version: range.max,
             });
         }
-        let states = |name: &str| request.features.iter().any(|f| f.name == name);
-        if !states(feature::METADATA_VERSION) {
+        let declares = |name: &str| request.features.iter().any(|f| f.name == name);
+        if !declares(feature::METADATA_VERSION) {
             let oldest =
                 FeatureRange { min: feature::METADATA_VERSION_MIN, max: feature::METADATA_VERSION_MIN };
             check(feature::METADATA_VERSION, oldest, finalized.metadata_version())?;
         }
-        for (name, level) in finalized.others().filter(|(name, _)| !states(name)) {
+        for (name, level) in finalized.others().filter(|(name, _)| !declares(name)) {
             check(name, FeatureRange { min: 0, max: 0 }, level)?;
         }
         Ok(features)
     }
 
     /// Generates the partition changes for a broker's previous incarnation when a new one registers.
-    fn shut_down_records(&self, env: &Env<'_>, broker: i32, clean: bool, records: &mut Vec<MetadataRecord>) {
-        let in_isr = self.index.with_in_isr(broker);
+    fn shutdown_records(&self, env: &Env<'_>, broker: i32, clean: bool, records: &mut Vec<MetadataRecord>) {
+        let in_isr = self.index.with_broker_in_isr(broker);
         if self.image.features.elr_enabled() && !clean {
-            let affected = Affected { unclean_shutdown: Some(broker), ..Affected::default() };
+            let affected = BrokerChange { unclean_shutdown: Some(broker), ..BrokerChange::default() };
             self.leader_and_isr_updates(env.config, affected, &in_isr, records);
-            self.leader_and_isr_updates(env.config, affected, &self.index.with_in_elr(broker), records);
+            self.leader_and_isr_updates(
+                env.config,
+                affected,
+                &self.index.with_broker_in_elr(broker),
+                records,
+            );
         } else {
-            let affected = Affected { removed: Some(broker), ..Affected::default() };
+            let affected = BrokerChange { removed: Some(broker), ..BrokerChange::default() };
             self.leader_and_isr_updates(env.config, affected, &in_isr, records);
         }
     }
@@ -191,11 +196,11 @@ impl State {
         &mut self,
         env: &mut Env<'_>,
         request: &BrokerHeartbeatRequest,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let (id, epoch) = (request.broker_id, request.broker_epoch);
         let Some(registered) = self.image.broker(id) else {
-            let text = format!("Receive a heartbeat from broker {id} before registration");
-            return Err(ApiError::new(ErrorCode::STALE_BROKER_EPOCH, text));
+            let message = format!("Receive a heartbeat from broker {id} before registration");
+            return Err(ApiError::new(ErrorCode::STALE_BROKER_EPOCH, message));
         };
         let registration_offset = registered.registration_offset;
         self.check_broker_epoch(id, epoch)?;
@@ -241,19 +246,19 @@ impl State {
         } else {
             FenceReason::Requested
         };
-        Ok(Outcome {
+        Ok(ControllerResult {
             reason,
             fence,
             controlled_shutdown: (next == BrokerControlState::ControlledShutdown).then_some(id),
-            ..Outcome::of(records, AnyResponse::BrokerHeartbeat(response))
+            ..ControllerResult::new(records, AnyResponse::BrokerHeartbeat(response))
         })
     }
 
     /// Generates the records that remove a broker from every ISR, elect new leaders, and then fence it.
     pub(super) fn fence_records(&self, env: &Env<'_>, broker: i32, records: &mut Vec<MetadataRecord>) {
         let registration = self.image.broker(broker).expect("only registered brokers are fenced");
-        let affected = Affected { removed: Some(broker), ..Affected::default() };
-        self.leader_and_isr_updates(env.config, affected, &self.index.with_in_isr(broker), records);
+        let affected = BrokerChange { removed: Some(broker), ..BrokerChange::default() };
+        self.leader_and_isr_updates(env.config, affected, &self.index.with_broker_in_isr(broker), records);
         records.push(registration_change(broker, registration.epoch, |r| r.fenced = 1));
     }
 
@@ -261,7 +266,7 @@ impl State {
     fn unfence_records(&self, env: &Env<'_>, broker: i32, records: &mut Vec<MetadataRecord>) {
         let registration = self.image.broker(broker).expect("only registered brokers are unfenced");
         records.push(registration_change(broker, registration.epoch, |r| r.fenced = -1));
-        let affected = Affected { added: Some(broker), ..Affected::default() };
+        let affected = BrokerChange { added: Some(broker), ..BrokerChange::default() };
         self.leader_and_isr_updates(env.config, affected, &self.index.leaderless(), records);
     }
 
@@ -270,8 +275,8 @@ impl State {
         if !registration.in_controlled_shutdown {
             records.push(registration_change(broker, registration.epoch, |r| r.in_controlled_shutdown = 1));
         }
-        let affected = Affected { removed: Some(broker), ..Affected::default() };
-        self.leader_and_isr_updates(env.config, affected, &self.index.with_in_isr(broker), records);
+        let affected = BrokerChange { removed: Some(broker), ..BrokerChange::default() };
+        self.leader_and_isr_updates(env.config, affected, &self.index.with_broker_in_isr(broker), records);
     }
 
     /// Generates the records for the failed and cordoned log directories in a heartbeat. Returns true if an
@@ -282,14 +287,17 @@ impl State {
         request: &BrokerHeartbeatRequest,
         records: &mut Vec<MetadataRecord>,
     ) -> bool {
-        let broker = self.image.broker(request.broker_id).expect("a broker whose heartbeat was accepted is registered");
+        let broker = self
+            .image
+            .broker(request.broker_id)
+            .expect("a broker whose heartbeat was accepted is registered");
         let is_offline = |d: &&Uuid| request.offline_log_dirs.contains(d);
         let failed: Vec<Uuid> = broker.directories.iter().filter(is_offline).copied().collect();
         if !failed.is_empty() {
-            let affected = Affected { removed: Some(broker.id), ..Affected::default() };
+            let affected = BrokerChange { removed: Some(broker.id), ..BrokerChange::default() };
             for &directory in &failed {
-                let hit = self.index.in_directory(directory);
-                self.leader_and_isr_updates(env.config, affected, &hit, records);
+                let partitions = self.index.in_directory(directory);
+                self.leader_and_isr_updates(env.config, affected, &partitions, records);
             }
             let online: Vec<Uuid> = broker.directories.iter().filter(|d| !is_offline(d)).copied().collect();
             records.push(registration_change(broker.id, broker.epoch, |r| r.log_dirs = online));
@@ -308,15 +316,19 @@ impl State {
 
     /// Fences one broker whose session has expired, or returns `None` if there is no such session. The broker
     /// may already be fenced or unregistered.
-    pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<Outcome> {
+    pub fn fence_one_stale_broker(&mut self, env: &Env<'_>) -> Option<ControllerResult> {
         let (id, epoch) = self.heartbeats.remove_one_expired(env.now.mono)?;
         let mut records = Vec::new();
         if self.image.broker(id).is_some_and(|b| b.epoch == epoch) {
             self.fence_records(env, id, &mut records);
             self.heartbeats.fence(id);
         }
-        let outcome = Outcome::unasked(records);
-        Some(Outcome { reason: ChangeReason::BrokerFenced, fence: FenceReason::SessionExpired, ..outcome })
+        let outcome = ControllerResult::without_response(records);
+        Some(ControllerResult {
+            reason: ChangeReason::BrokerFenced,
+            fence: FenceReason::SessionExpired,
+            ..outcome
+        })
     }
 
     /// UnregisterBroker (64).
@@ -324,26 +336,26 @@ impl State {
         &mut self,
         env: &Env<'_>,
         request: &UnregisterBrokerRequest,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let id = request.broker_id;
         let Some(registration) = self.image.broker(id) else {
             let error = format!("Broker ID {id} is not currently registered");
             return Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, error));
         };
         let mut records = Vec::new();
-        let affected = Affected { removed: Some(id), ..Affected::default() };
-        self.leader_and_isr_updates(env.config, affected, &self.index.with_in_isr(id), &mut records);
-        self.leader_and_isr_updates(env.config, affected, &self.index.with_in_elr(id), &mut records);
+        let affected = BrokerChange { removed: Some(id), ..BrokerChange::default() };
+        self.leader_and_isr_updates(env.config, affected, &self.index.with_broker_in_isr(id), &mut records);
+        self.leader_and_isr_updates(env.config, affected, &self.index.with_broker_in_elr(id), &mut records);
         records.push(UnregisterBrokerRecord { broker_id: id, broker_epoch: registration.epoch }.into());
         let response = UnregisterBrokerResponse { error_message: None, ..Default::default() };
-        Ok(Outcome {
+        Ok(ControllerResult {
             reason: ChangeReason::BrokerFenced,
-            ..Outcome::of(records, AnyResponse::UnregisterBroker(response))
+            ..ControllerResult::new(records, AnyResponse::UnregisterBroker(response))
         })
     }
 
     /// ControllerRegistration (70).
-    pub fn register_controller(&mut self, request: &ControllerRegistrationRequest<'_>) -> Outcome {
+    pub fn register_controller(&mut self, request: &ControllerRegistrationRequest<'_>) -> ControllerResult {
         let end_points = request.listeners.iter().map(|l| register_controller_record::ControllerEndpoint {
             name: l.name.to_string(),
             host: l.host.to_string(),
@@ -363,19 +375,19 @@ impl State {
             features: features.collect(),
         };
         let response = ControllerRegistrationResponse { error_message: None, ..Default::default() };
-        Outcome::of(alloc::vec![record.into()], AnyResponse::ControllerRegistration(response))
+        ControllerResult::new(alloc::vec![record.into()], AnyResponse::ControllerRegistration(response))
     }
 
     /// AllocateProducerIds (67).
     pub fn allocate_producer_ids(
         &mut self,
         request: &AllocateProducerIdsRequest,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let (broker_id, broker_epoch) = (request.broker_id, request.broker_epoch);
         self.check_broker_epoch(broker_id, broker_epoch)?;
         let start = self.image.producer_ids.next_producer_id;
         let Some(next_producer_id) = start.checked_add(i64::from(PRODUCER_ID_BLOCK_SIZE)) else {
-            return Err(ApiError::bare(ErrorCode::UNKNOWN_SERVER_ERROR));
+            return Err(ApiError::without_message(ErrorCode::UNKNOWN_SERVER_ERROR));
         };
         let record = ProducerIdsRecord { broker_id, broker_epoch, next_producer_id };
         let response = AllocateProducerIdsResponse {
@@ -383,7 +395,7 @@ impl State {
             producer_id_len: PRODUCER_ID_BLOCK_SIZE,
             ..Default::default()
         };
-        Ok(Outcome::of(alloc::vec![record.into()], AnyResponse::AllocateProducerIds(response)))
+        Ok(ControllerResult::new(alloc::vec![record.into()], AnyResponse::AllocateProducerIds(response)))
     }
 }
 

@@ -13,10 +13,10 @@ use wire::messages::*;
 use wire::records::{ClearElrRecord, ConfigRecord, MetadataRecord};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::Outcome;
+use super::ControllerResult;
 use super::state::{Env, State};
 use super::topics::validate_topic_name;
-use crate::api::error::{ApiError, code_and_text, owned};
+use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::{
     Kind, NodeConfig, node_key, topic_key, validate_broker_override, validate_topic, validate_topic_values,
 };
@@ -64,16 +64,16 @@ impl State {
         &mut self,
         env: &Env<'_>,
         request: &IncrementalAlterConfigsRequest<'_>,
-    ) -> Outcome {
+    ) -> ControllerResult {
         let keys: Vec<(i8, &str)> =
             request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)).collect();
         let duplicates = duplicates(&keys);
         let mut records = Vec::new();
         let mut responses = Vec::new();
-        let mut answered = SortedSet::new();
+        let mut seen = SortedSet::new();
         for resource in &request.resources {
             let id = (resource.resource_type, &*resource.resource_name);
-            if !answered.insert(id) {
+            if !seen.insert(id) {
                 continue;
             }
             let altered = resource_key(id, &duplicates).and_then(|key| {
@@ -83,7 +83,7 @@ impl State {
                 });
                 self.alter_resource(env.config, &key, &ops.collect::<Result<Vec<_>, _>>()?, false)
             });
-            let (error_code, error_message) = code_and_text(&altered.map(|more| records.extend(more)));
+            let (error_code, error_message) = code_and_message(&altered.map(|more| records.extend(more)));
             responses.push(incremental_alter_configs_response::AlterConfigsResourceResponse {
                 error_code,
                 error_message,
@@ -96,33 +96,36 @@ impl State {
             records.clear();
         }
         let response = IncrementalAlterConfigsResponse { responses, ..Default::default() };
-        let answer = AnyResponse::IncrementalAlterConfigs(response);
-        Outcome { reason: ChangeReason::ConfigChange, ..Outcome::of(records, answer) }
+        let any_response = AnyResponse::IncrementalAlterConfigs(response);
+        ControllerResult {
+            reason: ChangeReason::ConfigChange,
+            ..ControllerResult::new(records, any_response)
+        }
     }
 
     /// AlterConfigs (33). Overrides that the request does not name are removed.
-    pub fn alter_configs(&mut self, env: &Env<'_>, request: &AlterConfigsRequest<'_>) -> Outcome {
+    pub fn alter_configs(&mut self, env: &Env<'_>, request: &AlterConfigsRequest<'_>) -> ControllerResult {
         let keys: Vec<(i8, &str)> =
             request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)).collect();
         let duplicates = duplicates(&keys);
         let mut records = Vec::new();
         let mut responses = Vec::new();
-        let mut answered = SortedSet::new();
+        let mut seen = SortedSet::new();
         for resource in &request.resources {
             let id = (resource.resource_type, &*resource.resource_name);
-            if !answered.insert(id) {
+            if !seen.insert(id) {
                 continue;
             }
             let altered = resource_key(id, &duplicates).and_then(|key| {
                 let kept: SortedSet<&str> = resource.configs.iter().map(|c| &*c.name).collect();
                 let set = resource.configs.iter().map(|c| (&*c.name, ConfigOp::Set, c.value.as_deref()));
                 let present = self.image.configs.settings(key.resource_type, &key.name);
-                let gone = present.filter(|(name, _)| !kept.contains(&***name));
-                let gone = gone.map(|(name, _)| (&**name, ConfigOp::Delete, None));
-                let ops: Vec<Op<'_>> = set.chain(gone).collect();
+                let removed = present.filter(|(name, _)| !kept.contains(&***name));
+                let removed = removed.map(|(name, _)| (&**name, ConfigOp::Delete, None));
+                let ops: Vec<Op<'_>> = set.chain(removed).collect();
                 self.alter_resource(env.config, &key, &ops, false)
             });
-            let (error_code, error_message) = code_and_text(&altered.map(|more| records.extend(more)));
+            let (error_code, error_message) = code_and_message(&altered.map(|more| records.extend(more)));
             responses.push(alter_configs_response::AlterConfigsResourceResponse {
                 error_code,
                 error_message,
@@ -134,8 +137,12 @@ impl State {
         if request.validate_only {
             records.clear();
         }
-        let answer = AnyResponse::AlterConfigs(AlterConfigsResponse { responses, ..Default::default() });
-        Outcome { reason: ChangeReason::ConfigChange, ..Outcome::of(records, answer) }
+        let any_response =
+            AnyResponse::AlterConfigs(AlterConfigsResponse { responses, ..Default::default() });
+        ControllerResult {
+            reason: ChangeReason::ConfigChange,
+            ..ControllerResult::new(records, any_response)
+        }
     }
 
     /// Returns the records that alter one resource. One invalid setting fails the whole resource.
@@ -168,9 +175,9 @@ impl State {
                 )?),
             };
             if new.as_deref().is_some_and(|value| value.encode_utf16().count() > MAX_VALUE_LENGTH) {
-                let text = "The configuration value cannot be added because it exceeds the maximum value size of 32767 \
+                let message = "The configuration value cannot be added because it exceeds the maximum value size of 32767 \
                             bytes.";
-                return Err(ApiError::new(ErrorCode::INVALID_CONFIG, text));
+                return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
             }
             self.check_min_isr(key, name, new.as_deref())?;
             match &new {
@@ -210,8 +217,8 @@ impl State {
             _ => node_key(name),
         };
         let Some(known) = known.filter(|k| k.kind == Kind::List) else {
-            let text = format!("Can't {} to key {name} because its type is not LIST.", op.name());
-            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, text));
+            let message = format!("Can't {} to key {name} because its type is not LIST.", op.name());
+            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
         };
         // An unset list starts from its default, which for a topic is the server synonym if that is
         // configured.
@@ -219,10 +226,10 @@ impl State {
         let start = current.or(given).or(known.default).unwrap_or("");
         let mut elements: Vec<&str> = start.split(',').filter(|e| !e.is_empty()).collect();
         for element in operand.split(',') {
-            let at = elements.iter().position(|e| *e == element);
-            match (op, at) {
+            let index = elements.iter().position(|e| *e == element);
+            match (op, index) {
                 (ConfigOp::Append, None) => elements.push(element),
-                (ConfigOp::Subtract, Some(at)) => drop(elements.remove(at)),
+                (ConfigOp::Subtract, Some(index)) => drop(elements.remove(index)),
                 _ => {}
             }
         }
@@ -230,17 +237,17 @@ impl State {
     }
 
     fn check_min_isr(&self, key: &ConfigKey, name: &str, new: Option<&str>) -> Result<(), ApiError> {
-        let concerned = name == MIN_INSYNC_REPLICAS && key.resource_type == ResourceType::Broker;
-        if !concerned || !self.image.features.elr_enabled() {
+        let applies = name == MIN_INSYNC_REPLICAS && key.resource_type == ResourceType::Broker;
+        if !applies || !self.image.features.elr_enabled() {
             return Ok(());
         }
         if !key.name.is_empty() {
-            let text = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
-            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, text));
+            let message = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
+            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
         }
         if new.is_none() {
-            let text = "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.";
-            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, text));
+            let message = "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.";
+            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
         }
         Ok(())
     }
@@ -253,9 +260,11 @@ impl State {
         after: &SortedMap<&str, Arc<str>>,
         ops: &[Op<'_>],
     ) -> Result<(), ApiError> {
-        let request = |text: &str| Err(ApiError::new(ErrorCode::INVALID_REQUEST, text));
+        let invalid_request = |message: &str| Err(ApiError::new(ErrorCode::INVALID_REQUEST, message));
         match key.resource_type {
-            ResourceType::Topic if key.name.is_empty() => request("Default topic resources are not allowed."),
+            ResourceType::Topic if key.name.is_empty() => {
+                invalid_request("Default topic resources are not allowed.")
+            }
             ResourceType::Topic => {
                 validate_topic_name(&key.name)?;
                 // Report unknown settings first, because Kafka checks names before values.
@@ -264,35 +273,35 @@ impl State {
                 all.sort_by_key(known_first);
                 for (name, value) in all {
                     validate_topic(name, value)
-                        .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))?;
+                        .map_err(|reason| ApiError::new(ErrorCode::INVALID_CONFIG, reason))?;
                 }
                 let after = after.iter().map(|(&name, value)| (name.into(), value.clone())).collect();
                 validate_topic_values(config, &after)
-                    .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))
+                    .map_err(|reason| ApiError::new(ErrorCode::INVALID_CONFIG, reason))
             }
             ResourceType::Broker => {
                 if !key.name.is_empty() {
                     match key.name.parse::<i32>() {
-                        Err(_) => return request("Unable to parse broker name as a base 10 number."),
-                        Ok(id) if id < 0 => return request("Invalid negative broker ID."),
+                        Err(_) => return invalid_request("Unable to parse broker name as a base 10 number."),
+                        Ok(id) if id < 0 => return invalid_request("Invalid negative broker ID."),
                         Ok(_) => {}
                     }
                 }
                 for &(name, op, value) in ops {
                     let value = value.filter(|_| op == ConfigOp::Set);
                     let checked = validate_broker_override(name, value, !key.name.is_empty());
-                    checked.map_err(|why| ApiError::new(ErrorCode::INVALID_REQUEST, why))?;
+                    checked.map_err(|reason| ApiError::new(ErrorCode::INVALID_REQUEST, reason))?;
                 }
                 Ok(())
             }
             ResourceType::ClientMetrics | ResourceType::Group if key.name.is_empty() => {
-                request(match key.resource_type {
+                invalid_request(match key.resource_type {
                     ResourceType::Group => "Default group resources are not allowed.",
                     _ => "Subscription name can't be empty",
                 })
             }
             ResourceType::ClientMetrics | ResourceType::Group => Ok(()),
-            ResourceType::BrokerLogger => request("Unknown resource type BROKER_LOGGER"),
+            ResourceType::BrokerLogger => invalid_request("Unknown resource type BROKER_LOGGER"),
         }
     }
 
@@ -303,12 +312,12 @@ impl State {
                 if self.image.broker(id).is_some() || self.image.controllers.contains_key(&id) {
                     return Ok(());
                 }
-                let text = format!("No node with id {id} found.");
-                Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, text))
+                let message = format!("No node with id {id} found.");
+                Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, message))
             }
             ResourceType::Topic if self.image.topics.id_of(&key.name).is_none() => {
-                let text = format!("The topic '{}' does not exist.", key.name);
-                Err(ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text))
+                let message = format!("The topic '{}' does not exist.", key.name);
+                Err(ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, message))
             }
             _ => Ok(()),
         }
@@ -321,8 +330,8 @@ impl State {
         }
         let clear = |record: &MetadataRecord| match record {
             MetadataRecord::Config(config) if config.name == MIN_INSYNC_REPLICAS => {
-                let of_topic = config.resource_type == ResourceType::Topic.id();
-                let topic_name = if of_topic { config.resource_name.clone() } else { String::new() };
+                let is_topic = config.resource_type == ResourceType::Topic.id();
+                let topic_name = if is_topic { config.resource_name.clone() } else { String::new() };
                 Some(MetadataRecord::from(ClearElrRecord { topic_name }))
             }
             _ => None,
@@ -362,8 +371,8 @@ fn duplicates<'a>(keys: &[(i8, &'a str)]) -> SortedSet<(i8, &'a str)> {
 
 fn resource_key(id: (i8, &str), duplicates: &SortedSet<(i8, &str)>) -> Result<ConfigKey, ApiError> {
     let Some(resource_type) = ResourceType::from_id(id.0) else {
-        let text = format!("Unknown resource type {}.", id.0);
-        return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, text));
+        let message = format!("Unknown resource type {}.", id.0);
+        return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, message));
     };
     if duplicates.contains(&id) {
         return Err(ApiError::new(ErrorCode::INVALID_REQUEST, "Duplicate resource."));

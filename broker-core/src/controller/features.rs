@@ -7,7 +7,7 @@ use wire::ErrorCode;
 use wire::messages::*;
 use wire::records::{FeatureLevelRecord, MetadataRecord};
 
-use super::Outcome;
+use super::ControllerResult;
 use super::state::{Env, State};
 use crate::api::error::{ApiError, owned};
 use crate::metadata::{FeatureRange, feature};
@@ -27,16 +27,16 @@ impl State {
         env: &Env<'_>,
         request: &UpdateFeaturesRequest<'_>,
         version: i16,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let mut response = UpdateFeaturesResponse { error_message: None, ..Default::default() };
         let mut records: Vec<MetadataRecord> = Vec::new();
         for update in &request.feature_updates {
             if let Err(error) = self.update_feature(update, version, &mut records) {
-                let text = error.message.unwrap_or_default();
-                let text = format!(
-                    "The update failed for all features since the following feature had an error: {text}"
+                let message = error.message.unwrap_or_default();
+                let message = format!(
+                    "The update failed for all features since the following feature had an error: {message}"
                 );
-                return Err(ApiError::new(error.code, text));
+                return Err(ApiError::new(error.code, message));
             }
         }
         let mut levels = request.feature_updates.iter().map(|u| (&*u.feature, u.max_version_level));
@@ -58,7 +58,7 @@ impl State {
             };
             response.results = request.feature_updates.iter().map(result).collect();
         }
-        Ok(Outcome::of(records, AnyResponse::UpdateFeatures(response)))
+        Ok(ControllerResult::new(records, AnyResponse::UpdateFeatures(response)))
     }
 
     fn update_feature(
@@ -68,9 +68,9 @@ impl State {
         records: &mut Vec<MetadataRecord>,
     ) -> Result<(), ApiError> {
         let (name, level) = (&*update.feature, update.max_version_level);
-        let invalid = |why: &str| {
-            let text = format!("Invalid update version {level} for feature {name}. {why}");
-            Err(ApiError::new(ErrorCode::INVALID_UPDATE_VERSION, text))
+        let invalid = |reason: &str| {
+            let message = format!("Invalid update version {level} for feature {name}. {reason}");
+            Err(ApiError::new(ErrorCode::INVALID_UPDATE_VERSION, message))
         };
         let upgrade_type = match (version, update.allow_downgrade, update.upgrade_type) {
             (0, false, _) | (1.., _, 1) => UpgradeType::Upgrade,
@@ -81,8 +81,8 @@ impl State {
         if level < 0 {
             return invalid("A feature version cannot be less than 0.");
         }
-        if let Some(why) = self.reason_not_supported(name, level) {
-            return invalid(&why);
+        if let Some(reason) = self.reason_not_supported(name, level) {
+            return invalid(&reason);
         }
         let current = self.image.features.level(name);
         if level < current && upgrade_type == UpgradeType::Upgrade {
@@ -109,11 +109,11 @@ impl State {
     /// Returns a message naming a node that does not support this level, if there is one.
     fn reason_not_supported(&self, name: &str, level: i16) -> Option<String> {
         let disabled = FeatureRange { min: 0, max: 0 };
-        let reason = |what: String, range: FeatureRange| match range.contains(level) {
+        let reason = |node: String, range: FeatureRange| match range.contains(level) {
             true => None,
-            false if range.max == 0 => Some(format!("{what} does not support this feature.")),
-            false if range.min == range.max => Some(format!("{what} only supports versions {}", range.min)),
-            false => Some(format!("{what} only supports versions {}-{}", range.min, range.max)),
+            false if range.max == 0 => Some(format!("{node} does not support this feature.")),
+            false if range.min == range.max => Some(format!("{node} only supports versions {}", range.min)),
+            false => Some(format!("{node} only supports versions {}-{}", range.min, range.max)),
         };
         let local = feature::supported(name).unwrap_or(disabled);
         reason(format!("Local controller {}", self.node_id), local)

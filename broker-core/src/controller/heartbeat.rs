@@ -5,7 +5,7 @@
 //! broker, so that time without a controller does not get brokers fenced. Follows `BrokerHeartbeatManager`
 //! and `BrokerHeartbeatTracker`.
 
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
 /// State of a broker as tracked by the active controller.
@@ -91,13 +91,13 @@ impl HeartbeatManager {
     /// that each fencing is applied before the next.
     pub fn remove_one_expired(&mut self, now: Instant) -> Option<(i32, i64)> {
         let expired = self.contacts.iter().find(|(_, at)| self.is_expired(**at, now));
-        let whose = *expired?.0;
-        self.contacts.remove(&whose);
-        Some(whose)
+        let key = *expired?.0;
+        self.contacts.remove(&key);
+        Some(key)
     }
 
-    fn is_expired(&self, heard: Instant, now: Instant) -> bool {
-        heard + self.session_timeout < now
+    fn is_expired(&self, last_contact: Instant, now: Instant) -> bool {
+        last_contact + self.session_timeout < now
     }
 
     /// Records that a registration or a registration change was applied.
@@ -205,7 +205,7 @@ mod tests {
         HeartbeatManager::new(Nanos::from_millis(9000))
     }
 
-    fn beat(metadata_offset: i64, want_fence: bool, want_shut_down: bool) -> Heartbeat {
+    fn heartbeat_at(metadata_offset: i64, want_fence: bool, want_shut_down: bool) -> Heartbeat {
         Heartbeat { metadata_offset, want_fence, want_shut_down }
     }
 
@@ -224,18 +224,18 @@ mod tests {
     }
 
     #[test]
-    fn what_a_heartbeat_makes_of_a_broker() {
+    fn heartbeat_state_transitions() {
         let cases = [
             // (fenced, heartbeat, has leaderships) -> next state
-            (true, beat(4, false, false), false, Fenced),
-            (true, beat(5, false, false), false, Unfenced),
-            (true, beat(5, true, false), false, Fenced),
-            (true, beat(5, false, true), false, ShutdownNow),
-            (false, beat(5, false, false), true, Unfenced),
-            (false, beat(5, true, false), true, Fenced),
-            (false, beat(5, true, true), true, ShutdownNow),
-            (false, beat(5, false, true), true, ControlledShutdown),
-            (false, beat(5, false, true), false, ShutdownNow),
+            (true, heartbeat_at(4, false, false), false, Fenced),
+            (true, heartbeat_at(5, false, false), false, Unfenced),
+            (true, heartbeat_at(5, true, false), false, Fenced),
+            (true, heartbeat_at(5, false, true), false, ShutdownNow),
+            (false, heartbeat_at(5, false, false), true, Unfenced),
+            (false, heartbeat_at(5, true, false), true, Fenced),
+            (false, heartbeat_at(5, true, true), true, ShutdownNow),
+            (false, heartbeat_at(5, false, true), true, ControlledShutdown),
+            (false, heartbeat_at(5, false, true), false, ShutdownNow),
         ];
         for (fenced, heartbeat, leads, expected) in cases {
             let mut m = manager();
@@ -247,27 +247,31 @@ mod tests {
     }
 
     #[test]
-    fn controlled_shutdown_waits_for_the_others() {
+    fn controlled_shutdown_waits_for_active_brokers() {
         let mut m = manager();
         for broker in [1, 2, 3] {
             m.register(broker, false);
             m.touch(broker, false, 50);
         }
         m.enter_controlled_shutdown(1, 60);
-        let ask = beat(61, false, true);
-        assert_eq!(m.next_state(1, ask, 5, true).1, ControlledShutdown, "it still leads");
-        assert_eq!(m.next_state(1, ask, 5, false).1, ControlledShutdown, "2 and 3 have not heard of it");
+        let next_state = heartbeat_at(61, false, true);
+        assert_eq!(m.next_state(1, next_state, 5, true).1, ControlledShutdown, "it still leads");
+        assert_eq!(
+            m.next_state(1, next_state, 5, false).1,
+            ControlledShutdown,
+            "2 and 3 have not heard of it"
+        );
         m.touch(2, false, 61);
         m.touch(3, false, 59);
         m.enter_controlled_shutdown(1, 70);
-        assert_eq!(m.next_state(1, ask, 5, false).1, ControlledShutdown, "3 has not");
+        assert_eq!(m.next_state(1, next_state, 5, false).1, ControlledShutdown, "3 has not");
         m.touch(3, false, 60);
-        assert_eq!(m.next_state(1, ask, 5, false).1, ShutdownNow, "the offset is set once");
+        assert_eq!(m.next_state(1, next_state, 5, false).1, ShutdownNow, "the offset is set once");
 
         // A fenced broker does not delay the shutdown.
         m.touch(3, false, 10);
-        assert_eq!(m.next_state(1, ask, 5, false).1, ControlledShutdown);
+        assert_eq!(m.next_state(1, next_state, 5, false).1, ControlledShutdown);
         m.fence(3);
-        assert_eq!(m.next_state(1, ask, 5, false).1, ShutdownNow);
+        assert_eq!(m.next_state(1, next_state, 5, false).1, ShutdownNow);
     }
 }

@@ -21,7 +21,7 @@ pub struct PartitionIndex {
 
 impl PartitionIndex {
     /// Builds the index of an image.
-    pub fn of(image: &MetadataImage) -> PartitionIndex {
+    pub fn from_image(image: &MetadataImage) -> PartitionIndex {
         let mut index = PartitionIndex::default();
         for topic in image.topics.iter() {
             for (&partition, registration) in &topic.partitions {
@@ -57,23 +57,23 @@ impl PartitionIndex {
         if before.map(|p| &p.directories) != after.map(|p| &p.directories) {
             move_between(&mut self.in_directory, id, &directories(before), &directories(after));
         }
-        set(&mut self.imbalanced, id, after.is_some_and(|p| !p.has_preferred_leader()));
-        set(&mut self.reassigning, id, after.is_some_and(PartitionRegistration::is_reassigning));
+        set_membership(&mut self.imbalanced, id, after.is_some_and(|p| !p.has_preferred_leader()));
+        set_membership(&mut self.reassigning, id, after.is_some_and(PartitionRegistration::is_reassigning));
     }
 
     /// Returns the partitions whose ISR contains `broker`.
-    pub fn with_in_isr(&self, broker: i32) -> Vec<TopicIdPartition> {
-        listed(self.in_isr.get(&broker))
+    pub fn with_broker_in_isr(&self, broker: i32) -> Vec<TopicIdPartition> {
+        to_vec(self.in_isr.get(&broker))
     }
 
     /// Returns the partitions whose ELR contains `broker`.
-    pub fn with_in_elr(&self, broker: i32) -> Vec<TopicIdPartition> {
-        listed(self.in_elr.get(&broker))
+    pub fn with_broker_in_elr(&self, broker: i32) -> Vec<TopicIdPartition> {
+        to_vec(self.in_elr.get(&broker))
     }
 
     /// Partitions that have no leader.
     pub fn leaderless(&self) -> Vec<TopicIdPartition> {
-        listed(self.led_by.get(&NO_LEADER))
+        to_vec(self.led_by.get(&NO_LEADER))
     }
 
     /// Returns true if `broker` leads any partition.
@@ -83,7 +83,7 @@ impl PartitionIndex {
 
     /// Partitions that have a replica in a log directory.
     pub fn in_directory(&self, directory: Uuid) -> Vec<TopicIdPartition> {
-        listed(self.in_directory.get(&directory))
+        to_vec(self.in_directory.get(&directory))
     }
 
     /// Partitions that are not led by their preferred replica.
@@ -97,15 +97,15 @@ impl PartitionIndex {
     }
 }
 
-fn listed(set: Option<&Set>) -> Vec<TopicIdPartition> {
+fn to_vec(set: Option<&Set>) -> Vec<TopicIdPartition> {
     set.map(|s| s.iter().copied().collect()).unwrap_or_default()
 }
 
-fn set(of: &mut Set, id: TopicIdPartition, belongs: bool) {
+fn set_membership(partitions: &mut Set, id: TopicIdPartition, belongs: bool) {
     if belongs {
-        of.insert(id);
+        partitions.insert(id);
     } else {
-        of.remove(&id);
+        partitions.remove(&id);
     }
 }
 

@@ -40,9 +40,9 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::codec::{DecodeError, Reader};
-use wire::drive::{Instant, Nanos};
 use wire::messages::{AnyRequest, AnyResponse};
 use wire::records::{MetadataRecord, NoOpRecord};
+use wire::sans_io::{Instant, Nanos};
 use wire::{ApiKey, ErrorCode, Rope};
 
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
@@ -62,13 +62,13 @@ use crate::raft::{AppendError, AppendedAt};
 /// Maximum number of records in one batch of the metadata log.
 const MAX_RECORDS_PER_BATCH: usize = 10_000;
 /// Delay before a periodic task runs again when it has work left.
-const IMMEDIATELY: Nanos = Nanos::from_millis(10);
+const IMMEDIATE_RETRY_DELAY: Nanos = Nanos::from_millis(10);
 
 /// Result of a controller operation (Kafka's `ControllerResult`).
-struct Outcome {
+struct ControllerResult {
     records: Vec<MetadataRecord>,
     /// `None` for operations that no request triggered.
-    answer: Option<AnyResponse<'static>>,
+    response: Option<AnyResponse<'static>>,
     /// Reason reported in partition change events.
     reason: ChangeReason,
     /// Reason reported in the event if a broker is fenced.
@@ -81,16 +81,16 @@ struct Outcome {
     throttled_until: Option<Instant>,
 }
 
-impl Outcome {
-    fn of(records: Vec<MetadataRecord>, answer: AnyResponse<'static>) -> Outcome {
-        Outcome { answer: Some(answer), ..Outcome::unasked(records) }
+impl ControllerResult {
+    fn new(records: Vec<MetadataRecord>, response: AnyResponse<'static>) -> ControllerResult {
+        ControllerResult { response: Some(response), ..ControllerResult::without_response(records) }
     }
 
     /// Creates the result of an operation that has no response, such as a periodic task.
-    fn unasked(records: Vec<MetadataRecord>) -> Outcome {
-        Outcome {
+    fn without_response(records: Vec<MetadataRecord>) -> ControllerResult {
+        ControllerResult {
             records,
-            answer: None,
+            response: None,
             reason: ChangeReason::AlterPartition,
             fence: FenceReason::Requested,
             clean_shutdown: true,
@@ -102,34 +102,34 @@ impl Outcome {
 
 /// A request that is being handled.
 #[derive(Clone)]
-struct Asked {
+struct PendingRequest {
     token: RequestToken,
     /// Kept because the error response depends on the items in the request.
     body: Rope,
 }
 
 #[derive(Clone)]
-struct Waiting {
+struct DeferredResponse {
     /// The offset that has to be committed.
     offset: i64,
-    asked: Asked,
-    answer: AnyResponse<'static>,
+    pending: PendingRequest,
+    response: AnyResponse<'static>,
     throttled_until: Option<Instant>,
 }
 
 /// Deadlines of the periodic tasks. `None` means that the task is disabled.
 #[derive(Clone, Copy)]
-struct Tasks {
+struct PeriodicTasks {
     fence_stale_broker: Instant,
     write_no_op: Option<Instant>,
     balance_leaders: Option<Instant>,
     elect_unclean: Instant,
 }
 
-impl Tasks {
-    fn starting(now: Instant, config: &NodeConfig) -> Tasks {
+impl PeriodicTasks {
+    fn new(now: Instant, config: &NodeConfig) -> PeriodicTasks {
         let rebalance = config.controller.auto_leader_rebalance;
-        Tasks {
+        PeriodicTasks {
             fence_stale_broker: now + fence_period(config),
             write_no_op: config.metadata.max_idle_interval.map(|idle| now + idle),
             balance_leaders: rebalance.then(|| now + config.controller.leader_imbalance_check_interval),
@@ -152,11 +152,11 @@ fn fence_period(config: &NodeConfig) -> Nanos {
 struct Active {
     epoch: i32,
     state: State,
-    waiting: VecDeque<Waiting>,
+    deferred: VecDeque<DeferredResponse>,
     events: VecDeque<(i64, Event)>,
     last_appended: i64,
     last_committed: i64,
-    tasks: Tasks,
+    tasks: PeriodicTasks,
 }
 
 /// The controller of one node.
@@ -189,7 +189,7 @@ impl Controller {
     }
 
     /// Returns true if the controller handles this API.
-    pub fn serves(key: ApiKey) -> bool {
+    pub fn handles(key: ApiKey) -> bool {
         matches!(
             key,
             ApiKey::BrokerRegistration
@@ -229,24 +229,24 @@ impl Controller {
         self.active = Some(Box::new(Active {
             epoch,
             state,
-            waiting: VecDeque::new(),
+            deferred: VecDeque::new(),
             events: VecDeque::new(),
             last_appended,
             last_committed: last_appended,
-            tasks: Tasks::starting(now, config),
+            tasks: PeriodicTasks::new(now, config),
         }));
         ctx.event(|| Event::ControllerActivated { epoch });
         let min_isr = config.node_value(Dynamic::default(), "min.insync.replicas").unwrap_or("1");
         let records = bootstrap::activation_records(image, &self.bootstrap, min_isr);
-        self.perform(ctx, log, None, Outcome::unasked(records));
+        self.append_and_respond(ctx, log, None, ControllerResult::without_response(records));
     }
 
     /// Deactivates the controller after this node has lost quorum leadership.
     pub fn resign(&mut self, ctx: &mut Ctx<'_>) {
         let Some(active) = self.active.take() else { return };
         let error = not_controller(None);
-        for waiting in active.waiting {
-            refuse(ctx, &waiting.asked, &error);
+        for deferred in active.deferred {
+            reject(ctx, &deferred.pending, &error);
         }
         ctx.event(|| Event::ControllerResigned { epoch: active.epoch });
     }
@@ -260,13 +260,13 @@ impl Controller {
         token: RequestToken,
         reader: &mut Reader<'_>,
     ) -> Result<(), DecodeError> {
-        let asked = Asked { token, body: reader.clone().take_rope(reader.remaining())? };
+        let pending = PendingRequest { token, body: reader.clone().take_rope(reader.remaining())? };
         let request = AnyRequest::decode(token.key, token.version, reader)?;
         let Some(active) = &mut self.active else {
             let leader = ctx.net.active_controller().map(|peer| match peer {
                 Peer::Broker(id) | Peer::Controller(id) => id,
             });
-            refuse(ctx, &asked, &not_controller(leader));
+            reject(ctx, &pending, &not_controller(leader));
             return Ok(());
         };
         let mut env = Env {
@@ -278,19 +278,19 @@ impl Controller {
         };
         let outcome = process(&mut active.state, &mut env, token.version, &request);
         let mut outcome = outcome.unwrap_or_else(|error| {
-            let answer = error_response(&request, token.version, &error);
-            Outcome::of(Vec::new(), answer.expect("every controller API has an error response"))
+            let response = error_response(&request, token.version, &error);
+            ControllerResult::new(Vec::new(), response.expect("every controller API has an error response"))
         });
         if let Some(violation) = env.mutations.violation() {
-            ctx.net.tell_violation(ctx.out, token, &violation);
+            ctx.net.emit_violation(ctx.out, token, &violation);
             outcome.throttled_until = Some(ctx.now.mono + violation.throttle);
         }
-        self.perform(ctx, log, Some(asked), outcome);
+        self.append_and_respond(ctx, log, Some(pending), outcome);
         Ok(())
     }
 
     /// Records that the Raft layer appended a batch of its own, for a voter change, ending at `up_to`.
-    pub fn quorum_appended(&mut self, up_to: i64) {
+    pub fn on_quorum_append(&mut self, up_to: i64) {
         if let Some(active) = &mut self.active {
             active.last_appended = active.last_appended.max(up_to);
         }
@@ -298,16 +298,17 @@ impl Controller {
 
     /// Releases the responses and events that were waiting for offsets up to and including `up_to` to be
     /// committed.
-    pub fn committed(&mut self, ctx: &mut Ctx<'_>, up_to: i64) {
+    pub fn on_commit(&mut self, ctx: &mut Ctx<'_>, up_to: i64) {
         let Some(active) = &mut self.active else { return };
         active.last_committed = active.last_committed.max(up_to);
         while active.events.front().is_some_and(|(offset, _)| *offset <= up_to) {
             let (_, event) = active.events.pop_front().expect("the loop condition checked the front event");
             ctx.event(|| event);
         }
-        while active.waiting.front().is_some_and(|w| w.offset <= up_to) {
-            let waiting = active.waiting.pop_front().expect("the loop condition checked the front response");
-            send(ctx, waiting.asked.token, waiting.answer, waiting.throttled_until);
+        while active.deferred.front().is_some_and(|w| w.offset <= up_to) {
+            let deferred =
+                active.deferred.pop_front().expect("the loop condition checked the front response");
+            send_response(ctx, deferred.pending.token, deferred.response, deferred.throttled_until);
         }
     }
 
@@ -326,15 +327,16 @@ impl Controller {
             }
             let fenced = active.state.fence_one_stale_broker(env);
             // Fence one broker at a time, but check for the next one soon.
-            let pause = if fenced.is_some() { IMMEDIATELY } else { fence_period(config) };
-            active.tasks.fence_stale_broker = now + pause;
+            let delay = if fenced.is_some() { IMMEDIATE_RETRY_DELAY } else { fence_period(config) };
+            active.tasks.fence_stale_broker = now + delay;
             fenced
         });
         self.run_task(ctx, log, |active, env| {
             active.tasks.balance_leaders.filter(|due| *due <= now)?;
             let (outcome, more) = active.state.balance_leaders(env);
-            let pause = if more { IMMEDIATELY } else { config.controller.leader_imbalance_check_interval };
-            active.tasks.balance_leaders = Some(now + pause);
+            let delay =
+                if more { IMMEDIATE_RETRY_DELAY } else { config.controller.leader_imbalance_check_interval };
+            active.tasks.balance_leaders = Some(now + delay);
             Some(outcome)
         });
         self.run_task(ctx, log, |active, env| {
@@ -342,14 +344,15 @@ impl Controller {
                 return None;
             }
             let (outcome, more) = active.state.elect_unclean_leaders(env);
-            let pause = if more { IMMEDIATELY } else { config.controller.unclean_leader_election_interval };
-            active.tasks.elect_unclean = now + pause;
+            let delay =
+                if more { IMMEDIATE_RETRY_DELAY } else { config.controller.unclean_leader_election_interval };
+            active.tasks.elect_unclean = now + delay;
             Some(outcome)
         });
         self.run_task(ctx, log, |active, _| {
             active.tasks.write_no_op.filter(|due| *due <= now)?;
             active.tasks.write_no_op = config.metadata.max_idle_interval.map(|idle| now + idle);
-            Some(Outcome::unasked(alloc::vec![NoOpRecord::default().into()]))
+            Some(ControllerResult::without_response(alloc::vec![NoOpRecord::default().into()]))
         });
     }
 
@@ -357,7 +360,7 @@ impl Controller {
         &mut self,
         ctx: &mut Ctx<'_>,
         log: &mut impl MetadataLog,
-        task: impl FnOnce(&mut Active, &mut Env<'_>) -> Option<Outcome>,
+        task: impl FnOnce(&mut Active, &mut Env<'_>) -> Option<ControllerResult>,
     ) {
         let Some(active) = &mut self.active else { return };
         let mut env = Env {
@@ -368,25 +371,25 @@ impl Controller {
             mutations: MutationQuota::UNBOUNDED,
         };
         if let Some(outcome) = task(active, &mut env) {
-            self.perform(ctx, log, None, outcome);
+            self.append_and_respond(ctx, log, None, outcome);
         }
     }
 
     /// Appends an operation's records and defers its response until they are committed. An operation without
     /// records may have read uncommitted state, so its response waits for the earlier records.
-    fn perform(
+    fn append_and_respond(
         &mut self,
         ctx: &mut Ctx<'_>,
         log: &mut impl MetadataLog,
-        asked: Option<Asked>,
-        outcome: Outcome,
+        pending: Option<PendingRequest>,
+        outcome: ControllerResult,
     ) {
         let active = self.active.as_mut().expect("only an active controller performs operations");
         for batch in outcome.records.chunks(MAX_RECORDS_PER_BATCH) {
             let expected = log.next_offset();
             let AppendedAt { base_offset, last_offset } = match log.append(ctx, batch) {
                 Ok(at) => at,
-                Err(error) => return self.append_failed(ctx, asked, error),
+                Err(error) => return self.append_failed(ctx, pending, error),
             };
             assert_eq!(base_offset, expected, "records are appended where the log said they would be");
             assert_eq!(last_offset, base_offset + batch.len() as i64 - 1, "each record has an offset");
@@ -396,28 +399,33 @@ impl Controller {
         if let Some(broker) = outcome.controlled_shutdown {
             active.state.heartbeats.enter_controlled_shutdown(broker, active.last_appended);
         }
-        let (Some(asked), Some(answer)) = (asked, outcome.answer) else { return };
+        let (Some(pending), Some(response)) = (pending, outcome.response) else { return };
         let throttled_until = outcome.throttled_until;
         if active.last_appended <= active.last_committed {
-            send(ctx, asked.token, answer, throttled_until);
+            send_response(ctx, pending.token, response, throttled_until);
         } else {
             let offset = active.last_appended;
-            active.waiting.push_back(Waiting { offset, asked, answer, throttled_until });
+            active.deferred.push_back(DeferredResponse { offset, pending, response, throttled_until });
         }
     }
 
-    fn append_failed(&mut self, ctx: &mut Ctx<'_>, asked: Option<Asked>, error: AppendError) {
-        match (error, asked) {
+    fn append_failed(&mut self, ctx: &mut Ctx<'_>, pending: Option<PendingRequest>, error: AppendError) {
+        match (error, pending) {
             // The request's records exceed the batch size limit. Nothing was written.
-            (AppendError::TooLarge { .. }, Some(asked)) => {
-                fail(ctx, asked.token, &asked.body, &ApiError::bare(ErrorCode::UNKNOWN_SERVER_ERROR));
+            (AppendError::TooLarge { .. }, Some(pending)) => {
+                fail(
+                    ctx,
+                    pending.token,
+                    &pending.body,
+                    &ApiError::without_message(ErrorCode::UNKNOWN_SERVER_ERROR),
+                );
             }
             (AppendError::TooLarge { size, limit }, None) => {
                 panic!("the controller's own records of {size} bytes exceed a batch of {limit}")
             }
-            (AppendError::NotLeader, asked) => {
-                if let Some(asked) = asked {
-                    refuse(ctx, &asked, &not_controller(None));
+            (AppendError::NotLeader, pending) => {
+                if let Some(pending) = pending {
+                    reject(ctx, &pending, &not_controller(None));
                 }
                 self.resign(ctx);
             }
@@ -428,8 +436,11 @@ impl Controller {
     pub fn check_invariants(&self) {
         let Some(active) = &self.active else { return };
         active.state.check_invariants();
-        assert!(active.last_committed <= active.last_appended, "the committed offset must not exceed the appended offset");
-        let offsets = active.waiting.iter().map(|w| w.offset);
+        assert!(
+            active.last_committed <= active.last_appended,
+            "the committed offset must not exceed the appended offset"
+        );
+        let offsets = active.deferred.iter().map(|w| w.offset);
         assert!(offsets.is_sorted(), "deferred responses must be ordered by offset");
     }
 }
@@ -440,7 +451,7 @@ fn process(
     env: &mut Env<'_>,
     version: i16,
     request: &AnyRequest<'_>,
-) -> Result<Outcome, ApiError> {
+) -> Result<ControllerResult, ApiError> {
     match request {
         AnyRequest::BrokerHeartbeat(r) => state.heartbeat(env, r),
         AnyRequest::AlterPartition(r) => state.alter_partition(env, r, version),
@@ -465,24 +476,24 @@ fn process(
 
 /// Sends a response, with the remaining throttle time if there is one. For a forwarded request, the
 /// forwarding broker enforces the throttle.
-fn send(
+fn send_response(
     ctx: &mut Ctx<'_>,
     token: RequestToken,
-    mut answer: AnyResponse<'static>,
+    mut response: AnyResponse<'static>,
     throttled_until: Option<Instant>,
 ) {
     if let Some(until) = throttled_until.filter(|until| *until > ctx.now.mono) {
-        set_throttle_time(&mut answer, until.since(ctx.now.mono).as_millis() as i32);
+        set_throttle_time(&mut response, until.since(ctx.now.mono).as_millis() as i32);
         if token.envelope.is_none() {
             ctx.net.throttle(token, until);
         }
     }
-    ctx.net.respond_any(ctx.out, token, &answer);
+    ctx.net.respond_any(ctx.out, token, &response);
 }
 
 /// Sets the throttle time of a response to an API that is subject to the controller mutation quota.
-fn set_throttle_time(answer: &mut AnyResponse<'_>, ms: i32) {
-    match answer {
+fn set_throttle_time(response: &mut AnyResponse<'_>, ms: i32) {
+    match response {
         AnyResponse::CreateTopics(r) => r.throttle_time_ms = ms,
         AnyResponse::DeleteTopics(r) => r.throttle_time_ms = ms,
         AnyResponse::CreatePartitions(r) => r.throttle_time_ms = ms,
@@ -492,18 +503,18 @@ fn set_throttle_time(answer: &mut AnyResponse<'_>, ms: i32) {
 
 /// Fails a request. If it was forwarded, the error goes in the Envelope response, so that the broker looks
 /// for the active controller and retries.
-fn refuse(ctx: &mut Ctx<'_>, asked: &Asked, error: &ApiError) {
-    if !ctx.net.refuse_envelope(ctx.out, asked.token, error.code.0) {
-        fail(ctx, asked.token, &asked.body, error);
+fn reject(ctx: &mut Ctx<'_>, pending: &PendingRequest, error: &ApiError) {
+    if !ctx.net.fail_envelope(ctx.out, pending.token, error.code.0) {
+        fail(ctx, pending.token, &pending.body, error);
     }
 }
 
 fn not_controller(leader: Option<i32>) -> ApiError {
-    let text = match leader {
+    let message = match leader {
         Some(id) => format!("The active controller appears to be node {id}."),
         None => "No controller appears to be active.".into(),
     };
-    ApiError::new(ErrorCode::NOT_CONTROLLER, text)
+    ApiError::new(ErrorCode::NOT_CONTROLLER, message)
 }
 
 #[cfg(test)]

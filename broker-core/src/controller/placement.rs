@@ -43,14 +43,14 @@ pub enum PlacementError {
 }
 
 /// Returns a random number below its argument.
-pub type Draw<'a> = &'a mut dyn FnMut(usize) -> usize;
+pub type RandomBelow<'a> = &'a mut dyn FnMut(usize) -> usize;
 
 /// Returns the replica lists of `partitions` new partitions.
 pub fn place(
     partitions: usize,
     replication_factor: i32,
     brokers: &[UsableBroker],
-    draw: Draw<'_>,
+    random: RandomBelow<'_>,
 ) -> Result<Vec<Replicas>, PlacementError> {
     if replication_factor <= 0 {
         return Err(PlacementError::NotPositive(replication_factor));
@@ -62,8 +62,8 @@ pub fn place(
     if replication_factor as usize > brokers.len() {
         return Err(PlacementError::TooFewBrokers { replication_factor, registered: brokers.len() });
     }
-    let mut racks = RackList::new(brokers, unfenced, draw);
-    Ok((0..partitions).map(|_| racks.next_partition(replication_factor as usize, draw)).collect())
+    let mut racks = RackList::new(brokers, unfenced, random);
+    Ok((0..partitions).map(|_| racks.next_partition(replication_factor as usize, random)).collect())
 }
 
 /// A round-robin list of brokers. Each round starts one broker later.
@@ -76,10 +76,10 @@ struct BrokerList {
 }
 
 impl BrokerList {
-    fn randomize(&mut self, draw: Draw<'_>) {
+    fn randomize(&mut self, random: RandomBelow<'_>) {
         if !self.brokers.is_empty() {
             self.brokers.sort_unstable();
-            self.start = draw(self.brokers.len());
+            self.start = random(self.brokers.len());
         }
     }
 
@@ -121,7 +121,7 @@ struct RackList {
 }
 
 impl RackList {
-    fn new(brokers: &[UsableBroker], unfenced: usize, draw: Draw<'_>) -> RackList {
+    fn new(brokers: &[UsableBroker], unfenced: usize, random: RandomBelow<'_>) -> RackList {
         let mut racks: SortedMap<Option<&str>, Rack> = SortedMap::new();
         for broker in brokers {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
@@ -130,26 +130,26 @@ impl RackList {
         }
         let mut racks: Vec<Rack> = racks.into_values().collect();
         for rack in &mut racks {
-            rack.fenced.randomize(draw);
-            rack.unfenced.randomize(draw);
+            rack.fenced.randomize(random);
+            rack.unfenced.randomize(random);
         }
-        let start = draw(racks.len());
+        let start = random(racks.len());
         RackList { racks, unfenced, round: 0, start }
     }
 
     /// Requires at least `replication_factor` brokers, one of them unfenced.
-    fn next_partition(&mut self, replication_factor: usize, draw: Draw<'_>) -> Replicas {
+    fn next_partition(&mut self, replication_factor: usize, random: RandomBelow<'_>) -> Replicas {
         // With a single unfenced broker there is nothing to shuffle.
         if self.round == self.unfenced && self.unfenced > 1 {
-            self.shuffle(draw);
+            self.shuffle(random);
             self.round = 0;
         }
         let racks = self.racks.len();
         self.start %= racks;
-        let leader_of = |rack: &mut Rack| rack.unfenced.next(self.round);
+        let next_leader = |rack: &mut Rack| rack.unfenced.next(self.round);
         let (first_rack, leader) = (0..racks)
             .map(|i| (self.start + i) % racks)
-            .find_map(|i| leader_of(&mut self.racks[i]).map(|leader| (i, leader)))
+            .find_map(|i| next_leader(&mut self.racks[i]).map(|leader| (i, leader)))
             .expect("the caller checked that a broker is unfenced");
         let mut replicas = Replicas::new();
         replicas.push(leader);
@@ -171,18 +171,18 @@ impl RackList {
         replicas
     }
 
-    fn shuffle(&mut self, draw: Draw<'_>) {
-        shuffle(&mut self.racks, draw);
+    fn shuffle(&mut self, random: RandomBelow<'_>) {
+        shuffle(&mut self.racks, random);
         for rack in &mut self.racks {
-            shuffle(&mut rack.fenced.brokers, draw);
-            shuffle(&mut rack.unfenced.brokers, draw);
+            shuffle(&mut rack.fenced.brokers, random);
+            shuffle(&mut rack.unfenced.brokers, random);
         }
     }
 }
 
-fn shuffle<T>(items: &mut [T], draw: Draw<'_>) {
+fn shuffle<T>(items: &mut [T], random: RandomBelow<'_>) {
     for i in (1..items.len()).rev() {
-        items.swap(i, draw(i + 1));
+        items.swap(i, random(i + 1));
     }
 }
 
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn racks_are_taken_in_turn() {
+    fn racks_are_used_round_robin() {
         let brokers: Vec<_> = [("A", 0), ("B", 10), ("C", 20)]
             .iter()
             .flat_map(|&(rack, base)| (0..3).map(move |i| broker(base + i, Some(rack), false)))
@@ -234,10 +234,10 @@ mod tests {
     }
 
     #[test]
-    fn every_partition_has_distinct_replicas_whatever_is_drawn() {
+    fn replicas_are_distinct_for_any_seed() {
         for seed in 0..200usize {
             let mut state = seed;
-            let mut draw = |bound: usize| {
+            let mut random = |bound: usize| {
                 state = state.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
                 (state >> 33) % bound
             };
@@ -247,7 +247,7 @@ mod tests {
                 .map(|i| broker(i as i32, racks[(i * seed) % 3], i > 0 && (seed >> i) & 1 == 1))
                 .collect();
             let rf = 1 + (seed / 7) % n;
-            for replicas in place(12, rf as i32, &brokers, &mut draw).unwrap() {
+            for replicas in place(12, rf as i32, &brokers, &mut random).unwrap() {
                 let distinct: SortedSet<_> = replicas.iter().collect();
                 assert_eq!((distinct.len(), replicas.len()), (rf, rf), "seed {seed}");
                 assert!(!brokers[replicas[0] as usize].fenced, "seed {seed}");
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_kafkas() {
+    fn error_messages_match_kafka() {
         let one = [broker(1, None, false)];
         let fail = |rf, brokers: &[UsableBroker]| place(1, rf, brokers, &mut zero).unwrap_err().to_string();
         assert_eq!(

@@ -13,67 +13,67 @@ use wire::records::client_quota_record;
 use wire::records::{ClientQuotaRecord, MetadataRecord};
 use wire::sorted::SortedMap;
 
-use super::Outcome;
+use super::ControllerResult;
 use super::state::State;
-use crate::api::error::{ApiError, code_and_text};
-use crate::api::error_response::entry_of;
+use crate::api::error::{ApiError, code_and_message};
+use crate::api::error_response::response_entry;
 use crate::metadata::QuotaEntity;
 
 /// Numeric type of a quota's value.
 #[derive(Clone, Copy)]
-enum Takes {
+enum ValueType {
     Double,
     Long,
     Int,
 }
 
-fn invalid(text: impl Into<alloc::string::String>) -> ApiError {
-    ApiError::new(ErrorCode::INVALID_REQUEST, text)
+fn invalid(message: impl Into<alloc::string::String>) -> ApiError {
+    ApiError::new(ErrorCode::INVALID_REQUEST, message)
 }
 
 impl State {
     /// AlterClientQuotas (49). Each entity succeeds or fails independently.
-    pub fn alter_client_quotas(&mut self, request: &AlterClientQuotasRequest<'_>) -> Outcome {
+    pub fn alter_client_quotas(&mut self, request: &AlterClientQuotasRequest<'_>) -> ControllerResult {
         let mut records: Vec<MetadataRecord> = Vec::new();
         let mut response = AlterClientQuotasResponse::default();
         for entry in &request.entries {
             let before = records.len();
-            let result = self.alter_quotas_of(entry, &mut records);
+            let result = self.alter_entity_quotas(entry, &mut records);
             if result.is_err() {
                 records.truncate(before);
             }
-            let (error_code, error_message) = code_and_text(&result);
-            let mut told = entry_of(entry);
-            (told.error_code, told.error_message) = (error_code, error_message);
-            response.entries.push(told);
+            let (error_code, error_message) = code_and_message(&result);
+            let mut result_entry = response_entry(entry);
+            (result_entry.error_code, result_entry.error_message) = (error_code, error_message);
+            response.entries.push(result_entry);
         }
         if request.validate_only {
             records.clear();
         }
-        Outcome::of(records, AnyResponse::AlterClientQuotas(response))
+        ControllerResult::new(records, AnyResponse::AlterClientQuotas(response))
     }
 
-    fn alter_quotas_of(
+    fn alter_entity_quotas(
         &self,
         entry: &EntryData<'_>,
         records: &mut Vec<MetadataRecord>,
     ) -> Result<(), ApiError> {
-        let (entity, keys) = entity_of(&entry.entity)?;
+        let (entity, keys) = parse_entity(&entry.entity)?;
         let none = SortedMap::new();
-        let now = self.image.client_quotas.entities.get(&entity).unwrap_or(&none);
+        let current = self.image.client_quotas.entities.get(&entity).unwrap_or(&none);
         for op in &entry.ops {
-            let takes = keys.iter().find(|(key, _)| *key == op.key);
-            let Some((_, takes)) = takes else {
+            let value_type = keys.iter().find(|(key, _)| *key == op.key);
+            let Some((_, value_type)) = value_type else {
                 return Err(invalid(format!("Invalid configuration key {}", op.key)));
             };
             if op.remove {
-                if now.contains_key(&*op.key) {
+                if current.contains_key(&*op.key) {
                     records.push(record(&entity, op).into());
                 }
                 continue;
             }
-            check_value(op, *takes)?;
-            if now.get(&*op.key) != Some(&op.value.to_bits()) {
+            check_value(op, *value_type)?;
+            if current.get(&*op.key) != Some(&op.value.to_bits()) {
                 records.push(record(&entity, op).into());
             }
         }
@@ -82,17 +82,17 @@ impl State {
 }
 
 /// Quota names with their value types.
-type Keys = &'static [(&'static str, Takes)];
+type Keys = &'static [(&'static str, ValueType)];
 
 /// Validates an entity and returns it with the quotas that it may have.
-fn entity_of(parts: &[EntityData<'_>]) -> Result<(QuotaEntity, Keys), ApiError> {
+fn parse_entity(parts: &[EntityData<'_>]) -> Result<(QuotaEntity, Keys), ApiError> {
     const CLIENT: Keys = &[
-        ("producer_byte_rate", Takes::Long),
-        ("consumer_byte_rate", Takes::Long),
-        ("request_percentage", Takes::Double),
-        ("controller_mutation_rate", Takes::Double),
+        ("producer_byte_rate", ValueType::Long),
+        ("consumer_byte_rate", ValueType::Long),
+        ("request_percentage", ValueType::Double),
+        ("controller_mutation_rate", ValueType::Double),
     ];
-    const IP: Keys = &[("connection_creation_rate", Takes::Int)];
+    const IP: Keys = &[("connection_creation_rate", ValueType::Int)];
     if parts.is_empty() {
         return Err(invalid("Invalid empty client quota entity"));
     }
@@ -120,20 +120,20 @@ fn entity_of(parts: &[EntityData<'_>]) -> Result<(QuotaEntity, Keys), ApiError> 
     Ok((entity, if is_ip { IP } else { CLIENT }))
 }
 
-fn check_value(op: &OpData<'_>, takes: Takes) -> Result<(), ApiError> {
+fn check_value(op: &OpData<'_>, value_type: ValueType) -> Result<(), ApiError> {
     let (key, value) = (&op.key, op.value);
     if value.is_nan() || value <= 0.0 {
         return Err(invalid(format!("Quota {key} must be greater than 0")));
     }
-    let (whole, bound, what) = match takes {
-        Takes::Double => return Ok(()),
-        Takes::Long => (value as i64 as f64, i64::MAX as f64, "a Long"),
-        Takes::Int => (f64::from(value as i32), f64::from(i32::MAX), "an Integer"),
+    let (truncated, bound, type_name) = match value_type {
+        ValueType::Double => return Ok(()),
+        ValueType::Long => (value as i64 as f64, i64::MAX as f64, "a Long"),
+        ValueType::Int => (f64::from(value as i32), f64::from(i32::MAX), "an Integer"),
     };
     if value > bound {
-        return Err(invalid(format!("Proposed value for {key} is too large for {what}.")));
+        return Err(invalid(format!("Proposed value for {key} is too large for {type_name}.")));
     }
-    if whole != value {
+    if truncated != value {
         return Err(invalid(format!("{key} cannot be a fractional value.")));
     }
     Ok(())

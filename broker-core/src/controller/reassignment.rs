@@ -19,10 +19,10 @@ use wire::messages::*;
 use wire::records::MetadataRecord;
 use wire::sorted::SortedMap;
 
-use super::Outcome;
+use super::ControllerResult;
 use super::partition_change::Election;
 use super::state::{Env, State};
-use crate::api::error::{ApiError, code_and_text, owned};
+use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::NodeConfig;
 use crate::event::ChangeReason;
 use crate::metadata::{PartitionRegistration, Replicas, TopicIdPartition, TopicImage};
@@ -33,22 +33,22 @@ impl State {
         &mut self,
         env: &Env<'_>,
         request: &AlterPartitionReassignmentsRequest<'_>,
-    ) -> Outcome {
+    ) -> ControllerResult {
         let mut records = Vec::new();
         let mut responses = Vec::new();
         for topic in &request.topics {
-            let answer = |asked: &alter_partition_reassignments_request::ReassignablePartition| {
+            let result = |requested: &alter_partition_reassignments_request::ReassignablePartition| {
                 let allow = request.allow_replication_factor_change;
-                let outcome = self.reassign(env.config, &topic.name, asked, allow, &mut records);
-                let (error_code, error_message) = code_and_text(&outcome);
-                let partition_index = asked.partition_index;
+                let outcome = self.reassign(env.config, &topic.name, requested, allow, &mut records);
+                let (error_code, error_message) = code_and_message(&outcome);
+                let partition_index = requested.partition_index;
                 alter_partition_reassignments_response::ReassignablePartitionResponse {
                     partition_index,
                     error_code,
                     error_message,
                 }
             };
-            let partitions = topic.partitions.iter().map(answer).collect();
+            let partitions = topic.partitions.iter().map(result).collect();
             let name = owned(&topic.name);
             responses
                 .push(alter_partition_reassignments_response::ReassignableTopicResponse { name, partitions });
@@ -59,47 +59,47 @@ impl State {
             responses,
             ..Default::default()
         };
-        let answer = AnyResponse::AlterPartitionReassignments(response);
-        Outcome { reason: ChangeReason::Reassignment, ..Outcome::of(records, answer) }
+        let result = AnyResponse::AlterPartitionReassignments(response);
+        ControllerResult { reason: ChangeReason::Reassignment, ..ControllerResult::new(records, result) }
     }
 
     fn reassign(
         &self,
         config: &NodeConfig,
         name: &str,
-        asked: &alter_partition_reassignments_request::ReassignablePartition,
+        requested: &alter_partition_reassignments_request::ReassignablePartition,
         allow_replication_factor_change: bool,
         records: &mut Vec<MetadataRecord>,
     ) -> Result<(), ApiError> {
-        let unknown = |text| ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text);
+        let unknown = |message| ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, message);
         let topic = self.image.topics.topic_named(name);
         let topic = topic.ok_or_else(|| unknown(format!("Unable to find a topic named {name}.")))?;
-        let number = asked.partition_index;
-        let partition = topic.partitions.get(&number);
+        let partition_id = requested.partition_index;
+        let partition = topic.partitions.get(&partition_id);
         let partition =
-            partition.ok_or_else(|| unknown(format!("Unable to find partition {name}:{number}.")))?;
-        let record = match &asked.replicas {
-            None => self.cancel_reassignment(config, topic, number, partition)?,
+            partition.ok_or_else(|| unknown(format!("Unable to find partition {name}:{partition_id}.")))?;
+        let record = match &requested.replicas {
+            None => self.cancel_reassignment(config, topic, partition_id, partition)?,
             Some(target) => {
                 self.validate_assignment(target, None)?;
                 let present = partition.replicas.len() - partition.removing_replicas.len();
                 if !allow_replication_factor_change && target.len() != present {
-                    let text =
+                    let message =
                         format!("The replication factor is changed from {present} to {}", target.len());
-                    return Err(ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
+                    return Err(ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, message));
                 }
-                self.begin_reassignment(config, topic, number, partition, target)?
+                self.start_reassignment(config, topic, partition_id, partition, target)?
             }
         };
         records.extend(record);
         Ok(())
     }
 
-    fn begin_reassignment(
+    fn start_reassignment(
         &self,
         config: &NodeConfig,
         topic: &TopicImage,
-        number: i32,
+        partition_id: i32,
         partition: &PartitionRegistration,
         target: &[i32],
     ) -> Result<Option<MetadataRecord>, ApiError> {
@@ -109,7 +109,7 @@ impl State {
             difference
         };
         let removing = difference(&partition.replicas, target);
-        let id = TopicIdPartition { topic_id: topic.id, partition: number };
+        let id = TopicIdPartition { topic_id: topic.id, partition: partition_id };
         // A removed replica can stay in the ELR. If the election considers an active broker that is not a replica yet,
         // Kafka's `LeaderAcceptor.test` throws "Replica N is not assigned to this partition", and nothing changes.
         let considered_non_replica = Cell::new(false);
@@ -120,7 +120,8 @@ impl State {
             self.may_lead(partition, r)
         };
         let default_directory = |r: i32| self.default_directory(r);
-        let mut change = self.change_of(config, &topic.name, partition, id, &may_lead, &default_directory);
+        let mut change =
+            self.change_builder(config, &topic.name, partition, id, &may_lead, &default_directory);
         change.replicas = target.iter().chain(&removing).copied().collect();
         let adding = difference(target, &partition.replicas);
         if !removing.is_empty() {
@@ -131,7 +132,7 @@ impl State {
         }
         let record = change.build().map(MetadataRecord::from);
         if considered_non_replica.get() {
-            return Err(ApiError::bare(ErrorCode::UNKNOWN_SERVER_ERROR));
+            return Err(ApiError::without_message(ErrorCode::UNKNOWN_SERVER_ERROR));
         }
         Ok(record)
     }
@@ -141,35 +142,36 @@ impl State {
         &self,
         config: &NodeConfig,
         topic: &TopicImage,
-        number: i32,
+        partition_id: i32,
         partition: &PartitionRegistration,
     ) -> Result<Option<MetadataRecord>, ApiError> {
         if !partition.is_reassigning() {
-            return Err(ApiError::bare(ErrorCode::NO_REASSIGNMENT_IN_PROGRESS));
+            return Err(ApiError::without_message(ErrorCode::NO_REASSIGNMENT_IN_PROGRESS));
         }
         let unclean_allowed = self.unclean_election_enabled(config, &topic.name);
         let kept = |replicas: &Replicas| -> Replicas {
             replicas.iter().copied().filter(|r| !partition.adding_replicas.contains(r)).collect()
         };
         let (replicas, mut isr) = (kept(&partition.replicas), kept(&partition.isr));
-        let invalid = |text| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text));
+        let invalid = |message| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, message));
         if isr.is_empty() {
             let Some(&first) = replicas.first() else {
                 return invalid("Invalid replica assignment: addingReplicas contains all replicas.".into());
             };
             if !unclean_allowed {
                 return invalid(format!(
-                    "Unable to revert partition assignment for {}:{number} because it would require an unclean \
+                    "Unable to revert partition assignment for {}:{partition_id} because it would require an unclean \
                      leader election.",
                     topic.name
                 ));
             }
             isr.push(first);
         }
-        let id = TopicIdPartition { topic_id: topic.id, partition: number };
+        let id = TopicIdPartition { topic_id: topic.id, partition: partition_id };
         let may_lead = |r: i32| self.may_lead(partition, r);
         let default_directory = |r: i32| self.default_directory(r);
-        let mut change = self.change_of(config, &topic.name, partition, id, &may_lead, &default_directory);
+        let mut change =
+            self.change_builder(config, &topic.name, partition, id, &may_lead, &default_directory);
         if unclean_allowed {
             change.election = Election::Unclean;
         }
@@ -181,35 +183,39 @@ impl State {
     }
 
     /// ListPartitionReassignments (46).
-    pub fn list_partition_reassignments(&self, request: &ListPartitionReassignmentsRequest<'_>) -> Outcome {
+    pub fn list_partition_reassignments(
+        &self,
+        request: &ListPartitionReassignmentsRequest<'_>,
+    ) -> ControllerResult {
         let mut ongoing: SortedMap<Uuid, Vec<i32>> = SortedMap::new();
         for id in self.index.reassigning() {
             ongoing.entry(id.topic_id).or_default().push(id.partition);
         }
         if let Some(topics) = &request.topics {
-            let asked = |t: &list_partition_reassignments_request::ListPartitionReassignmentsTopics<'_>| {
-                Some((self.image.topics.id_of(&t.name)?, t.partition_indexes.clone()))
-            };
-            ongoing = topics.iter().filter_map(asked).collect();
+            let requested =
+                |t: &list_partition_reassignments_request::ListPartitionReassignmentsTopics<'_>| {
+                    Some((self.image.topics.id_of(&t.name)?, t.partition_indexes.clone()))
+                };
+            ongoing = topics.iter().filter_map(requested).collect();
         }
-        let topic_of = |(id, numbers): (Uuid, Vec<i32>)| {
+        let describe_topic = |(id, partition_ids): (Uuid, Vec<i32>)| {
             let topic = self.image.topics.topic(id)?;
-            let moving = |number: i32| {
-                let p = topic.partitions.get(&number).filter(|p| p.is_reassigning())?;
+            let describe_partition = |partition_id: i32| {
+                let p = topic.partitions.get(&partition_id).filter(|p| p.is_reassigning())?;
                 Some(OngoingPartitionReassignment {
-                    partition_index: number,
+                    partition_index: partition_id,
                     replicas: p.replicas.to_vec(),
                     adding_replicas: p.adding_replicas.to_vec(),
                     removing_replicas: p.removing_replicas.to_vec(),
                 })
             };
-            let partitions: Vec<_> = numbers.into_iter().filter_map(moving).collect();
+            let partitions: Vec<_> = partition_ids.into_iter().filter_map(describe_partition).collect();
             let name = owned(&topic.name);
             (!partitions.is_empty()).then_some(OngoingTopicReassignment { name, partitions })
         };
-        let topics = ongoing.into_iter().filter_map(topic_of).collect();
+        let topics = ongoing.into_iter().filter_map(describe_topic).collect();
         let response =
             ListPartitionReassignmentsResponse { error_message: None, topics, ..Default::default() };
-        Outcome::of(Vec::new(), AnyResponse::ListPartitionReassignments(response))
+        ControllerResult::new(Vec::new(), AnyResponse::ListPartitionReassignments(response))
     }
 }

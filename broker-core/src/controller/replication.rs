@@ -9,10 +9,10 @@ use wire::messages::*;
 use wire::records::MetadataRecord;
 use wire::sorted::SortedSet;
 
-use super::Outcome;
+use super::ControllerResult;
 use super::partition_change::Election;
 use super::state::{Env, State};
-use crate::api::error::{ApiError, code_and_text, owned};
+use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::NodeConfig;
 use crate::event::ChangeReason;
 use crate::metadata::{
@@ -25,7 +25,7 @@ const MAX_ELECTIONS_PER_IMBALANCE: usize = 1_000;
 
 /// The broker whose state is changing. While its records are generated, the image still shows the old state.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Affected {
+pub(super) struct BrokerChange {
     /// Leaves the ISR and may not lead, although the image still shows it unfenced.
     pub removed: Option<i32>,
     /// May lead, although the image still shows it fenced.
@@ -39,25 +39,25 @@ impl State {
     pub fn leader_and_isr_updates(
         &self,
         config: &NodeConfig,
-        affected: Affected,
+        affected: BrokerChange,
         partitions: &[TopicIdPartition],
         records: &mut Vec<MetadataRecord>,
     ) {
-        let gone = |r: i32| affected.removed == Some(r) || affected.unclean_shutdown == Some(r);
-        let is_active = |r: i32| !gone(r) && (affected.added == Some(r) || self.image.is_active(r));
+        let is_leaving = |r: i32| affected.removed == Some(r) || affected.unclean_shutdown == Some(r);
+        let is_active = |r: i32| !is_leaving(r) && (affected.added == Some(r) || self.image.is_active(r));
         for &id in partitions {
             let topic = self.image.topics.topic(id.topic_id).expect("every indexed topic is in the image");
             let partition = self.image.partition(id).expect("every indexed partition is in the image");
             let may_lead = |r: i32| is_active(r) && self.has_online_replica(partition, r);
             let default_directory = |r: i32| self.default_directory(r);
             let mut change =
-                self.change_of(config, &topic.name, partition, id, &may_lead, &default_directory);
+                self.change_builder(config, &topic.name, partition, id, &may_lead, &default_directory);
             let unclean = self.mutants.has(Mutant::UncleanAlthoughDisabled);
             if unclean || self.unclean_election_enabled(config, &topic.name) {
                 change.election = Election::Unclean;
             }
             change.unclean_shutdown = affected.unclean_shutdown;
-            change.isr.retain(|r| !gone(*r));
+            change.isr.retain(|r| !is_leaving(*r));
             records.extend(change.build().map(MetadataRecord::from));
         }
     }
@@ -68,71 +68,78 @@ impl State {
         env: &Env<'_>,
         request: &AlterPartitionRequest,
         version: i16,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         self.check_broker_epoch(request.broker_id, request.broker_epoch)?;
         let mut response = AlterPartitionResponse::default();
         let mut records = Vec::new();
-        for asked in &request.topics {
-            let topic = self.image.topics.topic(asked.topic_id);
-            let answer = |asked: &alter_partition_request::PartitionData| match topic {
-                Some(topic) => {
-                    self.alter_one(env.config, topic, request.broker_id, asked, version, &mut records)
-                }
-                None => refused(asked.partition_index, ErrorCode::UNKNOWN_TOPIC_ID),
+        for requested in &request.topics {
+            let topic = self.image.topics.topic(requested.topic_id);
+            let alter = |requested: &alter_partition_request::PartitionData| match topic {
+                Some(topic) => self.alter_one_partition(
+                    env.config,
+                    topic,
+                    request.broker_id,
+                    requested,
+                    version,
+                    &mut records,
+                ),
+                None => partition_error(requested.partition_index, ErrorCode::UNKNOWN_TOPIC_ID),
             };
-            let partitions = asked.partitions.iter().map(answer).collect();
+            let partitions = requested.partitions.iter().map(alter).collect();
             response
                 .topics
-                .push(alter_partition_response::TopicData { topic_id: asked.topic_id, partitions });
+                .push(alter_partition_response::TopicData { topic_id: requested.topic_id, partitions });
         }
-        Ok(Outcome {
+        Ok(ControllerResult {
             reason: ChangeReason::AlterPartition,
-            ..Outcome::of(records, AnyResponse::AlterPartition(response))
+            ..ControllerResult::new(records, AnyResponse::AlterPartition(response))
         })
     }
 
-    fn alter_one(
+    fn alter_one_partition(
         &self,
         config: &NodeConfig,
         topic: &TopicImage,
         sender: i32,
-        asked: &alter_partition_request::PartitionData,
+        requested: &alter_partition_request::PartitionData,
         version: i16,
         records: &mut Vec<MetadataRecord>,
     ) -> alter_partition_response::PartitionData {
-        let number = asked.partition_index;
+        let partition_id = requested.partition_index;
         // Version 2 has no broker epochs; -1 means unknown.
         let new_isr: Vec<(i32, i64)> = if version < 3 {
-            asked.new_isr.iter().map(|&id| (id, -1)).collect()
+            requested.new_isr.iter().map(|&id| (id, -1)).collect()
         } else {
-            asked.new_isr_with_epochs.iter().map(|b| (b.broker_id, b.broker_epoch)).collect()
+            requested.new_isr_with_epochs.iter().map(|b| (b.broker_id, b.broker_epoch)).collect()
         };
-        let Some(partition) = topic.partitions.get(&number) else {
-            return refused(number, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        let Some(partition) = topic.partitions.get(&partition_id) else {
+            return partition_error(partition_id, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
         };
-        let recovery_state = match self.validate_alter_partition(partition, sender, asked, &new_isr) {
+        let recovery_state = match self.validate_alter_partition(partition, sender, requested, &new_isr) {
             Ok(recovery_state) => recovery_state,
-            Err(code) => return refused(number, code),
+            Err(code) => return partition_error(partition_id, code),
         };
-        let id = TopicIdPartition { topic_id: topic.id, partition: number };
+        let id = TopicIdPartition { topic_id: topic.id, partition: partition_id };
         let may_lead = |r: i32| self.may_lead(partition, r);
         let default_directory = |r: i32| self.default_directory(r);
-        let mut change = self.change_of(config, &topic.name, partition, id, &may_lead, &default_directory);
+        let mut change =
+            self.change_builder(config, &topic.name, partition, id, &may_lead, &default_directory);
         if self.unclean_election_enabled(config, &topic.name) {
             change.election = Election::Unclean;
         }
         change.isr = new_isr.iter().map(|&(id, _)| id).collect();
         change.leader_recovery_state = recovery_state;
-        let Some(record) = change.build() else { return altered(number, partition) };
-        let after = partition.merge(&record).expect("a change record merges into the partition it was built for");
+        let Some(record) = change.build() else { return partition_response(partition_id, partition) };
+        let after =
+            partition.merge(&record).expect("a change record merges into the partition it was built for");
         let leader = record.leader;
         records.push(record.into());
         // A leader's request removes its own leadership only if it completes a reassignment that removes the
         // leader. The change is applied, and the response is NEW_LEADER_ELECTED.
         if leader != NO_LEADER_CHANGE && leader != sender {
-            return refused(number, ErrorCode::NEW_LEADER_ELECTED);
+            return partition_error(partition_id, ErrorCode::NEW_LEADER_ELECTED);
         }
-        altered(number, &after)
+        partition_response(partition_id, &after)
     }
 
     /// Validates an AlterPartition entry. The checks are in Kafka's order, which decides the error code.
@@ -140,20 +147,22 @@ impl State {
         &self,
         partition: &PartitionRegistration,
         sender: i32,
-        asked: &alter_partition_request::PartitionData,
+        requested: &alter_partition_request::PartitionData,
         new_isr: &[(i32, i64)],
     ) -> Result<LeaderRecoveryState, ErrorCode> {
         // An epoch ahead of this controller's means that a newer controller exists.
-        if asked.leader_epoch > partition.leader_epoch || asked.partition_epoch > partition.partition_epoch {
+        if requested.leader_epoch > partition.leader_epoch
+            || requested.partition_epoch > partition.partition_epoch
+        {
             return Err(ErrorCode::NOT_CONTROLLER);
         }
-        if asked.leader_epoch < partition.leader_epoch {
+        if requested.leader_epoch < partition.leader_epoch {
             return Err(ErrorCode::FENCED_LEADER_EPOCH);
         }
         if sender != partition.leader {
             return Err(ErrorCode::INVALID_REQUEST);
         }
-        if asked.partition_epoch < partition.partition_epoch {
+        if requested.partition_epoch < partition.partition_epoch {
             return Err(ErrorCode::INVALID_UPDATE_VERSION);
         }
         let members: SortedSet<i32> = new_isr.iter().map(|&(id, _)| id).collect();
@@ -164,7 +173,7 @@ impl State {
         if !members.contains(&partition.leader) {
             return Err(ErrorCode::INVALID_REQUEST);
         }
-        let Some(state) = LeaderRecoveryState::from_value(asked.leader_recovery_state) else {
+        let Some(state) = LeaderRecoveryState::from_value(requested.leader_recovery_state) else {
             return Err(ErrorCode::INVALID_REQUEST);
         };
         if state == LeaderRecoveryState::Recovering
@@ -172,8 +181,9 @@ impl State {
         {
             return Err(ErrorCode::INVALID_REQUEST);
         }
-        let any_goes = self.mutants.has(Mutant::StaleReplicaJoins);
-        if !any_goes && new_isr.iter().any(|&(id, epoch)| !self.is_eligible_for_isr(id, epoch)) {
+        let skip_eligibility_check = self.mutants.has(Mutant::StaleReplicaJoins);
+        if !skip_eligibility_check && new_isr.iter().any(|&(id, epoch)| !self.is_eligible_for_isr(id, epoch))
+        {
             return Err(ErrorCode::INELIGIBLE_REPLICA);
         }
         Ok(state)
@@ -195,7 +205,7 @@ impl State {
         &mut self,
         env: &Env<'_>,
         request: &ElectLeadersRequest<'_>,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let election = match request.election_type {
             0 => Election::Preferred,
             1 => Election::Unclean,
@@ -207,19 +217,19 @@ impl State {
         let mut records = Vec::new();
         let mut results: Vec<elect_leaders_response::ReplicaElectionResult<'static>> = Vec::new();
         let result = |partition_id: i32, outcome: &Result<(), ApiError>| {
-            let (error_code, error_message) = code_and_text(outcome);
+            let (error_code, error_message) = code_and_message(outcome);
             elect_leaders_response::PartitionResult { partition_id, error_code, error_message }
         };
         match &request.topic_partitions {
             // When electing for all partitions, those that need no election are omitted from the response.
             None => {
                 for topic in self.image.topics.iter_by_name() {
-                    let elect = |&number| {
+                    let elect = |&partition_id| {
                         let outcome =
-                            self.elect_leader(env.config, &topic.name, number, election, &mut records);
+                            self.elect_leader(env.config, &topic.name, partition_id, election, &mut records);
                         let needed =
                             outcome.as_ref().err().map(|e| e.code) != Some(ErrorCode::ELECTION_NOT_NEEDED);
-                        needed.then(|| result(number, &outcome))
+                        needed.then(|| result(partition_id, &outcome))
                     };
                     let partition_result = topic.partitions.keys().filter_map(elect).collect();
                     let topic = owned(&topic.name);
@@ -227,48 +237,57 @@ impl State {
                 }
             }
             Some(topics) => {
-                for asked in topics {
-                    let elect = |&number| {
-                        let outcome =
-                            self.elect_leader(env.config, &asked.topic, number, election, &mut records);
-                        result(number, &outcome)
+                for requested in topics {
+                    let elect = |&partition_id| {
+                        let outcome = self.elect_leader(
+                            env.config,
+                            &requested.topic,
+                            partition_id,
+                            election,
+                            &mut records,
+                        );
+                        result(partition_id, &outcome)
                     };
-                    let partition_result = asked.partitions.iter().map(elect).collect();
-                    let topic = owned(&asked.topic);
+                    let partition_result = requested.partitions.iter().map(elect).collect();
+                    let topic = owned(&requested.topic);
                     results.push(elect_leaders_response::ReplicaElectionResult { topic, partition_result });
                 }
             }
         }
         let response = ElectLeadersResponse { replica_election_results: results, ..Default::default() };
-        let answer = AnyResponse::ElectLeaders(response);
-        Ok(Outcome { reason: reason_of(election), ..Outcome::of(records, answer) })
+        let any_response = AnyResponse::ElectLeaders(response);
+        Ok(ControllerResult {
+            reason: change_reason(election),
+            ..ControllerResult::new(records, any_response)
+        })
     }
 
     fn elect_leader(
         &self,
         config: &NodeConfig,
         topic_name: &str,
-        number: i32,
+        partition_id: i32,
         election: Election,
         records: &mut Vec<MetadataRecord>,
     ) -> Result<(), ApiError> {
-        let unknown = |text| ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text);
+        let unknown = |message| ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, message);
         let topic = self.image.topics.topic_named(topic_name);
         let topic = topic.ok_or_else(|| unknown(format!("No such topic as {topic_name}")))?;
-        let partition = topic.partitions.get(&number);
+        let partition = topic.partitions.get(&partition_id);
         let partition =
-            partition.ok_or_else(|| unknown(format!("No such partition as {topic_name}-{number}")))?;
+            partition.ok_or_else(|| unknown(format!("No such partition as {topic_name}-{partition_id}")))?;
         let needed = match election {
             Election::Preferred => !partition.has_preferred_leader(),
             Election::Online | Election::Unclean => !partition.has_leader(),
         };
         if !needed {
-            return Err(ApiError::standard(ErrorCode::ELECTION_NOT_NEEDED));
+            return Err(ApiError::with_default_message(ErrorCode::ELECTION_NOT_NEEDED));
         }
-        let id = TopicIdPartition { topic_id: topic.id, partition: number };
+        let id = TopicIdPartition { topic_id: topic.id, partition: partition_id };
         let may_lead = |r: i32| self.may_lead(partition, r);
         let default_directory = |r: i32| self.default_directory(r);
-        let mut change = self.change_of(config, topic_name, partition, id, &may_lead, &default_directory);
+        let mut change =
+            self.change_builder(config, topic_name, partition, id, &may_lead, &default_directory);
         change.election = election;
         match change.build() {
             Some(record) => {
@@ -276,15 +295,15 @@ impl State {
                 Ok(())
             }
             None if election == Election::Preferred => {
-                Err(ApiError::standard(ErrorCode::PREFERRED_LEADER_NOT_AVAILABLE))
+                Err(ApiError::with_default_message(ErrorCode::PREFERRED_LEADER_NOT_AVAILABLE))
             }
-            None => Err(ApiError::standard(ErrorCode::ELIGIBLE_LEADERS_NOT_AVAILABLE)),
+            None => Err(ApiError::with_default_message(ErrorCode::ELIGIBLE_LEADERS_NOT_AVAILABLE)),
         }
     }
 
     /// Moves leadership back to preferred replicas; runs every `leader.imbalance.check.interval.seconds`. The
     /// flag is true if more work may remain.
-    pub fn balance_leaders(&self, env: &Env<'_>) -> (Outcome, bool) {
+    pub fn balance_leaders(&self, env: &Env<'_>) -> (ControllerResult, bool) {
         let mut records = Vec::new();
         for id in self.index.imbalanced() {
             if records.len() >= MAX_ELECTIONS_PER_IMBALANCE {
@@ -295,18 +314,18 @@ impl State {
             let may_lead = |r: i32| self.may_lead(partition, r);
             let default_directory = |r: i32| self.default_directory(r);
             let mut change =
-                self.change_of(env.config, &topic.name, partition, id, &may_lead, &default_directory);
+                self.change_builder(env.config, &topic.name, partition, id, &may_lead, &default_directory);
             change.election = Election::Preferred;
             records.extend(change.build().map(MetadataRecord::from));
         }
         let more = records.len() >= MAX_ELECTIONS_PER_IMBALANCE;
         let reason = ChangeReason::PreferredElection;
-        (Outcome { reason, ..Outcome::unasked(records) }, more)
+        (ControllerResult { reason, ..ControllerResult::without_response(records) }, more)
     }
 
     /// Elects leaders for leaderless partitions of topics that allow unclean elections; runs every
     /// `unclean.leader.election.interval.ms`. The flag is true if more work may remain.
-    pub fn elect_unclean_leaders(&self, env: &Env<'_>) -> (Outcome, bool) {
+    pub fn elect_unclean_leaders(&self, env: &Env<'_>) -> (ControllerResult, bool) {
         let mut records = Vec::new();
         for id in self.index.leaderless() {
             if records.len() >= MAX_ELECTIONS_PER_IMBALANCE {
@@ -322,7 +341,7 @@ impl State {
         }
         let more = records.len() >= MAX_ELECTIONS_PER_IMBALANCE;
         let reason = ChangeReason::UncleanElection;
-        (Outcome { reason, ..Outcome::unasked(records) }, more)
+        (ControllerResult { reason, ..ControllerResult::without_response(records) }, more)
     }
 
     /// AssignReplicasToDirs (73): a broker reports the log directories of its replicas (KIP-858).
@@ -330,19 +349,19 @@ impl State {
         &mut self,
         env: &Env<'_>,
         request: &AssignReplicasToDirsRequest,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let broker = self.check_broker_epoch(request.broker_id, request.broker_epoch)?;
         let mut response = AssignReplicasToDirsResponse::default();
         let mut records = Vec::new();
         let mut went_offline = SortedSet::new();
-        for asked in &request.directories {
-            let offline = !broker.has_online_directory(asked.id);
+        for requested in &request.directories {
+            let offline = !broker.has_online_directory(requested.id);
             let mut topics = Vec::new();
-            for topic in &asked.topics {
-                let answer = |partition: &assign_replicas_to_dirs_request::PartitionData| {
+            for topic in &requested.topics {
+                let result = |partition: &assign_replicas_to_dirs_request::PartitionData| {
                     let id =
                         TopicIdPartition { topic_id: topic.topic_id, partition: partition.partition_index };
-                    let outcome = self.assign_replica(env.config, id, broker.id, asked.id, &mut records);
+                    let outcome = self.assign_replica(env.config, id, broker.id, requested.id, &mut records);
                     if offline && outcome.is_none() {
                         went_offline.insert(id);
                     }
@@ -351,7 +370,7 @@ impl State {
                         error_code: outcome.unwrap_or(ErrorCode::NONE).0,
                     }
                 };
-                let partitions = topic.partitions.iter().map(answer).collect();
+                let partitions = topic.partitions.iter().map(result).collect();
                 topics.push(assign_replicas_to_dirs_response::TopicData {
                     topic_id: topic.topic_id,
                     partitions,
@@ -359,15 +378,15 @@ impl State {
             }
             response
                 .directories
-                .push(assign_replicas_to_dirs_response::DirectoryData { id: asked.id, topics });
+                .push(assign_replicas_to_dirs_response::DirectoryData { id: requested.id, topics });
         }
         let went_offline: Vec<_> = went_offline.into_iter().collect();
-        let affected = Affected { removed: Some(broker.id), ..Affected::default() };
+        let affected = BrokerChange { removed: Some(broker.id), ..BrokerChange::default() };
         self.leader_and_isr_updates(env.config, affected, &went_offline, &mut records);
-        let answer = AnyResponse::AssignReplicasToDirs(response);
+        let result = AnyResponse::AssignReplicasToDirs(response);
         let failed = !went_offline.is_empty();
         let reason = if failed { ChangeReason::LogDirFailure } else { ChangeReason::DirectoryAssigned };
-        Ok(Outcome { reason, ..Outcome::of(records, answer) })
+        Ok(ControllerResult { reason, ..ControllerResult::new(records, result) })
     }
 
     fn assign_replica(
@@ -389,7 +408,8 @@ impl State {
         }
         let may_lead = |r: i32| self.may_lead(partition, r);
         let default_directory = |r: i32| self.default_directory(r);
-        let mut change = self.change_of(config, &topic.name, partition, id, &may_lead, &default_directory);
+        let mut change =
+            self.change_builder(config, &topic.name, partition, id, &may_lead, &default_directory);
         change.directory = Some((broker, directory));
         records.extend(change.build().map(MetadataRecord::from));
         None
@@ -397,18 +417,18 @@ impl State {
 }
 
 /// Returns the reason that events report for a change made by this kind of election.
-fn reason_of(election: Election) -> ChangeReason {
+fn change_reason(election: Election) -> ChangeReason {
     match election {
         Election::Preferred => ChangeReason::PreferredElection,
         Election::Online | Election::Unclean => ChangeReason::UncleanElection,
     }
 }
 
-fn refused(partition_index: i32, code: ErrorCode) -> alter_partition_response::PartitionData {
+fn partition_error(partition_index: i32, code: ErrorCode) -> alter_partition_response::PartitionData {
     alter_partition_response::PartitionData { partition_index, error_code: code.0, ..Default::default() }
 }
 
-fn altered(
+fn partition_response(
     partition_index: i32,
     partition: &PartitionRegistration,
 ) -> alter_partition_response::PartitionData {
@@ -424,6 +444,6 @@ fn altered(
 }
 
 /// Returns the active replicas, in order: the ISR of a new partition.
-pub(super) fn active_of(state: &State, replicas: &[i32]) -> Replicas {
+pub(super) fn active_replicas(state: &State, replicas: &[i32]) -> Replicas {
     replicas.iter().copied().filter(|&r| state.image.is_active(r)).collect()
 }

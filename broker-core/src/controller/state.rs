@@ -7,13 +7,13 @@ use alloc::vec::Vec;
 use rand_core::Rng as _;
 use wire::ErrorCode;
 use wire::Uuid;
-use wire::drive::{Instant, Now};
 use wire::records::MetadataRecord;
+use wire::sans_io::{Instant, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::heartbeat::HeartbeatManager;
 use super::index::PartitionIndex;
-use super::partition_change::PartitionChange;
+use super::partition_change::PartitionChangeBuilder;
 use super::placement::UsableBroker;
 use crate::api::error::ApiError;
 use crate::config::{Dynamic, NodeConfig};
@@ -38,26 +38,28 @@ pub(super) struct Env<'a> {
 
 impl Env<'_> {
     /// Charges `count` created or deleted partitions to the client's mutation quota.
-    pub fn change_partitions(&mut self, count: usize) -> Result<(), ApiError> {
+    pub fn record_mutations(&mut self, count: usize) -> Result<(), ApiError> {
         // Clients show the code's default message.
-        self.mutations.record(count).map_err(|_| ApiError::bare(ErrorCode::THROTTLING_QUOTA_EXCEEDED))
+        self.mutations
+            .record(count)
+            .map_err(|_| ApiError::without_message(ErrorCode::THROTTLING_QUOTA_EXCEEDED))
     }
 
     /// Returns a uniformly random number below `bound`.
-    pub fn draw(&mut self, bound: usize) -> usize {
+    pub fn random_below(&mut self, bound: usize) -> usize {
         assert!(bound > 0, "the bound of a random number must be positive");
         ((u128::from(self.rng.next_u64()) * bound as u128) >> 64) as usize
     }
 
     /// Returns a random UUID that is not reserved and whose string form does not start with a dash.
-    pub fn uuid(&mut self) -> Uuid {
+    pub fn random_uuid(&mut self) -> Uuid {
         loop {
             let mut bytes = [0; 16];
             self.rng.fill_bytes(&mut bytes);
-            let uuid = Uuid::from_random(bytes);
+            let random_uuid = Uuid::from_random(bytes);
             // A leading dash would look like an option on a command line: base64 writes 62 as a dash.
-            if uuid.0[0] >> 2 != 62 {
-                return uuid;
+            if random_uuid.0[0] >> 2 != 62 {
+                return random_uuid;
             }
         }
     }
@@ -102,7 +104,7 @@ impl State {
                 heartbeats.touch_session(broker.id, broker.epoch, now);
             }
         }
-        let index = PartitionIndex::of(&image);
+        let index = PartitionIndex::from_image(&image);
         let mut collisions: SortedMap<String, SortedSet<Arc<str>>> = SortedMap::new();
         for topic in image.topics.iter().filter(|t| has_collision_chars(&t.name)) {
             collisions.entry(unify_collision_chars(&topic.name)).or_default().insert(topic.name.clone());
@@ -136,7 +138,7 @@ impl State {
             R::Partition(p) => {
                 alloc::vec![TopicIdPartition { topic_id: p.topic_id, partition: p.partition_id }]
             }
-            R::RemoveTopic(t) => self.partitions_of(t.topic_id),
+            R::RemoveTopic(t) => self.topic_partitions(t.topic_id),
             R::ClearElr(clear) => self.partitions_with_elr(&clear.topic_name),
             _ => Vec::new(),
         };
@@ -154,7 +156,13 @@ impl State {
             let after = self.image.partition(id);
             self.index.update(id, before.as_ref(), after);
             if let Some(after) = after.cloned() {
-                let topic = self.image.topics.topic(id.topic_id).expect("the topic of an existing partition is in the image").name.clone();
+                let topic = self
+                    .image
+                    .topics
+                    .topic(id.topic_id)
+                    .expect("the topic of an existing partition is in the image")
+                    .name
+                    .clone();
                 changed(PartitionTransition { id, topic, before, after });
             }
         }
@@ -163,7 +171,9 @@ impl State {
                 let names = self.collisions.entry(unify_collision_chars(&topic.name)).or_default();
                 names.insert(Arc::from(&*topic.name));
             }
-            R::RemoveTopic(_) => self.forget_collision(&removed.expect("the topic existed, since its removal was applied")),
+            R::RemoveTopic(_) => {
+                self.forget_collision(&removed.expect("the topic existed, since its removal was applied"))
+            }
             R::RegisterBroker(broker) => {
                 self.heartbeats.remove(broker.broker_id);
                 self.heartbeats.register(broker.broker_id, broker.fenced);
@@ -176,7 +186,7 @@ impl State {
                 self.heartbeats.remove(broker.broker_id);
                 self.heartbeats.remove_session(broker.broker_id, broker.broker_epoch);
             }
-            R::AbortTransaction(_) => self.index = PartitionIndex::of(&self.image),
+            R::AbortTransaction(_) => self.index = PartitionIndex::from_image(&self.image),
             _ => {}
         }
     }
@@ -191,7 +201,7 @@ impl State {
         }
     }
 
-    fn partitions_of(&self, topic_id: Uuid) -> Vec<TopicIdPartition> {
+    fn topic_partitions(&self, topic_id: Uuid) -> Vec<TopicIdPartition> {
         let topic = self.image.topics.topic(topic_id).into_iter();
         topic
             .flat_map(|t| t.partitions.keys().map(|&partition| TopicIdPartition { topic_id, partition }))
@@ -199,8 +209,8 @@ impl State {
     }
 
     fn partitions_with_elr(&self, topic_name: &str) -> Vec<TopicIdPartition> {
-        let concerned = self.image.topics.iter().filter(|t| topic_name.is_empty() || &*t.name == topic_name);
-        let all = concerned.flat_map(|t| t.partitions.iter().map(|(&partition, p)| (t.id, partition, p)));
+        let topics = self.image.topics.iter().filter(|t| topic_name.is_empty() || &*t.name == topic_name);
+        let all = topics.flat_map(|t| t.partitions.iter().map(|(&partition, p)| (t.id, partition, p)));
         let with_elr = all.filter(|(_, _, p)| !p.elr.is_empty() || !p.last_known_elr.is_empty());
         with_elr.map(|(topic_id, partition, _)| TopicIdPartition { topic_id, partition }).collect()
     }
@@ -210,13 +220,13 @@ impl State {
     /// Returns a broker's registration if `epoch` is its current epoch.
     pub fn check_broker_epoch(&self, broker: i32, epoch: i64) -> Result<&BrokerRegistration, ApiError> {
         let Some(registration) = self.image.broker(broker) else {
-            let text = alloc::format!("No broker registration found for broker id {broker}");
-            return Err(ApiError::new(ErrorCode::STALE_BROKER_EPOCH, text));
+            let message = alloc::format!("No broker registration found for broker id {broker}");
+            return Err(ApiError::new(ErrorCode::STALE_BROKER_EPOCH, message));
         };
         if registration.epoch != epoch {
-            let text =
+            let message =
                 alloc::format!("Expected broker epoch {}, but got broker epoch {epoch}", registration.epoch);
-            return Err(ApiError::new(ErrorCode::STALE_BROKER_EPOCH, text));
+            return Err(ApiError::new(ErrorCode::STALE_BROKER_EPOCH, message));
         }
         Ok(registration)
     }
@@ -235,7 +245,7 @@ impl State {
 
     /// Returns the effective `min.insync.replicas` of a topic, capped at its replication factor.
     pub fn min_isr(&self, config: &NodeConfig, topic: &str) -> usize {
-        let dynamic = Dynamic::of_topic(&self.image.configs, self.node_id, topic);
+        let dynamic = Dynamic::for_topic(&self.image.configs, self.node_id, topic);
         let min_isr = config.topic_number(dynamic, "min.insync.replicas").max(1) as usize;
         let topic = self.image.topics.topic_named(topic);
         let replication_factor =
@@ -245,7 +255,7 @@ impl State {
 
     /// Returns a topic's `unclean.leader.election.enable`.
     pub fn unclean_election_enabled(&self, config: &NodeConfig, topic: &str) -> bool {
-        let dynamic = Dynamic::of_topic(&self.image.configs, self.node_id, topic);
+        let dynamic = Dynamic::for_topic(&self.image.configs, self.node_id, topic);
         config.topic_flag(dynamic, "unclean.leader.election.enable")
     }
 
@@ -257,8 +267,8 @@ impl State {
             return directory::MIGRATING;
         }
         let cordoned = registration.cordoned_directories.as_deref().unwrap_or_default();
-        let mut open = registration.directories.iter().filter(|d| !cordoned.contains(d));
-        match (open.next(), open.next()) {
+        let mut uncordoned = registration.directories.iter().filter(|d| !cordoned.contains(d));
+        match (uncordoned.next(), uncordoned.next()) {
             (Some(&only), None) => only,
             _ => directory::UNASSIGNED,
         }
@@ -275,7 +285,7 @@ impl State {
     }
 
     /// Creates a change builder for a partition, configured from its topic's settings.
-    pub fn change_of<'a>(
+    pub fn change_builder<'a>(
         &self,
         config: &NodeConfig,
         topic: &str,
@@ -283,8 +293,8 @@ impl State {
         id: TopicIdPartition,
         may_lead: &'a dyn Fn(i32) -> bool,
         default_directory: &'a dyn Fn(i32) -> Uuid,
-    ) -> PartitionChange<'a> {
-        let mut change = PartitionChange::of(partition, id, may_lead, default_directory);
+    ) -> PartitionChangeBuilder<'a> {
+        let mut change = PartitionChangeBuilder::new(partition, id, may_lead, default_directory);
         change.min_isr = self.min_isr(config, topic);
         change.elr_enabled = self.image.features.elr_enabled();
         change.mutants = self.mutants;
@@ -293,17 +303,28 @@ impl State {
 
     /// Checks by a full scan that the image, the index and the sessions are consistent.
     pub fn check_invariants(&self) {
-        assert_eq!(self.index, PartitionIndex::of(&self.image), "the partition index must match the image");
+        assert_eq!(
+            self.index,
+            PartitionIndex::from_image(&self.image),
+            "the partition index must match the image"
+        );
         for topic in self.image.topics.iter() {
-            for (number, p) in &topic.partitions {
-                let name = (&topic.name, number);
-                assert_eq!(p.replicas.len(), p.directories.len(), "{name:?}: each replica must have one directory");
+            for (partition_id, p) in &topic.partitions {
+                let name = (&topic.name, partition_id);
+                assert_eq!(
+                    p.replicas.len(),
+                    p.directories.len(),
+                    "{name:?}: each replica must have one directory"
+                );
                 assert!(!p.isr.iter().any(|r| p.elr.contains(r)), "{name:?}: ISR and ELR overlap");
                 assert!(
                     p.leader == NO_LEADER || p.isr.contains(&p.leader),
                     "{name:?}: the leader must be in the ISR"
                 );
-                assert!(p.partition_epoch >= p.leader_epoch, "{name:?}: the leader epoch exceeds the partition epoch");
+                assert!(
+                    p.partition_epoch >= p.leader_epoch,
+                    "{name:?}: the leader epoch exceeds the partition epoch"
+                );
                 let fenced = |r: &i32| self.image.broker(*r).is_none_or(|b| b.fenced);
                 assert!(p.leader == NO_LEADER || !fenced(&p.leader), "{name:?}: the leader is fenced");
                 let unfenced_isr = !self.image.features.elr_enabled() || !p.isr.iter().any(fenced);

@@ -14,12 +14,12 @@ use wire::messages::*;
 use wire::records::{MetadataRecord, RemoveTopicRecord, TopicRecord};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::Outcome;
+use super::ControllerResult;
 use super::configs::ConfigOp;
 use super::placement::{PlacementError, place};
-use super::replication::active_of;
+use super::replication::active_replicas;
 use super::state::{Env, State, has_collision_chars, unify_collision_chars};
-use crate::api::error::{ApiError, code_and_text, owned};
+use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::{Dynamic, NodeConfig, Overrides};
 use crate::event::ChangeReason;
 use crate::metadata::{ConfigKey, PartitionRegistration, Replicas, TopicIdPartition};
@@ -38,17 +38,17 @@ impl State {
         &mut self,
         env: &mut Env<'_>,
         request: &CreateTopicsRequest<'_>,
-    ) -> Result<Outcome, ApiError> {
-        if self.partitions_wanted(env.config, request) > MAX_RECORDS_PER_USER_OP as i64 {
-            let text = "Excessively large number of partitions per request.";
-            return Err(ApiError::new(ErrorCode::POLICY_VIOLATION, text));
+    ) -> Result<ControllerResult, ApiError> {
+        if self.requested_partition_count(env.config, request) > MAX_RECORDS_PER_USER_OP as i64 {
+            let message = "Excessively large number of partitions per request.";
+            return Err(ApiError::new(ErrorCode::POLICY_VIOLATION, message));
         }
         let names: Vec<&str> = request.topics.iter().map(|t| &*t.name).collect();
         let duplicates = duplicates(&names);
         let (mut records, mut results) = (Vec::new(), Vec::new());
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             let created = if topic.name == CLUSTER_METADATA_TOPIC {
-                Err(ApiError::bare(ErrorCode::TOPIC_AUTHORIZATION_FAILED))
+                Err(ApiError::without_message(ErrorCode::TOPIC_AUTHORIZATION_FAILED))
             } else {
                 self.create_topic(env, topic)
             };
@@ -57,41 +57,41 @@ impl State {
                     records.extend(more);
                     result
                 }
-                Err(error) => failed(&topic.name, &error),
+                Err(error) => error_result(&topic.name, &error),
             });
         }
-        let twice = ApiError::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.");
-        results.extend(duplicates.iter().map(|name| failed(name, &twice)));
+        let duplicate_error = ApiError::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.");
+        results.extend(duplicates.iter().map(|name| error_result(name, &duplicate_error)));
         if request.validate_only {
             records.clear();
         }
         let response = CreateTopicsResponse { topics: results, ..Default::default() };
-        let records = bounded(records)?;
-        let answer = AnyResponse::CreateTopics(response);
-        Ok(Outcome { reason: ChangeReason::Created, ..Outcome::of(records, answer) })
+        let records = check_record_limit(records)?;
+        let any_response = AnyResponse::CreateTopics(response);
+        Ok(ControllerResult { reason: ChangeReason::Created, ..ControllerResult::new(records, any_response) })
     }
 
-    fn partitions_wanted(&self, config: &NodeConfig, request: &CreateTopicsRequest<'_>) -> i64 {
-        let of_topic = |topic: &CreatableTopic<'_>| match topic.num_partitions {
+    fn requested_partition_count(&self, config: &NodeConfig, request: &CreateTopicsRequest<'_>) -> i64 {
+        let partition_count = |topic: &CreatableTopic<'_>| match topic.num_partitions {
             _ if !topic.assignments.is_empty() => topic.assignments.len() as i64,
             -1 => i64::from(config.controller.num_partitions),
             n => i64::from(n.max(0)),
         };
-        request.topics.iter().map(of_topic).sum()
+        request.topics.iter().map(partition_count).sum()
     }
 
     fn create_topic(&mut self, env: &mut Env<'_>, topic: &CreatableTopic<'_>) -> Result<Created, ApiError> {
         let name = &*topic.name;
         if self.image.topics.id_of(name).is_some() {
-            let text = format!("Topic '{name}' already exists.");
-            return Err(ApiError::new(ErrorCode::TOPIC_ALREADY_EXISTS, text));
+            let message = format!("Topic '{name}' already exists.");
+            return Err(ApiError::new(ErrorCode::TOPIC_ALREADY_EXISTS, message));
         }
         validate_topic_name(name)?;
         if has_collision_chars(name)
             && let Some(other) = self.collisions.get(&unify_collision_chars(name)).and_then(SortedSet::first)
         {
-            let text = format!("Topic '{name}' collides with existing topic: {other}");
-            return Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text));
+            let message = format!("Topic '{name}' collides with existing topic: {other}");
+            return Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, message));
         }
         let configs = creation_configs(topic)?;
         let ops: Vec<_> = configs.iter().map(|(&name, &value)| (name, ConfigOp::Set, Some(value))).collect();
@@ -99,8 +99,8 @@ impl State {
         self.add_clear_elr_records(&mut config_records);
 
         let partitions = self.new_partitions(env, topic)?;
-        env.change_partitions(partitions.len())?;
-        let topic_id = env.uuid();
+        env.record_mutations(partitions.len())?;
+        let topic_id = env.random_uuid();
         let mut records: Vec<MetadataRecord> = Vec::new();
         records.push(TopicRecord { name: name.to_string(), topic_id }.into());
         records.extend(config_records);
@@ -133,21 +133,21 @@ impl State {
         let replication_factor = match topic.replication_factor {
             -1 => config.default_replication_factor,
             rf if rf <= 0 => {
-                let text = "Replication factor must be larger than 0, or -1 to use the default value.";
-                return Err(ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
+                let message = "Replication factor must be larger than 0, or -1 to use the default value.";
+                return Err(ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, message));
             }
             rf => rf,
         };
         let partitions = match topic.num_partitions {
             -1 => config.num_partitions,
             n if n <= 0 => {
-                let text = "Number of partitions was set to an invalid non-positive value.";
-                return Err(ApiError::new(ErrorCode::INVALID_PARTITIONS, text));
+                let message = "Number of partitions was set to an invalid non-positive value.";
+                return Err(ApiError::new(ErrorCode::INVALID_PARTITIONS, message));
             }
             n => n,
         };
         self.place_partitions(env, partitions, replication_factor)
-            .map_err(|why| cannot_replicate(replication_factor, why))
+            .map_err(|reason| cannot_replicate(replication_factor, reason))
     }
 
     /// Places partitions. The error is what follows `Unable to replicate the partition N time(s): `.
@@ -160,8 +160,8 @@ impl State {
         // Bound the memory that one request can use. One partition over the limit is enough to reject it.
         let partitions = (partitions as usize).min(MAX_RECORDS_PER_USER_OP + 1);
         let brokers = self.usable_brokers();
-        let mut draw = |bound| env.draw(bound);
-        let placed = place(partitions, i32::from(replication_factor), &brokers, &mut draw)?;
+        let mut random = |bound| env.random_below(bound);
+        let placed = place(partitions, i32::from(replication_factor), &brokers, &mut random)?;
         let register =
             |replicas: Replicas| self.registration(replicas).ok_or(PlacementError::NoActiveReplica);
         placed.into_iter().map(register).collect()
@@ -169,54 +169,60 @@ impl State {
 
     /// Returns a new partition with these replicas, or `None` if none of them can lead.
     fn registration(&self, replicas: Replicas) -> Option<PartitionRegistration> {
-        let isr = active_of(self, &replicas);
+        let isr = active_replicas(self, &replicas);
         let directories = replicas.iter().map(|&r| self.default_directory(r)).collect();
-        (!isr.is_empty()).then(|| PartitionRegistration::created(replicas, directories, isr))
+        (!isr.is_empty()).then(|| PartitionRegistration::new(replicas, directories, isr))
     }
 
     fn assigned_partitions(
         &self,
         topic: &CreatableTopic<'_>,
     ) -> Result<Vec<PartitionRegistration>, ApiError> {
-        let request = |text: &str| Err(ApiError::new(ErrorCode::INVALID_REQUEST, text));
+        let invalid_request = |message: &str| Err(ApiError::new(ErrorCode::INVALID_REQUEST, message));
         if topic.replication_factor != -1 {
-            return request(
+            return invalid_request(
                 "A manual partition assignment was specified, but replication factor was not set to -1.",
             );
         }
         if topic.num_partitions != -1 {
-            return request(
+            return invalid_request(
                 "A manual partition assignment was specified, but numPartitions was not set to -1.",
             );
         }
-        let assignment = |text: String| ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text);
+        let invalid_assignment =
+            |message: String| ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, message);
         let mut partitions: SortedMap<i32, PartitionRegistration> = SortedMap::new();
         let mut replication_factor = None;
         for assigned in &topic.assignments {
-            let number = assigned.partition_index;
-            if partitions.contains_key(&number) {
-                let text = format!("Found multiple manual partition assignments for partition {number}");
-                return Err(assignment(text));
+            let partition_id = assigned.partition_index;
+            if partitions.contains_key(&partition_id) {
+                let message =
+                    format!("Found multiple manual partition assignments for partition {partition_id}");
+                return Err(invalid_assignment(message));
             }
             self.validate_assignment(&assigned.broker_ids, replication_factor)?;
             replication_factor = Some(assigned.broker_ids.len());
-            partitions.insert(number, self.manual_registration(number, &assigned.broker_ids)?);
+            partitions.insert(partition_id, self.manual_registration(partition_id, &assigned.broker_ids)?);
         }
         if !partitions.keys().copied().eq(0..partitions.len() as i32) {
-            return Err(assignment(
+            return Err(invalid_assignment(
                 "partitions should be a consecutive 0-based integer sequence".to_string(),
             ));
         }
         Ok(partitions.into_values().collect())
     }
 
-    fn manual_registration(&self, number: i32, brokers: &[i32]) -> Result<PartitionRegistration, ApiError> {
+    fn manual_registration(
+        &self,
+        partition_id: i32,
+        brokers: &[i32],
+    ) -> Result<PartitionRegistration, ApiError> {
         self.registration(Replicas::from_slice(brokers)).ok_or_else(|| {
-            let text = format!(
-                "All brokers specified in the manual partition assignment for partition {number} are fenced or in \
+            let message = format!(
+                "All brokers specified in the manual partition assignment for partition {partition_id} are fenced or in \
                  controlled shutdown."
             );
-            ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text)
+            ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, message)
         })
     }
 
@@ -226,7 +232,7 @@ impl State {
         brokers: &[i32],
         replication_factor: Option<usize>,
     ) -> Result<(), ApiError> {
-        let invalid = |text: String| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text));
+        let invalid = |message: String| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, message));
         if brokers.is_empty() {
             return invalid("The manual partition assignment includes an empty replica list.".to_string());
         }
@@ -265,7 +271,7 @@ impl State {
         let overrides: Overrides =
             configs.iter().map(|(&name, &value)| (name.into(), value.into())).collect();
         let dynamic =
-            Dynamic { topic: Some(&overrides), ..Dynamic::of_broker(&self.image.configs, self.node_id) };
+            Dynamic { topic: Some(&overrides), ..Dynamic::for_broker(&self.image.configs, self.node_id) };
         let described = config.describe_topic(dynamic);
         let described = described.into_iter().map(|d| CreatableTopicConfigs {
             name: Cow::Borrowed(d.name),
@@ -283,15 +289,15 @@ impl State {
         env: &mut Env<'_>,
         request: &DeleteTopicsRequest<'_>,
         version: i16,
-    ) -> Outcome {
+    ) -> ControllerResult {
         let by_name = request.topic_names.iter().map(|name| (Some(&**name), Uuid::ZERO));
         let by_either = request.topics.iter().map(|t| (t.name.as_deref(), t.topic_id));
-        let asked: Vec<(Option<&str>, Uuid)> = by_name.chain(by_either).collect();
+        let requested: Vec<(Option<&str>, Uuid)> = by_name.chain(by_either).collect();
         let mut responses: Vec<DeletableTopicResult<'static>> = Vec::new();
         let mut records: Vec<MetadataRecord> = Vec::new();
         let mut deleted = SortedSet::new();
-        for &(name, topic_id) in &asked {
-            let times = asked.iter().filter(|&&other| other == (name, topic_id)).count();
+        for &(name, topic_id) in &requested {
+            let times = requested.iter().filter(|&&other| other == (name, topic_id)).count();
             let found = match self.topic_to_delete(env, name, topic_id, times > 1, version) {
                 Ok(id) if !deleted.insert(id) => Err(ApiError::new(
                     ErrorCode::INVALID_REQUEST,
@@ -301,9 +307,9 @@ impl State {
             };
             let topic = found.as_ref().ok().and_then(|&id| self.image.topics.topic(id));
             let partitions = topic.map_or(0, |topic| topic.partitions.len());
-            let outcome = found.and_then(|id| env.change_partitions(partitions).map(|()| id));
+            let outcome = found.and_then(|id| env.record_mutations(partitions).map(|()| id));
             let (error_code, error_message) =
-                code_and_text(&outcome.as_ref().map(|_| ()).map_err(Clone::clone));
+                code_and_message(&outcome.as_ref().map(|_| ()).map_err(Clone::clone));
             let name = topic.map(|t| &*t.name).or(name).map(owned);
             let topic_id = topic.map_or(topic_id, |t| t.id);
             let response = DeletableTopicResult { name, topic_id, error_code, error_message };
@@ -315,7 +321,7 @@ impl State {
             }
         }
         let response = DeleteTopicsResponse { responses, ..Default::default() };
-        Outcome::of(records, AnyResponse::DeleteTopics(response))
+        ControllerResult::new(records, AnyResponse::DeleteTopics(response))
     }
 
     fn topic_to_delete(
@@ -323,29 +329,29 @@ impl State {
         env: &Env<'_>,
         name: Option<&str>,
         topic_id: Uuid,
-        twice: bool,
+        is_duplicate: bool,
         version: i16,
     ) -> Result<Uuid, ApiError> {
-        let invalid = |text: &str| Err(ApiError::new(ErrorCode::INVALID_REQUEST, text));
+        let invalid = |message: &str| Err(ApiError::new(ErrorCode::INVALID_REQUEST, message));
         if !env.config.controller.delete_topic_enable {
             return Err(if version < 3 {
                 ApiError::new(ErrorCode::INVALID_REQUEST, "Topic deletion is disabled.")
             } else {
-                ApiError::bare(ErrorCode::TOPIC_DELETION_DISABLED)
+                ApiError::without_message(ErrorCode::TOPIC_DELETION_DISABLED)
             });
         }
         match (name, topic_id.is_zero()) {
             (None, true) => invalid("Neither topic name nor id were specified."),
             (Some(_), false) => invalid("You may not specify both topic name and topic id."),
-            (None, false) if twice => invalid("Duplicate topic id."),
-            (Some(_), true) if twice => invalid("Duplicate topic name."),
+            (None, false) if is_duplicate => invalid("Duplicate topic id."),
+            (Some(_), true) if is_duplicate => invalid("Duplicate topic name."),
             (None, false) => match self.image.topics.topic(topic_id) {
                 Some(_) => Ok(topic_id),
-                None => Err(ApiError::standard(ErrorCode::UNKNOWN_TOPIC_ID)),
+                None => Err(ApiError::with_default_message(ErrorCode::UNKNOWN_TOPIC_ID)),
             },
             (Some(name), true) => {
                 let known = self.image.topics.id_of(name);
-                known.ok_or_else(|| ApiError::standard(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
+                known.ok_or_else(|| ApiError::with_default_message(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
             }
         }
     }
@@ -355,13 +361,13 @@ impl State {
         &mut self,
         env: &mut Env<'_>,
         request: &CreatePartitionsRequest<'_>,
-    ) -> Result<Outcome, ApiError> {
+    ) -> Result<ControllerResult, ApiError> {
         let names: Vec<&str> = request.topics.iter().map(|t| &*t.name).collect();
         let duplicates = duplicates(&names);
         let mut records = Vec::new();
         let mut results = Vec::new();
-        let mut answer = |name: &str, outcome: &Result<(), ApiError>| {
-            let (error_code, error_message) = code_and_text(outcome);
+        let mut result = |name: &str, outcome: &Result<(), ApiError>| {
+            let (error_code, error_message) = code_and_message(outcome);
             let name = owned(name);
             results.push(create_partitions_response::CreatePartitionsTopicResult {
                 name,
@@ -370,7 +376,7 @@ impl State {
             });
         };
         for name in &duplicates {
-            answer(name, &Err(ApiError::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")));
+            result(name, &Err(ApiError::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")));
         }
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             // Past the record limit the whole request fails, so skip the remaining topics.
@@ -378,15 +384,15 @@ impl State {
                 true => Ok(()),
                 false => self.added_partitions(env, topic).map(|more| records.extend(more)),
             };
-            answer(&topic.name, &outcome);
+            result(&topic.name, &outcome);
         }
         if request.validate_only {
             records.clear();
         }
         let response = CreatePartitionsResponse { results, ..Default::default() };
-        let records = bounded(records)?;
-        let answer = AnyResponse::CreatePartitions(response);
-        Ok(Outcome { reason: ChangeReason::Created, ..Outcome::of(records, answer) })
+        let records = check_record_limit(records)?;
+        let result = AnyResponse::CreatePartitions(response);
+        Ok(ControllerResult { reason: ChangeReason::Created, ..ControllerResult::new(records, result) })
     }
 
     fn added_partitions(
@@ -395,75 +401,76 @@ impl State {
         request: &CreatePartitionsTopic<'_>,
     ) -> Result<Vec<MetadataRecord>, ApiError> {
         let topic = self.image.topics.topic_named(&request.name);
-        let topic = topic.ok_or_else(|| ApiError::bare(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
-        let present = topic.partitions.len() as i32;
-        if request.count == present {
-            let text = format!("Topic already has {present} partition(s).");
-            return Err(ApiError::new(ErrorCode::INVALID_PARTITIONS, text));
+        let topic = topic.ok_or_else(|| ApiError::without_message(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
+        let current = topic.partitions.len() as i32;
+        if request.count == current {
+            let message = format!("Topic already has {current} partition(s).");
+            return Err(ApiError::new(ErrorCode::INVALID_PARTITIONS, message));
         }
-        if request.count < present {
-            let text = format!(
-                "The topic {} currently has {present} partition(s); {} would not be an increase.",
+        if request.count < current {
+            let message = format!(
+                "The topic {} currently has {current} partition(s); {} would not be an increase.",
                 request.name, request.count
             );
-            return Err(ApiError::new(ErrorCode::INVALID_PARTITIONS, text));
+            return Err(ApiError::new(ErrorCode::INVALID_PARTITIONS, message));
         }
-        let additional = request.count - present;
+        let additional = request.count - current;
         let first = topic.partitions.first_key_value().map(|(_, p)| p.replicas.len());
-        let replication_factor = first.ok_or_else(|| ApiError::bare(ErrorCode::UNKNOWN_SERVER_ERROR))?;
+        let replication_factor =
+            first.ok_or_else(|| ApiError::without_message(ErrorCode::UNKNOWN_SERVER_ERROR))?;
         if let Some(assignments) = &request.assignments
             && assignments.len() != additional as usize
         {
-            let text = format!(
+            let message = format!(
                 "Attempted to add {additional} additional partition(s), but only {} assignment(s) were specified.",
                 assignments.len()
             );
-            return Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text));
+            return Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, message));
         }
-        env.change_partitions(additional as usize)?;
+        env.record_mutations(additional as usize)?;
         let partitions = match &request.assignments {
             Some(assignments) => {
                 let register =
                     |(i, assigned): (usize, &create_partitions_request::CreatePartitionsAssignment)| {
                         self.validate_assignment(&assigned.broker_ids, Some(replication_factor))?;
-                        self.manual_registration(present + i as i32, &assigned.broker_ids)
+                        self.manual_registration(current + i as i32, &assigned.broker_ids)
                     };
                 assignments.iter().enumerate().map(register).collect::<Result<Vec<_>, _>>()?
             }
             None => {
                 let placed = self.place_partitions(env, additional, replication_factor as i16);
-                placed.map_err(|why| match why {
-                    PlacementError::NoActiveReplica => cannot_replicate(replication_factor as i16, why),
-                    _ => ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, why.to_string()),
+                placed.map_err(|reason| match reason {
+                    PlacementError::NoActiveReplica => cannot_replicate(replication_factor as i16, reason),
+                    _ => ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, reason.to_string()),
                 })?
             }
         };
         let record = |(partition, registration): (i32, PartitionRegistration)| {
             registration.to_record(TopicIdPartition { topic_id: topic.id, partition }).into()
         };
-        Ok((present..).zip(partitions).map(record).collect())
+        Ok((current..).zip(partitions).map(record).collect())
     }
 }
 
 /// Fails the whole request if it generated too many records.
-fn bounded(records: Vec<MetadataRecord>) -> Result<Vec<MetadataRecord>, ApiError> {
+fn check_record_limit(records: Vec<MetadataRecord>) -> Result<Vec<MetadataRecord>, ApiError> {
     if records.len() <= MAX_RECORDS_PER_USER_OP {
         return Ok(records);
     }
-    let text = "Unable to perform excessively large batch operation.";
-    Err(ApiError::new(ErrorCode::POLICY_VIOLATION, text))
+    let message = "Unable to perform excessively large batch operation.";
+    Err(ApiError::new(ErrorCode::POLICY_VIOLATION, message))
 }
 
-fn cannot_replicate(replication_factor: i16, why: PlacementError) -> ApiError {
-    let text = format!("Unable to replicate the partition {replication_factor} time(s): {why}");
-    ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, text)
+fn cannot_replicate(replication_factor: i16, reason: PlacementError) -> ApiError {
+    let message = format!("Unable to replicate the partition {replication_factor} time(s): {reason}");
+    ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, message)
 }
 
-fn failed(name: &str, error: &ApiError) -> CreatableTopicResult<'static> {
+fn error_result(name: &str, error: &ApiError) -> CreatableTopicResult<'static> {
     CreatableTopicResult {
         name: owned(name),
         error_code: error.code.0,
-        error_message: error.text(),
+        error_message: error.response_message(),
         ..Default::default()
     }
 }
@@ -477,8 +484,8 @@ fn duplicates<'a>(names: &[&'a str]) -> SortedSet<&'a str> {
 fn creation_configs<'a>(topic: &'a CreatableTopic<'_>) -> Result<SortedMap<&'a str, &'a str>, ApiError> {
     let absent: Vec<&str> = topic.configs.iter().filter(|c| c.value.is_none()).map(|c| &*c.name).collect();
     if !absent.is_empty() {
-        let text = format!("Null value not supported for topic configs: {}", absent.join(","));
-        return Err(ApiError::new(ErrorCode::INVALID_CONFIG, text));
+        let message = format!("Null value not supported for topic configs: {}", absent.join(","));
+        return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
     }
     Ok(topic.configs.iter().filter_map(|c| Some((&*c.name, c.value.as_deref()?))).collect())
 }
@@ -486,7 +493,7 @@ fn creation_configs<'a>(topic: &'a CreatableTopic<'_>) -> Result<SortedMap<&'a s
 /// Validates a topic name, with Kafka's messages (`Topic.validate`).
 pub fn validate_topic_name(name: &str) -> Result<(), ApiError> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let why = if name.is_empty() {
+    let reason = if name.is_empty() {
         "the empty string is not allowed".to_string()
     } else if name == "." || name == ".." {
         format!("'{name}' is not allowed")
@@ -497,5 +504,5 @@ pub fn validate_topic_name(name: &str) -> Result<(), ApiError> {
     } else {
         return Ok(());
     };
-    Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, format!("Topic name is invalid: {why}")))
+    Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, format!("Topic name is invalid: {reason}")))
 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use wire::records::{BrokerRegistrationChangeRecord, ConfigRecord, MetadataRecord};
 
 use super::state::{PartitionTransition, State};
-use super::{Active, Outcome};
+use super::{Active, ControllerResult};
 use crate::event::{ChangeReason, Event, FenceReason, TopicPartition};
 use crate::metadata::{LeaderRecoveryState, NO_LEADER, ResourceType};
 
@@ -17,14 +17,14 @@ impl Active {
         &mut self,
         batch: &[MetadataRecord],
         base_offset: i64,
-        outcome: &Outcome,
+        outcome: &ControllerResult,
         events_wanted: bool,
     ) {
         for (offset, record) in (base_offset..).zip(batch) {
             let mut changed: Vec<PartitionTransition> = Vec::new();
             if events_wanted {
-                let told = tell(&self.state, record, batch, outcome);
-                self.events.extend(told.into_iter().map(|event| (offset, event)));
+                let new_event = record_event(&self.state, record, batch, outcome);
+                self.events.extend(new_event.into_iter().map(|event| (offset, event)));
                 self.state.apply(record, offset, &mut |transition| changed.push(transition));
             } else {
                 self.state.apply(record, offset, &mut |_| {});
@@ -38,11 +38,11 @@ impl Active {
 }
 
 /// Returns the event for a record, other than partition changes. `state` is the state before the record.
-fn tell(
+fn record_event(
     state: &State,
     record: &MetadataRecord,
     batch: &[MetadataRecord],
-    outcome: &Outcome,
+    outcome: &ControllerResult,
 ) -> Option<Event> {
     match record {
         MetadataRecord::RegisterBroker(new) => {
@@ -53,23 +53,27 @@ fn tell(
             let (broker, broker_epoch) = (new.broker_id, new.broker_epoch);
             Some(Event::BrokerRegistered { broker, broker_epoch, clean: outcome.clean_shutdown })
         }
-        MetadataRecord::BrokerRegistrationChange(change) => tell_change(state, change, outcome.fence),
-        MetadataRecord::UnregisterBroker(gone) => {
-            let unfenced = state.image.broker(gone.broker_id).is_some_and(|b| !b.fenced);
-            unfenced
-                .then_some(Event::BrokerFenced { broker: gone.broker_id, reason: FenceReason::Unregistered })
+        MetadataRecord::BrokerRegistrationChange(change) => {
+            registration_change_event(state, change, outcome.fence)
+        }
+        MetadataRecord::UnregisterBroker(removed) => {
+            let unfenced = state.image.broker(removed.broker_id).is_some_and(|b| !b.fenced);
+            unfenced.then_some(Event::BrokerFenced {
+                broker: removed.broker_id,
+                reason: FenceReason::Unregistered,
+            })
         }
         MetadataRecord::Topic(topic) => {
-            let of_topic = |r: &&MetadataRecord| matches!(r, MetadataRecord::Partition(p) if p.topic_id == topic.topic_id);
-            let partitions = batch.iter().filter(of_topic).count() as i32;
+            let in_topic = |r: &&MetadataRecord| matches!(r, MetadataRecord::Partition(p) if p.topic_id == topic.topic_id);
+            let partitions = batch.iter().filter(in_topic).count() as i32;
             Some(Event::TopicCreated { topic: (*topic.name).into(), topic_id: topic.topic_id, partitions })
         }
-        MetadataRecord::RemoveTopic(gone) => {
-            let topic = state.image.topics.topic(gone.topic_id)?;
-            Some(Event::TopicDeleted { topic: topic.name.clone(), topic_id: gone.topic_id })
+        MetadataRecord::RemoveTopic(removed) => {
+            let topic = state.image.topics.topic(removed.topic_id)?;
+            Some(Event::TopicDeleted { topic: topic.name.clone(), topic_id: removed.topic_id })
         }
         MetadataRecord::Config(config) => Some(Event::ConfigChanged {
-            resource: resource(config),
+            resource: resource_label(config),
             name: config.name.clone(),
             value: config.value.clone(),
         }),
@@ -79,7 +83,11 @@ fn tell(
 
 /// Returns the event for a registration change. A broker is fenced a second time when its session expires
 /// after a clean shutdown; that yields no second event.
-fn tell_change(state: &State, change: &BrokerRegistrationChangeRecord, reason: FenceReason) -> Option<Event> {
+fn registration_change_event(
+    state: &State,
+    change: &BrokerRegistrationChangeRecord,
+    reason: FenceReason,
+) -> Option<Event> {
     let broker = change.broker_id;
     let before = state.image.broker(broker)?;
     match change.fenced {
@@ -110,7 +118,7 @@ fn partition_changed(transition: PartitionTransition, reason: ChangeReason) -> E
 }
 
 /// Formats a resource as `topic purchases`, `broker 1` or `broker default`.
-fn resource(config: &ConfigRecord) -> String {
+fn resource_label(config: &ConfigRecord) -> String {
     let name = &config.resource_name;
     match ResourceType::from_id(config.resource_type) {
         Some(ResourceType::Topic) => format!("topic {name}"),

@@ -65,7 +65,7 @@ pub fn handle(
         FindCoordinatorResponse { coordinators, ..FindCoordinatorResponse::default() }
     };
     ctx.net.respond(ctx.out, token, &response);
-    if missing && let Some(topic) = topic_of(request.key_type) {
+    if missing && let Some(topic) = internal_topic(request.key_type) {
         forwarder.create_internal_topic(ctx, image, topic);
     }
 }
@@ -79,8 +79,8 @@ fn find<'i>(
     missing: &mut bool,
 ) -> Result<(i32, &'i str, u16), ErrorCode> {
     let (topic, partition) = match key_type {
-        GROUP => (GROUP_TOPIC, ctx.coordinators.of_group(key)),
-        TRANSACTION => (TRANSACTION_TOPIC, ctx.coordinators.of_transaction(key)),
+        GROUP => (GROUP_TOPIC, ctx.coordinators.group_partition(key)),
+        TRANSACTION => (TRANSACTION_TOPIC, ctx.coordinators.transaction_partition(key)),
         // Share groups (key type 2) are not implemented, and there are no other key types.
         _ => return Err(ErrorCode::INVALID_REQUEST),
     };
@@ -102,7 +102,7 @@ fn find<'i>(
     Ok((broker.id, &listener.host, listener.port))
 }
 
-fn topic_of(key_type: i8) -> Option<InternalTopic> {
+fn internal_topic(key_type: i8) -> Option<InternalTopic> {
     match key_type {
         GROUP => Some(InternalTopic::Offsets),
         TRANSACTION => Some(InternalTopic::Transactions),

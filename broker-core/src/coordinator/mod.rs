@@ -10,7 +10,7 @@ pub mod runtime;
 pub mod transaction;
 
 pub use group::GroupCoordinator;
-pub use runtime::{Parts, Runtime, Shard, ShardCx};
+pub use runtime::{BrokerParts, Runtime, Shard, ShardCx};
 pub use transaction::TransactionCoordinator;
 
 use crate::metadata::MetadataImage;
@@ -34,7 +34,7 @@ pub struct CoordinatorTopics {
 
 impl CoordinatorTopics {
     /// Reads the counts that are not known yet from `image`.
-    pub fn count(&mut self, image: &MetadataImage) {
+    pub fn update(&mut self, image: &MetadataImage) {
         let partitions = |topic: &str| {
             let len = image.topics.topic_named(topic)?.partitions.len() as i32;
             (len > 0).then_some(len)
@@ -44,13 +44,13 @@ impl CoordinatorTopics {
     }
 
     /// Returns the `__consumer_offsets` partition of a group, or `None` if the topic does not exist.
-    pub fn of_group(&self, group: &str) -> Option<i32> {
+    pub fn group_partition(&self, group: &str) -> Option<i32> {
         self.groups.map(|count| partition_for(group, count))
     }
 
     /// Returns the `__transaction_state` partition of a transactional id, or `None` if the topic does not
     /// exist.
-    pub fn of_transaction(&self, id: &str) -> Option<i32> {
+    pub fn transaction_partition(&self, id: &str) -> Option<i32> {
         self.transactions.map(|count| partition_for(id, count))
     }
 }
@@ -67,7 +67,7 @@ mod tests {
     use super::{CoordinatorTopics, partition_for};
 
     #[test]
-    fn an_id_belongs_where_java_puts_it() {
+    fn partition_for_matches_java_hashing() {
         // `Math.abs("billing".hashCode()) % 50` and the like, as Java computes them.
         for (id, partitions, partition) in [("", 50, 0), ("a", 50, 47), ("polygenelubricants", 50, 0)] {
             assert_eq!(partition_for(id, partitions), partition, "{id}");
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_has_a_coordinator_before_there_is_a_topic() {
-        assert_eq!(CoordinatorTopics::default().of_group("billing"), None);
+    fn no_coordinator_before_the_topic_exists() {
+        assert_eq!(CoordinatorTopics::default().group_partition("billing"), None);
     }
 }

@@ -14,7 +14,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::batch::{BatchBuilder, BatchOptions, Batches, ControlRecordType};
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{Codecs, Compression, ErrorCode, Message, Rope};
 
@@ -24,7 +24,7 @@ use crate::log::Verification;
 use crate::metadata::MetadataImage;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
-use crate::replica::{ReplicaManager, StateChange, StatePartition, StateSignal};
+use crate::replica::{ReplicaManager, StateChange, StatePartition, StatePartitionEvent};
 
 /// Maximum decompressed size of a coordinator's batch, in bytes.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
@@ -49,7 +49,7 @@ pub struct BatchInfo {
 /// parked requests and timers, may change in any call.
 pub trait Shard: Clone + core::fmt::Debug {
     /// Continuation of a write.
-    type Later: Clone + core::fmt::Debug;
+    type DeferredEvent: Clone + core::fmt::Debug;
 
     fn new(ctx: &Ctx<'_>, partition: i32) -> Self;
 
@@ -61,33 +61,37 @@ pub trait Shard: Clone + core::fmt::Debug {
     fn end_transaction(&mut self, producer_id: i64, producer_epoch: i16, commit: bool, offset: i64);
 
     /// Called when everything below `high_watermark` is committed and may be exposed to clients.
-    fn committed(&mut self, high_watermark: i64) {
+    fn on_commit(&mut self, high_watermark: i64) {
         let _ = high_watermark;
     }
 
     /// Called after the whole partition has been replayed. Starts the timers.
-    fn loaded(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>);
+    fn on_loaded(&mut self, cx: &mut ShardCx<'_, '_, Self::DeferredEvent>);
 
     /// Completes a write. With REQUEST_TIMED_OUT or NOT_COORDINATOR it was appended and may still commit;
     /// with any other error it was rejected and not replayed.
-    fn completed(
+    fn on_write_complete(
         &mut self,
-        cx: &mut ShardCx<'_, '_, Self::Later>,
-        later: Self::Later,
+        cx: &mut ShardCx<'_, '_, Self::DeferredEvent>,
+        deferred: Self::DeferredEvent,
         result: Result<(), ErrorCode>,
     );
 
     /// Returns the next time to call [`Shard::on_timer`].
     fn deadline(&self) -> Option<Instant>;
 
-    fn on_timer(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>);
+    fn on_timer(&mut self, cx: &mut ShardCx<'_, '_, Self::DeferredEvent>);
 
     /// Called when topics or configurations have changed.
-    fn on_metadata(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>, delta: &crate::metadata::ImageDelta);
+    fn on_metadata(
+        &mut self,
+        cx: &mut ShardCx<'_, '_, Self::DeferredEvent>,
+        delta: &crate::metadata::ImageDelta,
+    );
 
     /// Called when leadership is lost, to fail the parked requests that do not wait for a write. Must not
     /// write.
-    fn unload(&mut self, cx: &mut ShardCx<'_, '_, Self::Later>);
+    fn unload(&mut self, cx: &mut ShardCx<'_, '_, Self::DeferredEvent>);
 
     /// Panics if an invariant that holds between inputs is violated.
     fn check_invariants(&self);
@@ -132,8 +136,8 @@ pub struct Transaction {
 /// A write requested by a shard.
 #[derive(Debug)]
 pub(super) enum Write<L> {
-    Records { records: Records, transaction: Option<Transaction>, later: L },
-    AfterAll { later: L },
+    Records { records: Records, transaction: Option<Transaction>, deferred: L },
+    Barrier { deferred: L },
 }
 
 /// Context of a call into a shard.
@@ -149,7 +153,10 @@ pub struct ShardCx<'c, 'n, L> {
 
 impl<'c, 'n, L> ShardCx<'c, 'n, L> {
     /// Creates a context without a shard, for sending error responses.
-    pub(super) fn outside(parts: &'c mut Parts<'_, 'n>, writes: &'c mut Vec<Write<L>>) -> ShardCx<'c, 'n, L> {
+    pub(super) fn without_shard(
+        parts: &'c mut BrokerParts<'_, 'n>,
+        writes: &'c mut Vec<Write<L>>,
+    ) -> ShardCx<'c, 'n, L> {
         ShardCx { ctx: &mut *parts.ctx, image: parts.image, partition: -1, epoch: -1, writes }
     }
 
@@ -160,22 +167,22 @@ impl<'c, 'n, L> ShardCx<'c, 'n, L> {
 
     /// Appends records as one batch and replays them immediately. `deferred` completes when they are
     /// committed, or, if there are none, when all earlier writes are.
-    pub fn write(&mut self, records: Records, later: L) {
+    pub fn write(&mut self, records: Records, deferred: L) {
         if records.is_empty() {
-            return self.after_commit(later);
+            return self.after_commit(deferred);
         }
-        self.writes.push(Write::Records { records, transaction: None, later });
+        self.writes.push(Write::Records { records, transaction: None, deferred });
     }
 
     /// Like [`ShardCx::write`], but inside a producer's transaction.
-    pub fn write_in_transaction(&mut self, transaction: Transaction, records: Records, later: L) {
-        self.writes.push(Write::Records { records, transaction: Some(transaction), later });
+    pub fn write_in_transaction(&mut self, transaction: Transaction, records: Records, deferred: L) {
+        self.writes.push(Write::Records { records, transaction: Some(transaction), deferred });
     }
 
     /// Completes `deferred` when all earlier writes are committed, for responses that must not expose
     /// uncommitted state.
-    pub fn after_commit(&mut self, later: L) {
-        self.writes.push(Write::AfterAll { later });
+    pub fn after_commit(&mut self, deferred: L) {
+        self.writes.push(Write::Barrier { deferred });
     }
 
     pub fn respond<'r, M: Message<'r>>(&mut self, token: RequestToken, response: &M) {
@@ -200,11 +207,11 @@ impl<'c, 'n, L> ShardCx<'c, 'n, L> {
 
 /// A write that is not yet committed.
 #[derive(Clone, Debug)]
-struct Pending<L> {
+struct PendingWrite<L> {
     required_offset: i64,
     deadline: Instant,
     /// `None` for a transaction marker, which has no continuation.
-    later: Option<L>,
+    deferred: Option<L>,
 }
 
 #[derive(Clone, Debug)]
@@ -214,11 +221,11 @@ struct Slot<S: Shard> {
     /// The end of the records that the shard has replayed. Those of a write that timed out may still be uncommitted.
     written: i64,
     /// In the order of their offsets.
-    pending: VecDeque<Pending<S::Later>>,
+    pending: VecDeque<PendingWrite<S::DeferredEvent>>,
 }
 
 /// The parts of the broker that a coordinator borrows for one call.
-pub struct Parts<'c, 'n> {
+pub struct BrokerParts<'c, 'n> {
     /// Clock, disk, outputs, connections, RNG and configuration.
     pub ctx: &'c mut Ctx<'n>,
     pub image: &'c MetadataImage,
@@ -280,9 +287,9 @@ impl<S: Shard> Runtime<S> {
     /// there is no such shard.
     pub fn with<R>(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         partition: i32,
-        call: impl FnOnce(&mut S, &mut ShardCx<'_, '_, S::Later>) -> R,
+        call: impl FnOnce(&mut S, &mut ShardCx<'_, '_, S::DeferredEvent>) -> R,
     ) -> Result<R, ErrorCode> {
         let Some(slot) = self.shards.get_mut(&partition) else { return Err(ErrorCode::NOT_COORDINATOR) };
         let mut writes = Vec::new();
@@ -294,19 +301,24 @@ impl<S: Shard> Runtime<S> {
             writes: &mut writes,
         };
         let result = call(&mut slot.shard, &mut cx);
-        self.carry_out(parts, partition, writes);
+        self.execute_writes(parts, partition, writes);
         self.arm(partition);
         Ok(result)
     }
 
     /// Executes writes, including those that follow from writes that complete immediately.
-    fn carry_out(&mut self, parts: &mut Parts<'_, '_>, partition: i32, writes: Vec<Write<S::Later>>) {
-        let mut queue: VecDeque<Write<S::Later>> = writes.into();
+    fn execute_writes(
+        &mut self,
+        parts: &mut BrokerParts<'_, '_>,
+        partition: i32,
+        writes: Vec<Write<S::DeferredEvent>>,
+    ) {
+        let mut queue: VecDeque<Write<S::DeferredEvent>> = writes.into();
         while let Some(write) = queue.pop_front() {
             let Some(slot) = self.shards.get_mut(&partition) else { return };
-            let of = StatePartition { topic: &self.topic, partition };
-            let (result, later) = match write {
-                Write::Records { records, transaction, later } => {
+            let state_partition = StatePartition { topic: &self.topic, partition };
+            let (result, deferred) = match write {
+                Write::Records { records, transaction, deferred } => {
                     let count = records.len() as i64;
                     let options = BatchOptions {
                         compression: self.compression,
@@ -320,10 +332,16 @@ impl<S: Shard> Runtime<S> {
                     let result = match records.batch.finish(parts.ctx.codecs, &options) {
                         Ok(bytes) => {
                             let bytes = Rope::from(bytes);
-                            let Parts { ctx, image, replicas } = &mut *parts;
+                            let BrokerParts { ctx, image, replicas } = &mut *parts;
                             let verification = transaction.map_or(Verification::Off, |t| t.verification);
-                            let appended =
-                                replicas.append_state(ctx, image, of, slot.epoch, &bytes, verification);
+                            let appended = replicas.append_state(
+                                ctx,
+                                image,
+                                state_partition,
+                                slot.epoch,
+                                &bytes,
+                                verification,
+                            );
                             appended.inspect(|end| {
                                 replay(&mut slot.shard, ctx.codecs, &bytes, Some(end - count));
                                 slot.written = *end;
@@ -331,18 +349,22 @@ impl<S: Shard> Runtime<S> {
                         }
                         Err(_) => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
                     };
-                    (result, later)
+                    (result, deferred)
                 }
-                Write::AfterAll { later } => match slot.pending.back() {
-                    None if is_committed(parts.replicas, of, slot.epoch, slot.written) => {
-                        self.complete(parts, partition, later, Ok(()), &mut queue);
+                Write::Barrier { deferred } => match slot.pending.back() {
+                    None if is_committed(parts.replicas, state_partition, slot.epoch, slot.written) => {
+                        self.complete(parts, partition, deferred, Ok(()), &mut queue);
                         continue;
                     }
                     // As `CoordinatorRuntime.waitForPendingWrites`: a response must not show uncommitted state.
-                    None => (Ok(slot.written), later),
+                    None => (Ok(slot.written), deferred),
                     Some(last) => {
                         let (required_offset, deadline) = (last.required_offset, last.deadline);
-                        slot.pending.push_back(Pending { required_offset, deadline, later: Some(later) });
+                        slot.pending.push_back(PendingWrite {
+                            required_offset,
+                            deadline,
+                            deferred: Some(deferred),
+                        });
                         continue;
                     }
                 },
@@ -350,17 +372,22 @@ impl<S: Shard> Runtime<S> {
             match result {
                 // Complete immediately only if nothing is pending, so that writes complete in order.
                 Ok(end)
-                    if slot.pending.is_empty() && is_committed(parts.replicas, of, slot.epoch, end)
+                    if slot.pending.is_empty()
+                        && is_committed(parts.replicas, state_partition, slot.epoch, end)
                         || parts.ctx.config.mutants.has(Mutant::CommitAckedUnreplicated) =>
                 {
-                    slot.shard.committed(end);
-                    self.complete(parts, partition, later, Ok(()), &mut queue);
+                    slot.shard.on_commit(end);
+                    self.complete(parts, partition, deferred, Ok(()), &mut queue);
                 }
                 Ok(required_offset) => {
                     let deadline = parts.ctx.now.mono + self.write_timeout;
-                    slot.pending.push_back(Pending { required_offset, deadline, later: Some(later) });
+                    slot.pending.push_back(PendingWrite {
+                        required_offset,
+                        deadline,
+                        deferred: Some(deferred),
+                    });
                 }
-                Err(error) => self.complete(parts, partition, later, Err(error), &mut queue),
+                Err(error) => self.complete(parts, partition, deferred, Err(error), &mut queue),
             }
         }
     }
@@ -368,11 +395,11 @@ impl<S: Shard> Runtime<S> {
     /// Passes a write's result to its shard, and queues any follow-up writes after the others.
     fn complete(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         partition: i32,
-        later: S::Later,
+        deferred: S::DeferredEvent,
         result: Result<(), ErrorCode>,
-        queue: &mut VecDeque<Write<S::Later>>,
+        queue: &mut VecDeque<Write<S::DeferredEvent>>,
     ) {
         let Some(slot) = self.shards.get_mut(&partition) else { return };
         let mut writes = Vec::new();
@@ -383,48 +410,50 @@ impl<S: Shard> Runtime<S> {
             epoch: slot.epoch,
             writes: &mut writes,
         };
-        slot.shard.completed(&mut cx, later, result);
+        slot.shard.on_write_complete(&mut cx, deferred, result);
         queue.extend(writes);
     }
 
     /// Handles a leadership change or a commit in a partition of the topic.
-    pub fn on_signal(&mut self, parts: &mut Parts<'_, '_>, signal: &StateSignal) {
+    pub fn on_signal(&mut self, parts: &mut BrokerParts<'_, '_>, signal: &StatePartitionEvent) {
         debug_assert_eq!(signal.topic, self.topic);
-        match signal.what {
-            StateChange::Led { epoch } => {
+        match signal.change {
+            StateChange::BecameLeader { epoch } => {
                 self.unload(parts, signal.partition);
                 self.load(parts, signal.partition, epoch);
             }
-            StateChange::Lost => self.unload(parts, signal.partition),
+            StateChange::LostLeadership => self.unload(parts, signal.partition),
             StateChange::Committed { high_watermark } => {
-                self.committed(parts, signal.partition, high_watermark);
+                self.on_commit(parts, signal.partition, high_watermark);
             }
         }
     }
 
     /// Loads a shard by replaying its whole partition.
-    fn load(&mut self, parts: &mut Parts<'_, '_>, partition: i32, epoch: i32) {
-        let of = StatePartition { topic: &self.topic, partition };
-        let Some(log) = parts.replicas.state_log(of, epoch) else { return };
+    fn load(&mut self, parts: &mut BrokerParts<'_, '_>, partition: i32, epoch: i32) {
+        let state_partition = StatePartition { topic: &self.topic, partition };
+        let Some(log) = parts.replicas.state_log_offsets(state_partition, epoch) else { return };
         let mut shard = S::new(parts.ctx, partition);
         let mut offset = log.log_start_offset;
         while offset < log.log_end_offset {
-            let Ok(bytes) = parts.replicas.read_state(parts.ctx, of, Some(offset)) else { return };
+            let Ok(bytes) = parts.replicas.read_state(parts.ctx, state_partition, Some(offset)) else {
+                return;
+            };
             let next = replay(&mut shard, parts.ctx.codecs, &bytes, None);
             let Some(next) = next.filter(|next| *next > offset) else { break };
             offset = next;
         }
-        shard.committed(log.high_watermark);
+        shard.on_commit(log.high_watermark);
         self.shards.insert(partition, Slot { epoch, shard, written: offset, pending: VecDeque::new() });
         parts.ctx.event(|| Event::CoordinatorLoaded {
             partition: TopicPartition { topic: self.topic.clone(), partition },
             epoch,
         });
-        let _ = self.with(parts, partition, |shard, cx| shard.loaded(cx));
+        let _ = self.with(parts, partition, |shard, cx| shard.on_loaded(cx));
     }
 
     /// Drops a shard and fails its pending requests with NOT_COORDINATOR.
-    fn unload(&mut self, parts: &mut Parts<'_, '_>, partition: i32) {
+    fn unload(&mut self, parts: &mut BrokerParts<'_, '_>, partition: i32) {
         let Some(mut slot) = self.shards.remove(&partition) else { return };
         let mut writes = Vec::new();
         let mut cx = ShardCx {
@@ -434,8 +463,8 @@ impl<S: Shard> Runtime<S> {
             epoch: slot.epoch,
             writes: &mut writes,
         };
-        for later in slot.pending.drain(..).filter_map(|pending| pending.later) {
-            slot.shard.completed(&mut cx, later, Err(ErrorCode::NOT_COORDINATOR));
+        for deferred in slot.pending.drain(..).filter_map(|pending| pending.deferred) {
+            slot.shard.on_write_complete(&mut cx, deferred, Err(ErrorCode::NOT_COORDINATOR));
         }
         slot.shard.unload(&mut cx);
         parts.ctx.event(|| Event::CoordinatorUnloaded {
@@ -443,25 +472,25 @@ impl<S: Shard> Runtime<S> {
         });
     }
 
-    fn committed(&mut self, parts: &mut Parts<'_, '_>, partition: i32, high_watermark: i64) {
+    fn on_commit(&mut self, parts: &mut BrokerParts<'_, '_>, partition: i32, high_watermark: i64) {
         let mut queue = VecDeque::new();
         if let Some(slot) = self.shards.get_mut(&partition) {
-            slot.shard.committed(high_watermark);
+            slot.shard.on_commit(high_watermark);
         }
         while let Some(slot) = self.shards.get_mut(&partition)
             && slot.pending.front().is_some_and(|first| first.required_offset <= high_watermark)
         {
             let first = slot.pending.pop_front().expect("the loop condition checked the first pending write");
-            let Some(later) = first.later else { continue };
-            self.complete(parts, partition, later, Ok(()), &mut queue);
+            let Some(deferred) = first.deferred else { continue };
+            self.complete(parts, partition, deferred, Ok(()), &mut queue);
         }
-        self.carry_out(parts, partition, queue.into());
+        self.execute_writes(parts, partition, queue.into());
         self.arm(partition);
     }
 
     /// Applies a marker that this broker appended as the partition's leader. It counts as a pending write,
     /// whose commit later responses may have to wait for.
-    pub fn marker_appended(
+    pub fn on_marker_appended(
         &mut self,
         now: Instant,
         partition: i32,
@@ -473,12 +502,12 @@ impl<S: Shard> Runtime<S> {
             slot.shard.end_transaction(producer.0, producer.1, commit, offset);
             slot.written = offset + 1;
             let deadline = now + self.write_timeout;
-            slot.pending.push_back(Pending { required_offset: offset + 1, deadline, later: None });
+            slot.pending.push_back(PendingWrite { required_offset: offset + 1, deadline, deferred: None });
         }
         self.arm(partition);
     }
 
-    pub fn on_metadata(&mut self, parts: &mut Parts<'_, '_>, delta: &crate::metadata::ImageDelta) {
+    pub fn on_metadata(&mut self, parts: &mut BrokerParts<'_, '_>, delta: &crate::metadata::ImageDelta) {
         for partition in self.shards.keys().copied().collect::<Vec<_>>() {
             let _ = self.with(parts, partition, |shard, cx| shard.on_metadata(cx, delta));
         }
@@ -487,8 +516,12 @@ impl<S: Shard> Runtime<S> {
     /// Panics if an invariant that holds between inputs is violated.
     pub fn check_invariants(&self) {
         for (partition, slot) in &self.shards {
-            let kept_in_mind = |due| self.deadline.is_some_and(|known| known <= due);
-            assert!(slot.due().is_none_or(kept_in_mind), "the runtime's deadline must cover that of {}-{partition}", self.topic);
+            let is_covered = |due| self.deadline.is_some_and(|known| known <= due);
+            assert!(
+                slot.due().is_none_or(is_covered),
+                "the runtime's deadline must cover that of {}-{partition}",
+                self.topic
+            );
             slot.shard.check_invariants();
         }
     }
@@ -505,7 +538,7 @@ impl<S: Shard> Runtime<S> {
         }
     }
 
-    pub fn on_timer(&mut self, parts: &mut Parts<'_, '_>) {
+    pub fn on_timer(&mut self, parts: &mut BrokerParts<'_, '_>) {
         let now = parts.ctx.now.mono;
         if self.deadline.is_none_or(|at| at > now) {
             return;
@@ -515,7 +548,7 @@ impl<S: Shard> Runtime<S> {
             .map(|(p, _)| *p)
             .collect();
         for partition in due {
-            self.time_out(parts, partition);
+            self.expire_writes(parts, partition);
             let _ = self.with(parts, partition, |shard, cx| {
                 if shard.deadline().is_some_and(|at| at <= now) {
                     shard.on_timer(cx);
@@ -526,17 +559,17 @@ impl<S: Shard> Runtime<S> {
     }
 
     /// Fails the writes that were not committed before their deadline.
-    fn time_out(&mut self, parts: &mut Parts<'_, '_>, partition: i32) {
+    fn expire_writes(&mut self, parts: &mut BrokerParts<'_, '_>, partition: i32) {
         let mut queue = VecDeque::new();
         let now = parts.ctx.now.mono;
         while let Some(slot) = self.shards.get_mut(&partition)
             && slot.pending.front().is_some_and(|first| first.deadline <= now)
         {
             let first = slot.pending.pop_front().expect("the loop condition checked the first pending write");
-            let Some(later) = first.later else { continue };
-            self.complete(parts, partition, later, Err(ErrorCode::REQUEST_TIMED_OUT), &mut queue);
+            let Some(deferred) = first.deferred else { continue };
+            self.complete(parts, partition, deferred, Err(ErrorCode::REQUEST_TIMED_OUT), &mut queue);
         }
-        self.carry_out(parts, partition, queue.into());
+        self.execute_writes(parts, partition, queue.into());
     }
 }
 
@@ -550,8 +583,13 @@ impl<S: Shard> Slot<S> {
     }
 }
 
-fn is_committed(replicas: &ReplicaManager, of: StatePartition<'_>, epoch: i32, offset: i64) -> bool {
-    replicas.state_log(of, epoch).is_some_and(|log| log.high_watermark >= offset)
+fn is_committed(
+    replicas: &ReplicaManager,
+    state_partition: StatePartition<'_>,
+    epoch: i32,
+    offset: i64,
+) -> bool {
+    replicas.state_log_offsets(state_partition, epoch).is_some_and(|log| log.high_watermark >= offset)
 }
 
 /// Replays batches and returns the offset after the last one, if any. `base` is the base offset of a batch

@@ -3,12 +3,12 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::messages::broker_registration_request::{Feature, Listener};
 use wire::messages::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, BrokerRegistrationResponse,
 };
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{Message, Reader, Request, Uuid};
 
@@ -57,9 +57,9 @@ pub enum Progress {
         granted: bool,
     },
     /// Registration timed out. The process must exit.
-    NotRegistered,
+    RegistrationTimedOut,
     /// A log directory failure could not be reported to the controller in time. The process must exit.
-    DirectoryFailureUntold(Uuid),
+    DirectoryFailureUnreported(Uuid),
 }
 
 /// The identifiers that a broker sends in its registration.
@@ -77,9 +77,9 @@ pub struct Identity {
 #[derive(Clone, Copy)]
 struct OfflineDirectory {
     /// True once a controller has acknowledged the failure.
-    told: bool,
+    reported: bool,
     /// Deadline for reporting the failure.
-    give_up_at: Instant,
+    report_deadline: Instant,
 }
 
 /// `BrokerLifecycleManager`.
@@ -91,15 +91,15 @@ pub struct BrokerLifecycle {
     registered: bool,
     ever_registered: bool,
     ready_to_unfence: bool,
-    shutdown_answered: bool,
+    got_shutdown_response: bool,
     offline: SortedMap<Uuid, OfflineDirectory>,
     /// Time of the next request to the controller.
     next_at: Option<Instant>,
     /// True if the state changed while a request was in flight, so the next request must be sent immediately.
-    next_at_once: bool,
+    send_immediately: bool,
     attempt: Option<(LifecycleCall, Attempt)>,
-    register_by: Instant,
-    stop_by: Option<Instant>,
+    registration_deadline: Instant,
+    shutdown_deadline: Option<Instant>,
     heartbeat_interval: Nanos,
     session_timeout: Nanos,
     request_timeout: Nanos,
@@ -116,13 +116,13 @@ impl BrokerLifecycle {
             registered: false,
             ever_registered: false,
             ready_to_unfence: false,
-            shutdown_answered: false,
+            got_shutdown_response: false,
             offline: SortedMap::new(),
             next_at: Some(now),
-            next_at_once: false,
+            send_immediately: false,
             attempt: None,
-            register_by: now + config.lifecycle.registration_timeout,
-            stop_by: None,
+            registration_deadline: now + config.lifecycle.registration_timeout,
+            shutdown_deadline: None,
             heartbeat_interval: config.lifecycle.heartbeat_interval,
             session_timeout,
             request_timeout: Nanos(session_timeout.0 / 2).min(config.lifecycle.controller_socket_timeout),
@@ -145,18 +145,18 @@ impl BrokerLifecycle {
     /// Signals that the replicas have started, and schedules an immediate heartbeat that requests unfencing.
     pub fn set_ready_to_unfence(&mut self, now: Instant) {
         self.ready_to_unfence = true;
-        self.communicate_at(now);
+        self.schedule_at(now);
     }
 
     /// Asks the controller to move this broker's leadership away. [`Progress::MayStop`] follows. It is
     /// returned immediately if the broker is not running yet or controlled shutdown is disabled.
-    pub fn begin_controlled_shutdown(&mut self, ctx: &mut Ctx<'_>) -> Option<Progress> {
+    pub fn start_controlled_shutdown(&mut self, ctx: &mut Ctx<'_>) -> Option<Progress> {
         match self.state {
             BrokerState::Running if ctx.config.lifecycle.controlled_shutdown_enable => {
                 ctx.event(|| Event::ControlledShutdownStarted);
                 self.state = BrokerState::PendingControlledShutdown;
-                self.stop_by = Some(ctx.now.mono + CONTROLLED_SHUTDOWN_TIMEOUT);
-                self.communicate_at(ctx.now.mono);
+                self.shutdown_deadline = Some(ctx.now.mono + CONTROLLED_SHUTDOWN_TIMEOUT);
+                self.schedule_at(ctx.now.mono);
                 None
             }
             BrokerState::PendingControlledShutdown | BrokerState::ShuttingDown => None,
@@ -168,10 +168,10 @@ impl BrokerLifecycle {
 
     /// Records a log directory failure and schedules an immediate heartbeat to report it.
     pub fn directory_failed(&mut self, ctx: &Ctx<'_>, directory: Uuid) {
-        let give_up_at = ctx.now.mono + ctx.config.lifecycle.log_dir_failure_timeout;
-        self.offline.entry(directory).or_insert(OfflineDirectory { told: false, give_up_at });
+        let report_deadline = ctx.now.mono + ctx.config.lifecycle.log_dir_failure_timeout;
+        self.offline.entry(directory).or_insert(OfflineDirectory { reported: false, report_deadline });
         if self.registered {
-            self.communicate_at(ctx.now.mono);
+            self.schedule_at(ctx.now.mono);
         }
     }
 
@@ -185,18 +185,18 @@ impl BrokerLifecycle {
             Some((_, attempt)) => attempt.due(),
             None => self.next_at,
         };
-        let registration = (!self.ever_registered).then_some(self.register_by);
-        let untold = match self.offline.is_empty() {
+        let registration = (!self.ever_registered).then_some(self.registration_deadline);
+        let report_deadline = match self.offline.is_empty() {
             true => None,
-            false => self.gives_up_telling(),
+            false => self.next_report_deadline(),
         };
-        Instant::soonest([communication, registration, self.stop_by, untold])
+        Instant::soonest([communication, registration, self.shutdown_deadline, report_deadline])
     }
 
     /// Returns the earliest deadline for reporting a failed log directory to the controller.
     #[cold]
-    fn gives_up_telling(&self) -> Option<Instant> {
-        self.offline.values().filter(|d| !d.told).map(|d| d.give_up_at).min()
+    fn next_report_deadline(&self) -> Option<Instant> {
+        self.offline.values().filter(|d| !d.reported).map(|d| d.report_deadline).min()
     }
 
     /// Sends the request that is due and handles expired deadlines. `metadata_offset` is the offset of the
@@ -206,26 +206,26 @@ impl BrokerLifecycle {
             return None;
         }
         let now = ctx.now.mono;
-        if !self.ever_registered && self.register_by <= now {
-            return Some(Progress::NotRegistered);
+        if !self.ever_registered && self.registration_deadline <= now {
+            return Some(Progress::RegistrationTimedOut);
         }
-        if self.stop_by.is_some_and(|at| at <= now) {
+        if self.shutdown_deadline.is_some_and(|at| at <= now) {
             return Some(self.stop(ctx, false));
         }
-        if let Some((id, _)) = self.offline.iter().find(|(_, d)| !d.told && d.give_up_at <= now) {
-            return Some(Progress::DirectoryFailureUntold(*id));
+        if let Some((id, _)) = self.offline.iter().find(|(_, d)| !d.reported && d.report_deadline <= now) {
+            return Some(Progress::DirectoryFailureUnreported(*id));
         }
         if self.attempt.is_none() && self.next_at.is_some_and(|at| at <= now) {
             self.next_at = None;
             let call = if self.registered { LifecycleCall::Heartbeat } else { LifecycleCall::Register };
             self.attempt = Some((call, Attempt::new(now)));
         }
-        self.pursue(ctx, metadata_offset);
+        self.send_if_due(ctx, metadata_offset);
         None
     }
 
     /// Sends the pending request if it is due.
-    fn pursue(&mut self, ctx: &mut Ctx<'_>, metadata_offset: i64) {
+    fn send_if_due(&mut self, ctx: &mut Ctx<'_>, metadata_offset: i64) {
         let now = ctx.now.mono;
         let Some((call, attempt)) = &mut self.attempt else { return };
         if attempt.due().is_none_or(|at| at > now) {
@@ -236,7 +236,7 @@ impl BrokerLifecycle {
             Next::Wait => {}
             Next::Expired => {
                 self.attempt = None;
-                self.communicate_after_failure(now);
+                self.schedule_after_failure(now);
             }
             Next::Send(peer) if call == LifecycleCall::Heartbeat => {
                 self.send_heartbeat(ctx, peer, metadata_offset)
@@ -288,7 +288,7 @@ impl BrokerLifecycle {
     }
 
     fn send<'r, R: Request<'r>>(&self, ctx: &mut Ctx<'_>, to: Peer, request: &R, call: LifecycleCall) {
-        let version = latest::<R>();
+        let version = latest_version::<R>();
         let call = Call::Lifecycle(call);
         ctx.net.call(ctx.now, ctx.out, to, request, version, self.request_timeout, call);
     }
@@ -302,59 +302,59 @@ impl BrokerLifecycle {
         metadata_offset: i64,
     ) -> Option<Progress> {
         let now = ctx.now.mono;
-        let expected = self.attempt.as_mut().filter(|(of, _)| *of == call);
+        let expected = self.attempt.as_mut().filter(|(pending, _)| *pending == call);
         let (_, attempt) = expected?;
-        let CallOutcome::Answered { body, version } = outcome else {
+        let CallOutcome::Response { body, version } = outcome else {
             attempt.failed(now);
-            self.pursue(ctx, metadata_offset);
+            self.send_if_due(ctx, metadata_offset);
             return None;
         };
         let mut reader = Reader::new(&body);
-        let answer = match call {
+        let decoded = match call {
             LifecycleCall::Register => {
-                BrokerRegistrationResponse::decode(&mut reader, version).map(Answer::Registration)
+                BrokerRegistrationResponse::decode(&mut reader, version).map(LifecycleResponse::Registration)
             }
-            _ => BrokerHeartbeatResponse::decode(&mut reader, version).map(Answer::Heartbeat),
+            _ => BrokerHeartbeatResponse::decode(&mut reader, version).map(LifecycleResponse::Heartbeat),
         };
-        let Ok(answer) = answer else {
+        let Ok(decoded) = decoded else {
             self.attempt = None;
-            self.communicate_after_failure(now);
+            self.schedule_after_failure(now);
             return None;
         };
-        if answer.error() == ErrorCode::NOT_CONTROLLER {
+        if decoded.error() == ErrorCode::NOT_CONTROLLER {
             attempt.not_controller(now);
             return None;
         }
         self.attempt = None;
-        if answer.error().is_error() {
-            self.communicate_after_failure(now);
+        if decoded.error().is_error() {
+            self.schedule_after_failure(now);
             return None;
         }
-        match answer {
-            Answer::Registration(response) => {
+        match decoded {
+            LifecycleResponse::Registration(response) => {
                 self.epoch = response.broker_epoch;
                 self.registered = true;
                 self.ever_registered = true;
-                self.communicate_at(now);
+                self.schedule_at(now);
                 Some(Progress::Registered { epoch: self.epoch })
             }
-            Answer::Heartbeat(response) => self.heartbeat_answered(ctx, &response),
+            LifecycleResponse::Heartbeat(response) => self.on_heartbeat_response(ctx, &response),
         }
     }
 
-    fn heartbeat_answered(
+    fn on_heartbeat_response(
         &mut self,
         ctx: &mut Ctx<'_>,
         response: &BrokerHeartbeatResponse,
     ) -> Option<Progress> {
         let now = ctx.now.mono;
         for directory in self.offline.values_mut() {
-            directory.told = true;
+            directory.reported = true;
         }
         match self.state {
             BrokerState::Starting => {
                 // The short interval speeds up startup when there is nothing to recover.
-                self.communicate_after(now, Nanos::from_millis(10));
+                self.schedule_after(now, Nanos::from_millis(10));
                 if !response.is_caught_up {
                     return None;
                 }
@@ -362,7 +362,7 @@ impl BrokerLifecycle {
                 Some(Progress::CaughtUp)
             }
             BrokerState::Recovery => {
-                self.communicate_after(now, self.heartbeat_interval);
+                self.schedule_after(now, self.heartbeat_interval);
                 if response.is_fenced {
                     return None;
                 }
@@ -370,15 +370,15 @@ impl BrokerLifecycle {
                 Some(Progress::Unfenced)
             }
             BrokerState::Running => {
-                self.communicate_after(now, self.heartbeat_interval);
+                self.schedule_after(now, self.heartbeat_interval);
                 None
             }
             BrokerState::PendingControlledShutdown if response.should_shut_down => Some(self.stop(ctx, true)),
             BrokerState::PendingControlledShutdown => {
                 // Send the second heartbeat early, in case leadership moves quickly.
-                let first = !core::mem::replace(&mut self.shutdown_answered, true);
+                let first = !core::mem::replace(&mut self.got_shutdown_response, true);
                 let wait = if first { Nanos::from_millis(50) } else { self.heartbeat_interval };
-                self.communicate_after(now, wait);
+                self.schedule_after(now, wait);
                 None
             }
             BrokerState::ShuttingDown => None,
@@ -393,45 +393,45 @@ impl BrokerLifecycle {
         self.state = BrokerState::ShuttingDown;
         self.attempt = None;
         self.next_at = None;
-        self.stop_by = None;
+        self.shutdown_deadline = None;
         Progress::MayStop { granted }
     }
 
-    fn communicate_at(&mut self, now: Instant) {
+    fn schedule_at(&mut self, now: Instant) {
         if self.attempt.is_some() {
-            self.next_at_once = true;
+            self.send_immediately = true;
         } else {
             self.next_at = Some(now);
         }
     }
 
-    fn communicate_after(&mut self, now: Instant, wait: Nanos) {
-        let at_once = core::mem::take(&mut self.next_at_once);
-        self.next_at = Some(if at_once { now } else { now + wait });
+    fn schedule_after(&mut self, now: Instant, wait: Nanos) {
+        let immediately = core::mem::take(&mut self.send_immediately);
+        self.next_at = Some(if immediately { now } else { now + wait });
     }
 
-    fn communicate_after_failure(&mut self, now: Instant) {
+    fn schedule_after_failure(&mut self, now: Instant) {
         // Always wait after a failure, even if an immediate request was scheduled.
-        self.next_at_once = false;
-        self.communicate_after(now, self.heartbeat_interval);
+        self.send_immediately = false;
+        self.schedule_after(now, self.heartbeat_interval);
     }
 }
 
-enum Answer {
+enum LifecycleResponse {
     Registration(BrokerRegistrationResponse),
     Heartbeat(BrokerHeartbeatResponse),
 }
 
-impl Answer {
+impl LifecycleResponse {
     fn error(&self) -> ErrorCode {
         ErrorCode(match self {
-            Answer::Registration(r) => r.error_code,
-            Answer::Heartbeat(r) => r.error_code,
+            LifecycleResponse::Registration(r) => r.error_code,
+            LifecycleResponse::Heartbeat(r) => r.error_code,
         })
     }
 }
 
 /// Returns the latest stable version of a request.
-pub(super) fn latest<'r, R: Request<'r>>() -> i16 {
+pub(super) fn latest_version<'r, R: Request<'r>>() -> i16 {
     R::KEY.info().stable().map_or(R::MAX_VERSION, |range| range.max)
 }

@@ -1,12 +1,12 @@
 //! Registers a controller's endpoints and features in the metadata log (KIP-919).
 
-use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::messages::controller_registration_request::{Feature, Listener};
 use wire::messages::{ControllerRegistrationRequest, ControllerRegistrationResponse};
+use wire::sans_io::{Instant, Nanos};
 use wire::{Message, Reader, Uuid};
 
-use super::broker::{PLAINTEXT, latest};
+use super::broker::{PLAINTEXT, latest_version};
 use super::{Attempt, LifecycleCall, Next, backoff};
 use crate::ctx::Ctx;
 use crate::metadata::{MetadataImage, feature};
@@ -46,12 +46,12 @@ impl ControllerRegistrar {
         self.supported = image.features.metadata_version() >= REGISTRATION_SUPPORTED;
         let registration = image.controllers.get(&id);
         self.registered = registration.is_some_and(|r| r.incarnation_id == self.incarnation_id);
-        if self.wanted() && self.attempt.is_none() && self.next_at.is_none() {
+        if self.needs_registration() && self.attempt.is_none() && self.next_at.is_none() {
             self.next_at = Some(now);
         }
     }
 
-    fn wanted(&self) -> bool {
+    fn needs_registration(&self) -> bool {
         self.supported && !self.registered
     }
 
@@ -75,15 +75,15 @@ impl ControllerRegistrar {
         let now = ctx.now.mono;
         if self.attempt.is_none() && self.next_at.is_some_and(|at| at <= now) {
             self.next_at = None;
-            if !self.wanted() {
+            if !self.needs_registration() {
                 return;
             }
             self.attempt = Some(Attempt::new(now));
         }
-        self.pursue(ctx);
+        self.send_if_due(ctx);
     }
 
-    fn pursue(&mut self, ctx: &mut Ctx<'_>) {
+    fn send_if_due(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.now.mono;
         let Some(attempt) = &mut self.attempt else { return };
         if attempt.due().is_none_or(|at| at > now) {
@@ -118,7 +118,7 @@ impl ControllerRegistrar {
         };
         let timeout = config.lifecycle.controller_socket_timeout;
         let call = Call::Lifecycle(LifecycleCall::RegisterController);
-        let version = latest::<ControllerRegistrationRequest<'_>>();
+        let version = latest_version::<ControllerRegistrationRequest<'_>>();
         ctx.net.call(ctx.now, ctx.out, to, &request, version, timeout, call);
     }
 
@@ -126,9 +126,9 @@ impl ControllerRegistrar {
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, outcome: CallOutcome) {
         let now = ctx.now.mono;
         let Some(attempt) = &mut self.attempt else { return };
-        let CallOutcome::Answered { body, version } = outcome else {
+        let CallOutcome::Response { body, version } = outcome else {
             attempt.failed(now);
-            self.pursue(ctx);
+            self.send_if_due(ctx);
             return;
         };
         let response = ControllerRegistrationResponse::decode(&mut Reader::new(&body), version);

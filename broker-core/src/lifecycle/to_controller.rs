@@ -3,7 +3,7 @@
 //! The active controller is the quorum leader known to this node. After a disconnect or NOT_CONTROLLER, the
 //! controller is looked up again and the request is retried until it times out.
 
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use crate::net::{Net, Peer};
 
@@ -43,8 +43,8 @@ impl Attempt {
     }
 
     /// Returns the destination of the request, if one is known. The caller does the sending.
-    pub(crate) fn next(&mut self, now: Instant, net: &Net, give_up_after: Option<Nanos>) -> Next {
-        if give_up_after.is_some_and(|limit| now.since(self.created) >= limit) {
+    pub(crate) fn next(&mut self, now: Instant, net: &Net, timeout: Option<Nanos>) -> Next {
+        if timeout.is_some_and(|limit| now.since(self.created) >= limit) {
             return Next::Expired;
         }
         match net.active_controller() {

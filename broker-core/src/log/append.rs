@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use wire::batch::{BatchError, BatchHeader, Batches};
-use wire::drive::Now;
 use wire::records::AbortedTxn;
+use wire::sans_io::Now;
 use wire::{Codecs, Rope};
 
 use super::batch::{BatchMeta, BatchMetas};
-use super::producer::{CompletedTxn, Duplicate, ProducerBatch, Refused, Verification};
-use super::segment::{RollParams, Segment, at};
+use super::producer::{CompletedTxn, Duplicate, ProducerBatch, ProducerError, Verification};
+use super::segment::{RollParams, Segment, disk_error_at};
 use super::tail::TailBatch;
 use super::validate::{Pieces, Validated, Validator};
 use super::{AppendError, AppendInfo, Log, LogError, Origin, TimestampType};
@@ -18,7 +18,7 @@ use crate::mutant::Mutant;
 
 /// Parameters of an append by the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AppendTerms {
+pub struct LeaderAppendParams {
     pub leader_epoch: i32,
     pub origin: Origin,
     /// Verification status of the transaction that the batches belong to.
@@ -38,37 +38,41 @@ impl Log {
         leader_epoch: i32,
         origin: Origin,
     ) -> Result<AppendInfo, AppendError> {
-        let terms =
-            AppendTerms { leader_epoch, origin, verification: Verification::Off, transaction_version: 0 };
-        self.append_on_terms(now, disk, codecs, records, &terms)
+        let params = LeaderAppendParams {
+            leader_epoch,
+            origin,
+            verification: Verification::Off,
+            transaction_version: 0,
+        };
+        self.append_as_leader_with(now, disk, codecs, records, &params)
     }
 
     /// Appends as the partition's leader: validates, assigns offsets, stamps the leader epoch.
     ///
     /// A client's records must be exactly one batch of format 2 with base offset 0. As in Kafka, a trailing
     /// partial batch is ignored, but it is an error if no complete batch precedes it.
-    pub fn append_on_terms(
+    pub fn append_as_leader_with(
         &mut self,
         now: Now,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
         records: &Rope,
-        terms: &AppendTerms,
+        params: &LeaderAppendParams,
     ) -> Result<AppendInfo, AppendError> {
-        let AppendTerms { leader_epoch, origin, .. } = *terms;
+        let LeaderAppendParams { leader_epoch, origin, .. } = *params;
         let (mut pieces, mut metas) = (Pieces::new(), BatchMetas::new());
         let validator =
             Validator { log: self, config: &self.config, codecs, now_ms: now.wall_ms, leader_epoch, origin };
         let mut duplicate = None;
-        self.each_batch(records, |header, batch| {
+        self.for_each_batch(records, |header, batch| {
             let next = metas.last().map_or(self.next_offset, |last| last.last_offset + 1);
             self.check_leader_batch(header, leader_epoch, origin, !metas.is_empty())?;
-            header.check_crc(batch, codecs).map_err(|_| self.corrupt(header))?;
+            header.check_crc(batch, codecs).map_err(|_| self.crc_error(header))?;
             let Validated { size, count, max_timestamp, crc } =
                 validator.validate(header, batch, next, &mut pieces)?;
             self.check_size(size)?;
             let producer = ProducerBatch::read(header, batch);
-            duplicate = self.check_producer(producer.as_ref(), terms, next)?;
+            duplicate = self.check_producer(producer.as_ref(), params, next)?;
             let count = if origin == Origin::Client { count } else { header.last_offset_delta + 1 };
             let (last_offset, size) = (next + i64::from(count) - 1, size as u32);
             metas.push(BatchMeta {
@@ -83,7 +87,7 @@ impl Log {
             Ok(duplicate.is_none())
         })?;
         if let Some(duplicate) = duplicate {
-            return Ok(self.appended_before(duplicate));
+            return Ok(self.duplicate_append_info(duplicate));
         }
         if metas.is_empty() && origin == Origin::Client {
             return Err(invalid("Record batch has no batches at all".into()));
@@ -92,23 +96,23 @@ impl Log {
             TimestampType::LogAppendTime => now.wall_ms,
             TimestampType::CreateTime => -1,
         };
-        self.check_fits(&metas)?;
+        self.check_fits_segment(&metas)?;
         self.write(now, disk, codecs, &pieces, &metas, log_append_time)
     }
 
     /// Calls `visit` for each complete batch until it returns false.
     #[inline(always)]
-    fn each_batch(
+    fn for_each_batch(
         &self,
         records: &Rope,
-        mut take: impl FnMut(&BatchHeader, &Rope) -> Result<bool, AppendError>,
+        mut visit: impl FnMut(&BatchHeader, &Rope) -> Result<bool, AppendError>,
     ) -> Result<(), AppendError> {
-        if let Some(header) = BatchHeader::of_only(records) {
-            return take(&header, records).map(drop);
+        if let Some(header) = BatchHeader::parse_single(records) {
+            return visit(&header, records).map(drop);
         }
         for batch in Batches::new(records) {
-            let batch = batch.map_err(|error| self.unreadable(error))?;
-            if !take(&batch.header, &batch.bytes)? {
+            let batch = batch.map_err(|error| self.framing_error(error))?;
+            if !visit(&batch.header, &batch.bytes)? {
                 break;
             }
         }
@@ -121,64 +125,64 @@ impl Log {
     fn check_producer(
         &self,
         batch: Option<&ProducerBatch>,
-        terms: &AppendTerms,
+        params: &LeaderAppendParams,
         offset: i64,
     ) -> Result<Option<Duplicate>, AppendError> {
         let Some(batch) = batch else { return Ok(None) };
-        let checked = match terms.origin {
-            Origin::Client => self.producers.check(batch, terms.verification),
+        let checked = match params.origin {
+            Origin::Client => self.producers.check(batch, params.verification),
             Origin::Coordinator => {
-                let version = terms.transaction_version;
-                self.producers.check_of_coordinator(batch, terms.verification, version).map(|()| None)
+                let version = params.transaction_version;
+                self.producers.check_coordinator_batch(batch, params.verification, version).map(|()| None)
             }
             Origin::RaftLeader => Ok(None),
         };
-        checked.map_err(|refused| self.refused(refused, batch, terms, offset))
+        checked.map_err(|error| self.producer_error(error, batch, params, offset))
     }
 
     #[cold]
     #[inline(never)]
-    fn refused(
+    fn producer_error(
         &self,
-        error: Refused,
+        error: ProducerError,
         batch: &ProducerBatch,
-        terms: &AppendTerms,
+        params: &LeaderAppendParams,
         offset: i64,
     ) -> AppendError {
         let ProducerBatch { id, epoch, first_sequence, .. } = batch;
         let log = self.name();
         let out_of_order = |message| AppendError::OutOfOrderSequence { message };
         match error {
-            Refused::StaleEpoch { known } => {
-                let than = if batch.control && terms.transaction_version >= 2 { "<=" } else { "<" };
-                let version = terms.transaction_version;
+            ProducerError::StaleEpoch { known } => {
+                let comparison = if batch.control && params.transaction_version >= 2 { "<=" } else { "<" };
+                let version = params.transaction_version;
                 AppendError::InvalidProducerEpoch {
                     message: alloc::format!(
-                        "Epoch of producer {id} at offset {offset} in {log} is {epoch}, which is {than} the last seen epoch {known} (TV{version})"
+                        "Epoch of producer {id} at offset {offset} in {log} is {epoch}, which is {comparison} the last seen epoch {known} (TV{version})"
                     ),
                 }
             }
-            Refused::OutOfOrder { last } => out_of_order(alloc::format!(
+            ProducerError::OutOfOrder { last } => out_of_order(alloc::format!(
                 "Out of order sequence number for producer {id} at offset {offset} in partition {log}: {first_sequence} (incoming seq. number), {last} (current end sequence number)"
             )),
-            Refused::NewEpochNotAtZero { known } => out_of_order(alloc::format!(
+            ProducerError::NewEpochNotAtZero { known } => out_of_order(alloc::format!(
                 "Invalid sequence number for new epoch of producer {id} at offset {offset} in partition {log}: {epoch} (request epoch), {first_sequence} (seq. number), {known} (current producer epoch)"
             )),
-            Refused::UnknownNotAtZero => out_of_order(alloc::format!(
+            ProducerError::UnknownProducerNotAtZero => out_of_order(alloc::format!(
                 "Invalid sequence number for producer {id} at offset {offset} in partition {log}: {first_sequence} (incoming seq. number). Expected sequence 0 for transactions v2 idempotent producer with no existing state."
             )),
-            Refused::Overtaken { lowest } => out_of_order(alloc::format!(
+            ProducerError::EarlierBatchPending { lowest } => out_of_order(alloc::format!(
                 "Out of order sequence number for producer {id} at offset {offset} in partition {log}: {first_sequence} (incoming seq. number), {lowest} (earliest seen sequence)"
             )),
-            Refused::Unverified => AppendError::InvalidTxnState {
+            ProducerError::Unverified => AppendError::InvalidTxnState {
                 message: "Record was not part of an ongoing transaction".into(),
             },
-            Refused::NotTransactional => AppendError::InvalidTxnState {
+            ProducerError::NotTransactional => AppendError::InvalidTxnState {
                 message: alloc::format!(
                     "Expected transactional write from producer {id} at offset {offset} in partition {log}"
                 ),
             },
-            Refused::StaleCoordinator { known } => {
+            ProducerError::StaleCoordinator { known } => {
                 let epoch = batch.marker.map_or(-1, |marker| marker.coordinator_epoch);
                 AppendError::CoordinatorFenced {
                     message: alloc::format!(
@@ -190,7 +194,7 @@ impl Log {
     }
 
     /// Returns the result of the original append for a duplicate batch.
-    fn appended_before(&self, duplicate: Duplicate) -> AppendInfo {
+    fn duplicate_append_info(&self, duplicate: Duplicate) -> AppendInfo {
         let log_append_time = match self.config.timestamp_type {
             TimestampType::LogAppendTime => duplicate.timestamp,
             TimestampType::CreateTime => -1,
@@ -200,7 +204,7 @@ impl Log {
             last_offset: duplicate.last_offset,
             max_timestamp: duplicate.timestamp,
             log_append_time,
-            ..self.nothing_appended()
+            ..self.empty_append_info()
         }
     }
 
@@ -209,7 +213,7 @@ impl Log {
         header: &BatchHeader,
         leader_epoch: i32,
         origin: Origin,
-        second: bool,
+        has_previous: bool,
     ) -> Result<(), AppendError> {
         match origin {
             Origin::Client if header.base_offset != 0 => {
@@ -219,7 +223,7 @@ impl Log {
                     header.base_offset
                 )));
             }
-            Origin::Client if second => {
+            Origin::Client if has_previous => {
                 return Err(invalid("Compressed outer record has more than one batch".into()));
             }
             Origin::RaftLeader if header.partition_leader_epoch != leader_epoch => {
@@ -244,7 +248,7 @@ impl Log {
     /// append can only be too large if segments are smaller than a fetch (`internal.segment.bytes`): delete
     /// horizons make each marker in a cleaned segment three bytes longer, which can push the segment over the
     /// limit. Here the follower accepts the leader's data unchanged.
-    fn check_fits(&self, metas: &[BatchMeta]) -> Result<(), AppendError> {
+    fn check_fits_segment(&self, metas: &[BatchMeta]) -> Result<(), AppendError> {
         let size: usize = metas.iter().map(|b| b.size as usize).sum();
         let limit = self.config.segment_bytes as usize;
         if size > limit {
@@ -271,39 +275,39 @@ impl Log {
         records: &Rope,
         leader_epoch: i32,
     ) -> Result<AppendInfo, AppendError> {
-        if let Some(header) = BatchHeader::of_only(records)
+        if let Some(header) = BatchHeader::parse_single(records)
             && header.partition_leader_epoch <= leader_epoch
         {
-            let meta = self.check_copied(&header, records, self.next_offset, codecs)?;
+            let meta = self.check_follower_batch(&header, records, self.next_offset, codecs)?;
             return self.write(now, disk, codecs, records.pieces(), &[meta], -1);
         }
         let (mut metas, mut bytes) = (BatchMetas::new(), 0);
         for batch in Batches::new(records) {
-            let batch = batch.map_err(|error| self.unreadable(error))?;
+            let batch = batch.map_err(|error| self.framing_error(error))?;
             if batch.header.partition_leader_epoch > leader_epoch {
                 break;
             }
             let next = metas.last().map_or(self.next_offset, |last| last.last_offset + 1);
-            metas.push(self.check_copied(&batch.header, &batch.bytes, next, codecs)?);
+            metas.push(self.check_follower_batch(&batch.header, &batch.bytes, next, codecs)?);
             bytes += batch.bytes.len();
         }
         if bytes == records.len() {
             return self.write(now, disk, codecs, records.pieces(), &metas, -1);
         }
-        let whole = records.slice(0, bytes);
-        self.write(now, disk, codecs, whole.pieces(), &metas, -1)
+        let complete = records.slice(0, bytes);
+        self.write(now, disk, codecs, complete.pieces(), &metas, -1)
     }
 
     /// Validates a batch from the leader. Its base offset must be at least `next`.
     #[inline(always)]
-    fn check_copied(
+    fn check_follower_batch(
         &self,
         header: &BatchHeader,
         batch: &Rope,
         next: i64,
         codecs: &dyn Codecs,
     ) -> Result<BatchMeta, AppendError> {
-        header.check_crc(batch, codecs).map_err(|_| self.corrupt(header))?;
+        header.check_crc(batch, codecs).map_err(|_| self.crc_error(header))?;
         let mut meta = BatchMeta::from(header);
         if header.is_control() {
             meta.producer = ProducerBatch::read(header, batch);
@@ -320,7 +324,7 @@ impl Log {
 
     #[cold]
     #[inline(never)]
-    fn corrupt(&self, header: &BatchHeader) -> AppendError {
+    fn crc_error(&self, header: &BatchHeader) -> AppendError {
         let message = alloc::format!(
             "Record is corrupt (stored crc = {}) in topic partition {}.",
             header.crc,
@@ -332,7 +336,7 @@ impl Log {
     /// Converts a framing error. Kafka treats old formats as invalid records and everything else as corrupt.
     #[cold]
     #[inline(never)]
-    fn unreadable(&self, error: BatchError) -> AppendError {
+    fn framing_error(&self, error: BatchError) -> AppendError {
         let message = alloc::format!("{error} in topic partition {}.", self.name());
         match error {
             BatchError::OldMagic(_) => invalid(message),
@@ -369,7 +373,7 @@ impl Log {
         log_append_time: i64,
     ) -> Result<AppendInfo, AppendError> {
         let (Some(first), Some(last)) = (metas.first(), metas.last()) else {
-            return Ok(self.nothing_appended());
+            return Ok(self.empty_append_info());
         };
         let (mut bytes, mut max_timestamp) = (0, i64::MIN);
         for meta in metas {
@@ -391,12 +395,13 @@ impl Log {
         }
         for meta in metas {
             if let Some(producer) = &meta.producer
-                && let Some(completed) = self.producers.appended(producer, meta.base_offset, meta.last_offset)
+                && let Some(completed) =
+                    self.producers.on_append(producer, meta.base_offset, meta.last_offset)
             {
                 self.index_aborted(disk, &completed).map_err(AppendError::Disk)?;
             }
         }
-        self.producers.covered = last.last_offset + 1;
+        self.producers.end_offset = last.last_offset + 1;
         let marks = match metas {
             [one] => BatchMarks::from_buf([one.mark()]),
             _ => metas.iter().map(BatchMeta::mark).collect(),
@@ -430,12 +435,12 @@ impl Log {
         }
         let CompletedTxn { producer_id, first_offset, last_offset, last_stable_offset, .. } = *completed;
         let txn = AbortedTxn { producer_id, first_offset, last_offset, last_stable_offset };
-        let at = self.segment_of(last_offset);
-        let segment = &mut self.segments[at];
+        let index = self.segment_of(last_offset);
+        let segment = &mut self.segments[index];
         segment.txns.append(disk, &self.dir, segment.base, txn)
     }
 
-    fn nothing_appended(&self) -> AppendInfo {
+    fn empty_append_info(&self) -> AppendInfo {
         AppendInfo {
             base_offset: self.next_offset,
             last_offset: self.next_offset - 1,
@@ -464,8 +469,8 @@ impl Log {
         }
         // Compaction on the leader leaves gaps in a follower's appends. Segments stay contiguous anyway, so
         // that recovery can detect a missing segment. Kafka starts the new segment after the gap.
-        let joins = params.last_offset - self.next_offset <= i64::from(i32::MAX);
-        let base = if joins { self.next_offset } else { first_offset };
+        let contiguous = params.last_offset - self.next_offset <= i64::from(i32::MAX);
+        let base = if contiguous { self.next_offset } else { first_offset };
         self.roll(now, disk, codecs, base).map_err(|error| match error {
             LogError::Disk { error, .. } => AppendError::Disk(error),
             LogError::Malformed { .. } => AppendError::Disk(crate::disk::DiskError::Io),
@@ -486,19 +491,24 @@ impl Log {
         let base = base.max(self.next_offset);
         if self.active().base == base {
             // The segment is empty and only its indexes are full, so reuse it.
-            assert_eq!(self.active().size, 0, "{}: rolled to the base offset of a non-empty segment", self.dir);
+            assert_eq!(
+                self.active().size,
+                0,
+                "{}: rolled to the base offset of a non-empty segment",
+                self.dir
+            );
             let path = super::segment::path(&self.dir, base, "index");
-            return self.active_mut().clear_indexes(disk).map_err(at(&path));
+            return self.active_mut().clear_indexes(disk).map_err(disk_error_at(&path));
         }
         let path = super::segment::path(&self.dir, self.active().base, "timeindex");
-        self.active_mut().become_inactive(disk).map_err(at(&path))?;
+        self.active_mut().become_inactive(disk).map_err(disk_error_at(&path))?;
         // Remove files that a crash may have left under this name. They are not part of the open log.
         for ext in ["log", "index", "timeindex", "txnindex"] {
             super::remove_if_exists(disk, &super::segment::path(&self.dir, base, ext))?;
         }
         self.segments.push(Segment::open(disk, &self.dir, base, &self.config, now)?);
         self.flusher.names_dirty = true;
-        self.producers.covered = self.producers.covered.max(base);
+        self.producers.end_offset = self.producers.end_offset.max(base);
         self.take_producer_snapshot(disk, codecs);
         let old = self.segments.len() - 1;
         self.flush_up_to(now, disk, base.min(self.next_offset), old);

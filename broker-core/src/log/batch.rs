@@ -27,7 +27,7 @@ impl From<&BatchHeader> for BatchMeta {
             leader_epoch: header.partition_leader_epoch,
             max_timestamp: header.max_timestamp,
             crc: header.crc,
-            producer: ProducerBatch::of(header),
+            producer: ProducerBatch::from_header(header),
         }
     }
 }

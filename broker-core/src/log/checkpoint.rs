@@ -63,9 +63,9 @@ fn entries(bytes: &[u8]) -> Result<Vec<&str>, CheckpointError> {
     if entries.len() == count { Ok(entries) } else { Err(CheckpointError::Malformed) }
 }
 
-fn text(count: usize, mut each: impl FnMut(&mut String)) -> String {
+fn text(count: usize, mut write_entries: impl FnMut(&mut String)) -> String {
     let mut text = alloc::format!("0\n{count}\n");
-    each(&mut text);
+    write_entries(&mut text);
     text
 }
 
@@ -83,7 +83,8 @@ pub fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, CheckpointError> {
 pub fn epochs_text(epochs: &[EpochEntry]) -> String {
     text(epochs.len(), |text| {
         for entry in epochs {
-            writeln!(text, "{} {}", entry.epoch, entry.start_offset).expect("writing to a String cannot fail");
+            writeln!(text, "{} {}", entry.epoch, entry.start_offset)
+                .expect("writing to a String cannot fail");
         }
     })
 }
@@ -94,10 +95,10 @@ pub type Offsets = SortedMap<(String, i32), i64>;
 /// Parses an offset checkpoint file.
 pub fn parse_offsets(bytes: &[u8]) -> Result<Offsets, CheckpointError> {
     let parse = |line: &str| {
-        let mut words = line.split_whitespace();
+        let mut fields = line.split_whitespace();
         let (topic, partition, offset) =
-            (words.next()?, words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        words.next().is_none().then(|| ((String::from(topic), partition), offset))
+            (fields.next()?, fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        fields.next().is_none().then(|| ((String::from(topic), partition), offset))
     };
     entries(bytes)?.into_iter().map(|line| parse(line).ok_or(CheckpointError::Malformed)).collect()
 }
@@ -170,13 +171,13 @@ mod tests {
     use alloc::vec;
 
     #[test]
-    fn epochs_round_trip_as_kafka_writes_them() {
+    fn epoch_checkpoint_round_trips_in_kafka_format() {
         let golden = b"0\n2\n2 3\n5 224\n";
         let entries = parse_epochs(golden).unwrap();
         assert_eq!(entries[1], EpochEntry { epoch: 5, start_offset: 224 });
         assert_eq!(epochs_text(&entries).as_bytes(), golden);
         assert_eq!(parse_epochs(b"").unwrap(), vec![]);
-        for (bad, why) in [
+        for (bad, case) in [
             (&b"1\n0\n"[..], CheckpointError::Version),
             (b"0\n", CheckpointError::Malformed),
             (b"0\n2\n1 2\n", CheckpointError::Malformed),
@@ -184,12 +185,12 @@ mod tests {
             (b"0\n1\n-1 5\n", CheckpointError::Malformed),
             (b"0\n1\n\xff 5\n", CheckpointError::Encoding),
         ] {
-            assert_eq!(parse_epochs(bad), Err(why));
+            assert_eq!(parse_epochs(bad), Err(case));
         }
     }
 
     #[test]
-    fn offsets_round_trip_as_kafka_writes_them() {
+    fn offset_checkpoint_round_trips_in_kafka_format() {
         let golden = b"0\n2\n__consumer_offsets 11 1680\npurchases 0 672\n";
         let offsets = parse_offsets(golden).unwrap();
         assert_eq!(offsets[&("purchases".to_string(), 0)], 672);
@@ -200,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn metadata_files() {
+    fn metadata_files_match_kafka_format() {
         let golden = b"version: 0\ntopic_id: A4KVwXePTNqMm_FxtPoFyw";
         let id = parse_partition_metadata(golden).unwrap();
         assert_eq!(partition_metadata_text(id).as_bytes(), golden);
@@ -210,8 +211,8 @@ mod tests {
         assert_eq!(parse_clean_shutdown(clean_shutdown_text(-1).as_bytes()), Some(-1));
         assert_eq!(parse_clean_shutdown(b""), None);
 
-        let kafkas = b"#\n#Fri Nov 20 21:24:03 UTC 2026\nnode.id=1\ndirectory.id=wsvgy2wu-yYpHLVo713HPQ\nversion=1\ncluster.id=a\\=b\n";
-        let properties = wire::properties::load(kafkas).unwrap();
+        let from_kafka = b"#\n#Fri Nov 20 21:24:03 UTC 2026\nnode.id=1\ndirectory.id=wsvgy2wu-yYpHLVo713HPQ\nversion=1\ncluster.id=a\\=b\n";
+        let properties = wire::properties::load(from_kafka).unwrap();
         assert_eq!(properties["node.id"], "1");
         assert_eq!(properties["cluster.id"], "a=b");
         let directory = Uuid::parse(&properties["directory.id"]).unwrap();

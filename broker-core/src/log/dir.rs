@@ -11,7 +11,7 @@ use bytes::Bytes;
 use wire::Uuid;
 use wire::sorted::SortedMap;
 
-use super::segment::at;
+use super::segment::disk_error_at;
 use super::{Compaction, LoadState, LogError, checkpoint, remove_if_exists};
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::mutant::{Mutant, Mutants};
@@ -56,7 +56,7 @@ pub struct LogDir {
     pub clean_broker_epoch: Option<i64>,
     /// Sync that makes the marker's removal durable. Until it completes, a power loss may restore the marker,
     /// and unsynced data would then be trusted.
-    pub mark_removed: Option<Ticket>,
+    pub marker_removal: Option<Ticket>,
     recovery_points: checkpoint::Offsets,
     high_watermarks: checkpoint::Offsets,
     log_starts: checkpoint::Offsets,
@@ -107,20 +107,21 @@ fn capped_name(topic: &str, partition: &str, unique: Uuid, kind: &str) -> String
     let hex: String = unique.0.iter().map(|byte| alloc::format!("{byte:02x}")).collect();
     let suffix = alloc::format!("-{partition}.{hex}-{kind}");
     // A directory found on disk may have any name, including a non-ASCII one.
-    let room = MAX_NAME_BYTES.saturating_sub(suffix.len());
-    let prefix = (0..=room).rev().find_map(|end| topic.get(..end)).unwrap_or_default();
+    let max_len = MAX_NAME_BYTES.saturating_sub(suffix.len());
+    let prefix = (0..=max_len).rev().find_map(|end| topic.get(..end)).unwrap_or_default();
     alloc::format!("{prefix}{suffix}")
 }
 
 fn read_meta(path: &str, disk: &mut dyn Disk) -> Result<SortedMap<String, String>, LogError> {
     let path = alloc::format!("{path}/{}", checkpoint::META_PROPERTIES);
     let Some(bytes) = read_optional(disk, &path)? else { return Ok(SortedMap::new()) };
-    wire::properties::load(&bytes).map_err(|why| LogError::Malformed { path, why: why.to_string() })
+    wire::properties::load(&bytes)
+        .map_err(|parse_error| LogError::Malformed { path, reason: parse_error.to_string() })
 }
 
 impl LogDir {
     /// Reads only `meta.properties`, without modifying the directory.
-    pub fn look(path: &str, disk: &mut dyn Disk) -> Result<LogDir, LogError> {
+    pub fn inspect(path: &str, disk: &mut dyn Disk) -> Result<LogDir, LogError> {
         Ok(LogDir { path: path.to_string(), meta: read_meta(path, disk)?, ..LogDir::default() })
     }
 
@@ -131,9 +132,9 @@ impl LogDir {
 
     /// Like [`LogDir::open`], with mutants enabled.
     pub fn open_with(path: &str, disk: &mut dyn Disk, mutants: Mutants) -> Result<LogDir, LogError> {
-        disk.mkdir(path).map_err(at(path))?;
+        disk.mkdir(path).map_err(disk_error_at(path))?;
         let file = |name: &str| alloc::format!("{path}/{name}");
-        let mark = read_optional(disk, &file(checkpoint::CLEAN_SHUTDOWN))?;
+        let marker = read_optional(disk, &file(checkpoint::CLEAN_SHUTDOWN))?;
         if !mutants.has(Mutant::CleanMarkKept) {
             remove_if_exists(disk, &file(checkpoint::CLEAN_SHUTDOWN))?;
         }
@@ -142,7 +143,7 @@ impl LogDir {
         let mut offsets = |name: &'static str| -> Result<checkpoint::Offsets, LogError> {
             let bytes = read_optional(disk, &file(name))?.unwrap_or_default();
             Ok(checkpoint::parse_offsets(&bytes)
-                .inspect_err(|why| damaged.push((name, *why)))
+                .inspect_err(|parse_error| damaged.push((name, *parse_error)))
                 .unwrap_or_default())
         };
         let recovery_points = offsets(checkpoint::RECOVERY_POINTS)?;
@@ -157,15 +158,15 @@ impl LogDir {
             damaged,
             path: path.to_string(),
             meta,
-            clean: mark.is_some(),
-            mark_removed: mark.is_some().then(|| disk.sync_dir(path)),
-            clean_broker_epoch: mark.and_then(|bytes| checkpoint::parse_clean_shutdown(&bytes)),
+            clean: marker.is_some(),
+            marker_removal: marker.is_some().then(|| disk.sync_dir(path)),
+            clean_broker_epoch: marker.and_then(|bytes| checkpoint::parse_clean_shutdown(&bytes)),
         })
     }
 
     /// Returns the sorted names of partition directories, excluding `__cluster_metadata-0`.
     pub fn names(&self, disk: &mut dyn Disk) -> Result<Vec<String>, LogError> {
-        let mut names = disk.list(&self.path).map_err(at(&self.path))?;
+        let mut names = disk.list(&self.path).map_err(disk_error_at(&self.path))?;
         names.retain(|name| parse_name(name).is_some_and(|(topic, ..)| topic != "__cluster_metadata"));
         Ok(names)
     }
@@ -181,7 +182,7 @@ impl LogDir {
                 Ok(_) => {}
                 // The name may belong to a regular file.
                 Err(DiskError::NotFound) => continue,
-                Err(error) => return Err(at(&path)(error)),
+                Err(error) => return Err(disk_error_at(&path)(error)),
             }
             let file = alloc::format!("{path}/{}", checkpoint::PARTITION_METADATA);
             let parsed =
@@ -189,7 +190,9 @@ impl LogDir {
             let topic_id = match parsed.transpose() {
                 Ok(topic_id) => topic_id,
                 Err(_) if matches!(kind, PartitionDirKind::Deleted | PartitionDirKind::Stray) => None,
-                Err(why) => return Err(LogError::Malformed { path: file, why: why.into() }),
+                Err(parse_error) => {
+                    return Err(LogError::Malformed { path: file, reason: parse_error.into() });
+                }
             };
             found.push(PartitionDir { topic: topic.to_string(), path, partition, topic_id, kind });
         }
@@ -226,9 +229,9 @@ impl LogDir {
 
     /// Returns a warning for each checkpoint that could not be parsed.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.damaged
-            .iter()
-            .map(|(name, why)| alloc::format!("{}/{name} is damaged and is ignored: {why}", self.path))
+        self.damaged.iter().map(|(name, parse_error)| {
+            alloc::format!("{}/{name} is damaged and is ignored: {parse_error}", self.path)
+        })
     }
 
     /// The cluster's id in `meta.properties`.
@@ -318,7 +321,7 @@ fn read_optional(disk: &mut dyn Disk, path: &str) -> Result<Option<Bytes>, LogEr
     match disk.read_file(path) {
         Ok(bytes) => Ok(Some(bytes)),
         Err(DiskError::NotFound) => Ok(None),
-        Err(error) => Err(at(path)(error)),
+        Err(error) => Err(disk_error_at(path)(error)),
     }
 }
 
@@ -328,7 +331,7 @@ mod tests {
     use crate::testing::{MemDisk, Unsynced};
 
     #[test]
-    fn names_of_directories() {
+    fn partition_directory_names_parse_and_format() {
         let unique = Uuid([0xab; 16]);
         let deleted = delete_name("a.b-c-7", unique);
         assert_eq!(deleted, alloc::format!("a.b-c-7.{}-delete", "ab".repeat(16)));
@@ -349,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mark_is_taken_and_the_checkpoints_come_back() {
+    fn open_removes_clean_shutdown_marker_and_reads_checkpoints() {
         let mut disk = MemDisk::new();
         let mut dir = LogDir::open("data", &mut disk).unwrap();
         assert!(!dir.clean && dir.meta.is_empty());

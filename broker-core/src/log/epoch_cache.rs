@@ -49,7 +49,7 @@ impl EpochCache {
             self.entries.pop();
         }
         self.entries.push(EpochEntry { epoch, start_offset });
-        self.check();
+        self.check_invariants();
         true
     }
 
@@ -83,14 +83,14 @@ impl EpochCache {
     /// Moves the start of the epoch at `start_offset` to that offset and removes older epochs. Returns true
     /// if the cache changed.
     pub fn truncate_from_start(&mut self, start_offset: i64) -> bool {
-        let gone = self.entries.partition_point(|entry| entry.start_offset <= start_offset);
-        let Some(last_gone) = gone.checked_sub(1) else { return false };
-        if last_gone == 0 && self.entries[0].start_offset == start_offset {
+        let removed = self.entries.partition_point(|entry| entry.start_offset <= start_offset);
+        let Some(last_removed) = removed.checked_sub(1) else { return false };
+        if last_removed == 0 && self.entries[0].start_offset == start_offset {
             return false;
         }
-        self.entries[last_gone].start_offset = start_offset;
-        self.entries.drain(..last_gone);
-        self.check();
+        self.entries[last_removed].start_offset = start_offset;
+        self.entries.drain(..last_removed);
+        self.check_invariants();
         true
     }
 
@@ -130,11 +130,15 @@ impl EpochCache {
         Some(self.entries[after.checked_sub(1)?].epoch)
     }
 
-    fn check(&self) {
+    fn check_invariants(&self) {
         let ascending = |pair: &[EpochEntry]| {
             pair[0].epoch < pair[1].epoch && pair[0].start_offset < pair[1].start_offset
         };
-        assert!(self.entries.windows(2).all(ascending), "epoch entries are not strictly increasing: {:?}", self.entries);
+        assert!(
+            self.entries.windows(2).all(ascending),
+            "epoch entries are not strictly increasing: {:?}",
+            self.entries
+        );
     }
 }
 
@@ -154,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn assign_drops_what_contradicts_it() {
+    fn assign_removes_conflicting_entries() {
         let before = [(0, 0), (2, 10), (5, 20)];
         for (epoch, start, after, changed) in [
             (6, 30, vec![(0, 0), (2, 10), (5, 20), (6, 30)], true),
@@ -174,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_on_the_medium_overrule_the_checkpoint() {
+    fn batches_on_disk_override_the_checkpoint() {
         let before = [(0, 0), (2, 10), (5, 20)];
         for (epoch, base, after) in [
             (2, 15, vec![(0, 0), (2, 10), (5, 20)]),
@@ -194,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn truncation_from_both_ends() {
+    fn truncates_from_start_and_end() {
         let before = [(0, 0), (2, 10), (5, 20)];
         for (end, after) in [
             (21, vec![(0, 0), (2, 10), (5, 20)]),
@@ -222,9 +226,9 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_an_epoch() {
+    fn end_offset_for_epoch() {
         let cache = cache(&[(2, 10), (5, 20), (7, 30)]);
-        for (epoch, want) in [
+        for (epoch, expected) in [
             (-1, (-1, -1)),
             (0, (0, 10)),
             (2, (2, 20)),
@@ -235,11 +239,11 @@ mod tests {
             (8, (-1, -1)),
         ] {
             let end = cache.end_offset_for(epoch, 42);
-            assert_eq!((end.epoch, end.offset), want, "epoch {epoch}");
+            assert_eq!((end.epoch, end.offset), expected, "epoch {epoch}");
         }
         assert_eq!(EpochCache::default().end_offset_for(0, 5).epoch, -1);
-        for (offset, want) in [(9, None), (10, Some(2)), (19, Some(2)), (20, Some(5)), (99, Some(7))] {
-            assert_eq!(cache.epoch_for_offset(offset), want);
+        for (offset, expected) in [(9, None), (10, Some(2)), (19, Some(2)), (20, Some(5)), (99, Some(7))] {
+            assert_eq!(cache.epoch_for_offset(offset), expected);
         }
     }
 }

@@ -12,16 +12,10 @@ use crate::disk::DiskError;
 pub enum LogError {
     /// A file could not be read or written.
     #[error("{path}: {error}")]
-    Disk {
-        path: String,
-        error: DiskError,
-    },
+    Disk { path: String, error: DiskError },
     /// A file exists but has invalid content.
-    #[error("{path}: {why}")]
-    Malformed {
-        path: String,
-        why: String,
-    },
+    #[error("{path}: {reason}")]
+    Malformed { path: String, reason: String },
 }
 
 /// A rejected record and the reason: `RecordErrors` of a produce response.
@@ -52,14 +46,10 @@ pub enum AppendError {
     },
     /// CORRUPT_MESSAGE: the CRC or the framing is wrong.
     #[error("{message}")]
-    Corrupt {
-        message: String,
-    },
+    Corrupt { message: String },
     /// UNSUPPORTED_COMPRESSION_TYPE: this build lacks the codec.
     #[error("{message}")]
-    UnsupportedCompression {
-        message: String,
-    },
+    UnsupportedCompression { message: String },
     /// MESSAGE_TOO_LARGE: a batch exceeds `max.message.bytes`.
     #[error(
         "The record batch size in the append to {log} is {size} bytes which exceeds the maximum configured value of {limit}."
@@ -85,25 +75,17 @@ pub enum AppendError {
     },
     /// OUT_OF_ORDER_SEQUENCE_NUMBER: a producer's batch does not continue its last one.
     #[error("{message}")]
-    OutOfOrderSequence {
-        message: String,
-    },
+    OutOfOrderSequence { message: String },
     /// INVALID_PRODUCER_EPOCH: the producer was fenced by a newer epoch.
     #[error("{message}")]
-    InvalidProducerEpoch {
-        message: String,
-    },
+    InvalidProducerEpoch { message: String },
     /// INVALID_TXN_STATE: the batch's transaction is not known to the coordinator, or the batch is
     /// non-transactional while its producer has an open transaction.
     #[error("{message}")]
-    InvalidTxnState {
-        message: String,
-    },
+    InvalidTxnState { message: String },
     /// TRANSACTION_COORDINATOR_FENCED: the marker has a stale coordinator epoch.
     #[error("{message}")]
-    CoordinatorFenced {
-        message: String,
-    },
+    CoordinatorFenced { message: String },
     /// A follower received offsets that do not continue its log.
     #[error("offsets in the append to {log} begin at {first_offset}, the log end offset is {log_end_offset}")]
     UnexpectedOffset {
@@ -152,11 +134,7 @@ impl AppendError {
 pub enum ReadError {
     /// OFFSET_OUT_OF_RANGE.
     #[error("offset {offset} is outside of the log from {log_start_offset} to {log_end_offset}")]
-    OffsetOutOfRange {
-        offset: i64,
-        log_start_offset: i64,
-        log_end_offset: i64,
-    },
+    OffsetOutOfRange { offset: i64, log_start_offset: i64, log_end_offset: i64 },
     /// KAFKA_STORAGE_ERROR: the disk failed; the log directory goes offline.
     #[error("{0}")]
     Disk(DiskError),

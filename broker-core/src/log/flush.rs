@@ -3,9 +3,9 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 
-use super::{Log, Synced};
+use super::{Log, SyncOutcome};
 use crate::disk::{Disk, DiskError, Ticket};
 
 /// One flush. Once its syncs and those of all earlier flushes have completed, the log is durable up to
@@ -19,7 +19,7 @@ struct Flush {
 /// The pending syncs of one log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flusher {
-    under_way: VecDeque<Flush>,
+    pending: VecDeque<Flush>,
     /// Writes of the leader epoch checkpoint after an epoch was assigned.
     epochs: SmallVec<[Ticket; 2]>,
     /// Syncs that do not advance the recovery point but may still fail.
@@ -40,12 +40,12 @@ impl Flusher {
         Flusher { dir_dirty: dir_created, names_dirty, last_flush: now, ..Flusher::default() }
     }
 
-    pub fn epoch(&mut self, ticket: Ticket) {
+    pub fn track_epoch_sync(&mut self, ticket: Ticket) {
         self.issued.push(ticket);
         self.epochs.push(ticket);
     }
 
-    pub fn other(&mut self, ticket: Ticket) {
+    pub fn track_sync(&mut self, ticket: Ticket) {
         self.issued.push(ticket);
         self.others.push(ticket);
     }
@@ -54,8 +54,8 @@ impl Flusher {
         self.epochs.is_empty()
     }
 
-    pub fn idle(&self) -> bool {
-        self.under_way.is_empty() && self.epochs.is_empty() && self.others.is_empty()
+    pub fn is_idle(&self) -> bool {
+        self.pending.is_empty() && self.epochs.is_empty() && self.others.is_empty()
     }
 
     pub fn take_issued(&mut self) -> Vec<Ticket> {
@@ -64,21 +64,26 @@ impl Flusher {
 
     /// Caps pending flushes at `end`. A flush that started before a truncation does not cover records
     /// appended after it.
-    pub fn truncated(&mut self, end: i64) {
-        for flush in &mut self.under_way {
+    pub fn on_truncate(&mut self, end: i64) {
+        for flush in &mut self.pending {
             flush.up_to = flush.up_to.min(end);
         }
     }
 
     /// Returns the end offset of the last pending flush.
-    fn covered(&self) -> Option<i64> {
-        self.under_way.back().map(|flush| flush.up_to)
+    fn pending_end(&self) -> Option<i64> {
+        self.pending.back().map(|flush| flush.up_to)
     }
 
-    fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>, recovery_point: &mut i64) -> Synced {
-        let mut mine = false;
-        let mut remove = |list: &mut dyn FnMut(Ticket) -> bool| mine |= list(ticket);
-        remove(&mut |t| take(&mut self.epochs, t));
+    fn on_synced(
+        &mut self,
+        ticket: Ticket,
+        result: Result<(), DiskError>,
+        recovery_point: &mut i64,
+    ) -> SyncOutcome {
+        let mut known = false;
+        let mut remove = |list: &mut dyn FnMut(Ticket) -> bool| known |= list(ticket);
+        remove(&mut |t| remove_ticket(&mut self.epochs, t));
         remove(&mut |t| match self.others.iter().position(|&other| other == t) {
             Some(i) => {
                 self.others.swap_remove(i);
@@ -86,37 +91,37 @@ impl Flusher {
             }
             None => false,
         });
-        for flush in &mut self.under_way {
-            remove(&mut |t| take(&mut flush.tickets, t));
+        for flush in &mut self.pending {
+            remove(&mut |t| remove_ticket(&mut flush.tickets, t));
         }
-        if !mine {
-            return Synced::NotMine;
+        if !known {
+            return SyncOutcome::UnknownTicket;
         }
         if let Err(error) = result {
             // The page cache and the disk now differ permanently, so the recovery point must not advance
             // again.
             self.failed = true;
-            return Synced::Failed(error);
+            return SyncOutcome::Failed(error);
         }
-        if self.settle(recovery_point) {
-            Synced::Flushed { recovery_point: *recovery_point }
+        if self.advance_recovery_point(recovery_point) {
+            SyncOutcome::Flushed { recovery_point: *recovery_point }
         } else {
-            Synced::Waiting
+            SyncOutcome::Waiting
         }
     }
 
     /// Removes completed flushes, oldest first. Returns true if the recovery point advanced.
-    fn settle(&mut self, recovery_point: &mut i64) -> bool {
+    fn advance_recovery_point(&mut self, recovery_point: &mut i64) -> bool {
         let before = *recovery_point;
-        while !self.failed && self.under_way.front().is_some_and(|first| first.tickets.is_empty()) {
-            let flush = self.under_way.pop_front().expect("the loop condition checked that a flush is pending");
+        while !self.failed && self.pending.front().is_some_and(|first| first.tickets.is_empty()) {
+            let flush = self.pending.pop_front().expect("the loop condition checked that a flush is pending");
             *recovery_point = before.max(flush.up_to);
         }
         *recovery_point > before
     }
 }
 
-fn take<const N: usize>(list: &mut SmallVec<[Ticket; N]>, ticket: Ticket) -> bool {
+fn remove_ticket<const N: usize>(list: &mut SmallVec<[Ticket; N]>, ticket: Ticket) -> bool {
     match list.iter().position(|&t| t == ticket) {
         Some(i) => {
             list.swap_remove(i);
@@ -135,7 +140,7 @@ impl Log {
     /// Syncs the first `segments` segments, which hold everything below `up_to`.
     pub(super) fn flush_up_to(&mut self, now: Now, disk: &mut dyn Disk, up_to: i64, segments: usize) {
         self.flusher.last_flush = now.mono;
-        if up_to <= self.recovery_point || self.flusher.covered().is_some_and(|end| end >= up_to) {
+        if up_to <= self.recovery_point || self.flusher.pending_end().is_some_and(|end| end >= up_to) {
             return;
         }
         self.sync_segments(disk, up_to, segments);
@@ -160,15 +165,15 @@ impl Log {
         if core::mem::take(dir_dirty) {
             issue(disk.sync_dir(self.dir.rsplit_once('/').map_or("", |(parent, _)| parent)));
         }
-        self.flusher.under_way.push_back(flush);
+        self.flusher.pending.push_back(flush);
         // If nothing was dirty, this flush only has to wait for earlier ones.
-        self.flusher.settle(&mut self.recovery_point);
+        self.flusher.advance_recovery_point(&mut self.recovery_point);
     }
 
     /// Returns true if `flush.messages` or `flush.ms` requires a flush now. Kafka checks `flush.ms` only
     /// every `log.flush.scheduler.interval.ms`.
     pub fn flush_needed(&self, now: Now) -> bool {
-        let unflushed = self.next_offset - self.recovery_point.max(self.flusher.covered().unwrap_or(0));
+        let unflushed = self.next_offset - self.recovery_point.max(self.flusher.pending_end().unwrap_or(0));
         if unflushed <= 0 {
             return false;
         }
@@ -179,7 +184,7 @@ impl Log {
 
     /// Returns true if a pending flush covers all offsets below `offset`.
     pub fn flush_covers(&self, offset: i64) -> bool {
-        self.flusher.covered().is_some_and(|end| end >= offset)
+        self.flusher.pending_end().is_some_and(|end| end >= offset)
     }
 
     /// Returns the tickets of the syncs started since the last call.
@@ -193,15 +198,15 @@ impl Log {
     }
 
     /// Handles the completion of a ticket from [`Log::take_tickets`].
-    pub fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) -> Synced {
-        if let Some(cleaning) = &mut self.cleaning {
-            cleaning.synced(ticket);
+    pub fn on_synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) -> SyncOutcome {
+        if let Some(cleaning) = &mut self.cleaner_pass {
+            cleaning.on_synced(ticket);
         }
-        self.flusher.synced(ticket, result, &mut self.recovery_point)
+        self.flusher.on_synced(ticket, result, &mut self.recovery_point)
     }
 
     /// Returns true if a sync of the log or its epoch checkpoint is pending.
-    pub fn flushing(&self) -> bool {
-        !self.flusher.idle()
+    pub fn is_flushing(&self) -> bool {
+        !self.flusher.is_idle()
     }
 }

@@ -26,18 +26,18 @@ pub(super) struct TimeEntry {
 
 /// A file of fixed-size entries.
 #[derive(Clone, Debug)]
-struct Table<const SIZE: usize> {
+struct IndexFile<const SIZE: usize> {
     file: FileId,
     entries: u32,
     /// True if modified since the last sync started.
     dirty: bool,
 }
 
-impl<const SIZE: usize> Table<SIZE> {
-    fn open(disk: &mut dyn Disk, path: &str) -> Result<Table<SIZE>, DiskError> {
+impl<const SIZE: usize> IndexFile<SIZE> {
+    fn open(disk: &mut dyn Disk, path: &str) -> Result<IndexFile<SIZE>, DiskError> {
         let file = disk.open(path, true)?;
         let entries = (disk.len(file)? / SIZE as u64) as u32;
-        let mut table = Table { file, entries, dirty: false };
+        let mut table = IndexFile { file, entries, dirty: false };
         if disk.len(file)? != u64::from(entries) * SIZE as u64 {
             table.truncate(disk, entries)?;
         }
@@ -90,20 +90,20 @@ fn i64_at(bytes: &[u8], at: usize) -> i64 {
     i64::from_be_bytes(bytes[at..at + 8].try_into().expect("the slice has eight bytes"))
 }
 
-const OFFSET_ENTRY: usize = 8;
-const TIME_ENTRY: usize = 12;
+const OFFSET_ENTRY_SIZE: usize = 8;
+const TIME_ENTRY_SIZE: usize = 12;
 
 /// `.index`: entries of relative offset (i32) and position (i32), both ascending.
 #[derive(Clone, Debug)]
 pub(super) struct OffsetIndex {
-    table: Table<OFFSET_ENTRY>,
+    table: IndexFile<OFFSET_ENTRY_SIZE>,
     base: i64,
     last: OffsetPosition,
 }
 
 impl OffsetIndex {
     pub fn open(disk: &mut dyn Disk, path: &str, base: i64) -> Result<OffsetIndex, DiskError> {
-        let table = Table::open(disk, path)?;
+        let table = IndexFile::open(disk, path)?;
         let mut index = OffsetIndex { table, base, last: OffsetPosition { offset: base, position: 0 } };
         index.load_last(disk)?;
         Ok(index)
@@ -117,12 +117,12 @@ impl OffsetIndex {
         Ok(())
     }
 
-    fn parse(&self, entry: &[u8; OFFSET_ENTRY]) -> OffsetPosition {
+    fn parse(&self, entry: &[u8; OFFSET_ENTRY_SIZE]) -> OffsetPosition {
         OffsetPosition { offset: self.base + i64::from(i32_at(entry, 0)), position: i32_at(entry, 4) as u32 }
     }
 
     pub fn is_full(&self, max_bytes: u32) -> bool {
-        self.table.entries >= max_bytes / OFFSET_ENTRY as u32
+        self.table.entries >= max_bytes / OFFSET_ENTRY_SIZE as u32
     }
 
     pub fn last(&self) -> OffsetPosition {
@@ -136,8 +136,9 @@ impl OffsetIndex {
             "index entry {offset} at position {position} does not follow {:?}",
             self.last
         );
-        let relative = i32::try_from(offset - self.base).expect("segments roll before a relative offset overflows i32");
-        let mut entry = [0; OFFSET_ENTRY];
+        let relative =
+            i32::try_from(offset - self.base).expect("segments roll before a relative offset overflows i32");
+        let mut entry = [0; OFFSET_ENTRY_SIZE];
         entry[..4].copy_from_slice(&relative.to_be_bytes());
         entry[4..].copy_from_slice(&position.to_be_bytes());
         self.table.append(disk, entry)?;
@@ -151,7 +152,7 @@ impl OffsetIndex {
             return Ok(self.last);
         }
         let slot = self.table.partition_point(disk, |entry| self.parse(entry).offset <= offset)?;
-        self.before(disk, slot)
+        self.entry_before(disk, slot)
     }
 
     /// The greatest entry whose position is not above `position`; the segment's start if there is none.
@@ -160,10 +161,10 @@ impl OffsetIndex {
             return Ok(self.last);
         }
         let slot = self.table.partition_point(disk, |entry| self.parse(entry).position <= position)?;
-        self.before(disk, slot)
+        self.entry_before(disk, slot)
     }
 
-    fn before(&self, disk: &mut dyn Disk, slot: u32) -> Result<OffsetPosition, DiskError> {
+    fn entry_before(&self, disk: &mut dyn Disk, slot: u32) -> Result<OffsetPosition, DiskError> {
         match slot.checked_sub(1) {
             None => Ok(OffsetPosition { offset: self.base, position: 0 }),
             Some(slot) => Ok(self.parse(&self.table.entry(disk, slot)?)),
@@ -202,14 +203,14 @@ impl OffsetIndex {
 /// `.timeindex`: entries of timestamp (i64) and relative offset (i32), both ascending.
 #[derive(Clone, Debug)]
 pub(super) struct TimeIndex {
-    table: Table<TIME_ENTRY>,
+    table: IndexFile<TIME_ENTRY_SIZE>,
     base: i64,
     last: TimeEntry,
 }
 
 impl TimeIndex {
     pub fn open(disk: &mut dyn Disk, path: &str, base: i64) -> Result<TimeIndex, DiskError> {
-        let table = Table::open(disk, path)?;
+        let table = IndexFile::open(disk, path)?;
         let mut index = TimeIndex { table, base, last: TimeEntry { timestamp: -1, offset: base } };
         index.load_last(disk)?;
         Ok(index)
@@ -223,13 +224,13 @@ impl TimeIndex {
         Ok(())
     }
 
-    fn parse(&self, entry: &[u8; TIME_ENTRY]) -> TimeEntry {
+    fn parse(&self, entry: &[u8; TIME_ENTRY_SIZE]) -> TimeEntry {
         TimeEntry { timestamp: i64_at(entry, 0), offset: self.base + i64::from(i32_at(entry, 8)) }
     }
 
     /// Returns true if only one slot is left, which is reserved for the entry written on roll.
     pub fn is_full(&self, max_bytes: u32) -> bool {
-        self.table.entries + 1 >= max_bytes / TIME_ENTRY as u32
+        self.table.entries + 1 >= max_bytes / TIME_ENTRY_SIZE as u32
     }
 
     /// The last entry; timestamp -1 at the base offset if there is none.
@@ -247,8 +248,9 @@ impl TimeIndex {
             "time index entry {entry:?} does not follow {:?}",
             self.last
         );
-        let relative = i32::try_from(entry.offset - self.base).expect("segments roll before a relative offset overflows i32");
-        let mut bytes = [0; TIME_ENTRY];
+        let relative = i32::try_from(entry.offset - self.base)
+            .expect("segments roll before a relative offset overflows i32");
+        let mut bytes = [0; TIME_ENTRY_SIZE];
         bytes[..8].copy_from_slice(&entry.timestamp.to_be_bytes());
         bytes[8..].copy_from_slice(&relative.to_be_bytes());
         self.table.append(disk, bytes)?;
@@ -301,7 +303,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn bytes_are_kafkas() {
+    fn index_bytes_match_kafka_format() {
         let mut disk = MemDisk::new();
         let mut offsets = OffsetIndex::open(&mut disk, "i", 100).unwrap();
         offsets.append(&mut disk, 157, 4_157).unwrap();
@@ -313,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn full_as_kafka_counts() {
+    fn is_full_matches_kafka() {
         let mut disk = MemDisk::new();
         let mut offsets = OffsetIndex::open(&mut disk, "i", 0).unwrap();
         let mut times = TimeIndex::open(&mut disk, "t", 0).unwrap();
@@ -328,7 +330,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn lookups_agree_with_a_list(
+        fn lookups_match_a_linear_search(
             steps in proptest::collection::vec((1i64..20, 1u32..500, 0i64..9), 0..60),
             target in 0i64..700, cut in 0i64..700,
         ) {
@@ -349,14 +351,14 @@ mod tests {
             }
             for round in 0..3 {
                 let start = OffsetPosition { offset: base, position: 0 };
-                let want = list.iter().rev().find(|e| e.offset <= target).copied().unwrap_or(start);
-                prop_assert_eq!(offsets.lookup(&mut disk, target).unwrap(), want);
-                let want = list.iter().rev().find(|e| i64::from(e.position) <= target).copied().unwrap_or(start);
-                prop_assert_eq!(offsets.lookup_position(&mut disk, target as u32).unwrap(), want);
+                let expected = list.iter().rev().find(|e| e.offset <= target).copied().unwrap_or(start);
+                prop_assert_eq!(offsets.lookup(&mut disk, target).unwrap(), expected);
+                let expected = list.iter().rev().find(|e| i64::from(e.position) <= target).copied().unwrap_or(start);
+                prop_assert_eq!(offsets.lookup_position(&mut disk, target as u32).unwrap(), expected);
                 prop_assert_eq!(offsets.last(), list.last().copied().unwrap_or(start));
                 let none = TimeEntry { timestamp: -1, offset: base };
-                let want = time_list.iter().rev().find(|e| e.timestamp <= target).copied().unwrap_or(none);
-                prop_assert_eq!(times.lookup(&mut disk, target).unwrap(), want);
+                let expected = time_list.iter().rev().find(|e| e.timestamp <= target).copied().unwrap_or(none);
+                prop_assert_eq!(times.lookup(&mut disk, target).unwrap(), expected);
                 prop_assert_eq!(times.last(), time_list.last().copied().unwrap_or(none));
                 if round == 0 {
                     offsets.truncate_to(&mut disk, cut).unwrap();

@@ -18,24 +18,24 @@ use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::vec::Vec;
 use wire::batch::{BatchError, BatchHeader, HeaderIter};
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::{Codecs, Rope};
 
 use super::batch::BatchMeta;
 use super::epoch_cache::EpochCache;
 use super::flush::Flusher;
-use super::producer::Producers;
-use super::segment::{Segment, at, path};
+use super::producer::ProducerStateManager;
+use super::segment::{Segment, disk_error_at, path};
 use super::tail::{Tail, TailBatch};
-use super::{LoadState, Log, LogConfig, LogError, ReadError, Recovered, checkpoint, remove_if_exists};
+use super::{LoadState, Log, LogConfig, LogError, ReadError, RecoveryInfo, checkpoint, remove_if_exists};
 use crate::disk::{Disk, DiskError};
 use crate::mutant::Mutant;
 
 /// Size of a pre-0.11 record without its key and value (`LegacyRecord.RECORD_OVERHEAD_V0`).
-const OLD_RECORD_OVERHEAD: i32 = 14;
+const LEGACY_RECORD_OVERHEAD: i32 = 14;
 
 /// Parses the base offset from a file name, for example 42 from `00000000000000000042.log.swap`.
-fn base_of(name: &str) -> Option<i64> {
+fn parse_base_offset(name: &str) -> Option<i64> {
     let (digits, rest) = name.split_at_checked(20)?;
     if !rest.starts_with('.') || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return None;
@@ -65,7 +65,7 @@ impl Log {
         now: Now,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
-    ) -> Result<(Log, Recovered), LogError> {
+    ) -> Result<(Log, RecoveryInfo), LogError> {
         Log::open_with(dir, config, state, Compaction::default(), now, disk, codecs)
     }
 
@@ -78,10 +78,10 @@ impl Log {
         now: Now,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
-    ) -> Result<(Log, Recovered), LogError> {
+    ) -> Result<(Log, RecoveryInfo), LogError> {
         let created = !disk.exists(dir);
         if created {
-            disk.mkdir(dir).map_err(at(dir))?;
+            disk.mkdir(dir).map_err(disk_error_at(dir))?;
         }
         let mut loader = Loader {
             dir,
@@ -91,7 +91,7 @@ impl Log {
             now,
             disk,
             codecs,
-            recovered: Recovered { created, ..Recovered::default() },
+            recovered: RecoveryInfo { created, ..RecoveryInfo::default() },
             // Most logs have one segment, and a first push would reserve four.
             segments: Vec::with_capacity(1),
             epochs: EpochCache::default(),
@@ -122,17 +122,17 @@ impl Log {
             },
             epochs,
             tail: end.tail,
-            producers: Producers::new(config.mutants),
+            producers: ProducerStateManager::new(config.mutants),
             flusher: Flusher::new(now.mono, created, created || !state.clean),
             deletions: VecDeque::new(),
             cleaned_to: None,
-            cleaning: None,
+            cleaner_pass: None,
             unexplained_gap,
             config,
         };
         let changed =
             log.epochs.truncate_from_end(end.next_offset) | log.epochs.truncate_from_start(log_start_offset);
-        log.epochs_cut(disk, changed || epochs_changed);
+        log.checkpoint_truncated_epochs(disk, changed || epochs_changed);
         log.update_high_watermark(state.high_watermark);
         log.reload_producers(disk, codecs, unindexed)?;
         if log.config.mutants.has(Mutant::ProducerStateLost) {
@@ -144,7 +144,7 @@ impl Log {
 }
 
 /// The log end offset and the last batches of a log.
-struct End {
+struct LogEnd {
     next_offset: i64,
     tail: Tail,
 }
@@ -166,7 +166,7 @@ struct Loader<'a> {
     now: Now,
     disk: &'a mut dyn Disk,
     codecs: &'a dyn Codecs,
-    recovered: Recovered,
+    recovered: RecoveryInfo,
     segments: Vec<Segment>,
     epochs: EpochCache,
     epochs_changed: bool,
@@ -176,88 +176,88 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    fn full(&self, name: &str) -> String {
+    fn full_path(&self, name: &str) -> String {
         alloc::format!("{}/{name}", self.dir)
     }
 
     fn remove(&mut self, name: &str) -> Result<(), LogError> {
-        let path = self.full(name);
+        let path = self.full_path(name);
         remove_if_exists(self.disk, &path)
     }
 
     /// Removes leftovers of interrupted deletions and cleaner passes, and completes interrupted swaps.
     fn remove_leftovers(&mut self) -> Result<(), LogError> {
-        let names = self.disk.list(self.dir).map_err(at(self.dir))?;
+        let names = self.disk.list(self.dir).map_err(disk_error_at(self.dir))?;
         let mut first_cleaned = i64::MAX;
         for name in &names {
             // Snapshots of the metadata log are deleted by the Raft client.
             if name.ends_with(".deleted") && !name.ends_with(".checkpoint.deleted") {
                 self.remove(name)?;
             } else if name.ends_with(".cleaned") {
-                first_cleaned = first_cleaned.min(base_of(name).unwrap_or(i64::MAX));
+                first_cleaned = first_cleaned.min(parse_base_offset(name).unwrap_or(i64::MAX));
                 self.remove(name)?;
             }
         }
         let mut swaps = Vec::new();
         for name in names.iter().filter(|name| name.ends_with(".swap")) {
-            match base_of(name) {
+            match parse_base_offset(name) {
                 // Left by a segment split that had not written all of its parts.
                 Some(base) if base >= first_cleaned => self.remove(name)?,
                 Some(_) => swaps.push(name.as_str()),
                 None => {}
             }
         }
-        if swaps.is_empty() { Ok(()) } else { self.adopt(&names, &swaps) }
+        if swaps.is_empty() { Ok(()) } else { self.complete_swaps(&names, &swaps) }
     }
 
     /// Removes the segments that the `.swap` files cover, then strips the suffix.
-    fn adopt(&mut self, names: &[String], swaps: &[&str]) -> Result<(), LogError> {
+    fn complete_swaps(&mut self, names: &[String], swaps: &[&str]) -> Result<(), LogError> {
         let (mut from, mut to) = (i64::MAX, i64::MIN);
         for name in swaps.iter().filter(|name| name.ends_with(".log.swap")) {
-            let base = base_of(name).expect("only names with a base offset are kept");
+            let base = parse_base_offset(name).expect("only names with a base offset are kept");
             from = from.min(base);
             to = to.max(self.swap_end(name, base)?);
         }
         let covered = |name: &&String| {
-            !name.ends_with(".swap") && base_of(name).is_some_and(|base| base >= from && base < to)
+            !name.ends_with(".swap") && parse_base_offset(name).is_some_and(|base| base >= from && base < to)
         };
         for name in names.iter().filter(covered) {
             self.remove(name)?;
         }
         for name in swaps {
-            let path = self.full(name);
+            let path = self.full_path(name);
             let target = path.strip_suffix(".swap").expect("`swaps` contains only names that end in .swap");
-            self.disk.rename(&path, target).map_err(at(&path))?;
+            self.disk.rename(&path, target).map_err(disk_error_at(&path))?;
         }
         Ok(())
     }
 
     /// Returns the offset after the last complete batch of a `.swap` log file.
     fn swap_end(&mut self, name: &str, base: i64) -> Result<i64, LogError> {
-        let path = self.full(name);
-        let bytes = Rope::from(self.disk.read_file(&path).map_err(at(&path))?);
+        let path = self.full_path(name);
+        let bytes = Rope::from(self.disk.read_file(&path).map_err(disk_error_at(&path))?);
         let headers = HeaderIter::new(&bytes).map_while(Result::ok);
         Ok(headers.last().map_or(base, |(_, header)| header.next_offset()))
     }
 
     fn read_epochs(&mut self) -> Result<EpochCache, LogError> {
-        let path = self.full(checkpoint::LEADER_EPOCHS);
+        let path = self.full_path(checkpoint::LEADER_EPOCHS);
         match self.disk.read_file(&path) {
             Ok(bytes) => {
                 let entries = checkpoint::parse_epochs(&bytes)
-                    .map_err(|why| LogError::Malformed { path, why: why.into() })?;
+                    .map_err(|parse_error| LogError::Malformed { path, reason: parse_error.into() })?;
                 Ok(EpochCache::from_entries(entries))
             }
             Err(DiskError::NotFound) => Ok(EpochCache::default()),
-            Err(error) => Err(at(&path)(error)),
+            Err(error) => Err(disk_error_at(&path)(error)),
         }
     }
 
     fn open_segments(&mut self) -> Result<(), LogError> {
-        let names = self.disk.list(self.dir).map_err(at(self.dir))?;
+        let names = self.disk.list(self.dir).map_err(disk_error_at(self.dir))?;
         let has = |base: i64, ext: &str| names.binary_search(&alloc::format!("{base:020}.{ext}")).is_ok();
         for name in &names {
-            let Some(base) = base_of(name) else { continue };
+            let Some(base) = parse_base_offset(name) else { continue };
             let ext = &name[21..];
             if ["index", "timeindex", "txnindex"].contains(&ext) && !has(base, "log") {
                 self.remove(name)?;
@@ -281,7 +281,7 @@ impl Loader<'_> {
     fn recover(&mut self) -> Result<(), LogError> {
         let mut first =
             self.segments.partition_point(|s| s.base <= self.state.recovery_point).saturating_sub(1);
-        if first > 0 && self.reaches_into_next(first - 1)? {
+        if first > 0 && self.overlaps_next(first - 1)? {
             first -= 1;
         }
         if let Some(before) = first.checked_sub(1) {
@@ -319,12 +319,12 @@ impl Loader<'_> {
     }
 
     /// Returns true if the last batches of segment `i` reach the base offset of the next segment.
-    fn reaches_into_next(&mut self, i: usize) -> Result<bool, LogError> {
+    fn overlaps_next(&mut self, i: usize) -> Result<bool, LogError> {
         let (segment, limit) = (&self.segments[i], self.segments[i + 1].base);
         let start = segment.offsets.last().position;
         match segment.scan(self.disk, start, |header| header.last_offset() >= limit) {
             Ok(found) => Ok(found.is_some()),
-            Err(ReadError::Disk(error)) => Err(at(&path(self.dir, segment.base, "log"))(error)),
+            Err(ReadError::Disk(error)) => Err(disk_error_at(&path(self.dir, segment.base, "log"))(error)),
             Err(_) => Ok(true),
         }
     }
@@ -349,8 +349,8 @@ impl Loader<'_> {
         limit: i64,
     ) -> Result<SegmentEnd, LogError> {
         let log_path = path(self.dir, segment.base, "log");
-        let on_disk = |error| at(&log_path)(error);
-        segment.clear_indexes(self.disk).map_err(on_disk)?;
+        let to_log_error = |error| disk_error_at(&log_path)(error);
+        segment.clear_indexes(self.disk).map_err(to_log_error)?;
         self.unindexed = Some(self.unindexed.map_or(segment.base, |first| first.min(segment.base)));
         if self.config.mutants.has(Mutant::RecoveryDropsLastBatch) {
             self.drop_last_batch(segment)?;
@@ -369,19 +369,19 @@ impl Loader<'_> {
             // Only compaction removes offsets from within a segment or a batch.
             self.compaction.possible |=
                 batch.base_offset > end.next_offset || header.record_count <= header.last_offset_delta;
-            segment.index(self.disk, self.config, position, &batch).map_err(on_disk)?;
+            segment.index(self.disk, self.config, position, &batch).map_err(to_log_error)?;
             self.epochs_changed |= self.epochs.observe(batch.leader_epoch, batch.base_offset);
             position += batch.size;
             end.next_offset = batch.last_offset + 1;
             end.epoch = end.epoch.max(batch.leader_epoch);
         }
-        let cut = segment.size - position;
-        segment.cut_at(self.disk, position, self.now.wall_ms).map_err(on_disk)?;
-        segment.become_inactive(self.disk).map_err(on_disk)?;
-        segment.begin_index_interval();
+        let truncated = segment.size - position;
+        segment.truncate_file(self.disk, position, self.now.wall_ms).map_err(to_log_error)?;
+        segment.become_inactive(self.disk).map_err(to_log_error)?;
+        segment.reset_index_interval();
         segment.mark_dirty();
         self.recovered.segments_recovered += 1;
-        self.recovered.bytes_cut += u64::from(cut);
+        self.recovered.bytes_truncated += u64::from(truncated);
         Ok(end)
     }
 
@@ -389,15 +389,15 @@ impl Loader<'_> {
     /// than one.
     fn drop_last_batch(&mut self, segment: &mut Segment) -> Result<(), LogError> {
         let log_path = path(self.dir, segment.base, "log");
-        let on_disk = |error| at(&log_path)(error);
+        let to_log_error = |error| disk_error_at(&log_path)(error);
         let (mut last, mut position) = (0, 0);
         while position < segment.size {
-            let Ok(header) = segment.header_at(self.disk, position).map_err(on_disk)? else { break };
+            let Ok(header) = segment.header_at(self.disk, position).map_err(to_log_error)? else { break };
             last = position;
             position += BatchMeta::from(&header).size;
         }
         if last > 0 {
-            segment.cut_at(self.disk, last, self.now.wall_ms).map_err(on_disk)?;
+            segment.truncate_file(self.disk, last, self.now.wall_ms).map_err(to_log_error)?;
         }
         Ok(())
     }
@@ -412,14 +412,14 @@ impl Loader<'_> {
     ) -> Result<Option<BatchHeader>, LogError> {
         let dir = self.dir;
         let log_path = || path(dir, segment.base, "log");
-        let failed = |error| at(&log_path())(error);
+        let failed = |error| disk_error_at(&log_path())(error);
         let header = match segment.header_at(self.disk, position).map_err(failed)? {
             Ok(header) => header,
             // This is a pre-0.11 log rather than a torn batch, so it must not be truncated.
             Err(error @ BatchError::OldMagic(_))
-                if position == 0 && self.is_old(segment).map_err(failed)? =>
+                if position == 0 && self.is_legacy_format(segment).map_err(failed)? =>
             {
-                return Err(LogError::Malformed { path: log_path(), why: alloc::format!("{error}") });
+                return Err(LogError::Malformed { path: log_path(), reason: alloc::format!("{error}") });
             }
             Err(_) => return Ok(None),
         };
@@ -441,25 +441,26 @@ impl Loader<'_> {
     /// Returns true if a segment starts with a pre-0.11 record. The zeros that a power loss leaves in
     /// unwritten sectors differ from a format 0 record only in the size field, which Kafka checks too
     /// (`FileLogInputStream`).
-    fn is_old(&mut self, segment: &Segment) -> Result<bool, DiskError> {
+    fn is_legacy_format(&mut self, segment: &Segment) -> Result<bool, DiskError> {
         let mut size = Rope::new();
         self.disk.read(segment.log, 8, 4, &mut size)?;
         let mut bytes = [0; 4];
-        let there = size.len().min(4);
-        size.copy_to(0, &mut bytes[..there]);
-        Ok(i32::from_be_bytes(bytes) >= OLD_RECORD_OVERHEAD)
+        let available = size.len().min(4);
+        size.copy_to(0, &mut bytes[..available]);
+        Ok(i32::from_be_bytes(bytes) >= LEGACY_RECORD_OVERHEAD)
     }
 
     /// Finds the log end. Creates a segment if there is none, and removes all segments if the log start
     /// offset is past the end.
-    fn end(&mut self) -> Result<End, LogError> {
+    fn end(&mut self) -> Result<LogEnd, LogError> {
         if let Some(last) = self.segments.last().cloned() {
             let end = match self.scan_end(&last)? {
                 Some(end) => end,
                 None => {
                     let mut last = last;
                     self.recover_segment(&mut last, -1, i64::MAX)?;
-                    let end = self.scan_end(&last)?.expect("a recovered segment is consistent with its indexes");
+                    let end =
+                        self.scan_end(&last)?.expect("a recovered segment is consistent with its indexes");
                     *self.segments.last_mut().expect("the last segment was cloned above") = last;
                     end
                 }
@@ -473,13 +474,13 @@ impl Loader<'_> {
         }
         let base = self.state.log_start_offset;
         self.segments.push(Segment::open(self.disk, self.dir, base, self.config, self.now)?);
-        Ok(End { next_offset: base, tail: Tail::default() })
+        Ok(LogEnd { next_offset: base, tail: Tail::default() })
     }
 
     /// Scans the batches after the last index entry. Returns `None` if the last segment's files are
     /// inconsistent.
-    fn scan_end(&mut self, last: &Segment) -> Result<Option<End>, LogError> {
-        let mut end = End { next_offset: last.base, tail: Tail::default() };
+    fn scan_end(&mut self, last: &Segment) -> Result<Option<LogEnd>, LogError> {
+        let mut end = LogEnd { next_offset: last.base, tail: Tail::default() };
         let entry = last.offsets.last();
         let mut position = entry.position;
         let scanned = last.scan(self.disk, position, |header| {
@@ -491,7 +492,9 @@ impl Loader<'_> {
         });
         match scanned {
             Ok(_) => {}
-            Err(ReadError::Disk(error)) => return Err(at(&path(self.dir, last.base, "log"))(error)),
+            Err(ReadError::Disk(error)) => {
+                return Err(disk_error_at(&path(self.dir, last.base, "log"))(error));
+            }
             Err(_) => return Ok(None),
         }
         let indexed = entry.offset.max(last.times.last().offset);

@@ -18,7 +18,6 @@ mod batch;
 pub mod checkpoint;
 mod cleaner;
 mod config;
-mod cut;
 mod dir;
 pub mod epoch_cache;
 mod error;
@@ -33,6 +32,7 @@ mod segment;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod truncate;
 mod txn_index;
 mod validate;
 
@@ -42,7 +42,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 use wire::{Codecs, Rope};
 
 use crate::disk::{Disk, DiskError};
@@ -50,19 +50,19 @@ use crate::event::BatchMarks;
 use crate::mutant::Mutant;
 use epoch_cache::{EpochCache, EpochEntry};
 use flush::Flusher;
-use producer::Producers;
-use segment::{Segment, at};
+use producer::ProducerStateManager;
+use segment::{Segment, disk_error_at};
 use tail::Tail;
 
-pub use append::AppendTerms;
-pub use cleaner::{Cleaned, CleaningStep, CleaningTerms, Dirtiness};
+pub use append::LeaderAppendParams;
+pub use cleaner::{CleanableRange, CleanerLimits, CleanerStats, CleaningStep};
 pub use config::{LogConfig, TargetCompression, TimestampType};
-pub use cut::{DeleteReason, Deleted};
 pub(crate) use dir::stray_name;
 pub use dir::{LogDir, PartitionDir, PartitionDirKind};
 pub use error::{AppendError, LogError, ReadError, RecordError};
 pub(crate) use loader::Compaction;
-pub use producer::{ActiveProducer, Guard, Verification};
+pub use producer::{ActiveProducer, Verification, VerificationGuard};
+pub use truncate::{DeleteReason, DeletedSegments};
 
 /// Source of an append, which determines how it is validated (Kafka's `AppendOrigin`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,13 +96,13 @@ impl LoadState {
 
 /// Summary of the recovery performed when a log was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveryInfo {
     /// True if the directory was created.
     pub created: bool,
     /// Segments whose batches were checked and whose indexes were rebuilt.
     pub segments_recovered: usize,
     /// Bytes truncated from the tail of a segment.
-    pub bytes_cut: u64,
+    pub bytes_truncated: u64,
     /// Segments removed because an earlier segment was truncated.
     pub segments_removed: usize,
 }
@@ -157,7 +157,7 @@ pub struct EpochEnd {
 
 /// Result of a truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Truncated {
+pub struct TruncationInfo {
     /// The log end offset before.
     pub from: i64,
     /// The log end offset after; equal to `from` if nothing was truncated.
@@ -178,15 +178,13 @@ pub struct TimestampOffset {
 
 /// Effect of a completed sync on a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Synced {
+pub enum SyncOutcome {
     /// The ticket does not belong to this log.
-    NotMine,
+    UnknownTicket,
     /// Other syncs of the same flush are still pending, or this sync does not advance the recovery point.
     Waiting,
     /// The recovery point advanced: all offsets below it are durable.
-    Flushed {
-        recovery_point: i64,
-    },
+    Flushed { recovery_point: i64 },
     /// The sync failed, and the log directory must go offline.
     Failed(DiskError),
 }
@@ -209,13 +207,13 @@ pub struct Log {
     recovery_point: i64,
     epochs: EpochCache,
     tail: Tail,
-    producers: Producers,
+    producers: ProducerStateManager,
     flusher: Flusher,
     /// Files to remove after `file.delete.delay.ms`, ordered by deadline.
     deletions: VecDeque<Deletion>,
     /// First dirty offset, as stored in `cleaner-offset-checkpoint`; `None` before the first cleaner pass.
     cleaned_to: Option<i64>,
-    cleaning: Option<Box<cleaner::Cleaning>>,
+    cleaner_pass: Option<Box<cleaner::CleanerPass>>,
     /// Start of the first gap that recovery accepted although a power loss could have caused it.
     unexplained_gap: Option<i64>,
 }
@@ -280,7 +278,7 @@ impl Log {
         let offset = offset.clamp(self.log_start_offset, self.next_offset);
         let changed = offset != self.high_watermark;
         self.high_watermark = offset;
-        self.producers.replicated_up_to(offset);
+        self.producers.on_replicated(offset);
         changed
     }
 
@@ -351,7 +349,7 @@ impl Log {
     pub fn assign_epoch(&mut self, disk: &mut dyn Disk, epoch: i32, start_offset: i64) {
         if self.epochs.assign(epoch, start_offset) {
             let ticket = self.write_epochs(disk);
-            self.flusher.epoch(ticket);
+            self.flusher.track_epoch_sync(ticket);
         }
     }
 
@@ -362,19 +360,19 @@ impl Log {
 
     fn write_epochs(&self, disk: &mut dyn Disk) -> crate::disk::Ticket {
         let text = checkpoint::epochs_text(self.epochs.entries());
-        disk.replace(&self.in_dir(checkpoint::LEADER_EPOCHS), Bytes::from(text.into_bytes()))
+        disk.replace(&self.file_path(checkpoint::LEADER_EPOCHS), Bytes::from(text.into_bytes()))
     }
 
     /// Rewrites the epoch checkpoint after a truncation. Nothing waits for this write, because opening the
     /// log truncates the epochs again.
-    fn epochs_cut(&mut self, disk: &mut dyn Disk, changed: bool) {
+    fn checkpoint_truncated_epochs(&mut self, disk: &mut dyn Disk, changed: bool) {
         if changed {
             let ticket = self.write_epochs(disk);
-            self.flusher.other(ticket);
+            self.flusher.track_sync(ticket);
         }
     }
 
-    fn in_dir(&self, name: &str) -> String {
+    fn file_path(&self, name: &str) -> String {
         alloc::format!("{}/{name}", self.dir)
     }
 
@@ -389,10 +387,26 @@ impl Log {
             self.next_offset
         );
         assert!(self.recovery_point <= self.next_offset, "{}: recovery point is past the log end", self.dir);
-        assert!(self.segments.windows(2).all(|w| w[0].base < w[1].base), "{}: segments are out of order", self.dir);
-        assert!(self.segments[0].base <= self.log_start_offset, "{}: first segment starts after the log start", self.dir);
-        assert!(self.active().base <= self.next_offset, "{}: active segment starts after the log end", self.dir);
-        assert_eq!(self.producers.covered, self.next_offset, "{}: producer state does not end at the log end", self.dir);
+        assert!(
+            self.segments.windows(2).all(|w| w[0].base < w[1].base),
+            "{}: segments are out of order",
+            self.dir
+        );
+        assert!(
+            self.segments[0].base <= self.log_start_offset,
+            "{}: first segment starts after the log start",
+            self.dir
+        );
+        assert!(
+            self.active().base <= self.next_offset,
+            "{}: active segment starts after the log end",
+            self.dir
+        );
+        assert_eq!(
+            self.producers.end_offset, self.next_offset,
+            "{}: producer state does not end at the log end",
+            self.dir
+        );
         self.producers.check_invariants();
     }
 
@@ -406,7 +420,8 @@ impl Log {
     /// Removes the files whose `file.delete.delay.ms` has elapsed.
     pub fn on_timer(&mut self, now: Now, disk: &mut dyn Disk) -> Result<(), LogError> {
         while self.deletions.front().is_some_and(|deletion| deletion.due <= now.mono) {
-            let deletion = self.deletions.pop_front().expect("the loop condition checked that a deletion is due");
+            let deletion =
+                self.deletions.pop_front().expect("the loop condition checked that a deletion is due");
             for path in &deletion.paths {
                 remove_if_exists(disk, path)?;
             }
@@ -420,10 +435,10 @@ impl Log {
     /// [`Log::is_flushing`] returns false, the log may be dropped. The log directory may be marked clean when
     /// that holds for all its logs.
     pub fn close(&mut self, now: Now, disk: &mut dyn Disk, codecs: &dyn Codecs) -> Result<(), LogError> {
-        self.end_cleaning(disk)?;
+        self.abort_cleaning(disk)?;
         self.take_producer_snapshot(disk, codecs);
         let path = segment::path(&self.dir, self.active_segment_base(), "timeindex");
-        self.active_mut().become_inactive(disk).map_err(at(&path))?;
+        self.active_mut().become_inactive(disk).map_err(disk_error_at(&path))?;
         self.flusher.last_flush = now.mono;
         self.flusher.names_dirty = true;
         self.sync_segments(disk, self.next_offset, self.segments.len());
@@ -433,16 +448,16 @@ impl Log {
     /// Renames the directory to `TOPIC-PARTITION.UUID-delete`, so that a new topic can reuse the name.
     /// [`Log::delete`] removes it later.
     pub fn rename_for_delete(&mut self, disk: &mut dyn Disk, unique: wire::Uuid) -> Result<(), LogError> {
-        self.end_cleaning(disk)?;
+        self.abort_cleaning(disk)?;
         let (parent, name) = match self.dir.rsplit_once('/') {
             Some((parent, name)) => (parent, name),
             None => ("", &*self.dir),
         };
         let to = dir::delete_name(name, unique);
         let to = if parent.is_empty() { to } else { alloc::format!("{parent}/{to}") };
-        disk.rename(&self.dir, &to).map_err(at(&self.dir))?;
+        disk.rename(&self.dir, &to).map_err(disk_error_at(&self.dir))?;
         let ticket = disk.sync_dir(parent);
-        self.flusher.other(ticket);
+        self.flusher.track_sync(ticket);
         for deletion in &mut self.deletions {
             for path in &mut deletion.paths {
                 let name = path.rsplit('/').next().expect("rsplit yields at least one item");
@@ -470,6 +485,6 @@ impl Log {
 fn remove_if_exists(disk: &mut dyn Disk, path: &str) -> Result<(), LogError> {
     match disk.remove(path) {
         Ok(()) | Err(DiskError::NotFound) => Ok(()),
-        Err(error) => Err(at(path)(error)),
+        Err(error) => Err(disk_error_at(path)(error)),
     }
 }

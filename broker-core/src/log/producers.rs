@@ -3,8 +3,10 @@
 use alloc::vec::Vec;
 use wire::{Codecs, Rope};
 
-use super::producer::{ActiveProducer, CompletedTxn, Guard, ProducerBatch, Producers, snapshot_offsets};
-use super::segment::{at, path};
+use super::producer::{
+    ActiveProducer, CompletedTxn, ProducerBatch, ProducerStateManager, VerificationGuard, snapshot_offsets,
+};
+use super::segment::{disk_error_at, path};
 use super::{Log, LogError, ReadError};
 use crate::disk::Disk;
 use wire::records::AbortedTxn;
@@ -24,7 +26,7 @@ impl Log {
         producer_epoch: i16,
         first_sequence: i32,
         supports_epoch_bump: bool,
-    ) -> Option<Guard> {
+    ) -> Option<VerificationGuard> {
         self.producers.start_verification(
             now_ms,
             producer_id,
@@ -62,13 +64,13 @@ impl Log {
 
     /// Writes a snapshot of the producer state at the log end, unless the latest snapshot is up to date.
     pub(super) fn take_producer_snapshot(&mut self, disk: &mut dyn Disk, codecs: &dyn Codecs) {
-        let covered = self.producers.covered;
-        if self.producers.last_snapshot.is_some_and(|last| last >= covered) || covered == 0 {
+        let end_offset = self.producers.end_offset;
+        if self.producers.last_snapshot.is_some_and(|last| last >= end_offset) || end_offset == 0 {
             return;
         }
-        let ticket = disk.replace(&path(&self.dir, covered, "snapshot"), self.producers.snapshot(codecs));
-        self.flusher.other(ticket);
-        self.producers.last_snapshot = Some(covered);
+        let ticket = disk.replace(&path(&self.dir, end_offset, "snapshot"), self.producers.snapshot(codecs));
+        self.flusher.track_sync(ticket);
+        self.producers.last_snapshot = Some(end_offset);
     }
 
     /// Rebuilds the producer state from the nearest snapshot and the batches after it.
@@ -90,8 +92,8 @@ impl Log {
         // committed.
         let limit = self.high_watermark.min(durable);
         let restored = self.read_snapshot(disk, codecs, limit)?;
-        let from = restored.covered;
-        self.producers.take_over(restored);
+        let from = restored.end_offset;
+        self.producers.replace_with(restored);
         for i in 0..self.segments.len() {
             // Snapshots are taken at a segment's base offset, or at the log end on close.
             let base = self.segments[i].base;
@@ -100,8 +102,8 @@ impl Log {
             }
             let mut position = 0;
             loop {
-                let learned = self.learn_producers(disk, i, position, from);
-                match learned {
+                let replayed = self.replay_to_next_marker(disk, i, position, from);
+                match replayed {
                     Ok(None) => break,
                     Ok(Some((next, completed))) => {
                         position = next;
@@ -109,23 +111,25 @@ impl Log {
                         let last = self.segments[i].txns.entries().last().map_or(-1, |txn| txn.last_offset);
                         if let Some(completed) = completed.filter(|c| c.last_offset > last) {
                             let index_path = path(&self.dir, base, "txnindex");
-                            self.index_aborted(disk, &completed).map_err(at(&index_path))?;
+                            self.index_aborted(disk, &completed).map_err(disk_error_at(&index_path))?;
                         }
                     }
-                    Err(ReadError::Disk(error)) => return Err(at(&path(&self.dir, base, "log"))(error)),
+                    Err(ReadError::Disk(error)) => {
+                        return Err(disk_error_at(&path(&self.dir, base, "log"))(error));
+                    }
                     Err(_) => break,
                 }
             }
         }
-        self.producers.covered = self.next_offset;
-        self.producers.replicated_up_to(self.high_watermark);
+        self.producers.end_offset = self.next_offset;
+        self.producers.on_replicated(self.high_watermark);
         Ok(())
     }
 
     /// Replays a segment's batches from `position` through the first marker. Returns the position after the
     /// marker and the transaction that it completed, or `None` at the end of the segment.
     #[allow(clippy::type_complexity, reason = "the tuple has a single caller")]
-    fn learn_producers(
+    fn replay_to_next_marker(
         &mut self,
         disk: &mut dyn Disk,
         segment: usize,
@@ -137,11 +141,11 @@ impl Log {
             if header.base_offset < from {
                 return false;
             }
-            match ProducerBatch::of(header) {
+            match ProducerBatch::from_header(header) {
                 None => false,
                 Some(batch) if batch.control => true,
                 Some(batch) => {
-                    producers.appended(&batch, header.base_offset, header.last_offset());
+                    producers.on_append(&batch, header.base_offset, header.last_offset());
                     false
                 }
             }
@@ -150,8 +154,9 @@ impl Log {
         let size = header.size_in_bytes();
         let mut bytes = Rope::new();
         disk.read(segment.log, u64::from(at), size, &mut bytes).map_err(ReadError::Disk)?;
-        let batch = ProducerBatch::read(&header, &bytes).expect("the scan stops only at batches with a producer id");
-        let completed = self.producers.appended(&batch, header.base_offset, header.last_offset());
+        let batch =
+            ProducerBatch::read(&header, &bytes).expect("the scan stops only at batches with a producer id");
+        let completed = self.producers.on_append(&batch, header.base_offset, header.last_offset());
         Ok(Some((at + size as u32, completed)))
     }
 
@@ -161,18 +166,18 @@ impl Log {
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
         limit: i64,
-    ) -> Result<Producers, LogError> {
-        let names = disk.list(&self.dir).map_err(at(&self.dir))?;
+    ) -> Result<ProducerStateManager, LogError> {
+        let names = disk.list(&self.dir).map_err(disk_error_at(&self.dir))?;
         for offset in snapshot_offsets(&names).into_iter().filter(|offset| *offset <= limit) {
             let file = path(&self.dir, offset, "snapshot");
-            let bytes = disk.read_file(&file).map_err(at(&file))?;
-            if let Some(producers) = Producers::restore(&bytes, offset, codecs) {
+            let bytes = disk.read_file(&file).map_err(disk_error_at(&file))?;
+            if let Some(producers) = ProducerStateManager::restore(&bytes, offset, codecs) {
                 return Ok(producers);
             }
             super::remove_if_exists(disk, &file)?;
         }
-        let mut none = Producers::default();
-        none.clear(self.first_segment_base());
-        Ok(none)
+        let mut empty = ProducerStateManager::default();
+        empty.clear(self.first_segment_base());
+        Ok(empty)
     }
 }

@@ -45,7 +45,7 @@ impl Log {
     ) -> Result<OffsetMetadata, ReadError> {
         // Fast path: a reader that keeps up requests exactly the last batch.
         let (active, offset) = (self.active(), offsets.start);
-        if let Some(last) = self.tail.last_from(offset)
+        if let Some(last) = self.tail.last_starting_at(offset)
             && (last.segment_base, last.end()) == (active.base, active.size)
             && offset >= self.log_start_offset
             && offsets.end >= self.next_offset
@@ -55,11 +55,11 @@ impl Log {
                 .map_err(ReadError::Disk)?;
             return Ok(OffsetMetadata { offset, segment_base: active.base, position: last.position });
         }
-        self.read_anywhere(disk, offsets, max_bytes, min_one, records)
+        self.read_general(disk, offsets, max_bytes, min_one, records)
     }
 
     #[inline(never)]
-    fn read_anywhere(
+    fn read_general(
         &self,
         disk: &mut dyn Disk,
         offsets: Range<i64>,
@@ -105,7 +105,11 @@ impl Log {
     }
 
     /// Returns the location of an offset and the batch that contains it. At the log end there is no batch.
-    fn locate(&self, disk: &mut dyn Disk, offset: i64) -> Result<(OffsetMetadata, Option<Found>), ReadError> {
+    fn locate(
+        &self,
+        disk: &mut dyn Disk,
+        offset: i64,
+    ) -> Result<(OffsetMetadata, Option<LocatedBatch>), ReadError> {
         if offset < self.log_start_offset || offset > self.next_offset {
             return Err(ReadError::OffsetOutOfRange {
                 offset,
@@ -118,13 +122,14 @@ impl Log {
         }
         if let Some(hit) = self.tail.find(offset) {
             let start = OffsetMetadata { offset, segment_base: hit.segment_base, position: hit.position };
-            return Ok((start, Some(Found { last_offset: hit.last_offset, size: hit.size })));
+            return Ok((start, Some(LocatedBatch { last_offset: hit.last_offset, size: hit.size })));
         }
         // Compaction leaves gaps, so the batch may be the first of a later segment.
         for segment in &self.segments[self.segment_of(offset)..] {
             if let Some((position, header)) = segment.find(disk, offset)? {
                 let start = OffsetMetadata { offset, segment_base: segment.base, position };
-                let found = Found { last_offset: header.last_offset(), size: header.size_in_bytes() as u32 };
+                let found =
+                    LocatedBatch { last_offset: header.last_offset(), size: header.size_in_bytes() as u32 };
                 return Ok((start, Some(found)));
             }
         }
@@ -184,7 +189,7 @@ impl Log {
         up_to: i64,
     ) -> Result<Option<TimestampOffset>, ReadError> {
         for segment in self.segments.iter().filter(|s| s.max_timestamp.timestamp >= timestamp) {
-            if let Some(found) = self.search(disk, codecs, segment, timestamp)? {
+            if let Some(found) = self.search_timestamp(disk, codecs, segment, timestamp)? {
                 return Ok(Some(found).filter(|found| found.offset < up_to));
             }
         }
@@ -205,7 +210,7 @@ impl Log {
     }
 
     /// The first record of a segment, at or above the log start offset, that is not older than `timestamp`.
-    fn search(
+    fn search_timestamp(
         &self,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
@@ -216,10 +221,10 @@ impl Log {
         let from = entry.offset.max(self.log_start_offset);
         let mut position = segment.offsets.lookup(disk, from).map_err(ReadError::Disk)?.position;
         loop {
-            let wanted = |header: &BatchHeader| {
+            let matches = |header: &BatchHeader| {
                 header.max_timestamp >= timestamp && header.last_offset() >= self.log_start_offset
             };
-            let Some((at, header)) = segment.scan(disk, position, wanted)? else { return Ok(None) };
+            let Some((at, header)) = segment.scan(disk, position, matches)? else { return Ok(None) };
             let corrupt = ReadError::Corrupt { segment_base: segment.base, position: at };
             let size = header.size_in_bytes();
             let mut bytes = Rope::new();
@@ -241,7 +246,7 @@ impl Log {
 }
 
 /// The batch that holds an offset.
-struct Found {
+struct LocatedBatch {
     last_offset: i64,
     size: u32,
 }

@@ -5,7 +5,7 @@ use core::fmt::Write;
 
 use bytes::Bytes;
 use wire::batch::{BatchError, BatchHeader, HEADER_LEN};
-use wire::drive::Now;
+use wire::sans_io::Now;
 
 use super::batch::BatchMeta;
 use super::index::{OffsetIndex, TimeEntry, TimeIndex};
@@ -24,14 +24,14 @@ pub(super) fn path(dir: &str, base: i64, ext: &str) -> String {
 }
 
 /// Returns a closure that adds `path` to a disk error.
-pub(super) fn at(path: &str) -> impl FnOnce(DiskError) -> LogError + '_ {
+pub(super) fn disk_error_at(path: &str) -> impl FnOnce(DiskError) -> LogError + '_ {
     move |error| LogError::Disk { path: path.into(), error }
 }
 
 /// Returns a jitter below `max` that differs for each segment and replica. A log has no RNG, so this hashes
 /// the segment's path and the time, in nanoseconds, at which it was opened.
-fn draw_jitter(dir: &str, base: i64, most: i64, now: Now) -> i64 {
-    if most <= 0 {
+fn roll_jitter(dir: &str, base: i64, max: i64, now: Now) -> i64 {
+    if max <= 0 {
         return 0;
     }
     let bytes = dir.bytes().chain(base.to_le_bytes()).chain(now.mono.0.to_le_bytes());
@@ -39,7 +39,7 @@ fn draw_jitter(dir: &str, base: i64, most: i64, now: Now) -> i64 {
     let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
-    (hash >> 32) as i64 % most
+    (hash >> 32) as i64 % max
 }
 
 /// A segment with its files open.
@@ -59,7 +59,7 @@ pub(super) struct Segment {
     jitter_ms: i64,
     pub created_ms: i64,
     pub modified_ms: i64,
-    since_index_entry: u32,
+    bytes_since_index_entry: u32,
     /// True if modified since the last sync started.
     dirty: bool,
 }
@@ -82,15 +82,15 @@ impl Segment {
         config: &LogConfig,
         now: Now,
     ) -> Result<Segment, LogError> {
-        let mut segment = Segment::open_as(disk, dir, base, "", now.wall_ms)?;
+        let mut segment = Segment::open_with_suffix(disk, dir, base, "", now.wall_ms)?;
         segment.txns = TxnIndex::open(disk, dir, base)?;
-        segment.jitter_ms = draw_jitter(dir, base, config.segment_jitter_ms, now);
+        segment.jitter_ms = roll_jitter(dir, base, config.segment_jitter_ms, now);
         Ok(segment)
     }
 
     /// Like [`Segment::open`], but with `suffix` added to each file name and without a transaction index.
     /// Used for segments that the cleaner writes.
-    pub fn open_as(
+    pub fn open_with_suffix(
         disk: &mut dyn Disk,
         dir: &str,
         base: i64,
@@ -99,15 +99,18 @@ impl Segment {
     ) -> Result<Segment, LogError> {
         let path = |dir, base, ext: &str| path(dir, base, ext) + suffix;
         let log_path = path(dir, base, "log");
-        let log = disk.open(&log_path, true).map_err(at(&log_path))?;
-        let len = disk.len(log).map_err(at(&log_path))?;
+        let log = disk.open(&log_path, true).map_err(disk_error_at(&log_path))?;
+        let len = disk.len(log).map_err(disk_error_at(&log_path))?;
         let size = u32::try_from(len).ok().filter(|&size| size <= i32::MAX as u32).ok_or_else(|| {
-            LogError::Malformed { path: log_path.clone(), why: alloc::format!("the segment has {len} bytes, which exceeds 2 GiB") }
+            LogError::Malformed {
+                path: log_path.clone(),
+                reason: alloc::format!("the segment has {len} bytes, which exceeds 2 GiB"),
+            }
         })?;
         let index_path = path(dir, base, "index");
-        let offsets = OffsetIndex::open(disk, &index_path, base).map_err(at(&index_path))?;
+        let offsets = OffsetIndex::open(disk, &index_path, base).map_err(disk_error_at(&index_path))?;
         let time_path = path(dir, base, "timeindex");
-        let times = TimeIndex::open(disk, &time_path, base).map_err(at(&time_path))?;
+        let times = TimeIndex::open(disk, &time_path, base).map_err(disk_error_at(&time_path))?;
         Ok(Segment {
             base,
             log,
@@ -120,7 +123,7 @@ impl Segment {
             jitter_ms: 0,
             created_ms: now_ms,
             modified_ms: now_ms,
-            since_index_entry: 0,
+            bytes_since_index_entry: 0,
             dirty: false,
         })
     }
@@ -180,7 +183,7 @@ impl Segment {
     }
 
     /// Clears the cached first timestamp. Needed for cleaned segments, which get many batches per append.
-    pub fn forget_first_timestamp(&mut self) {
+    pub fn reset_first_timestamp(&mut self) {
         self.first_timestamp = None;
     }
 
@@ -222,12 +225,12 @@ impl Segment {
         if batch.max_timestamp > self.max_timestamp.timestamp {
             self.max_timestamp = TimeEntry { timestamp: batch.max_timestamp, offset: batch.last_offset };
         }
-        if self.since_index_entry > config.index_interval_bytes {
+        if self.bytes_since_index_entry > config.index_interval_bytes {
             self.offsets.append(disk, batch.last_offset, position)?;
             self.times.maybe_append(disk, self.max_timestamp)?;
-            self.since_index_entry = 0;
+            self.bytes_since_index_entry = 0;
         }
-        self.since_index_entry += batch.size;
+        self.bytes_since_index_entry += batch.size;
         Ok(())
     }
 
@@ -272,7 +275,7 @@ impl Segment {
         &self,
         disk: &mut dyn Disk,
         mut position: u32,
-        mut wanted: impl FnMut(&BatchHeader) -> bool,
+        mut predicate: impl FnMut(&BatchHeader) -> bool,
     ) -> Result<Option<(u32, BatchHeader)>, ReadError> {
         if position > self.size {
             return Err(ReadError::Corrupt { segment_base: self.base, position });
@@ -282,7 +285,7 @@ impl Segment {
                 .header_at(disk, position)
                 .map_err(ReadError::Disk)?
                 .map_err(|_| ReadError::Corrupt { segment_base: self.base, position })?;
-            if wanted(&header) {
+            if predicate(&header) {
                 return Ok(Some((position, header)));
             }
             position += header.size_in_bytes() as u32;
@@ -299,15 +302,20 @@ impl Segment {
         self.offsets.truncate_to(disk, offset).map_err(ReadError::Disk)?;
         self.times.truncate_to(disk, offset).map_err(ReadError::Disk)?;
         self.txns.truncate_to(disk, offset).map_err(ReadError::Disk)?;
-        let cut = self.size - position;
-        self.cut_at(disk, position, now_ms).map_err(ReadError::Disk)?;
-        self.since_index_entry = 0;
+        let removed = self.size - position;
+        self.truncate_file(disk, position, now_ms).map_err(ReadError::Disk)?;
+        self.bytes_since_index_entry = 0;
         self.max_timestamp = self.largest_timestamp(disk)?;
-        Ok(cut)
+        Ok(removed)
     }
 
     /// Truncates the log file at a byte position.
-    pub fn cut_at(&mut self, disk: &mut dyn Disk, position: u32, now_ms: i64) -> Result<(), DiskError> {
+    pub fn truncate_file(
+        &mut self,
+        disk: &mut dyn Disk,
+        position: u32,
+        now_ms: i64,
+    ) -> Result<(), DiskError> {
         if position < self.size {
             self.dirty = true;
             self.modified_ms = now_ms;
@@ -340,13 +348,13 @@ impl Segment {
         self.times.clear(disk)?;
         self.txns.clear(disk)?;
         self.max_timestamp = self.times.last();
-        self.since_index_entry = 0;
+        self.bytes_since_index_entry = 0;
         Ok(())
     }
 
     /// Starts a new index interval, as opening a segment does even if its indexes were just rebuilt.
-    pub fn begin_index_interval(&mut self) {
-        self.since_index_entry = 0;
+    pub fn reset_index_interval(&mut self) {
+        self.bytes_since_index_entry = 0;
     }
 
     /// Marks all files as needing a sync, since a previous process may have left unsynced writes in the page

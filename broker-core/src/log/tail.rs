@@ -63,7 +63,7 @@ impl Tail {
 
     /// Returns the last batch if it starts at `offset`.
     #[inline]
-    pub fn last_from(&self, offset: i64) -> Option<&TailBatch> {
+    pub fn last_starting_at(&self, offset: i64) -> Option<&TailBatch> {
         self.batches.back().filter(|last| last.base_offset == offset)
     }
 

@@ -11,10 +11,10 @@ use wire::framing::{decode_versioned, encode_versioned};
 use wire::records::AbortedTxn;
 
 use super::LogError;
-use super::segment::{at, path};
+use super::segment::{disk_error_at, path};
 use crate::disk::{Disk, DiskError, FileId, Ticket};
 
-const ENTRY: usize = 34;
+const ENTRY_SIZE: usize = 34;
 const VERSION: i16 = 0;
 
 /// The aborted transactions of one segment. There are few, so they are also kept in memory.
@@ -34,18 +34,18 @@ impl TxnIndex {
         let bytes = match disk.read_file(&path) {
             Ok(bytes) => bytes,
             Err(DiskError::NotFound) => return Ok(TxnIndex::default()),
-            Err(error) => return Err(at(&path)(error)),
+            Err(error) => return Err(disk_error_at(&path)(error)),
         };
-        let file = disk.open(&path, false).map_err(at(&path))?;
+        let file = disk.open(&path, false).map_err(disk_error_at(&path))?;
         let mut index = TxnIndex { file: Some(file), entries: Vec::new(), dirty: false };
-        for entry in bytes.chunks_exact(ENTRY) {
+        for entry in bytes.chunks_exact(ENTRY_SIZE) {
             match decode_versioned::<AbortedTxn>(entry) {
                 Ok((txn, _)) if index.may_follow(&txn, base) => index.entries.push(txn),
                 _ => break,
             }
         }
-        if index.entries.len() * ENTRY != bytes.len() {
-            index.cut(disk, index.entries.len()).map_err(at(&path))?;
+        if index.entries.len() * ENTRY_SIZE != bytes.len() {
+            index.truncate_entries(disk, index.entries.len()).map_err(disk_error_at(&path))?;
         }
         Ok(index)
     }
@@ -89,18 +89,18 @@ impl TxnIndex {
     /// Removes transactions whose marker is at or above `offset`.
     pub fn truncate_to(&mut self, disk: &mut dyn Disk, offset: i64) -> Result<(), DiskError> {
         let keep = self.entries.partition_point(|txn| txn.last_offset < offset);
-        if keep < self.entries.len() { self.cut(disk, keep) } else { Ok(()) }
+        if keep < self.entries.len() { self.truncate_entries(disk, keep) } else { Ok(()) }
     }
 
     pub fn clear(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        if self.file.is_some() { self.cut(disk, 0) } else { Ok(()) }
+        if self.file.is_some() { self.truncate_entries(disk, 0) } else { Ok(()) }
     }
 
-    fn cut(&mut self, disk: &mut dyn Disk, keep: usize) -> Result<(), DiskError> {
+    fn truncate_entries(&mut self, disk: &mut dyn Disk, keep: usize) -> Result<(), DiskError> {
         self.entries.truncate(keep);
         self.dirty = true;
         let file = self.file.expect("only an index with a file is truncated");
-        disk.truncate(file, (keep * ENTRY) as u64)
+        disk.truncate(file, (keep * ENTRY_SIZE) as u64)
     }
 
     /// Returns all entries, ordered by marker offset.

@@ -21,9 +21,9 @@ use super::{AppendError, Log, LogConfig, Origin, RecordError, TargetCompression,
 /// Maximum decompressed size of a batch, equal to the maximum request size (`socket.request.max.bytes`).
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 /// Smaller batches are copied when their header is patched, which is cheaper than handling two pieces.
-const SHARED_FROM: usize = 1_024;
+const MIN_SHARED_SIZE: usize = 1_024;
 /// Maximum number of record errors listed in the error message.
-const ERRORS_TOLD: usize = 3;
+const MAX_ERRORS_SHOWN: usize = 3;
 
 /// Context for validating a batch.
 pub(super) struct Validator<'a> {
@@ -49,7 +49,7 @@ pub(super) struct Validated {
 
 /// Result of scanning the records of a batch.
 #[derive(Default)]
-struct Seen {
+struct RecordScan {
     count: i32,
     max_timestamp: i64,
     /// True if the inner offsets are 0, 1, 2 and so on. Otherwise a compressed batch must be rebuilt.
@@ -87,25 +87,25 @@ impl Validator<'_> {
             codec => Cow::Owned(
                 self.codecs
                     .decompress(codec, &raw, DECOMPRESSED_LIMIT)
-                    .map_err(|error| self.undecompressed(error))?,
+                    .map_err(|error| self.decompression_error(error))?,
             ),
         };
-        let seen = match self.skim_records(header, &records) {
-            Some(seen) => seen,
+        let scan = match self.check_records_fast(header, &records) {
+            Some(scan) => scan,
             None => self.check_records(header, &records)?,
         };
         let compressed = source != Compression::None || target != Compression::None;
-        if source != target || compressed && !seen.consecutive {
+        if source != target || compressed && !scan.consecutive {
             return self.rebuild(header, &records, target, base_offset, out);
         }
-        let max_timestamp = self.max_timestamp(&seen);
+        let max_timestamp = self.max_timestamp(&scan);
         let crc = self.stamp(header, batch, base_offset, max_timestamp, out);
-        Ok(Validated { size: batch.len(), count: seen.count, max_timestamp, crc })
+        Ok(Validated { size: batch.len(), count: scan.count, max_timestamp, crc })
     }
 
-    fn max_timestamp(&self, seen: &Seen) -> i64 {
+    fn max_timestamp(&self, scan: &RecordScan) -> i64 {
         match self.config.timestamp_type {
-            TimestampType::CreateTime => seen.max_timestamp,
+            TimestampType::CreateTime => scan.max_timestamp,
             TimestampType::LogAppendTime => self.now_ms,
         }
     }
@@ -153,7 +153,7 @@ impl Validator<'_> {
     /// Fast path of [`Validator::check_records`] that checks only the oldest and newest timestamp. Returns
     /// `None` if the full check is needed.
     #[inline(never)]
-    fn skim_records(&self, header: &BatchHeader, records: &[u8]) -> Option<Seen> {
+    fn check_records_fast(&self, header: &BatchHeader, records: &[u8]) -> Option<RecordScan> {
         if header.timestamp_type() == wire::batch::TimestampType::LogAppendTime {
             return None;
         }
@@ -166,12 +166,16 @@ impl Validator<'_> {
             (next, oldest, newest) =
                 (next.wrapping_add(1), oldest.min(record.timestamp), newest.max(record.timestamp));
         }
-        let seen =
-            Seen { count: header.record_count, max_timestamp: newest, consecutive: true, ..Seen::default() };
-        (self.is_timely(oldest) && self.is_timely(newest)).then_some(seen)
+        let scan = RecordScan {
+            count: header.record_count,
+            max_timestamp: newest,
+            consecutive: true,
+            ..RecordScan::default()
+        };
+        (self.timestamp_in_range(oldest) && self.timestamp_in_range(newest)).then_some(scan)
     }
 
-    fn is_timely(&self, timestamp: i64) -> bool {
+    fn timestamp_in_range(&self, timestamp: i64) -> bool {
         // Use 128 bits, because the difference of extreme timestamps overflows i64.
         let age = i128::from(self.now_ms) - i128::from(timestamp);
         age <= i128::from(self.config.timestamp_before_max_ms)
@@ -180,15 +184,15 @@ impl Validator<'_> {
 
     #[cold]
     #[inline(never)]
-    fn check_records(&self, header: &BatchHeader, records: &[u8]) -> Result<Seen, AppendError> {
-        let mut seen = Seen { consecutive: true, max_timestamp: -1, ..Seen::default() };
+    fn check_records(&self, header: &BatchHeader, records: &[u8]) -> Result<RecordScan, AppendError> {
+        let mut scan = RecordScan { consecutive: true, max_timestamp: -1, ..RecordScan::default() };
         let stamped_by_producer = header.timestamp_type() == wire::batch::TimestampType::LogAppendTime;
         for record in RecordIter::new(header, records) {
             let record = record
                 .map_err(|error| invalid(alloc::format!("{error} in topic partition {}", self.log.name())))?;
-            let index = seen.count;
+            let index = scan.count;
             if self.config.compact && record.key.is_none() {
-                seen.errors.push(RecordError {
+                scan.errors.push(RecordError {
                     batch_index: index,
                     message: alloc::format!(
                         "Compacted topic cannot accept message without key in topic partition {}",
@@ -196,26 +200,26 @@ impl Validator<'_> {
                     ),
                 });
             } else if self.config.timestamp_type == TimestampType::CreateTime && record.timestamp != -1 {
-                self.check_timestamp(&mut seen, index, record.timestamp, record.offset);
+                self.check_timestamp(&mut scan, index, record.timestamp, record.offset);
             } else if stamped_by_producer {
-                seen.bad_timestamp = true;
+                scan.bad_timestamp = true;
                 let message = "Producer should not set timestamp type to LogAppendTime.".into();
-                seen.errors.push(RecordError { batch_index: index, message });
+                scan.errors.push(RecordError { batch_index: index, message });
             }
-            seen.consecutive &= record.offset.wrapping_sub(header.base_offset) == i64::from(index);
-            seen.max_timestamp = seen.max_timestamp.max(record.timestamp);
-            seen.count += 1;
+            scan.consecutive &= record.offset.wrapping_sub(header.base_offset) == i64::from(index);
+            scan.max_timestamp = scan.max_timestamp.max(record.timestamp);
+            scan.count += 1;
         }
-        if seen.errors.is_empty() { Ok(seen) } else { Err(refused(seen)) }
+        if scan.errors.is_empty() { Ok(scan) } else { Err(rejection_error(scan)) }
     }
 
-    fn check_timestamp(&self, seen: &mut Seen, index: i32, timestamp: i64, offset: i64) {
+    fn check_timestamp(&self, scan: &mut RecordScan, index: i32, timestamp: i64, offset: i64) {
         let (before, after) = (self.config.timestamp_before_max_ms, self.config.timestamp_after_max_ms);
-        if self.is_timely(timestamp) {
+        if self.timestamp_in_range(timestamp) {
             return;
         }
-        seen.bad_timestamp = true;
-        seen.errors.push(RecordError {
+        scan.bad_timestamp = true;
+        scan.errors.push(RecordError {
             batch_index: index,
             message: alloc::format!(
                 "Timestamp {timestamp} of message with offset {offset} is out of range. The timestamp should be within \
@@ -236,7 +240,7 @@ impl Validator<'_> {
 
     #[cold]
     #[inline(never)]
-    fn undecompressed(&self, error: CodecError) -> AppendError {
+    fn decompression_error(&self, error: CodecError) -> AppendError {
         let message = alloc::format!("{error} in topic partition {}.", self.log.name());
         match error {
             CodecError::TooLarge { .. } => invalid(message),
@@ -258,12 +262,12 @@ impl Validator<'_> {
         let log_append_time = self.config.timestamp_type == TimestampType::LogAppendTime;
         if !log_append_time && header.max_timestamp == max_timestamp {
             if let [small] = batch.pieces()
-                && small.len() < SHARED_FROM
+                && small.len() < MIN_SHARED_SIZE
             {
-                let mut whole = Box::<[u8]>::from(&small[..]);
-                let first = whole.first_chunk_mut().expect("a validated batch is longer than its header");
+                let mut copy = Box::<[u8]>::from(&small[..]);
+                let first = copy.first_chunk_mut().expect("a validated batch is longer than its header");
                 *first = patch_first_16(first, base_offset, self.leader_epoch);
-                out.push(Bytes::from(whole));
+                out.push(Bytes::from(copy));
                 return header.crc;
             }
             let mut first = [0; 16];
@@ -337,22 +341,22 @@ impl Validator<'_> {
     }
 }
 
-fn refused(seen: Seen) -> AppendError {
-    if seen.bad_timestamp {
+fn rejection_error(scan: RecordScan) -> AppendError {
+    if scan.bad_timestamp {
         let message = "One or more records have been rejected due to invalid timestamp".into();
-        return AppendError::InvalidTimestamp { message, record_errors: seen.errors };
+        return AppendError::InvalidTimestamp { message, record_errors: scan.errors };
     }
-    let told: Vec<String> = seen
+    let shown: Vec<String> = scan
         .errors
         .iter()
-        .take(ERRORS_TOLD)
+        .take(MAX_ERRORS_SHOWN)
         .map(|e| alloc::format!("RecordError(batchIndex={}, message='{}')", e.batch_index, e.message))
         .collect();
     let message = alloc::format!(
         "One or more records have been rejected due to {} record errors in total, and only showing the first three \
          errors at most: [{}]",
-        seen.errors.len(),
-        told.join(", ")
+        scan.errors.len(),
+        shown.join(", ")
     );
-    AppendError::InvalidRecord { message, record_errors: seen.errors }
+    AppendError::InvalidRecord { message, record_errors: scan.errors }
 }

@@ -122,7 +122,7 @@ pub struct PartitionRegistration {
 
 impl PartitionRegistration {
     /// Creates a partition led by the first member of its ISR, with both epochs 0.
-    pub fn created(replicas: Replicas, directories: Directories, isr: Replicas) -> PartitionRegistration {
+    pub fn new(replicas: Replicas, directories: Directories, isr: Replicas) -> PartitionRegistration {
         assert!(!isr.is_empty(), "a new partition needs a non-empty ISR");
         assert_eq!(replicas.len(), directories.len(), "each replica must have one directory");
         PartitionRegistration {
@@ -242,8 +242,8 @@ impl PartitionRegistration {
     }
 
     pub fn directory_of(&self, broker: i32) -> Option<Uuid> {
-        let at = self.replicas.iter().position(|&r| r == broker)?;
-        self.directories.get(at).copied()
+        let index = self.replicas.iter().position(|&r| r == broker)?;
+        self.directories.get(index).copied()
     }
 
     /// Returns the partition's state as reported in events.
@@ -295,11 +295,11 @@ mod tests {
 
     fn registration() -> PartitionRegistration {
         let dirs = (0..3).map(|i| Uuid([i + 200; 16])).collect();
-        PartitionRegistration::created(ids(&[1, 2, 3]), dirs, ids(&[1, 2, 3]))
+        PartitionRegistration::new(ids(&[1, 2, 3]), dirs, ids(&[1, 2, 3]))
     }
 
     #[test]
-    fn a_change_raises_the_epochs() {
+    fn change_bumps_the_epochs() {
         let before = registration();
         let mut change = PartitionChangeRecord { isr: Some(vec![1, 2]), ..PartitionChangeRecord::default() };
         let after = before.merge(&change).unwrap();
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_record_states_everything() {
+    fn record_round_trip_preserves_the_registration() {
         let mut before = registration();
         let id = TopicIdPartition { topic_id: Uuid([9; 16]), partition: 4 };
         assert_eq!(before.to_record(id).eligible_leader_replicas, None);
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn contradictions_are_refused() {
+    fn inconsistent_records_are_rejected() {
         let mut record = registration().to_record(TopicIdPartition { topic_id: Uuid::ZERO, partition: 0 });
         record.directories.pop();
         assert_eq!(PartitionRegistration::from_record(&record), None);

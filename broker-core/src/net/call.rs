@@ -1,7 +1,7 @@
 //! Outbound requests: destination, connection class, originating component and outcome.
 
 use wire::Rope;
-use wire::drive::ConnError;
+use wire::sans_io::ConnError;
 
 pub use crate::lifecycle::LifecycleCall;
 pub use crate::raft::RaftCall;
@@ -80,7 +80,7 @@ impl Call {
 #[derive(Clone, Debug)]
 pub enum CallOutcome {
     /// A response arrived. Decode `body` with `version`.
-    Answered {
+    Response {
         /// The response after its header.
         body: Rope,
         /// API version of the request and the response.

@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 
 use wire::Rope;
-use wire::drive::{ConnId, Instant};
+use wire::sans_io::{ConnId, Instant};
 
 use crate::io::{Listener, Output, Outputs};
 
@@ -23,11 +23,12 @@ const MAX_QUEUED: usize = 16;
 /// Number of queued bytes at which the connection is paused.
 const MAX_QUEUED_BYTES: usize = 1 << 20;
 /// Backpressure starts, and no more requests are taken, above this number of unsent bytes in the driver.
-const JAMMED: usize = 256 << 10;
+const BACKPRESSURE_START: usize = 256 << 10;
 /// Backpressure ends at or below this number of unsent bytes.
-const FREED: usize = 64 << 10;
+const BACKPRESSURE_END: usize = 64 << 10;
 
-const _: () = assert!(FREED < JAMMED, "the thresholds need a gap, or backpressure would flap");
+const _: () =
+    assert!(BACKPRESSURE_END < BACKPRESSURE_START, "the thresholds need a gap, or backpressure would flap");
 
 #[derive(Clone)]
 pub(super) struct Inbound {
@@ -36,25 +37,25 @@ pub(super) struct Inbound {
     /// True while a request is being handled.
     muted: bool,
     /// True while unsent responses apply backpressure.
-    jammed: bool,
+    backpressured: bool,
     /// True if the driver was asked to stop delivering frames.
     paused: bool,
     /// True if the peer has disconnected. No more responses are sent.
-    gone: bool,
+    disconnected: bool,
     /// True if a response has been dropped since the peer disconnected.
-    lost_answer: bool,
+    response_dropped: bool,
     queue: VecDeque<Rope>,
     queued_bytes: usize,
     last_active: Instant,
     /// Sender of the current request. Recorded only while quotas are enabled.
-    client: Option<Client>,
+    client: Option<RequestClient>,
     /// Time until which the connection stays muted after the current request.
     throttled_until: Option<Instant>,
 }
 
 /// Client id and size of a request, for quota accounting.
 #[derive(Clone)]
-pub(super) struct Client {
+pub(super) struct RequestClient {
     pub id: Arc<str>,
     /// Size of header and body.
     pub request_bytes: usize,
@@ -66,10 +67,10 @@ impl Inbound {
             listener,
             peer,
             muted: false,
-            jammed: false,
+            backpressured: false,
             paused: false,
-            gone: false,
-            lost_answer: false,
+            disconnected: false,
+            response_dropped: false,
             queue: VecDeque::new(),
             queued_bytes: 0,
             last_active: now,
@@ -89,31 +90,31 @@ impl Inbound {
     /// Returns the time of the last frame, or `None` while a request is being handled, since the connection
     /// is not idle then.
     pub(super) fn last_active(&self) -> Option<Instant> {
-        (!self.muted && !self.gone).then_some(self.last_active)
+        (!self.muted && !self.disconnected).then_some(self.last_active)
     }
 
     /// Marks the peer as disconnected. Returns true if requests are still queued.
-    pub(super) fn leave(&mut self) -> bool {
-        (self.gone, self.jammed, self.paused) = (true, false, false);
+    pub(super) fn on_disconnect(&mut self) -> bool {
+        (self.disconnected, self.backpressured, self.paused) = (true, false, false);
         !self.queue.is_empty()
     }
 
     /// Drops a response to a disconnected peer. The second drop counts as a failed write and discards the
     /// queued requests.
-    pub(super) fn lose_answer(&mut self) {
-        if core::mem::replace(&mut self.lost_answer, true) {
+    pub(super) fn drop_response(&mut self) {
+        if core::mem::replace(&mut self.response_dropped, true) {
             self.queue.clear();
         }
     }
 
     #[inline]
-    pub(super) fn is_gone(&self) -> bool {
-        self.gone
+    pub(super) fn is_disconnected(&self) -> bool {
+        self.disconnected
     }
 
     /// Returns true if `frame` can be handled now. Otherwise moves it into the queue.
     #[inline(always)]
-    pub(super) fn arrived(
+    pub(super) fn on_frame(
         &mut self,
         now: Instant,
         conn: ConnId,
@@ -121,7 +122,7 @@ impl Inbound {
         out: &mut Outputs,
     ) -> bool {
         self.last_active = now;
-        if !self.muted && !self.jammed && self.queue.is_empty() {
+        if !self.muted && !self.backpressured && self.queue.is_empty() {
             self.muted = true;
             return true;
         }
@@ -140,15 +141,15 @@ impl Inbound {
     }
 
     /// Records the client id and size of the request that is about to be handled.
-    pub(super) fn note_client(&mut self, id: &str, request_bytes: usize) {
+    pub(super) fn set_client(&mut self, id: &str, request_bytes: usize) {
         match &mut self.client {
             Some(client) if *client.id == *id => client.request_bytes = request_bytes,
-            client => *client = Some(Client { id: id.into(), request_bytes }),
+            client => *client = Some(RequestClient { id: id.into(), request_bytes }),
         }
     }
 
     /// Returns the sender of the current request, if it was recorded.
-    pub(super) fn client(&self) -> Option<&Client> {
+    pub(super) fn client(&self) -> Option<&RequestClient> {
         self.client.as_ref()
     }
 
@@ -175,16 +176,16 @@ impl Inbound {
     pub(super) fn unmute(&mut self) -> bool {
         assert!(self.muted, "a request from {} got two responses", self.peer);
         self.muted = false;
-        self.may_take()
+        self.has_ready_request()
     }
 
-    pub(super) fn may_take(&self) -> bool {
-        !self.muted && !self.jammed && !self.queue.is_empty()
+    pub(super) fn has_ready_request(&self) -> bool {
+        !self.muted && !self.backpressured && !self.queue.is_empty()
     }
 
     /// Takes the next queued frame if it can be handled now.
     pub(super) fn next(&mut self, conn: ConnId, out: &mut Outputs) -> Option<Rope> {
-        if !self.may_take() {
+        if !self.has_ready_request() {
             return None;
         }
         let frame = self.queue.pop_front()?;
@@ -199,23 +200,23 @@ impl Inbound {
 
     /// Updates backpressure from the number of unsent response bytes. Returns true if this unblocks a queued
     /// request.
-    pub(super) fn sent(&mut self, conn: ConnId, bytes_left: usize, out: &mut Outputs) -> bool {
-        if !self.jammed && bytes_left > JAMMED {
-            self.jammed = true;
+    pub(super) fn on_sent(&mut self, conn: ConnId, bytes_left: usize, out: &mut Outputs) -> bool {
+        if !self.backpressured && bytes_left > BACKPRESSURE_START {
+            self.backpressured = true;
             if !self.paused {
                 self.paused = true;
                 out.items.push(Output::Pause { conn });
             }
             return false;
         }
-        if !self.jammed || bytes_left > FREED {
+        if !self.backpressured || bytes_left > BACKPRESSURE_END {
             return false;
         }
-        self.jammed = false;
+        self.backpressured = false;
         if self.paused && self.queue.is_empty() {
             self.paused = false;
             out.items.push(Output::Resume { conn });
         }
-        self.may_take()
+        self.has_ready_request()
     }
 }

@@ -21,9 +21,9 @@ use alloc::vec::Vec;
 use core::hash::{BuildHasherDefault, Hasher};
 
 use hashbrown::HashMap;
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::frame::{encode_any_response, encode_request, encode_response, encode_response_at};
 use wire::messages::{AnyResponse, EnvelopeResponse};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::DueSet;
 use wire::{ApiKey, EncodeError, Message, Request, Rope};
 
@@ -107,13 +107,11 @@ impl Conns {
 }
 
 /// Classification of a received frame.
-pub enum Arrived {
+pub enum Received {
     /// A request to handle now.
-    Request {
-        listener: Listener,
-    },
+    Request { listener: Listener },
     /// The response to an outbound request. The header has been removed from the frame.
-    Answer {
+    Response {
         call: Call,
         /// The version of the request.
         version: i16,
@@ -222,7 +220,7 @@ impl Net {
     fn respond_frame(&mut self, out: &mut Outputs, token: RequestToken, frame: Result<Rope, EncodeError>) {
         let frame = match frame {
             Ok(frame) => frame,
-            Err(error) => return self.cannot_respond(out, token, &error),
+            Err(error) => return self.on_encode_error(out, token, &error),
         };
         match token.envelope {
             None => self.respond_encoded(out, token, frame),
@@ -238,11 +236,12 @@ impl Net {
     /// barely fit into the request.
     #[cold]
     #[inline(never)]
-    fn cannot_respond(&mut self, out: &mut Outputs, token: RequestToken, error: &EncodeError) {
-        let why = alloc::format!("cannot encode the response to {} v{}: {error}", token.key, token.version);
-        assert!(matches!(error, EncodeError::TooLong { .. }), "{why}");
-        if !self.refuse_envelope(out, token, wire::error::ErrorCode::UNKNOWN_SERVER_ERROR.0) {
-            self.close(out, token.conn, why);
+    fn on_encode_error(&mut self, out: &mut Outputs, token: RequestToken, error: &EncodeError) {
+        let reason =
+            alloc::format!("cannot encode the response to {} v{}: {error}", token.key, token.version);
+        assert!(matches!(error, EncodeError::TooLong { .. }), "{reason}");
+        if !self.fail_envelope(out, token, wire::error::ErrorCode::UNKNOWN_SERVER_ERROR.0) {
+            self.close(out, token.conn, reason);
         }
     }
 
@@ -256,13 +255,14 @@ impl Net {
     ) {
         let frame =
             encode_response_at(token.key, token.version, body_version, token.correlation_id, response);
-        let frame = frame.unwrap_or_else(|e| panic!("cannot encode the response to {} v{}: {e}", token.key, body_version));
-        self.answered(out, token, Some(frame));
+        let frame = frame
+            .unwrap_or_else(|e| panic!("cannot encode the response to {} v{}: {e}", token.key, body_version));
+        self.complete_request(out, token, Some(frame));
     }
 
     /// Fails the Envelope of a forwarded request. On NOT_CONTROLLER, the forwarding broker looks up the
     /// active controller and retries. Returns false and does nothing if the request was not forwarded.
-    pub fn refuse_envelope(&mut self, out: &mut Outputs, token: RequestToken, error_code: i16) -> bool {
+    pub fn fail_envelope(&mut self, out: &mut Outputs, token: RequestToken, error_code: i16) -> bool {
         let Some(envelope) = token.envelope else { return false };
         let refused = EnvelopeResponse { response_data: None, error_code };
         self.respond_envelope(out, token, envelope, &refused);
@@ -277,7 +277,11 @@ impl Net {
         response: &EnvelopeResponse<'_>,
     ) {
         let frame = encode_response(ApiKey::Envelope, envelope.version, envelope.correlation_id, response);
-        self.answered(out, token, Some(frame.expect("an EnvelopeResponse is limited only by the frame size")));
+        self.complete_request(
+            out,
+            token,
+            Some(frame.expect("an EnvelopeResponse is limited only by the frame size")),
+        );
     }
 
     /// Sends an encoded response that includes its header, such as the result of a forwarded request.
@@ -285,7 +289,7 @@ impl Net {
         assert!(token.envelope.is_none(), "a forwarded request must not be forwarded again");
         let mut frame = Rope::from(bytes::Bytes::copy_from_slice(&(response.len() as u32).to_be_bytes()));
         frame.append(response);
-        self.answered(out, token, Some(frame));
+        self.complete_request(out, token, Some(frame));
     }
 
     /// Sends an encoded response frame that includes its size prefix.
@@ -293,26 +297,26 @@ impl Net {
     pub fn respond_encoded(&mut self, out: &mut Outputs, token: RequestToken, frame: Rope) {
         assert!(token.envelope.is_none(), "a request in an Envelope needs an EnvelopeResponse");
         match self.conns.inbound(token.conn) {
-            Some(inbound) if !inbound.is_gone() && inbound.throttled_until().is_none() => {
+            Some(inbound) if !inbound.is_disconnected() && inbound.throttled_until().is_none() => {
                 out.items.push(Output::Send { conn: token.conn, frame });
                 if inbound.unmute() {
                     self.ready.push_back(token.conn);
                 }
             }
-            _ => self.answered(out, token, Some(frame)),
+            _ => self.complete_request(out, token, Some(frame)),
         }
     }
 
     /// Completes a request that has no response (acks=0).
-    pub fn respond_nothing(&mut self, out: &mut Outputs, token: RequestToken) {
-        self.answered(out, token, None);
+    pub fn complete_without_response(&mut self, out: &mut Outputs, token: RequestToken) {
+        self.complete_request(out, token, None);
     }
 
     #[inline(never)]
-    fn answered(&mut self, out: &mut Outputs, token: RequestToken, frame: Option<Rope>) {
+    fn complete_request(&mut self, out: &mut Outputs, token: RequestToken, frame: Option<Rope>) {
         let Some(inbound) = self.conns.inbound(token.conn) else { return };
         match frame {
-            Some(_) if inbound.is_gone() => inbound.lose_answer(),
+            Some(_) if inbound.is_disconnected() => inbound.drop_response(),
             Some(frame) => out.items.push(Output::Send { conn: token.conn, frame }),
             None => {}
         }
@@ -320,7 +324,7 @@ impl Net {
             self.throttled.insert((until, token.conn));
         } else if inbound.unmute() {
             self.ready.push_back(token.conn);
-        } else if inbound.is_gone() {
+        } else if inbound.is_disconnected() {
             self.conns.remove(token.conn);
         }
     }
@@ -338,41 +342,41 @@ impl Net {
     /// Closes a connection because of invalid data from the peer.
     #[cold]
     #[inline(never)]
-    pub fn close(&mut self, out: &mut Outputs, conn: ConnId, why: impl Into<String>) {
+    pub fn close(&mut self, out: &mut Outputs, conn: ConnId, reason: impl Into<String>) {
         let Some(state) = self.conns.remove(conn) else { return };
-        if matches!(&state, Conn::In(inbound) if inbound.is_gone()) {
+        if matches!(&state, Conn::In(inbound) if inbound.is_disconnected()) {
             return;
         }
-        let why = why.into();
+        let reason = reason.into();
         let peer = match &state {
             Conn::In(inbound) => String::from(inbound.peer()),
             Conn::Out(peer, _) => self.endpoints.get(peer).map(|e| alloc::format!("{e}")).unwrap_or_default(),
         };
-        out.items.push(Output::Close { conn, why: why.clone() });
-        out.event(|| Event::ConnectionRefused { peer, why });
+        out.items.push(Output::Close { conn, reason: reason.clone() });
+        out.event(|| Event::ConnectionRefused { peer, reason });
     }
 
     // --- inputs from the driver
 
     /// Registers an accepted connection.
-    pub fn accepted(&mut self, now: Now, conn: ConnId, listener: Listener, peer: String) {
+    pub fn on_accepted(&mut self, now: Now, conn: ConnId, listener: Listener, peer: String) {
         self.conns.insert(conn, Conn::In(Inbound::new(listener, peer, now.mono)));
         self.arm_idle(now.mono);
     }
 
     /// Handles a received frame. If it has to be queued, it is moved out of `payload`.
     #[inline(always)]
-    pub fn frame(&mut self, now: Now, out: &mut Outputs, conn: ConnId, payload: &mut Rope) -> Arrived {
+    pub fn frame(&mut self, now: Now, out: &mut Outputs, conn: ConnId, payload: &mut Rope) -> Received {
         match self.conns.get_mut(conn) {
             Some(Conn::In(inbound)) => {
                 let listener = inbound.listener();
-                match inbound.arrived(now.mono, conn, payload, out) {
-                    true => Arrived::Request { listener },
-                    false => Arrived::Nothing,
+                match inbound.on_frame(now.mono, conn, payload, out) {
+                    true => Received::Request { listener },
+                    false => Received::Nothing,
                 }
             }
-            Some(&mut Conn::Out(peer, class)) => self.answer(now, out, conn, (peer, class), payload),
-            None => Arrived::Nothing,
+            Some(&mut Conn::Out(peer, class)) => self.on_response(now, out, conn, (peer, class), payload),
+            None => Received::Nothing,
         }
     }
 
@@ -390,33 +394,33 @@ impl Net {
     }
 
     /// Handles a backpressure update: `bytes_left` bytes are still queued in the driver.
-    pub fn sent(&mut self, out: &mut Outputs, conn: ConnId, bytes_left: usize) {
+    pub fn on_sent(&mut self, out: &mut Outputs, conn: ConnId, bytes_left: usize) {
         if let Some(inbound) = self.conns.inbound(conn)
-            && inbound.sent(conn, bytes_left, out)
+            && inbound.on_sent(conn, bytes_left, out)
         {
             self.ready.push_back(conn);
         }
     }
 
-    pub fn closed(&mut self, now: Now, conn: ConnId, why: ConnError) {
+    pub fn on_closed(&mut self, now: Now, conn: ConnId, reason: ConnError) {
         if let Some(inbound) = self.conns.inbound(conn)
-            && inbound.leave()
+            && inbound.on_disconnect()
         {
-            if inbound.may_take() {
+            if inbound.has_ready_request() {
                 self.ready.push_back(conn);
             }
             return;
         }
         if let Some(Conn::Out(peer, class)) = self.conns.remove(conn) {
-            self.lost((peer, class), now.mono, why);
+            self.on_connection_lost((peer, class), now.mono, reason);
         }
     }
 
     /// Handles the establishment of an outbound connection.
-    pub fn connected(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
+    pub fn on_connected(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
         let Some(&mut Conn::Out(peer, class)) = self.conns.get_mut(conn) else { return };
         if let Some(channel) = self.channels.get_mut(&(peer, class)) {
-            channel.connected(now.mono, conn, out);
+            channel.on_connected(now.mono, conn, out);
         }
         self.arm_idle(now.mono);
     }
@@ -425,10 +429,7 @@ impl Net {
 
     /// Sends a request over the connection for the call's class, connecting first if needed. The outcome is
     /// delivered exactly once. Several requests may be in flight, and responses arrive in order.
-    #[allow(
-        clippy::too_many_arguments,
-        reason = "hot path, and every argument has a distinct type"
-    )]
+    #[allow(clippy::too_many_arguments, reason = "hot path, and every argument has a distinct type")]
     pub fn call<'r, R: Request<'r>>(
         &mut self,
         now: Now,
@@ -466,7 +467,7 @@ impl Net {
         }
         let due = channel.next_due();
         if channel.wants_connection(now.mono) {
-            self.connect_if_wanted(now.mono, out, key);
+            self.maybe_connect(now.mono, out, key);
         }
         self.arm_calls(due);
     }
@@ -477,11 +478,11 @@ impl Net {
     pub fn disconnect(&mut self, now: Now, out: &mut Outputs, to: Peer, class: ConnClass) {
         let Some(channel) = self.channels.get_mut(&(to, class)) else { return };
         let conn = channel.conn();
-        channel.drop_all(ConnError::Closed, &mut self.outcomes);
+        channel.fail_all(ConnError::Closed, &mut self.outcomes);
         channel.reset(now.mono);
         if let Some(conn) = conn {
             self.conns.remove(conn);
-            out.items.push(Output::Close { conn, why: "no longer needed".into() });
+            out.items.push(Output::Close { conn, reason: "no longer needed".into() });
         }
     }
 
@@ -496,37 +497,37 @@ impl Net {
     }
 
     #[inline(always)]
-    fn answer(
+    fn on_response(
         &mut self,
         now: Now,
         out: &mut Outputs,
         conn: ConnId,
         key: (Peer, ConnClass),
         frame: &mut Rope,
-    ) -> Arrived {
+    ) -> Received {
         let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
-        match channel.answer(now.mono, frame) {
-            Ok((call, version)) => Arrived::Answer { call, version },
-            Err(why) => {
-                self.close(out, conn, why);
-                self.lost(key, now.mono, ConnError::Closed);
-                Arrived::Nothing
+        match channel.on_response(now.mono, frame) {
+            Ok((call, version)) => Received::Response { call, version },
+            Err(reason) => {
+                self.close(out, conn, reason);
+                self.on_connection_lost(key, now.mono, ConnError::Closed);
+                Received::Nothing
             }
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn lost(&mut self, key: (Peer, ConnClass), now: Instant, why: ConnError) {
+    fn on_connection_lost(&mut self, key: (Peer, ConnClass), now: Instant, reason: ConnError) {
         let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
-        channel.lost(now, why, &mut self.outcomes);
+        channel.on_connection_lost(now, reason, &mut self.outcomes);
         let due = channel.next_due();
         self.arm_calls(due);
     }
 
     #[cold]
     #[inline(never)]
-    fn connect_if_wanted(&mut self, now: Instant, out: &mut Outputs, key: (Peer, ConnClass)) {
+    fn maybe_connect(&mut self, now: Instant, out: &mut Outputs, key: (Peer, ConnClass)) {
         let channel = self.channels.get_mut(&key).expect("the caller created or looked up the channel");
         if !channel.wants_connection(now) {
             return;
@@ -535,12 +536,12 @@ impl Net {
             Some(endpoint) => {
                 let conn = out.next_conn();
                 out.items.push(Output::Connect { conn, to: endpoint.clone() });
-                channel.connecting(now, conn, self.setup_timeout, self.setup_timeout_max);
+                channel.on_connecting(now, conn, self.setup_timeout, self.setup_timeout_max);
                 self.conns.insert(conn, Conn::Out(key.0, key.1));
             }
             // The endpoint is unknown. Failing immediately would make a caller that retries immediately spin,
             // so the requests fail at the end of the backoff, unless the endpoint is known by then.
-            None => channel.unreachable(now, &mut self.outcomes),
+            None => channel.on_unknown_endpoint(now, &mut self.outcomes),
         }
         let due = channel.next_due();
         self.arm_calls(due);
@@ -550,7 +551,7 @@ impl Net {
 
     /// Returns a lower bound on the time at which [`Net::on_timer`] has work.
     pub fn deadline(&self) -> Option<Instant> {
-        self.due().if_ever()
+        self.due().as_deadline()
     }
 
     /// Like [`Net::deadline`], with [`Instant::NEVER`] instead of `None`.
@@ -579,9 +580,9 @@ impl Net {
             let channel = self.channels.get_mut(&key).expect("the key was collected from `channels` above");
             if let Some(conn) = channel.expire(now, &mut self.outcomes) {
                 self.conns.remove(conn);
-                out.items.push(Output::Close { conn, why: "a request timed out".into() });
+                out.items.push(Output::Close { conn, reason: "a request timed out".into() });
             }
-            self.connect_if_wanted(now, out, key);
+            self.maybe_connect(now, out, key);
             let due = self.channels.get(&key).and_then(Channel::next_due);
             self.arm_calls(due);
         }
@@ -602,11 +603,11 @@ impl Net {
                 Conn::Out(..) => None,
             };
             let Some(last_active) = last_active else { continue };
-            let ends = last_active + max_idle;
-            if ends <= now {
+            let expiry = last_active + max_idle;
+            if expiry <= now {
                 idle.push(*id);
             } else {
-                next = Some(next.map_or(ends, |n| n.min(ends)));
+                next = Some(next.map_or(expiry, |n| n.min(expiry)));
             }
         }
         for id in idle {
@@ -615,7 +616,7 @@ impl Net {
             {
                 channel.reset(now);
             }
-            out.items.push(Output::Close { conn: id, why: "idle for connections.max.idle.ms".into() });
+            out.items.push(Output::Close { conn: id, reason: "idle for connections.max.idle.ms".into() });
         }
         self.idle_due = match next {
             None if !self.conns.index.is_empty() => Some(now + max_idle),

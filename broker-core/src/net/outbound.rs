@@ -4,9 +4,9 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 
-use wire::direct::fetch;
-use wire::drive::{ConnError, ConnId, Instant, Nanos};
+use wire::fast_path::fetch;
 use wire::frame::ResponseHeader;
+use wire::sans_io::{ConnError, ConnId, Instant, Nanos};
 use wire::{ApiKey, Reader, Rope};
 
 use super::{Call, CallOutcome, ConnClass};
@@ -19,7 +19,7 @@ const RECONNECT_BACKOFF: Nanos = Nanos::from_millis(50);
 const RECONNECT_BACKOFF_MAX: Nanos = Nanos::from_millis(500);
 
 #[derive(Clone)]
-struct Pending {
+struct PendingRequest {
     correlation_id: i32,
     key: ApiKey,
     version: i16,
@@ -32,9 +32,16 @@ enum State {
     /// Not connected. The next request opens a connection.
     Idle,
     /// Not connected, and waiting before the next attempt.
-    Backoff { until: Instant },
-    Connecting { conn: ConnId, gives_up: Instant },
-    Connected { conn: ConnId },
+    Backoff {
+        until: Instant,
+    },
+    Connecting {
+        conn: ConnId,
+        connect_deadline: Instant,
+    },
+    Connected {
+        conn: ConnId,
+    },
 }
 
 #[derive(Clone)]
@@ -46,12 +53,12 @@ pub(super) struct Channel {
     /// Consecutive failed connection attempts.
     failures: u32,
     /// Consecutive connection attempts that timed out.
-    silences: u32,
+    connect_timeouts: u32,
     next_correlation_id: i32,
     /// Sent requests, in order.
-    in_flight: VecDeque<Pending>,
+    in_flight: VecDeque<PendingRequest>,
     /// Encoded, waiting for the connection, in order.
-    waiting: VecDeque<(Pending, Rope)>,
+    waiting: VecDeque<(PendingRequest, Rope)>,
     last_active: Instant,
 }
 
@@ -72,7 +79,7 @@ impl Channel {
             },
             state: State::Idle,
             failures: 0,
-            silences: 0,
+            connect_timeouts: 0,
             next_correlation_id: 0,
             in_flight: VecDeque::new(),
             waiting: VecDeque::new(),
@@ -105,7 +112,7 @@ impl Channel {
         let correlation_id = self.next_correlation_id;
         self.next_correlation_id = self.next_correlation_id.wrapping_add(1) & i32::MAX;
         let frame = encode(correlation_id, &self.client_id);
-        let pending = Pending { correlation_id, key, version, deadline, call };
+        let pending = PendingRequest { correlation_id, key, version, deadline, call };
         match self.state {
             State::Connected { conn } => {
                 self.last_active = now;
@@ -122,27 +129,27 @@ impl Channel {
 
     /// Returns true if a connection should be opened now.
     pub(super) fn wants_connection(&self, now: Instant) -> bool {
-        let free = match self.state {
+        let can_connect = match self.state {
             State::Idle => true,
             State::Backoff { until } => until <= now,
             State::Connecting { .. } | State::Connected { .. } => false,
         };
-        free && !self.waiting.is_empty()
+        can_connect && !self.waiting.is_empty()
     }
 
     /// Records the start of a connection attempt.
-    pub(super) fn connecting(&mut self, now: Instant, conn: ConnId, setup: Nanos, setup_max: Nanos) {
-        let patience = Nanos(setup.0.saturating_mul(1 << self.silences.min(16)).min(setup_max.0));
+    pub(super) fn on_connecting(&mut self, now: Instant, conn: ConnId, setup: Nanos, setup_max: Nanos) {
+        let timeout = Nanos(setup.0.saturating_mul(1 << self.connect_timeouts.min(16)).min(setup_max.0));
         self.last_active = now;
-        self.state = State::Connecting { conn, gives_up: now + patience };
+        self.state = State::Connecting { conn, connect_deadline: now + timeout };
     }
 
     /// Records that the connection is established, and sends the queued requests.
-    pub(super) fn connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
+    pub(super) fn on_connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
         debug_assert_eq!(self.conn(), Some(conn));
         self.state = State::Connected { conn };
         self.failures = 0;
-        self.silences = 0;
+        self.connect_timeouts = 0;
         self.last_active = now;
         for (pending, frame) in self.waiting.drain(..) {
             out.items.push(Output::Send { conn, frame });
@@ -151,7 +158,7 @@ impl Channel {
     }
 
     /// Handles an unknown endpoint: starts a backoff, and fails the queued requests once it has elapsed.
-    pub(super) fn unreachable(&mut self, now: Instant, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
+    pub(super) fn on_unknown_endpoint(&mut self, now: Instant, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
         if let State::Backoff { until } = self.state
             && until <= now
         {
@@ -163,27 +170,27 @@ impl Channel {
     }
 
     /// Handles a failed or lost connection.
-    pub(super) fn lost(
+    pub(super) fn on_connection_lost(
         &mut self,
         now: Instant,
-        why: ConnError,
+        reason: ConnError,
         outcomes: &mut VecDeque<(Call, CallOutcome)>,
     ) {
-        self.drop_all(why, outcomes);
+        self.fail_all(reason, outcomes);
         self.back_off(now);
     }
 
     /// Fails all queued and in-flight requests as disconnected.
-    pub(super) fn drop_all(&mut self, why: ConnError, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
+    pub(super) fn fail_all(&mut self, reason: ConnError, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
         for pending in self.in_flight.drain(..) {
-            outcomes.push_back((pending.call, CallOutcome::Disconnected(why)));
+            outcomes.push_back((pending.call, CallOutcome::Disconnected(reason)));
         }
-        self.fail_waiting(why, outcomes);
+        self.fail_waiting(reason, outcomes);
     }
 
-    fn fail_waiting(&mut self, why: ConnError, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
+    fn fail_waiting(&mut self, reason: ConnError, outcomes: &mut VecDeque<(Call, CallOutcome)>) {
         for (pending, _) in self.waiting.drain(..) {
-            outcomes.push_back((pending.call, CallOutcome::Disconnected(why)));
+            outcomes.push_back((pending.call, CallOutcome::Disconnected(reason)));
         }
     }
 
@@ -213,24 +220,25 @@ impl Channel {
     /// Matches a response to the oldest in-flight request and returns that call and its version. An error is
     /// the reason to close the connection.
     #[inline(always)]
-    pub(super) fn answer(&mut self, now: Instant, frame: &mut Rope) -> Result<(Call, i16), String> {
+    pub(super) fn on_response(&mut self, now: Instant, frame: &mut Rope) -> Result<(Call, i16), String> {
         self.last_active = now;
         let start = match (self.in_flight.front(), frame.head()) {
             (
-                Some(Pending { key: ApiKey::Fetch, version: fetch::VERSION, correlation_id, .. }),
+                Some(PendingRequest { key: ApiKey::Fetch, version: fetch::VERSION, correlation_id, .. }),
                 &[a, b, c, d, 0, ..],
             ) if i32::from_be_bytes([a, b, c, d]) == *correlation_id => 5,
-            _ => self.body_of_answer(frame)?,
+            _ => self.parse_response_header(frame)?,
         };
         frame.advance(start);
-        let pending = self.in_flight.pop_front().expect("the response was matched to an in-flight request above");
+        let pending =
+            self.in_flight.pop_front().expect("the response was matched to an in-flight request above");
         Ok((pending.call, pending.version))
     }
 
     /// Validates the response header against the oldest in-flight request and returns the position of the
     /// body.
     #[inline(never)]
-    fn body_of_answer(&self, frame: &Rope) -> Result<usize, String> {
+    fn parse_response_header(&self, frame: &Rope) -> Result<usize, String> {
         let Some(pending) = self.in_flight.front() else {
             return Err("received a response with no request in flight".into());
         };
@@ -255,11 +263,11 @@ impl Channel {
     ) -> Option<ConnId> {
         let conn = self.conn();
         let mut close = false;
-        if let State::Connecting { gives_up, .. } = self.state
-            && gives_up <= now
+        if let State::Connecting { connect_deadline, .. } = self.state
+            && connect_deadline <= now
         {
-            self.silences += 1;
-            self.lost(now, ConnError::TimedOut, outcomes);
+            self.connect_timeouts += 1;
+            self.on_connection_lost(now, ConnError::TimedOut, outcomes);
             close = true;
         }
         if self.in_flight.iter().any(|p| p.deadline <= now) {
@@ -291,7 +299,7 @@ impl Channel {
         let waiting = self.waiting.iter().map(|(p, _)| p.deadline).min();
         let state = match self.state {
             State::Backoff { until } if !self.waiting.is_empty() => Some(until),
-            State::Connecting { gives_up, .. } => Some(gives_up),
+            State::Connecting { connect_deadline, .. } => Some(connect_deadline),
             _ => None,
         };
         [in_flight, waiting, state].into_iter().flatten().min()

@@ -29,7 +29,7 @@ fn net() -> (Net, Outputs) {
 }
 
 /// Takes the pending outputs and returns them as text.
-fn said(out: &mut Outputs) -> Vec<String> {
+fn take_outputs(out: &mut Outputs) -> Vec<String> {
     out.items
         .drain(..)
         .map(|item| match item {
@@ -37,7 +37,7 @@ fn said(out: &mut Outputs) -> Vec<String> {
             Output::Send { conn, .. } => alloc::format!("send {}", conn.0),
             Output::Pause { conn } => alloc::format!("pause {}", conn.0),
             Output::Resume { conn } => alloc::format!("resume {}", conn.0),
-            Output::Close { conn, why } => alloc::format!("close {}: {why}", conn.0),
+            Output::Close { conn, reason } => alloc::format!("close {}: {reason}", conn.0),
             other => alloc::format!("{other:?}"),
         })
         .collect()
@@ -58,11 +58,11 @@ fn frame(text: &'static str) -> Rope {
     Rope::from(bytes::Bytes::from_static(text.as_bytes()))
 }
 
-fn arrives(net: &mut Net, out: &mut Outputs, text: &'static str) -> Option<String> {
+fn receive(net: &mut Net, out: &mut Outputs, text: &'static str) -> Option<String> {
     match net.frame(at(0), out, ConnId(1), &mut frame(text)) {
-        Arrived::Request { .. } => Some(text.into()),
-        Arrived::Answer { .. } => panic!("an inbound connection brings no answers"),
-        Arrived::Nothing => None,
+        Received::Request { .. } => Some(text.into()),
+        Received::Response { .. } => panic!("an inbound connection brings no answers"),
+        Received::Nothing => None,
     }
 }
 
@@ -73,56 +73,56 @@ fn next(net: &mut Net, out: &mut Outputs) -> Option<String> {
 #[test]
 fn one_request_of_a_connection_is_handled_at_a_time_in_order() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
-    assert_eq!(arrives(&mut net, &mut out, "a").as_deref(), Some("a"));
-    assert_eq!(arrives(&mut net, &mut out, "b"), None);
-    assert_eq!(arrives(&mut net, &mut out, "c"), None);
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    assert_eq!(receive(&mut net, &mut out, "a").as_deref(), Some("a"));
+    assert_eq!(receive(&mut net, &mut out, "b"), None);
+    assert_eq!(receive(&mut net, &mut out, "c"), None);
     assert_eq!(next(&mut net, &mut out), None, "the first is not answered yet");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
-    assert_eq!(said(&mut out), ["send 1"]);
+    assert_eq!(take_outputs(&mut out), ["send 1"]);
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
-    assert_eq!(arrives(&mut net, &mut out, "d"), None, "it must not overtake c");
-    net.respond_nothing(&mut out, token(1));
+    assert_eq!(receive(&mut net, &mut out, "d"), None, "it must not overtake c");
+    net.complete_without_response(&mut out, token(1));
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("c"));
-    net.respond_nothing(&mut out, token(1));
+    net.complete_without_response(&mut out, token(1));
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("d"));
-    assert_eq!(said(&mut out), Vec::<String>::new());
+    assert_eq!(take_outputs(&mut out), Vec::<String>::new());
 }
 
 #[test]
 fn a_full_queue_pauses_and_an_empty_one_resumes() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
     for i in 0..17 {
-        assert_eq!(said(&mut out), Vec::<String>::new(), "request {i}");
-        arrives(&mut net, &mut out, "x");
+        assert_eq!(take_outputs(&mut out), Vec::<String>::new(), "request {i}");
+        receive(&mut net, &mut out, "x");
     }
-    assert_eq!(said(&mut out), ["pause 1"]);
+    assert_eq!(take_outputs(&mut out), ["pause 1"]);
     for _ in 0..16 {
-        net.respond_nothing(&mut out, token(1));
+        net.complete_without_response(&mut out, token(1));
         assert!(next(&mut net, &mut out).is_some());
     }
-    assert_eq!(said(&mut out), ["resume 1"]);
+    assert_eq!(take_outputs(&mut out), ["resume 1"]);
 }
 
 #[test]
-fn answers_that_jam_stop_requests_until_they_flow() {
+fn backpressure_pauses_requests_until_responses_drain() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
-    arrives(&mut net, &mut out, "a");
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    receive(&mut net, &mut out, "a");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
-    net.sent(&mut out, ConnId(1), 10 << 20);
-    assert_eq!(said(&mut out), ["send 1", "pause 1"]);
-    assert_eq!(arrives(&mut net, &mut out, "b"), None);
-    net.sent(&mut out, ConnId(1), 200 << 10);
+    net.on_sent(&mut out, ConnId(1), 10 << 20);
+    assert_eq!(take_outputs(&mut out), ["send 1", "pause 1"]);
+    assert_eq!(receive(&mut net, &mut out, "b"), None);
+    net.on_sent(&mut out, ConnId(1), 200 << 10);
     assert_eq!(next(&mut net, &mut out), None);
-    net.sent(&mut out, ConnId(1), 0);
+    net.on_sent(&mut out, ConnId(1), 0);
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
-    assert_eq!(said(&mut out), ["resume 1"]);
+    assert_eq!(take_outputs(&mut out), ["resume 1"]);
 }
 
 /// Gives client `c` a quota of 1,000 bytes per second.
-fn limited(net: &mut Net, key: &str) {
+fn set_quota(net: &mut Net, key: &str) {
     let mut image = crate::metadata::ClientQuotasImage::default();
     let entity = alloc::vec![("client-id".into(), Some("c".into()))];
     image.entities.entry(entity).or_default().insert(key.into(), 1_000f64.to_bits());
@@ -130,95 +130,95 @@ fn limited(net: &mut Net, key: &str) {
 }
 
 #[test]
-fn a_throttled_connection_is_answered_and_stays_muted() {
+fn throttled_connection_gets_its_response_and_stays_muted() {
     let (mut net, mut out) = net();
     out.events_wanted = true;
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
-    arrives(&mut net, &mut out, "a");
-    assert!(!net.measures_clients());
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    receive(&mut net, &mut out, "a");
+    assert!(!net.quotas_enabled());
     assert_eq!(net.throttle_produce(at(0).mono, &mut out, token(1)), 0);
-    limited(&mut net, "producer_byte_rate");
-    assert!(net.measures_clients());
+    set_quota(&mut net, "producer_byte_rate");
+    assert!(net.quotas_enabled());
     assert_eq!(net.throttle_produce(at(0).mono, &mut out, token(1)), 0, "nobody noted whose request it is");
-    net.note_client(ConnId(1), "c", 12_000);
+    net.set_client(ConnId(1), "c", 12_000);
     assert_eq!(net.throttle_produce(at(0).mono, &mut out, token(1)), 2_000);
-    let told = out.items.pop();
+    let reported_ms = out.items.pop();
     let first =
         Event::ClientThrottled { client_id: "c".into(), quota: "producer_byte_rate", throttle_ms: 2_000 };
-    assert!(matches!(told, Some(Output::Event(event)) if event == first));
+    assert!(matches!(reported_ms, Some(Output::Event(event)) if event == first));
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
-    assert_eq!(said(&mut out), ["send 1"], "the answer does not wait");
-    assert_eq!(arrives(&mut net, &mut out, "b"), None);
+    assert_eq!(take_outputs(&mut out), ["send 1"], "the answer does not wait");
+    assert_eq!(receive(&mut net, &mut out, "b"), None);
     assert_eq!(net.deadline(), Some(at(2_000).mono));
     net.on_timer(at(1_999), &mut out);
     assert_eq!(next(&mut net, &mut out), None);
     net.on_timer(at(2_000), &mut out);
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
-    net.respond_nothing(&mut out, token(1));
+    net.complete_without_response(&mut out, token(1));
     assert_eq!(
-        arrives(&mut net, &mut out, "c").as_deref(),
+        receive(&mut net, &mut out, "c").as_deref(),
         Some("c"),
         "it is a connection like any other again"
     );
 }
 
 #[test]
-fn a_throttled_connection_may_go() {
+fn throttled_connection_can_disconnect() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
-    arrives(&mut net, &mut out, "a");
-    limited(&mut net, "consumer_byte_rate");
-    net.note_client(ConnId(1), "c", 0);
-    assert_eq!(net.most_to_fetch(at(0).mono, token(1)), 10_000);
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    receive(&mut net, &mut out, "a");
+    set_quota(&mut net, "consumer_byte_rate");
+    net.set_client(ConnId(1), "c", 0);
+    assert_eq!(net.max_fetch_bytes(at(0).mono, token(1)), 10_000);
     assert_eq!(net.throttle_fetch(at(0).mono, &mut out, token(1), 10_000), None);
     assert_eq!(net.throttle_fetch(at(0).mono, &mut out, token(1), 1_000), Some(1_000));
-    net.respond_nothing(&mut out, token(1));
-    net.closed(at(10), ConnId(1), ConnError::Closed);
+    net.complete_without_response(&mut out, token(1));
+    net.on_closed(at(10), ConnId(1), ConnError::Closed);
     net.on_timer(at(1_000), &mut out);
     assert_eq!(next(&mut net, &mut out), None);
 }
 
 #[test]
-fn what_was_sent_before_the_peer_went_is_handled_and_not_answered() {
+fn requests_sent_before_disconnect_are_handled_without_responses() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
     for text in ["a", "b", "c", "d"] {
         net.frame(at(0), &mut out, ConnId(1), &mut frame(text));
     }
-    net.closed(at(1), ConnId(1), ConnError::Closed);
+    net.on_closed(at(1), ConnId(1), ConnError::Closed);
     assert_eq!(next(&mut net, &mut out), None, "the first one is still being handled");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
-    net.respond_nothing(&mut out, token(1));
+    net.complete_without_response(&mut out, token(1));
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("c"));
     assert!(net.is_open(&token(1)));
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert!(!net.is_open(&token(1)), "the second answer that gets lost is noticed");
     assert_eq!(next(&mut net, &mut out), None);
-    assert_eq!(said(&mut out), [""; 0]);
+    assert_eq!(take_outputs(&mut out), [""; 0]);
 }
 
 #[test]
 #[should_panic(expected = "got two responses")]
-fn a_second_answer_is_a_bug() {
+fn second_response_panics() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
-    arrives(&mut net, &mut out, "a");
-    net.respond_nothing(&mut out, token(1));
-    net.respond_nothing(&mut out, token(1));
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    receive(&mut net, &mut out, "a");
+    net.complete_without_response(&mut out, token(1));
+    net.complete_without_response(&mut out, token(1));
 }
 
 #[test]
-fn an_enveloped_request_is_answered_in_an_envelope() {
+fn enveloped_request_gets_an_envelope_response() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Controller, "10.0.0.7".into());
+    net.on_accepted(at(0), ConnId(1), Listener::Controller, "10.0.0.7".into());
     let envelope = Some(EnvelopeToken { version: 0, correlation_id: 99 });
     let token = RequestToken { envelope, ..token(1) };
-    arrives(&mut net, &mut out, "a");
+    receive(&mut net, &mut out, "a");
     net.respond(&mut out, token, &ApiVersionsResponse::default());
-    arrives(&mut net, &mut out, "b");
-    assert!(net.refuse_envelope(&mut out, token, 41));
-    let answers: Vec<(i32, i16, Option<Vec<u8>>)> = out
+    receive(&mut net, &mut out, "b");
+    assert!(net.fail_envelope(&mut out, token, 41));
+    let responses: Vec<(i32, i16, Option<Vec<u8>>)> = out
         .items
         .drain(..)
         .map(|item| {
@@ -230,22 +230,22 @@ fn an_enveloped_request_is_answered_in_an_envelope() {
         })
         .collect();
     // The inner response starts with the inner correlation id.
-    assert_eq!(answers[0], (99, 0, Some([&[0, 0, 0, 7][..], &[0; 6][..]].concat())));
-    assert_eq!(answers[1], (99, 41, None));
+    assert_eq!(responses[0], (99, 0, Some([&[0, 0, 0, 7][..], &[0; 6][..]].concat())));
+    assert_eq!(responses[1], (99, 41, None));
 }
 
 #[test]
-fn an_answer_to_a_connection_that_is_gone_is_dropped() {
+fn response_on_closed_connection_is_dropped() {
     let (mut net, mut out) = net();
-    net.accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
-    arrives(&mut net, &mut out, "a");
-    net.closed(at(1), ConnId(1), ConnError::Reset);
+    net.on_accepted(at(0), ConnId(1), Listener::Broker, "10.0.0.7".into());
+    receive(&mut net, &mut out, "a");
+    net.on_closed(at(1), ConnId(1), ConnError::Reset);
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
-    assert_eq!(said(&mut out), Vec::<String>::new());
+    assert_eq!(take_outputs(&mut out), Vec::<String>::new());
     assert!(!net.is_open(&token(1)));
 }
 
-fn ask(net: &mut Net, out: &mut Outputs, ms: u64, to: Peer) {
+fn send_request(net: &mut Net, out: &mut Outputs, ms: u64, to: Peer) {
     let request = ApiVersionsRequest::default();
     net.call(at(ms), out, to, &request, 0, Nanos::from_millis(2 * SECOND), CALL);
 }
@@ -253,32 +253,32 @@ fn ask(net: &mut Net, out: &mut Outputs, ms: u64, to: Peer) {
 fn outcomes(net: &mut Net) -> Vec<String> {
     core::iter::from_fn(|| net.next_outcome())
         .map(|(_, outcome)| match outcome {
-            CallOutcome::Answered { .. } => "answered".into(),
+            CallOutcome::Response { .. } => "answered".into(),
             CallOutcome::TimedOut => "timed out".into(),
             CallOutcome::Disconnected(why) => why.to_string(),
         })
         .collect()
 }
 
-fn answer_frame(correlation_id: i32) -> Rope {
+fn response_frame(correlation_id: i32) -> Rope {
     let response = ApiVersionsResponse::default();
     let frame = wire::frame::encode_response(ApiKey::ApiVersions, 0, correlation_id, &response).unwrap();
     frame.slice(4, frame.len() - 4)
 }
 
 #[test]
-fn a_connection_is_made_when_it_is_needed_and_kept() {
+fn connection_is_opened_on_demand_and_reused() {
     let (mut net, mut out) = net();
     let peer = Peer::Controller(101);
-    ask(&mut net, &mut out, 0, peer);
-    ask(&mut net, &mut out, 0, peer);
-    assert_eq!(said(&mut out), ["connect 101 controller-101:9093"]);
-    net.connected(at(1), &mut out, ConnId(101));
-    ask(&mut net, &mut out, 1, peer);
-    assert_eq!(said(&mut out), ["send 101", "send 101", "send 101"]);
+    send_request(&mut net, &mut out, 0, peer);
+    send_request(&mut net, &mut out, 0, peer);
+    assert_eq!(take_outputs(&mut out), ["connect 101 controller-101:9093"]);
+    net.on_connected(at(1), &mut out, ConnId(101));
+    send_request(&mut net, &mut out, 1, peer);
+    assert_eq!(take_outputs(&mut out), ["send 101", "send 101", "send 101"]);
     for id in 0..3 {
-        let arrived = net.frame(at(2), &mut out, ConnId(101), &mut answer_frame(id));
-        assert!(matches!(arrived, Arrived::Answer { version: 0, .. }), "{id}");
+        let arrived = net.frame(at(2), &mut out, ConnId(101), &mut response_frame(id));
+        assert!(matches!(arrived, Received::Response { version: 0, .. }), "{id}");
     }
     assert_eq!(outcomes(&mut net), Vec::<String>::new());
 }
@@ -286,71 +286,74 @@ fn a_connection_is_made_when_it_is_needed_and_kept() {
 #[test]
 fn a_wrong_correlation_id_closes_the_connection() {
     let (mut net, mut out) = net();
-    ask(&mut net, &mut out, 0, Peer::Controller(101));
-    net.connected(at(1), &mut out, ConnId(101));
-    said(&mut out);
-    assert!(matches!(net.frame(at(2), &mut out, ConnId(101), &mut answer_frame(5)), Arrived::Nothing));
-    assert_eq!(said(&mut out)[0], "close 101: Correlation id for response (5) does not match request (0)");
+    send_request(&mut net, &mut out, 0, Peer::Controller(101));
+    net.on_connected(at(1), &mut out, ConnId(101));
+    take_outputs(&mut out);
+    assert!(matches!(net.frame(at(2), &mut out, ConnId(101), &mut response_frame(5)), Received::Nothing));
+    assert_eq!(
+        take_outputs(&mut out)[0],
+        "close 101: Correlation id for response (5) does not match request (0)"
+    );
     assert_eq!(outcomes(&mut net), ["connection closed by peer"]);
 }
 
 #[test]
-fn a_refused_connection_fails_what_waits_and_backs_off() {
+fn refused_connection_fails_queued_requests_and_backs_off() {
     let (mut net, mut out) = net();
     let peer = Peer::Controller(101);
-    ask(&mut net, &mut out, 0, peer);
-    said(&mut out);
-    net.closed(at(1), ConnId(101), ConnError::Refused);
+    send_request(&mut net, &mut out, 0, peer);
+    take_outputs(&mut out);
+    net.on_closed(at(1), ConnId(101), ConnError::Refused);
     assert_eq!(outcomes(&mut net), ["connection refused"]);
-    ask(&mut net, &mut out, 1, peer);
-    assert_eq!(said(&mut out), Vec::<String>::new(), "the backoff holds it back");
+    send_request(&mut net, &mut out, 1, peer);
+    assert_eq!(take_outputs(&mut out), Vec::<String>::new(), "the backoff holds it back");
     assert!(net.deadline().unwrap() <= at(51).mono);
     net.on_timer(at(51), &mut out);
-    assert_eq!(said(&mut out), ["connect 102 controller-101:9093"]);
+    assert_eq!(take_outputs(&mut out), ["connect 102 controller-101:9093"]);
 }
 
 #[test]
-fn a_request_that_times_out_takes_its_connection_with_it() {
+fn request_timeout_closes_the_connection() {
     let (mut net, mut out) = net();
     let peer = Peer::Controller(101);
-    ask(&mut net, &mut out, 0, peer);
-    net.connected(at(1), &mut out, ConnId(101));
-    ask(&mut net, &mut out, 1_500, peer);
-    said(&mut out);
+    send_request(&mut net, &mut out, 0, peer);
+    net.on_connected(at(1), &mut out, ConnId(101));
+    send_request(&mut net, &mut out, 1_500, peer);
+    take_outputs(&mut out);
     assert!(net.deadline().unwrap() <= at(2_000).mono);
     net.on_timer(at(2_000), &mut out);
-    assert_eq!(said(&mut out), ["close 101: a request timed out"]);
+    assert_eq!(take_outputs(&mut out), ["close 101: a request timed out"]);
     assert_eq!(outcomes(&mut net), ["timed out", "connection timed out"]);
     // Late frames on the closed connection are ignored.
-    assert!(matches!(net.frame(at(2_001), &mut out, ConnId(101), &mut answer_frame(0)), Arrived::Nothing));
+    assert!(matches!(net.frame(at(2_001), &mut out, ConnId(101), &mut response_frame(0)), Received::Nothing));
 }
 
 #[test]
-fn a_peer_that_nobody_knows_fails_later_not_at_once() {
+fn request_to_unknown_peer_fails_after_a_backoff() {
     let (mut net, mut out) = net();
     let peer = Peer::Broker(9);
-    ask(&mut net, &mut out, 0, peer);
+    send_request(&mut net, &mut out, 0, peer);
     assert_eq!(outcomes(&mut net), Vec::<String>::new());
     net.on_timer(at(50), &mut out);
     assert_eq!(outcomes(&mut net), ["unknown host"]);
     // If the endpoint becomes known in time, the connection is opened.
-    ask(&mut net, &mut out, 60, peer);
+    send_request(&mut net, &mut out, 60, peer);
     net.set_endpoint(peer, Endpoint::new("broker-9", 9092));
     net.on_timer(at(110), &mut out);
-    assert_eq!(said(&mut out), ["connect 101 broker-9:9092"]);
+    assert_eq!(take_outputs(&mut out), ["connect 101 broker-9:9092"]);
 }
 
 #[test]
-fn a_peer_that_does_not_answer_a_connect_is_given_up() {
+fn connection_attempt_times_out() {
     let (mut net, mut out) = net();
     let request = ApiVersionsRequest::default();
     let minute = Nanos::from_secs(60);
     net.call(at(0), &mut out, Peer::Controller(101), &request, 0, minute, CALL);
-    said(&mut out);
+    take_outputs(&mut out);
     net.on_timer(at(9_999), &mut out);
-    assert_eq!(said(&mut out), Vec::<String>::new());
+    assert_eq!(take_outputs(&mut out), Vec::<String>::new());
     net.on_timer(at(10_000), &mut out);
-    assert_eq!(said(&mut out), ["close 101: a request timed out"]);
+    assert_eq!(take_outputs(&mut out), ["close 101: a request timed out"]);
     assert_eq!(outcomes(&mut net), ["connection timed out"]);
 }
 
@@ -358,15 +361,15 @@ fn a_peer_that_does_not_answer_a_connect_is_given_up() {
 fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
     let (mut net, mut out) = net();
     for id in 1..=3 {
-        net.accepted(at(0), ConnId(id), Listener::Broker, "10.0.0.7".into());
+        net.on_accepted(at(0), ConnId(id), Listener::Broker, "10.0.0.7".into());
     }
     // Connection 1 is waiting for its response, 2 was used more recently, and 3 is idle.
-    arrives(&mut net, &mut out, "a");
+    receive(&mut net, &mut out, "a");
     net.frame(at(5_000), &mut out, ConnId(2), &mut frame("b"));
-    net.respond_nothing(&mut out, token(2));
+    net.complete_without_response(&mut out, token(2));
     net.on_timer(at(600 * SECOND), &mut out);
-    assert_eq!(said(&mut out), ["close 3: idle for connections.max.idle.ms"]);
+    assert_eq!(take_outputs(&mut out), ["close 3: idle for connections.max.idle.ms"]);
     net.on_timer(at(605 * SECOND), &mut out);
-    assert_eq!(said(&mut out), ["close 2: idle for connections.max.idle.ms"]);
+    assert_eq!(take_outputs(&mut out), ["close 2: idle for connections.max.idle.ms"]);
     assert!(net.is_open(&token(1)));
 }

@@ -3,7 +3,7 @@
 //! The response with the throttle time is sent immediately. The connection then stays muted for that time, so
 //! a client gains nothing by ignoring it.
 
-use wire::drive::{ConnId, Instant};
+use wire::sans_io::{ConnId, Instant};
 
 use super::{Conn, Net, RequestToken};
 use crate::event::Event;
@@ -19,14 +19,14 @@ impl Net {
 
     /// Returns true if any client quota is set. Only then are client ids recorded and traffic measured.
     #[inline]
-    pub fn measures_clients(&self) -> bool {
+    pub fn quotas_enabled(&self) -> bool {
         self.quotas.enabled()
     }
 
     /// Records the client id and the size (header and body) of the request that is about to be handled.
-    pub fn note_client(&mut self, conn: ConnId, client_id: &str, request_bytes: usize) {
+    pub fn set_client(&mut self, conn: ConnId, client_id: &str, request_bytes: usize) {
         if let Some(inbound) = self.conns.inbound(conn) {
-            inbound.note_client(client_id, request_bytes);
+            inbound.set_client(client_id, request_bytes);
         }
     }
 
@@ -38,8 +38,8 @@ impl Net {
         }
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return 0 };
         let Some(client) = inbound.client() else { return 0 };
-        let violation = self.quotas.produced(now, &client.id, client.request_bytes);
-        self.violated(now, out, token, violation)
+        let violation = self.quotas.record_produce(now, &client.id, client.request_bytes);
+        self.apply_violation(now, out, token, violation)
     }
 
     /// Charges a fetch response of `bytes` bytes to the client's quota. If a throttle time in milliseconds is
@@ -52,20 +52,20 @@ impl Net {
         bytes: usize,
     ) -> Option<i32> {
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return None };
-        let violation = self.quotas.fetched(now, &inbound.client()?.id, bytes);
-        Some(self.violated(now, out, token, violation)).filter(|ms| *ms > 0)
+        let violation = self.quotas.record_fetch(now, &inbound.client()?.id, bytes);
+        Some(self.apply_violation(now, out, token, violation)).filter(|ms| *ms > 0)
     }
 
     /// Returns the maximum size of a fetch response under the client's quota.
     #[inline]
-    pub fn most_to_fetch(&mut self, now: Instant, token: RequestToken) -> i32 {
+    pub fn max_fetch_bytes(&mut self, now: Instant, token: RequestToken) -> i32 {
         if !self.quotas.enabled() {
             return i32::MAX;
         }
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return i32::MAX };
         let Some(client) = inbound.client() else { return i32::MAX };
-        let most = self.quotas.most_to_fetch(now, &client.id);
-        most.map_or(i32::MAX, |most| i32::try_from(most).unwrap_or(i32::MAX))
+        let max = self.quotas.max_fetch_bytes(now, &client.id);
+        max.map_or(i32::MAX, |max| i32::try_from(max).unwrap_or(i32::MAX))
     }
 
     /// Returns the partition mutation quota for a request.
@@ -76,7 +76,7 @@ impl Net {
         }
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return MutationQuota::UNBOUNDED };
         let Some(client) = inbound.client() else { return MutationQuota::UNBOUNDED };
-        self.quotas.mutations(now, &client.id, token.key, token.version)
+        self.quotas.mutation_quota(now, &client.id, token.key, token.version)
     }
 
     /// Keeps a request's connection muted until `until`. Call this before sending the response.
@@ -87,7 +87,7 @@ impl Net {
     }
 
     /// Emits `ClientThrottled` if this is the client's first violation.
-    pub fn tell_violation(&mut self, out: &mut Outputs, token: RequestToken, violation: &Violation) {
+    pub fn emit_violation(&mut self, out: &mut Outputs, token: RequestToken, violation: &Violation) {
         let client = self.conns.inbound(token.conn).and_then(|inbound| inbound.client());
         if let Some(client) = client.filter(|_| violation.first) {
             out.event(|| Event::ClientThrottled {
@@ -98,7 +98,7 @@ impl Net {
         }
     }
 
-    fn violated(
+    fn apply_violation(
         &mut self,
         now: Instant,
         out: &mut Outputs,
@@ -106,7 +106,7 @@ impl Net {
         violation: Option<Violation>,
     ) -> i32 {
         let Some(violation) = violation else { return 0 };
-        self.tell_violation(out, token, &violation);
+        self.emit_violation(out, token, &violation);
         self.throttle(token, now + violation.throttle);
         violation.throttle_ms()
     }
@@ -121,7 +121,7 @@ impl Net {
             let Some(inbound) = self.conns.inbound(conn) else { continue };
             if inbound.end_throttle() {
                 self.ready.push_back(conn);
-            } else if inbound.is_gone() {
+            } else if inbound.is_disconnected() {
                 self.conns.remove(conn);
             }
         }

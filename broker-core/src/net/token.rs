@@ -1,7 +1,7 @@
 //! Handles of inbound requests that await a response.
 
 use wire::ApiKey;
-use wire::drive::ConnId;
+use wire::sans_io::ConnId;
 
 use crate::io::Listener;
 

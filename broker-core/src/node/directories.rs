@@ -37,7 +37,7 @@ pub(super) fn read_directories(
 ) -> Result<Directories, OpenError> {
     let mut found = Directories::default();
     for path in directories(config) {
-        match read(path, disk).and_then(well_formed) {
+        match read(path, disk).and_then(validate_meta_properties) {
             Ok(dir) => {
                 verify(config, &dir, &found.online)?;
                 found.online.push(dir);
@@ -62,9 +62,9 @@ pub(super) fn read_directories(
 }
 
 /// Rejects a `meta.properties` that Kafka's `MetaProperties.Builder` rejects.
-fn well_formed(dir: LogDir) -> Result<LogDir, LogError> {
+fn validate_meta_properties(dir: LogDir) -> Result<LogDir, LogError> {
     let value = |key: &str| dir.meta.get(key).map(|value| value.trim());
-    let why: String = match value("version").unwrap_or("0") {
+    let reason: String = match value("version").unwrap_or("0") {
         "1" if value("node.id").is_none() => "node.id was not found".into(),
         "1" if dir.cluster_id().is_none() => "cluster.id was not found".into(),
         "0" | "1" => match (value("node.id").or(value("broker.id")), value("directory.id")) {
@@ -74,7 +74,7 @@ fn well_formed(dir: LogDir) -> Result<LogDir, LogError> {
         },
         other => format!("Unknown meta.properties version {other}: expected 0 or 1"),
     };
-    Err(LogError::Malformed { path: format!("{}/meta.properties", dir.path), why })
+    Err(LogError::Malformed { path: format!("{}/meta.properties", dir.path), reason })
 }
 
 /// Checks a directory against the configuration and the directories read before it.

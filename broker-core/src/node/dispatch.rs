@@ -3,19 +3,19 @@
 use alloc::string::String;
 
 use rand_core::Rng as _;
-use wire::direct::{self, Skimmed};
-use wire::drive::ConnId;
 use wire::error::ErrorCode;
+use wire::fast_path::{self, PeekedHeader};
 use wire::frame::RequestHeader;
 use wire::messages::*;
+use wire::sans_io::ConnId;
 use wire::{ApiKey, DecodeError, Message, Reader, Rope};
 
-use super::{Core, Reach};
+use super::{Affected, Core};
 use crate::api::incoming::{self, Incoming};
 use crate::api::{View, cluster, configs, metadata, quotas, topic_partitions, versions};
 use crate::controller::Controller;
 use crate::coordinator::group::membership::Sender;
-use crate::coordinator::{GroupCoordinator, Parts, find};
+use crate::coordinator::{BrokerParts, GroupCoordinator, find};
 use crate::ctx::Ctx;
 use crate::io::Listener;
 use crate::net::RequestToken;
@@ -26,9 +26,9 @@ fn decode<'a, M: Message<'a>>(reader: &mut Reader<'a>, version: i16) -> Result<M
 }
 
 /// Dispatches a request to the group coordinator.
-fn group_request(
+fn dispatch_group_request(
     groups: &mut GroupCoordinator,
-    parts: &mut Parts<'_, '_>,
+    parts: &mut BrokerParts<'_, '_>,
     token: RequestToken,
     r: &mut Reader<'_>,
     frame: &Rope,
@@ -65,83 +65,85 @@ fn group_request(
 
 /// Records a request's client id and size if quotas are in use. `reader` is positioned at the header.
 #[inline]
-fn note_client(ctx: &mut Ctx<'_>, conn: ConnId, mut reader: Reader<'_>, bytes: usize) {
-    if ctx.net.measures_clients()
+fn record_client(ctx: &mut Ctx<'_>, conn: ConnId, mut reader: Reader<'_>, bytes: usize) {
+    if ctx.net.quotas_enabled()
         && let Ok(header) = RequestHeader::decode(&mut reader)
     {
-        ctx.net.note_client(conn, header.client_id.as_deref().unwrap_or(""), bytes);
+        ctx.net.set_client(conn, header.client_id.as_deref().unwrap_or(""), bytes);
     }
 }
 
 #[cold]
-fn close_unreadable(ctx: &mut Ctx<'_>, token: RequestToken, error: &DecodeError) {
+fn close_malformed(ctx: &mut Ctx<'_>, token: RequestToken, error: &DecodeError) {
     let RequestToken { conn, key, version, .. } = token;
-    let why = alloc::format!("Error getting request for apiKey: {key}, apiVersion: {version}: {error}");
-    ctx.net.close(ctx.out, conn, why);
+    let reason = alloc::format!("Error getting request for apiKey: {key}, apiVersion: {version}: {error}");
+    ctx.net.close(ctx.out, conn, reason);
 }
 
 impl Core {
     /// Handles a request. A malformed request closes its connection.
     #[inline(always)]
-    pub(super) fn request(
+    pub(super) fn handle_request(
         &mut self,
         ctx: &mut Ctx<'_>,
         conn: ConnId,
         listener: Listener,
         frame: &Rope,
-    ) -> Reach {
+    ) -> Affected {
         if !self.accepts(listener) {
             // The node is shutting down. The request is dropped, and the connection closes with the process.
-            return Reach::AnyPart;
+            return Affected::AnyComponent;
         }
-        let usual = direct::skim(frame.head())
-            .filter(|_| listener != Listener::Controller && !ctx.net.measures_clients());
-        let (Some(Skimmed { key, version, correlation_id, body_at }), Some(broker)) =
-            (usual, &mut self.broker)
+        let fast_path = fast_path::peek_header(frame.head())
+            .filter(|_| listener != Listener::Controller && !ctx.net.quotas_enabled());
+        let (Some(PeekedHeader { key, version, correlation_id, body_offset }), Some(broker)) =
+            (fast_path, &mut self.broker)
         else {
-            self.any_request(ctx, conn, listener, frame);
-            return Reach::AnyPart;
+            self.handle_general_request(ctx, conn, listener, frame);
+            return Affected::AnyComponent;
         };
         let token = RequestToken { conn, listener, key, version, correlation_id, envelope: None };
         let mut reader = Reader::new(frame);
-        let taken = reader.skip(body_at).and_then(|()| match key {
-            ApiKey::Fetch => broker.replicas.take_fetch(ctx, &self.image, token, &mut reader),
-            _ => broker.replicas.take_produce(ctx, &self.image, token, &mut reader),
+        let result = reader.skip(body_offset).and_then(|()| match key {
+            ApiKey::Fetch => broker.replicas.handle_fetch_body(ctx, &self.image, token, &mut reader),
+            _ => broker.replicas.handle_produce_body(ctx, &self.image, token, &mut reader),
         });
-        if let Err(error) = taken {
-            close_unreadable(ctx, token, &error);
+        if let Err(error) = result {
+            close_malformed(ctx, token, &error);
         }
-        Reach::Replicas
+        Affected::Replicas
     }
 
     #[inline(never)]
-    fn any_request(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, frame: &Rope) {
-        let incoming = match incoming::read(conn, listener, frame) {
+    fn handle_general_request(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, frame: &Rope) {
+        let incoming = match incoming::parse(conn, listener, frame) {
             Ok(incoming) => incoming,
-            Err(why) => return ctx.net.close(ctx.out, conn, why),
+            Err(reason) => return ctx.net.close(ctx.out, conn, reason),
         };
-        note_client(ctx, conn, Reader::new(frame), frame.len());
+        record_client(ctx, conn, Reader::new(frame), frame.len());
         if let Err(error) = self.route(ctx, &incoming, frame) {
-            close_unreadable(ctx, incoming.token, &error);
+            close_malformed(ctx, incoming.token, &error);
         }
     }
 
     fn route(&mut self, ctx: &mut Ctx<'_>, incoming: &Incoming, frame: &Rope) -> Result<(), DecodeError> {
         let token = incoming.token;
         if incoming.unsupported_version {
-            let response = versions::unsupported(token.listener);
+            let response = versions::unsupported_version_response(token.listener);
             ctx.net.respond_at(ctx.out, token, 0, &response);
             return Ok(());
         }
         let mut reader = Reader::new(frame);
-        reader.skip(incoming.body_at)?;
+        reader.skip(incoming.body_position)?;
         match token.listener {
-            Listener::Broker | Listener::Client(_) => self.broker_request(ctx, token, &mut reader, frame),
-            Listener::Controller => self.controller_request(ctx, token, &mut reader),
+            Listener::Broker | Listener::Client(_) => {
+                self.dispatch_broker_request(ctx, token, &mut reader, frame)
+            }
+            Listener::Controller => self.dispatch_controller_request(ctx, token, &mut reader),
         }
     }
 
-    fn broker_request(
+    fn dispatch_broker_request(
         &mut self,
         ctx: &mut Ctx<'_>,
         token: RequestToken,
@@ -153,8 +155,8 @@ impl Core {
         let broker = self.broker.as_mut().expect("a node with a broker listener has the broker role");
         let replicas = &mut broker.replicas;
         match token.key {
-            ApiKey::Produce => replicas.take_produce(ctx, image, token, r)?,
-            ApiKey::Fetch => replicas.take_fetch(ctx, image, token, r)?,
+            ApiKey::Produce => replicas.handle_produce_body(ctx, image, token, r)?,
+            ApiKey::Fetch => replicas.handle_fetch_body(ctx, image, token, r)?,
             ApiKey::ListOffsets => {
                 replicas.handle_list_offsets(ctx, image, token, &decode::<ListOffsetsRequest<'_>>(r, v)?);
             }
@@ -208,21 +210,21 @@ impl Core {
                 let request = decode::<FindCoordinatorRequest<'_>>(r, v)?;
                 find::handle(ctx, image, &mut broker.forwarder, token, &request);
             }
-            key if GroupCoordinator::serves(key) => {
-                let mut parts = Parts { ctx, image, replicas };
-                group_request(&mut broker.groups, &mut parts, token, r, frame)?;
+            key if GroupCoordinator::handles(key) => {
+                let mut parts = BrokerParts { ctx, image, replicas };
+                dispatch_group_request(&mut broker.groups, &mut parts, token, r, frame)?;
             }
             key if key.info().forwardable => {
                 // A malformed request must not reach the controller.
                 AnyRequest::decode(key, v, r)?;
                 broker.forwarder.forward(ctx, token, frame);
             }
-            _ => self.answer_from_image(ctx, token, r)?,
+            _ => self.handle_from_image(ctx, token, r)?,
         }
         Ok(())
     }
 
-    fn controller_request(
+    fn dispatch_controller_request(
         &mut self,
         ctx: &mut Ctx<'_>,
         token: RequestToken,
@@ -255,36 +257,40 @@ impl Core {
             ApiKey::UpdateRaftVoter => {
                 self.raft.handle_update_voter(ctx, token, &decode::<UpdateRaftVoterRequest<'_>>(r, v)?);
             }
-            ApiKey::Envelope => self.envelope(ctx, token, &decode::<EnvelopeRequest<'_>>(r, v)?)?,
-            key if Controller::serves(key) => {
-                let role = self.controller.as_mut().expect("a node with a controller listener has the controller role");
+            ApiKey::Envelope => self.handle_envelope(ctx, token, &decode::<EnvelopeRequest<'_>>(r, v)?)?,
+            key if Controller::handles(key) => {
+                let role = self
+                    .controller
+                    .as_mut()
+                    .expect("a node with a controller listener has the controller role");
                 role.controller.handle_request(ctx, &mut self.raft, token, r)?;
             }
-            _ => self.answer_from_image(ctx, token, r)?,
+            _ => self.handle_from_image(ctx, token, r)?,
         }
         Ok(())
     }
 
     /// Handles a client request that a broker has forwarded.
-    fn envelope(
+    fn handle_envelope(
         &mut self,
         ctx: &mut Ctx<'_>,
         token: RequestToken,
         request: &EnvelopeRequest<'_>,
     ) -> Result<(), DecodeError> {
-        let Ok(inner) = incoming::read_enveloped(token, &request.request_data) else {
-            let refused = EnvelopeResponse { error_code: ErrorCode::INVALID_REQUEST.0, ..Default::default() };
-            ctx.net.respond(ctx.out, token, &refused);
+        let Ok(inner) = incoming::parse_enveloped(token, &request.request_data) else {
+            let response =
+                EnvelopeResponse { error_code: ErrorCode::INVALID_REQUEST.0, ..Default::default() };
+            ctx.net.respond(ctx.out, token, &response);
             return Ok(());
         };
-        note_client(ctx, token.conn, Reader::from_slice(&request.request_data), request.request_data.len());
+        record_client(ctx, token.conn, Reader::from_slice(&request.request_data), request.request_data.len());
         let mut reader = Reader::from_slice(&request.request_data);
-        reader.skip(inner.body_at)?;
-        self.controller_request(ctx, inner.token, &mut reader)
+        reader.skip(inner.body_position)?;
+        self.dispatch_controller_request(ctx, inner.token, &mut reader)
     }
 
     /// Handles the requests, on either listener, that need only the metadata image.
-    fn answer_from_image(
+    fn handle_from_image(
         &mut self,
         ctx: &mut Ctx<'_>,
         token: RequestToken,
@@ -301,39 +307,39 @@ impl Core {
         match token.key {
             ApiKey::ApiVersions => {
                 let request = decode::<ApiVersionsRequest<'_>>(r, v)?;
-                let response = versions::answer(view, token.listener, v, &request);
+                let response = versions::handle(view, token.listener, v, &request);
                 ctx.net.respond(ctx.out, token, &response);
             }
             ApiKey::Metadata => {
                 let request = decode::<MetadataRequest<'_>>(r, v)?;
-                let answer = metadata::answer(view, v, &request, ctx.rng.next_u32());
-                ctx.net.respond(ctx.out, token, &answer.response);
+                let result = metadata::handle(view, v, &request, ctx.rng.next_u32());
+                ctx.net.respond(ctx.out, token, &result.response);
                 if ctx.config.lifecycle.auto_create_topics_enable
                     && let Some(broker) = &mut self.broker
                 {
-                    broker.forwarder.create_topics(ctx, &answer.missing);
+                    broker.forwarder.create_topics(ctx, &result.missing);
                 }
             }
             ApiKey::DescribeTopicPartitions => {
                 let request = decode::<DescribeTopicPartitionsRequest<'_>>(r, v)?;
-                let response = topic_partitions::answer(view, &request);
+                let response = topic_partitions::handle(view, &request);
                 ctx.net.respond(ctx.out, token, &response);
             }
             ApiKey::DescribeCluster => {
                 let request = decode::<DescribeClusterRequest>(r, v)?;
                 let (leader, _) = self.raft.leader_and_epoch();
-                let chance = ctx.rng.next_u32();
-                let response = cluster::answer(view, token.listener, v, &request, leader, chance);
+                let random = ctx.rng.next_u32();
+                let response = cluster::handle(view, token.listener, v, &request, leader, random);
                 ctx.net.respond(ctx.out, token, &response);
             }
             ApiKey::DescribeConfigs => {
                 let request = decode::<DescribeConfigsRequest<'_>>(r, v)?;
-                let response = configs::answer(view, &request);
+                let response = configs::handle(view, &request);
                 ctx.net.respond(ctx.out, token, &response);
             }
             ApiKey::DescribeClientQuotas => {
                 let request = decode::<DescribeClientQuotasRequest<'_>>(r, v)?;
-                let response = quotas::answer(view, &request);
+                let response = quotas::handle(view, &request);
                 ctx.net.respond(ctx.out, token, &response);
             }
             ApiKey::ListConfigResources => {

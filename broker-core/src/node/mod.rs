@@ -18,27 +18,27 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::{ConnId, Instant, Now};
+use wire::sans_io::{ConnId, Instant, Now};
 use wire::{Codecs, Rope};
 
 use crate::api::forward::Forwarder;
 use crate::config::{ListenerSpec, NodeConfig};
 use crate::controller::Controller;
 use crate::coordinator::group::GroupView;
-use crate::coordinator::{CoordinatorTopics, GroupCoordinator, Parts, TransactionCoordinator};
+use crate::coordinator::{BrokerParts, CoordinatorTopics, GroupCoordinator, TransactionCoordinator};
 use crate::ctx::{Ctx, Rng};
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::event::Event;
 use crate::io::{Input, Listener, Output, Outputs};
 use crate::lifecycle::{BrokerLifecycle, BrokerState, ControllerRegistrar, Progress};
 use crate::metadata::{ImageDelta, MetadataImage};
-use crate::net::{Arrived, Call, CallOutcome, Net};
+use crate::net::{Call, CallOutcome, Net, Received};
 use crate::producer_ids::ProducerIds;
 use crate::raft::Raft;
 use crate::replica::ReplicaManager;
 
 pub use open::{FormatError, NewCluster, OpenError};
-use stop::Stopping;
+use stop::Shutdown;
 
 /// Coarse state of a node, for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,9 +55,9 @@ pub enum NodeState {
 
 /// The components that an input may have changed, besides the connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reach {
+enum Affected {
     Replicas,
-    AnyPart,
+    AnyComponent,
 }
 
 /// The components of the broker role.
@@ -82,8 +82,8 @@ struct Broker {
 
 impl Broker {
     /// Reads the partition counts of the coordinators' topics, if they are not known yet.
-    fn count_coordinators(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
-        self.coordinators.count(image);
+    fn update_coordinator_topics(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
+        self.coordinators.update(image);
         ctx.coordinators = self.coordinators;
     }
 }
@@ -108,9 +108,9 @@ struct Core {
     image_epoch: i32,
     broker: Option<Broker>,
     controller: Option<ControllerRole>,
-    stopping: Option<Stopping>,
+    stopping: Option<Shutdown>,
     /// Events from opening the node, emitted with the first input.
-    news: Vec<Event>,
+    startup_events: Vec<Event>,
     start_at: Option<Instant>,
     /// Cached [`Core::deadline_of_others`], updated after each input that may have changed it.
     others_due: Instant,
@@ -141,18 +141,18 @@ impl Node {
         let coordinators = core.broker.as_ref().map(|broker| broker.coordinators).unwrap_or_default();
         let mut ctx = Ctx { now, disk, codecs: &**codecs, out, net, rng, config, coordinators };
         if core.start_at.is_some() {
-            core.tell_news(&mut ctx);
+            core.emit_startup_events(&mut ctx);
         }
-        let reach = match input {
-            Input::Frame { conn, frame } => core.take_frame(&mut ctx, conn, frame),
-            other => core.take(&mut ctx, other),
+        let affected = match input {
+            Input::Frame { conn, frame } => core.on_frame(&mut ctx, conn, frame),
+            other => core.on_input(&mut ctx, other),
         };
-        let is_settled = core.is_settled(ctx.net);
-        if !is_settled {
-            core.settle(&mut ctx);
+        let is_idle = core.is_idle(ctx.net);
+        if !is_idle {
+            core.drain_pending(&mut ctx);
         }
-        if !is_settled || reach == Reach::AnyPart {
-            core.check_after(&ctx);
+        if !is_idle || affected == Affected::AnyComponent {
+            core.check_cheap_invariants(&ctx);
             core.others_due = core.deadline_of_others();
         }
         debug_assert_eq!(core.others_due, core.deadline_of_others());
@@ -261,7 +261,7 @@ impl Node {
     /// is reported as `Dead`.
     pub fn group(&self, id: &str) -> Option<(i32, GroupView)> {
         let broker = self.core.broker.as_ref()?;
-        broker.groups.group(&self.core.image, broker.coordinators.of_group(id)?, id)
+        broker.groups.group(&self.core.image, broker.coordinators.group_partition(id)?, id)
     }
 
     /// Returns the random id with which this process registers, if the node is a broker.
@@ -280,7 +280,7 @@ impl Core {
     #[inline(always)]
     fn deadline(&self, net: &Net) -> Option<Instant> {
         let replicas = if let Some(broker) = &self.broker { broker.replicas.due() } else { Instant::NEVER };
-        self.others_due.min(replicas).min(net.due()).if_ever().filter(|_| !self.halted)
+        self.others_due.min(replicas).min(net.due()).as_deadline().filter(|_| !self.halted)
     }
 
     /// Returns the earliest deadline of all components except connections and replicas.
@@ -301,15 +301,15 @@ impl Core {
 
     /// Emits the events from opening the node. Called for the first input.
     #[cold]
-    fn tell_news(&mut self, ctx: &mut Ctx<'_>) {
+    fn emit_startup_events(&mut self, ctx: &mut Ctx<'_>) {
         self.start_at = None;
-        for event in self.news.drain(..) {
+        for event in self.startup_events.drain(..) {
             ctx.event(|| event);
         }
     }
 
     fn broker_open(&self) -> bool {
-        let stopped = self.stopping.as_ref().is_some_and(|s| !s.still_serves());
+        let stopped = self.stopping.as_ref().is_some_and(|s| !s.broker_serves());
         !stopped && self.broker.as_ref().is_some_and(|b| b.open)
     }
 
@@ -325,59 +325,59 @@ impl Core {
     }
 
     #[inline(always)]
-    fn take_frame(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, mut frame: Rope) -> Reach {
+    fn on_frame(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, mut frame: Rope) -> Affected {
         match (ctx.net.frame(ctx.now, ctx.out, conn, &mut frame), &mut self.broker) {
-            (Arrived::Request { listener }, _) => return self.request(ctx, conn, listener, &frame),
-            (Arrived::Answer { call: Call::Fetcher(call), version }, Some(broker)) => {
+            (Received::Request { listener }, _) => return self.handle_request(ctx, conn, listener, &frame),
+            (Received::Response { call: Call::Fetcher(call), version }, Some(broker)) => {
                 broker.replicas.handle_fetch_outcome(
                     ctx,
                     &self.image,
                     call,
-                    CallOutcome::Answered { body: frame, version },
+                    CallOutcome::Response { body: frame, version },
                 );
-                return Reach::Replicas;
+                return Affected::Replicas;
             }
-            (Arrived::Answer { call, version }, _) => {
-                self.on_call_outcome(ctx, call, CallOutcome::Answered { body: frame, version })
+            (Received::Response { call, version }, _) => {
+                self.on_call_outcome(ctx, call, CallOutcome::Response { body: frame, version })
             }
-            (Arrived::Nothing, _) => {}
+            (Received::Nothing, _) => {}
         }
-        Reach::AnyPart
+        Affected::AnyComponent
     }
 
     #[inline(never)]
-    fn take(&mut self, ctx: &mut Ctx<'_>, input: Input) -> Reach {
+    fn on_input(&mut self, ctx: &mut Ctx<'_>, input: Input) -> Affected {
         match input {
-            Input::Frame { conn, frame } => return self.take_frame(ctx, conn, frame),
-            Input::Sent { conn, bytes_left } => ctx.net.sent(ctx.out, conn, bytes_left),
+            Input::Frame { conn, frame } => return self.on_frame(ctx, conn, frame),
+            Input::Sent { conn, bytes_left } => ctx.net.on_sent(ctx.out, conn, bytes_left),
             Input::Timer => self.on_timer(ctx),
-            Input::Synced { ticket, result } => self.synced(ctx, ticket, result),
-            Input::Accepted { conn, listener, peer } => self.accepted(ctx, conn, listener, peer),
-            Input::Connected { conn } => ctx.net.connected(ctx.now, ctx.out, conn),
-            Input::ConnectFailed { conn, why } | Input::Closed { conn, why } => {
-                ctx.net.closed(ctx.now, conn, why);
+            Input::Synced { ticket, result } => self.on_synced(ctx, ticket, result),
+            Input::Accepted { conn, listener, peer } => self.on_accepted(ctx, conn, listener, peer),
+            Input::Connected { conn } => ctx.net.on_connected(ctx.now, ctx.out, conn),
+            Input::ConnectFailed { conn, reason } | Input::Closed { conn, reason } => {
+                ctx.net.on_closed(ctx.now, conn, reason);
             }
-            Input::Oversized { conn, announced } => self.oversized(ctx, conn, announced),
-            Input::Shutdown => self.begin_stop(ctx),
+            Input::Oversized { conn, announced } => self.on_oversized(ctx, conn, announced),
+            Input::Shutdown => self.start_shutdown(ctx),
         }
-        Reach::AnyPart
+        Affected::AnyComponent
     }
 
-    fn accepted(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, peer: String) {
+    fn on_accepted(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, peer: String) {
         if self.accepts(listener) {
-            ctx.net.accepted(ctx.now, conn, listener, peer);
+            ctx.net.on_accepted(ctx.now, conn, listener, peer);
         } else {
-            ctx.out.items.push(Output::Close { conn, why: "the listener is not open".into() });
+            ctx.out.items.push(Output::Close { conn, reason: "the listener is not open".into() });
         }
     }
 
-    fn oversized(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, announced: i32) {
+    fn on_oversized(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, announced: i32) {
         let limit = ctx.config.socket_request_max_bytes;
-        let why = match announced {
+        let reason = match announced {
             ..0 => alloc::format!("Invalid receive (size = {announced})"),
             _ => alloc::format!("Invalid receive (size = {announced} larger than {limit})"),
         };
-        ctx.net.close(ctx.out, conn, why);
+        ctx.net.close(ctx.out, conn, reason);
     }
 
     #[inline(never)]
@@ -417,7 +417,7 @@ impl Core {
         }
         if due(broker.groups.deadline()) {
             let Broker { groups, replicas, .. } = broker;
-            groups.on_timer(&mut Parts { ctx, image: &self.image, replicas });
+            groups.on_timer(&mut BrokerParts { ctx, image: &self.image, replicas });
         }
         if due(broker.lifecycle.deadline()) {
             let progress = broker.lifecycle.on_timer(ctx, offset);
@@ -425,12 +425,12 @@ impl Core {
         }
     }
 
-    fn synced(&mut self, ctx: &mut Ctx<'_>, ticket: Ticket, result: Result<(), DiskError>) {
+    fn on_synced(&mut self, ctx: &mut Ctx<'_>, ticket: Ticket, result: Result<(), DiskError>) {
         if self.raft.synced(ctx, ticket, result) {
             return;
         }
         if let Some(broker) = &mut self.broker {
-            broker.replicas.synced(ctx, &self.image, ticket, result);
+            broker.replicas.on_synced(ctx, &self.image, ticket, result);
         }
     }
 
@@ -477,18 +477,18 @@ impl Core {
             Some(Progress::Registered { epoch }) => broker.replicas.set_broker_epoch(epoch),
             Some(Progress::CaughtUp) => self.follow_metadata(ctx),
             Some(Progress::Unfenced) => broker.unfenced = true,
-            Some(Progress::MayStop { .. }) => self.broker_may_stop(ctx),
-            Some(Progress::NotRegistered) => {
+            Some(Progress::MayStop { .. }) => self.stop_broker(ctx),
+            Some(Progress::RegistrationTimedOut) => {
                 self.halt(
                     ctx,
                     "Shutting down because we were unable to register with the controller quorum.",
                 );
             }
-            Some(Progress::DirectoryFailureUntold(id)) => {
-                let why = alloc::format!(
+            Some(Progress::DirectoryFailureUnreported(id)) => {
+                let reason = alloc::format!(
                     "Shutting down because couldn't communicate offline log dir {id} with controllers"
                 );
-                self.halt(ctx, why);
+                self.halt(ctx, reason);
             }
         }
     }
@@ -500,74 +500,74 @@ impl Core {
         if broker.follows_metadata || !caught_up || broker.replicas.is_loading() {
             return;
         }
-        if let Err(why) = broker.replicas.reconcile_logs(ctx, &self.image) {
-            return self.halt(ctx, why);
+        if let Err(reason) = broker.replicas.reconcile_logs(ctx, &self.image) {
+            return self.halt(ctx, reason);
         }
         // Logs are about to be created, and the next start recovers them with the settings in the metadata log.
         self.raft.flush_observer_log(ctx);
         broker.follows_metadata = true;
-        broker.count_coordinators(ctx, &self.image);
+        broker.update_coordinator_topics(ctx, &self.image);
         let everything = ImageDelta { everything: true, ..ImageDelta::default() };
         broker.replicas.on_metadata(ctx, &self.image, &everything);
         broker.transactions.on_metadata(ctx, &mut broker.replicas, &self.image);
-        broker.replicas.metadata_caught_up(ctx);
+        broker.replicas.on_metadata_caught_up(ctx);
         broker.lifecycle.set_ready_to_unfence(ctx.now.mono);
     }
 
     /// Opens the listeners of an unfenced broker once its own image also shows it unfenced.
-    fn open_doors(&mut self, id: i32) {
+    fn open_listeners(&mut self, id: i32) {
         if let Some(broker) = &mut self.broker
             && broker.unfenced
             && !broker.open
         {
-            broker.open = self.image.broker(id).is_some_and(|itself| !itself.fenced);
+            broker.open = self.image.broker(id).is_some_and(|registration| !registration.fenced);
         }
     }
 
     /// Returns true if [`Core::drain_pending`] would have nothing to do, as after most frames.
     #[inline(always)]
-    fn is_settled(&self, net: &Net) -> bool {
-        let is_quiet = |broker: &Broker| {
+    fn is_idle(&self, net: &Net) -> bool {
+        let is_broker_idle = |broker: &Broker| {
             broker.open
                 && !broker.replicas.has_failed_dirs()
-                && !broker.replicas.has_group_news()
+                && !broker.replicas.has_group_events()
                 && broker.transactions.is_idle()
         };
         !self.raft.has_signals()
             && net.is_drained()
             && self.stopping.is_none()
-            && self.broker.as_ref().is_none_or(is_quiet)
+            && self.broker.as_ref().is_none_or(is_broker_idle)
     }
 
     /// Processes pending work from the quorum, the connections and the replicas until there is none left.
     #[inline(never)]
-    fn settle(&mut self, ctx: &mut Ctx<'_>) {
+    fn drain_pending(&mut self, ctx: &mut Ctx<'_>) {
         loop {
-            let signalled = self.take_signals(ctx);
+            let signalled = self.process_raft_signals(ctx);
             if self.halted {
                 return;
             }
             if let Some((call, outcome)) = ctx.net.next_outcome() {
                 self.on_call_outcome(ctx, call, outcome);
             } else if let Some((conn, listener, frame)) = ctx.net.next_request(ctx.out) {
-                self.request(ctx, conn, listener, &frame);
-            } else if !signalled && !self.directories_failed(ctx) && !self.coordinators_advanced(ctx) {
+                self.handle_request(ctx, conn, listener, &frame);
+            } else if !signalled && !self.handle_failed_directories(ctx) && !self.advance_coordinators(ctx) {
                 break;
             }
         }
-        self.open_doors(ctx.config.node_id);
-        self.go_on_stopping(ctx);
+        self.open_listeners(ctx.config.node_id);
+        self.advance_shutdown(ctx);
     }
 
     /// Lets the coordinators complete committed writes. Returns true if they did anything.
-    fn coordinators_advanced(&mut self, ctx: &mut Ctx<'_>) -> bool {
+    fn advance_coordinators(&mut self, ctx: &mut Ctx<'_>) -> bool {
         let Some(Broker { transactions, groups, replicas, .. }) = &mut self.broker else { return false };
         let advanced = transactions.advance(ctx, replicas, &self.image);
-        groups.advance(&mut Parts { ctx, image: &self.image, replicas }) || advanced
+        groups.advance(&mut BrokerParts { ctx, image: &self.image, replicas }) || advanced
     }
 
     /// Handles log directories that have failed since the last call. Returns true if there were any.
-    fn directories_failed(&mut self, ctx: &mut Ctx<'_>) -> bool {
+    fn handle_failed_directories(&mut self, ctx: &mut Ctx<'_>) -> bool {
         let Some(broker) = &mut self.broker else { return false };
         let failed = broker.replicas.take_failed_dirs();
         if failed.is_empty() {
@@ -576,8 +576,8 @@ impl Core {
         for id in failed {
             broker.lifecycle.directory_failed(ctx, id);
         }
-        if let Some(why) = broker.replicas.fatal_load_error(&ctx.config.metadata.dir) {
-            self.halt(ctx, why);
+        if let Some(reason) = broker.replicas.fatal_load_error(&ctx.config.metadata.dir) {
+            self.halt(ctx, reason);
         } else if broker.replicas.is_offline() {
             self.halt(ctx, "Shutdown broker because all log dirs have failed");
         }
@@ -585,16 +585,16 @@ impl Core {
     }
 
     /// Halts the node, as Kafka's fault handlers do.
-    fn halt(&mut self, ctx: &mut Ctx<'_>, why: impl Into<String>) {
+    fn halt(&mut self, ctx: &mut Ctx<'_>, reason: impl Into<String>) {
         if !self.halted {
             self.halted = true;
-            ctx.out.items.push(Output::Halt { why: why.into() });
+            ctx.out.items.push(Output::Halt { reason: reason.into() });
         }
     }
 
     /// Checks the cheap cross-component invariants at the end of each call.
     #[inline(never)]
-    fn check_after(&self, ctx: &Ctx<'_>) {
+    fn check_cheap_invariants(&self, ctx: &Ctx<'_>) {
         if self.halted {
             return;
         }
@@ -605,8 +605,8 @@ impl Core {
                 epoch <= self.raft.epoch(),
                 "the controller is active in epoch {epoch}, which is ahead of the quorum's epoch"
             );
-            let me = ctx.config.node_id;
-            assert!(ctx.net.active_controller().is_some_and(|p| p == crate::net::Peer::Controller(me)));
+            let node_id = ctx.config.node_id;
+            assert!(ctx.net.active_controller().is_some_and(|p| p == crate::net::Peer::Controller(node_id)));
         }
         let committed = self.raft.high_watermark().unwrap_or(0);
         assert!(

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use rand_core::{Rng as _, SeedableRng};
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::{Codecs, Uuid};
 
 use super::directories::{Directories, directories, read_directories};
@@ -60,11 +60,7 @@ pub enum OpenError {
              your data, make sure your configured node id matches. If you intend to create a new node, you should \
              remove all data in your data directories."
     )]
-    OtherNode {
-        dir: String,
-        configured: i32,
-        stored: i32,
-    },
+    OtherNode { dir: String, configured: i32, stored: i32 },
     /// The directories have different cluster ids.
     #[error("Invalid cluster.id in: {dir}/meta.properties. Expected {expected}, but read {stored}")]
     OtherCluster {
@@ -75,10 +71,7 @@ pub enum OpenError {
     },
     /// The directory of the metadata log could not be read.
     #[error("Encountered I/O error in metadata log directory {dir}. Cannot continue. ({error})")]
-    MetadataDir {
-        dir: String,
-        error: LogError,
-    },
+    MetadataDir { dir: String, error: LogError },
     /// None of the log directories could be read.
     #[error("Shutdown broker because none of the specified log dirs from {0} can be created or validated")]
     NoLogDir(String),
@@ -96,20 +89,13 @@ pub enum OpenError {
         "Duplicate directory ID {id} found. It was the ID of {first}, but also of {second}. If meta.properties was \
          copied, remove the line directory.id from the copy: a new ID is generated at the next start."
     )]
-    DuplicateDirectoryId {
-        id: Uuid,
-        first: String,
-        second: String,
-    },
+    DuplicateDirectoryId { id: Uuid, first: String, second: String },
     /// A directory has one of the ids that Kafka reserves.
     #[error(
         "Invalid reserved directory ID {id} found in {dir}. Remove the line directory.id from its meta.properties: a \
          new ID is generated at the next start."
     )]
-    ReservedDirectoryId {
-        id: Uuid,
-        dir: String,
-    },
+    ReservedDirectoryId { id: Uuid, dir: String },
     /// A `meta.properties` of version 0 does not name the node.
     #[error("Error: node ID not found in {0}. Its meta.properties needs version=1 and node.id.")]
     NoNodeId(String),
@@ -128,20 +114,20 @@ pub enum OpenError {
 
 impl OpenError {
     /// Rewrites the directory paths for display, since the paths of a [`Disk`] are relative to its root.
-    pub fn with_dirs(mut self, known_as: impl Fn(&str) -> String) -> OpenError {
+    pub fn map_dirs(mut self, display_path: impl Fn(&str) -> String) -> OpenError {
         match &mut self {
             OpenError::NotFormatted(dir)
             | OpenError::OtherNode { dir, .. }
             | OpenError::OtherCluster { dir, .. }
             | OpenError::ReservedDirectoryId { dir, .. }
             | OpenError::NoNodeId(dir)
-            | OpenError::MetadataDir { dir, .. } => *dir = known_as(dir),
+            | OpenError::MetadataDir { dir, .. } => *dir = display_path(dir),
             OpenError::DuplicateDirectoryId { first, second, .. }
             | OpenError::MisplacedMetadataLog { dir: first, configured: second } => {
-                (*first, *second) = (known_as(first), known_as(second));
+                (*first, *second) = (display_path(first), display_path(second));
             }
             OpenError::NoLogDir(dirs) => {
-                *dirs = dirs.split(", ").map(known_as).collect::<Vec<_>>().join(", ")
+                *dirs = dirs.split(", ").map(display_path).collect::<Vec<_>>().join(", ")
             }
             OpenError::Log(_) | OpenError::Bootstrap(_) | OpenError::Raft(_) => {}
         }
@@ -190,7 +176,7 @@ impl Node {
     /// Checks that the log directories belong to this node and to one cluster. [`Node::open`] checks this
     /// too, but only after it has started using some of them.
     pub fn check_directories(config: &NodeConfig, disk: &mut dyn Disk) -> Result<(), OpenError> {
-        read_directories(config, disk, LogDir::look).map(drop)
+        read_directories(config, disk, LogDir::inspect).map(drop)
     }
 
     /// Assigns an id to each directory whose `meta.properties` has none, as Kafka does at startup. Call
@@ -202,9 +188,10 @@ impl Node {
     ) -> Result<Vec<Ticket>, OpenError> {
         let mut rng = Rng::from_seed(seed);
         let mut tickets = Vec::new();
-        for mut dir in read_directories(config, disk, LogDir::look)?.online {
+        for mut dir in read_directories(config, disk, LogDir::inspect)?.online {
             if dir.directory_id().is_none() {
-                let cluster_id = dir.cluster_id().expect("read_directories verified the cluster id").to_string();
+                let cluster_id =
+                    dir.cluster_id().expect("read_directories verified the cluster id").to_string();
                 tickets.push(dir.write_meta(disk, &cluster_id, config.node_id, random_uuid(&mut rng)));
             }
         }
@@ -252,8 +239,9 @@ impl Node {
                 directories: data.iter().filter_map(LogDir::directory_id).collect(),
                 previous_broker_epoch: previous_epoch(&data),
             };
-            let settings = StoredSettings::read(&raft, disk, &*codecs).unwrap_or_else(|why| {
-                let text = alloc::format!("logs are recovered without the settings of their topics: {why}");
+            let settings = StoredSettings::read(&raft, disk, &*codecs).unwrap_or_else(|reason| {
+                let text =
+                    alloc::format!("logs are recovered without the settings of their topics: {reason}");
                 out.event(|| Event::Warning { text });
                 StoredSettings::default()
             });
@@ -271,11 +259,11 @@ impl Node {
                 open: false,
             }
         });
-        let told = out.items.into_iter().map(|item| match item {
+        let recovery_events = out.items.into_iter().map(|item| match item {
             Output::Event(event) => event,
             other => unreachable!("opening replicas must output only events, not {other:?}"),
         });
-        let news: Vec<Event> = told.chain([Event::Started { clean }]).collect();
+        let startup_events: Vec<Event> = recovery_events.chain([Event::Started { clean }]).collect();
         let core = Core {
             cluster_id,
             raft,
@@ -285,7 +273,7 @@ impl Node {
             broker,
             controller,
             stopping: None,
-            news,
+            startup_events,
             start_at: Some(now.mono),
             others_due: now.mono,
             halted: false,

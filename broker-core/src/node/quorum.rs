@@ -1,11 +1,11 @@
 //! Handles the quorum's signals (commits, snapshots, leader changes), updates the image, and publishes it to
 //! the other components.
 
-use wire::drive::Endpoint;
 use wire::records::MetadataRecord;
+use wire::sans_io::Endpoint;
 
 use super::Core;
-use crate::coordinator::Parts;
+use crate::coordinator::BrokerParts;
 use crate::ctx::Ctx;
 use crate::metadata::PartitionRun;
 use crate::metadata::{ImageDelta, MetadataImage};
@@ -14,7 +14,7 @@ use crate::raft::{Signal, SnapshotError};
 
 impl Core {
     /// Processes the quorum's pending signals. Returns true if there were any.
-    pub(super) fn take_signals(&mut self, ctx: &mut Ctx<'_>) -> bool {
+    pub(super) fn process_raft_signals(&mut self, ctx: &mut Ctx<'_>) -> bool {
         let signals = self.raft.take_signals();
         if signals.is_empty() {
             return false;
@@ -22,12 +22,12 @@ impl Core {
         for signal in signals {
             match signal {
                 Signal::Committed { base_offset, last_offset, epoch, records, partitions, .. } => {
-                    self.committed(ctx, base_offset..=last_offset, epoch, &records, partitions);
+                    self.on_committed(ctx, base_offset..=last_offset, epoch, &records, partitions);
                 }
                 Signal::LoadSnapshot { end_offset, epoch, records, .. } => {
                     self.load_snapshot(ctx, end_offset, epoch, &records);
                 }
-                Signal::LeaderChanged { leader, epoch } => self.leader_changed(ctx, leader, epoch),
+                Signal::LeaderChanged { leader, epoch } => self.on_leader_changed(ctx, leader, epoch),
                 Signal::Fatal { why } => self.halt(ctx, why),
             }
             if self.halted {
@@ -39,7 +39,7 @@ impl Core {
         true
     }
 
-    fn committed(
+    fn on_committed(
         &mut self,
         ctx: &mut Ctx<'_>,
         offsets: core::ops::RangeInclusive<i64>,
@@ -58,9 +58,9 @@ impl Core {
         self.image_epoch = epoch;
         if let Some(role) = &mut self.controller {
             if is_control {
-                role.controller.quorum_appended(last_offset);
+                role.controller.on_quorum_append(last_offset);
             }
-            role.controller.committed(ctx, last_offset);
+            role.controller.on_commit(ctx, last_offset);
         }
     }
 
@@ -75,14 +75,14 @@ impl Core {
         }
     }
 
-    fn leader_changed(&mut self, ctx: &mut Ctx<'_>, leader: Option<i32>, epoch: i32) {
+    fn on_leader_changed(&mut self, ctx: &mut Ctx<'_>, leader: Option<i32>, epoch: i32) {
         ctx.net.set_active_controller(leader);
         let Some(role) = &mut self.controller else { return };
-        let mine = leader == Some(ctx.config.node_id);
-        if role.controller.epoch().is_some_and(|active| !mine || active != epoch) {
+        let is_local = leader == Some(ctx.config.node_id);
+        if role.controller.epoch().is_some_and(|active| !is_local || active != epoch) {
             role.controller.resign(ctx);
         }
-        if mine && !role.controller.is_active() && self.raft.is_leader() {
+        if is_local && !role.controller.is_active() && self.raft.is_leader() {
             role.controller.activate(ctx, &mut self.raft, &self.image, epoch);
         }
     }
@@ -93,7 +93,7 @@ impl Core {
             return;
         }
         let delta = core::mem::take(&mut self.delta);
-        let me = ctx.config.node_id;
+        let node_id = ctx.config.node_id;
         if delta.everything {
             for id in self.image.brokers.keys() {
                 set_endpoint(ctx, &self.image, *id);
@@ -106,9 +106,9 @@ impl Core {
             ctx.net.set_client_quotas(&self.image.client_quotas);
         }
         if let Some(role) = &mut self.controller
-            && (delta.everything || delta.features || delta.controllers.contains(&me))
+            && (delta.everything || delta.features || delta.controllers.contains(&node_id))
         {
-            role.registrar.on_metadata(ctx.now.mono, me, &self.image);
+            role.registrar.on_metadata(ctx.now.mono, node_id, &self.image);
         }
         if let Some(broker) = &mut self.broker
             && broker.follows_metadata
@@ -117,10 +117,10 @@ impl Core {
                 // The next start recovers the logs with these settings, also after a power loss.
                 self.raft.flush_observer_log(ctx);
             }
-            broker.count_coordinators(ctx, &self.image);
+            broker.update_coordinator_topics(ctx, &self.image);
             broker.replicas.on_metadata(ctx, &self.image, &delta);
             broker.transactions.on_metadata(ctx, &mut broker.replicas, &self.image);
-            let mut parts = Parts { ctx, image: &self.image, replicas: &mut broker.replicas };
+            let mut parts = BrokerParts { ctx, image: &self.image, replicas: &mut broker.replicas };
             broker.groups.on_metadata(&mut parts, &delta);
         }
     }

@@ -10,7 +10,7 @@ use crate::io::Output;
 
 /// Phase of a shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum ShutdownPhase {
     /// The controller moves leaderships away; the broker still serves.
     ControlledShutdown,
     /// Replicas flush and close.
@@ -24,34 +24,34 @@ enum Step {
 
 /// A shutdown in progress.
 #[derive(Clone)]
-pub(super) struct Stopping {
-    step: Step,
+pub(super) struct Shutdown {
+    phase: ShutdownPhase,
 }
 
-impl Stopping {
+impl Shutdown {
     /// Returns true while the broker still handles requests.
-    pub(super) fn still_serves(&self) -> bool {
-        self.step == Step::ControlledShutdown
+    pub(super) fn broker_serves(&self) -> bool {
+        self.phase == ShutdownPhase::ControlledShutdown
     }
 
     /// Returns true while the controller still handles requests, which other nodes may need until the quorum
     /// has handed over.
     pub(super) fn controller_serves(&self) -> bool {
-        self.step <= Step::Quorum
+        self.phase <= ShutdownPhase::Quorum
     }
 }
 
 impl Core {
     /// Handles SIGTERM. A second one has no effect.
-    pub(super) fn begin_stop(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn start_shutdown(&mut self, ctx: &mut Ctx<'_>) {
         if self.stopping.is_some() {
             return;
         }
-        self.stopping = Some(Stopping { step: Step::ControlledShutdown });
+        self.stopping = Some(Shutdown { phase: ShutdownPhase::ControlledShutdown });
         match &mut self.broker {
             Some(broker) => {
-                broker.replicas.begin_controlled_shutdown();
-                let progress = broker.lifecycle.begin_controlled_shutdown(ctx);
+                broker.replicas.start_controlled_shutdown();
+                let progress = broker.lifecycle.start_controlled_shutdown(ctx);
                 self.on_lifecycle_progress(ctx, progress);
             }
             None => self.stop_quorum(ctx),
@@ -59,9 +59,9 @@ impl Core {
     }
 
     /// Closes the broker's logs, after the controller has allowed the shutdown or the wait has timed out.
-    pub(super) fn broker_may_stop(&mut self, ctx: &mut Ctx<'_>) {
-        let stopping = self.stopping.get_or_insert(Stopping { step: Step::Replicas });
-        stopping.step = Step::Replicas;
+    pub(super) fn stop_broker(&mut self, ctx: &mut Ctx<'_>) {
+        let stopping = self.stopping.get_or_insert(Shutdown { phase: ShutdownPhase::Replicas });
+        stopping.phase = ShutdownPhase::Replicas;
         if let Some(broker) = &mut self.broker {
             broker.transactions.stop();
             broker.groups.stop();
@@ -71,7 +71,7 @@ impl Core {
 
     fn stop_quorum(&mut self, ctx: &mut Ctx<'_>) {
         if let Some(stopping) = &mut self.stopping {
-            stopping.step = Step::Quorum;
+            stopping.phase = ShutdownPhase::Quorum;
         }
         if let Some(role) = &mut self.controller {
             role.registrar.stop();
@@ -80,15 +80,15 @@ impl Core {
     }
 
     /// Moves to the next phase once the current one is done.
-    pub(super) fn go_on_stopping(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn advance_shutdown(&mut self, ctx: &mut Ctx<'_>) {
         loop {
             let Some(stopping) = &mut self.stopping else { return };
-            match stopping.step {
-                Step::Replicas if self.broker.as_ref().is_none_or(|b| b.replicas.is_shut_down()) => {
+            match stopping.phase {
+                ShutdownPhase::Replicas if self.broker.as_ref().is_none_or(|b| b.replicas.is_shut_down()) => {
                     self.stop_quorum(ctx);
                 }
-                Step::Quorum if self.raft.is_shut_down() => {
-                    stopping.step = Step::MetadataLog;
+                ShutdownPhase::Quorum if self.raft.is_shut_down() => {
+                    stopping.phase = ShutdownPhase::MetadataLog;
                     if let Some(role) = &mut self.controller {
                         role.controller.resign(ctx);
                     }
@@ -97,8 +97,8 @@ impl Core {
                         ctx.event(|| Event::Warning { text: alloc::format!("{e}") });
                     }
                 }
-                Step::MetadataLog if self.raft.is_closed() => {
-                    stopping.step = Step::Stopped;
+                ShutdownPhase::MetadataLog if self.raft.is_closed() => {
+                    stopping.phase = ShutdownPhase::Stopped;
                     self.halted = true;
                     ctx.out.items.push(Output::Stopped);
                     return;

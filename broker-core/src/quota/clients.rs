@@ -8,18 +8,18 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use super::limits::{ANONYMOUS, Limits, Tags};
 use super::rate::{Bound, Rate, TokenBucket};
 use crate::config::NodeConfig;
-use crate::config::quota::Samples;
+use crate::config::quota::SampleWindow;
 use crate::metadata::ClientQuotasImage;
 
 /// Sensors that are idle for this long are removed.
-const INACTIVE: Nanos = Nanos::from_secs(3_600);
+const SENSOR_EXPIRY: Nanos = Nanos::from_secs(3_600);
 /// Minimum interval between scans for idle sensors.
-const SWEEP: Nanos = Nanos::from_secs(30);
+const SWEEP_INTERVAL: Nanos = Nanos::from_secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Violation {
@@ -43,7 +43,7 @@ struct Sensor<M> {
     user: Arc<str>,
     client_id: Arc<str>,
     bound: Option<Bound>,
-    measured: M,
+    stat: M,
     last_used: Instant,
     /// True if a client has been throttled since the current bound was set.
     throttled: bool,
@@ -54,7 +54,7 @@ impl<M> Sensor<M> {
         Tags { user: &self.user, client_id: &self.client_id }
     }
 
-    fn violated(&mut self, quota: &'static str, throttle: Nanos) -> Option<Violation> {
+    fn record_violation(&mut self, quota: &'static str, throttle: Nanos) -> Option<Violation> {
         // A throttle time below half a millisecond rounds to zero.
         if throttle == Nanos::ZERO {
             return None;
@@ -66,24 +66,24 @@ impl<M> Sensor<M> {
 
 /// Limits and sensors for one kind of quota.
 #[derive(Clone, Debug)]
-struct Manager<M> {
+struct QuotaManager<M> {
     key: &'static str,
-    samples: Samples,
+    samples: SampleWindow,
     limits: Limits,
     /// Sorted by tags.
     sensors: Vec<Sensor<M>>,
     swept_at: Instant,
 }
 
-impl<M> Manager<M> {
-    fn new(key: &'static str, samples: Samples) -> Manager<M> {
+impl<M> QuotaManager<M> {
+    fn new(key: &'static str, samples: SampleWindow) -> QuotaManager<M> {
         let limits = Limits::default();
-        Manager { key, samples, limits, sensors: Vec::new(), swept_at: Instant::default() }
+        QuotaManager { key, samples, limits, sensors: Vec::new(), swept_at: Instant::default() }
     }
 
     /// Applies the quotas in the metadata, keeping the recorded usage.
     fn update(&mut self, image: &ClientQuotasImage) {
-        self.limits = Limits::of(image, self.key);
+        self.limits = Limits::from_image(image, self.key);
         for sensor in &mut self.sensors {
             let bound = self.limits.limit(sensor.tags());
             sensor.throttled &= sensor.bound == bound;
@@ -91,61 +91,61 @@ impl<M> Manager<M> {
         }
     }
 
-    fn sensor(&mut self, now: Instant, client_id: &str, new: fn(Samples) -> M) -> &mut Sensor<M> {
+    fn sensor(&mut self, now: Instant, client_id: &str, new: fn(SampleWindow) -> M) -> &mut Sensor<M> {
         let tags = self.limits.tags(ANONYMOUS, client_id);
-        let at = match self.sensors.binary_search_by(|sensor| sensor.tags().cmp(&tags)) {
-            Ok(at) => at,
-            Err(at) => {
-                let at = if self.sweep(now) { self.place_of(tags) } else { at };
+        let index = match self.sensors.binary_search_by(|sensor| sensor.tags().cmp(&tags)) {
+            Ok(index) => index,
+            Err(index) => {
+                let index = if self.sweep(now) { self.insertion_index(tags) } else { index };
                 let sensor = Sensor {
                     user: tags.user.into(),
                     client_id: tags.client_id.into(),
                     bound: self.limits.limit(tags),
-                    measured: new(self.samples),
+                    stat: new(self.samples),
                     last_used: now,
                     throttled: false,
                 };
-                self.sensors.insert(at, sensor);
-                at
+                self.sensors.insert(index, sensor);
+                index
             }
         };
-        let sensor = &mut self.sensors[at];
+        let sensor = &mut self.sensors[index];
         sensor.last_used = now;
         sensor
     }
 
-    fn place_of(&self, tags: Tags<'_>) -> usize {
+    fn insertion_index(&self, tags: Tags<'_>) -> usize {
         self.sensors.partition_point(|sensor| sensor.tags() < tags)
     }
 
     /// Removes sensors that have been idle for an hour, so that short-lived client ids do not leak memory.
     /// Returns true if the scan ran.
     fn sweep(&mut self, now: Instant) -> bool {
-        if now.since(self.swept_at) < SWEEP {
+        if now.since(self.swept_at) < SWEEP_INTERVAL {
             return false;
         }
         self.swept_at = now;
-        self.sensors.retain(|sensor| now.since(sensor.last_used) < INACTIVE);
+        self.sensors.retain(|sensor| now.since(sensor.last_used) < SENSOR_EXPIRY);
         true
     }
 }
 
-impl Manager<Rate> {
+impl QuotaManager<Rate> {
     fn record(&mut self, now: Instant, client_id: &str, amount: i64) -> Option<Violation> {
         let key = self.key;
         let sensor = self.sensor(now, client_id, Rate::new);
-        sensor.measured.record(amount, now);
-        let throttle = sensor.measured.throttle_time(sensor.bound?, now);
-        sensor.violated(key, throttle)
+        sensor.stat.record(amount, now);
+        let throttle = sensor.stat.throttle_time(sensor.bound?, now);
+        sensor.record_violation(key, throttle)
     }
 }
 
 /// The quotas of a node's clients.
 #[derive(Clone, Debug)]
 pub struct ClientQuotas {
-    produce: Manager<Rate>,
-    fetch: Manager<Rate>,
-    mutation: Manager<TokenBucket>,
+    produce: QuotaManager<Rate>,
+    fetch: QuotaManager<Rate>,
+    mutation: QuotaManager<TokenBucket>,
     enabled: bool,
 }
 
@@ -154,15 +154,15 @@ impl ClientQuotas {
     pub fn new(config: &NodeConfig) -> ClientQuotas {
         let number = |key| u32::try_from(config.static_number(key)).unwrap_or(1).max(1);
         let samples =
-            Samples { num: number("quota.window.num"), seconds: number("quota.window.size.seconds") };
-        let mutations = Samples {
+            SampleWindow { num: number("quota.window.num"), seconds: number("quota.window.size.seconds") };
+        let mutation_samples = SampleWindow {
             num: number("controller.quota.window.num"),
             seconds: number("controller.quota.window.size.seconds"),
         };
         ClientQuotas {
-            produce: Manager::new("producer_byte_rate", samples),
-            fetch: Manager::new("consumer_byte_rate", samples),
-            mutation: Manager::new("controller_mutation_rate", mutations),
+            produce: QuotaManager::new("producer_byte_rate", samples),
+            fetch: QuotaManager::new("consumer_byte_rate", samples),
+            mutation: QuotaManager::new("controller_mutation_rate", mutation_samples),
             enabled: false,
         }
     }
@@ -184,7 +184,7 @@ impl ClientQuotas {
     }
 
     /// Records a Produce request of `bytes` bytes.
-    pub fn produced(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
+    pub fn record_produce(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
         if self.produce.limits.is_empty() {
             return None;
         }
@@ -193,30 +193,30 @@ impl ClientQuotas {
 
     /// Records a fetch response of `bytes` bytes. On a violation the response must be sent empty, and the
     /// bytes are not counted.
-    pub fn fetched(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
+    pub fn record_fetch(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
         if self.fetch.limits.is_empty() {
             return None;
         }
         let violation = self.fetch.record(now, client_id, bytes as i64);
         if violation.is_some() {
-            self.fetch.sensor(now, client_id, Rate::new).measured.record(-(bytes as i64), now);
+            self.fetch.sensor(now, client_id, Rate::new).stat.record(-(bytes as i64), now);
         }
         violation
     }
 
     /// Returns the largest fetch response that a client without recent usage can get. A larger one would be
     /// throttled forever.
-    pub fn most_to_fetch(&mut self, now: Instant, client_id: &str) -> Option<u64> {
+    pub fn max_fetch_bytes(&mut self, now: Instant, client_id: &str) -> Option<u64> {
         if self.fetch.limits.is_empty() {
             return None;
         }
-        let Samples { num, seconds } = self.fetch.samples;
+        let SampleWindow { num, seconds } = self.fetch.samples;
         let bound = self.fetch.sensor(now, client_id, Rate::new).bound?;
         Some(bound.times_seconds(u64::from(num - 1) * u64::from(seconds)))
     }
 
     /// Returns the quota for a request that creates or deletes partitions.
-    pub fn mutations(
+    pub fn mutation_quota(
         &mut self,
         now: Instant,
         client_id: &str,
@@ -260,18 +260,18 @@ impl MutationQuota<'_> {
     pub fn record(&mut self, partitions: usize) -> Result<(), QuotaExceeded> {
         let Some(sensor) = &mut self.sensor else { return Ok(()) };
         let Some(bound) = sensor.bound else { return Ok(()) };
-        let refused = self.strict && sensor.measured.exceeded(bound, self.now);
-        if !refused {
-            sensor.measured.record(partitions as i64, bound, self.now);
+        let rejected = self.strict && sensor.stat.exceeded(bound, self.now);
+        if !rejected {
+            sensor.stat.record(partitions as i64, bound, self.now);
         }
-        if refused || !self.strict {
-            let throttle = sensor.measured.throttle_time(bound, self.now);
-            if let Some(violation) = sensor.violated("controller_mutation_rate", throttle) {
+        if rejected || !self.strict {
+            let throttle = sensor.stat.throttle_time(bound, self.now);
+            if let Some(violation) = sensor.record_violation("controller_mutation_rate", throttle) {
                 let first = violation.first || self.violation.is_some_and(|before| before.first);
                 self.violation = Some(Violation { first, ..violation });
             }
         }
-        if refused { Err(QuotaExceeded) } else { Ok(()) }
+        if rejected { Err(QuotaExceeded) } else { Ok(()) }
     }
 
     /// Returns the violation to report in the response.
@@ -316,43 +316,43 @@ mod tests {
     }
 
     #[test]
-    fn a_producer_is_told_to_wait_until_its_rate_is_down() {
+    fn producer_is_throttled_until_its_rate_drops() {
         let mut quotas = quotas(&[("p", "producer_byte_rate", 1_000)]);
         assert!(quotas.enabled());
-        assert_eq!(quotas.produced(at(0), "p", 10_000), None);
-        let violation = quotas.produced(at(0), "p", 2_000).expect("over the quota");
+        assert_eq!(quotas.record_produce(at(0), "p", 10_000), None);
+        let violation = quotas.record_produce(at(0), "p", 2_000).expect("over the quota");
         assert_eq!((violation.throttle_ms(), violation.first), (2_000, true));
         assert_eq!(violation.quota, "producer_byte_rate");
-        let again = quotas.produced(at(500), "p", 0).expect("still over the quota");
+        let again = quotas.record_produce(at(500), "p", 0).expect("still over the quota");
         assert_eq!((again.throttle_ms(), again.first), (1_500, false));
-        assert_eq!(quotas.produced(at(0), "q", 1_000_000), None, "others have no quota");
+        assert_eq!(quotas.record_produce(at(0), "q", 1_000_000), None, "others have no quota");
     }
 
     #[test]
-    fn a_fetch_that_is_throttled_does_not_count() {
+    fn throttled_fetch_is_not_counted() {
         let mut quotas = quotas(&[("c", "consumer_byte_rate", 100)]);
-        assert_eq!(quotas.most_to_fetch(at(0), "c"), Some(1_000));
-        assert_eq!(quotas.most_to_fetch(at(0), "d"), None);
-        assert_eq!(quotas.fetched(at(0), "c", 900), None);
-        assert_eq!(quotas.fetched(at(0), "c", 200).map(|v| v.throttle_ms()), Some(1_000));
-        assert_eq!(quotas.fetched(at(0), "c", 100), None, "the 200 were taken back");
+        assert_eq!(quotas.max_fetch_bytes(at(0), "c"), Some(1_000));
+        assert_eq!(quotas.max_fetch_bytes(at(0), "d"), None);
+        assert_eq!(quotas.record_fetch(at(0), "c", 900), None);
+        assert_eq!(quotas.record_fetch(at(0), "c", 200).map(|v| v.throttle_ms()), Some(1_000));
+        assert_eq!(quotas.record_fetch(at(0), "c", 100), None, "the 200 were taken back");
     }
 
     #[test]
-    fn a_changed_quota_holds_at_once_and_what_was_measured_stays() {
+    fn quota_change_applies_immediately_and_keeps_usage() {
         let mut quotas = quotas(&[("p", "producer_byte_rate", 1_000)]);
-        assert_eq!(quotas.produced(at(0), "p", 10_000), None);
+        assert_eq!(quotas.record_produce(at(0), "p", 10_000), None);
         quotas.update(&image(&[("p", "producer_byte_rate", 500)]));
-        assert_eq!(quotas.produced(at(0), "p", 0).map(|v| v.throttle_ms()), Some(10_000));
+        assert_eq!(quotas.record_produce(at(0), "p", 0).map(|v| v.throttle_ms()), Some(10_000));
         quotas.update(&image(&[]));
         assert!(!quotas.enabled());
-        assert_eq!(quotas.produced(at(0), "p", 1_000_000), None);
+        assert_eq!(quotas.record_produce(at(0), "p", 1_000_000), None);
     }
 
     #[test]
-    fn a_strict_quota_refuses_once_it_is_exhausted_and_a_permissive_one_never() {
+    fn only_strict_mutation_quota_rejects_when_exhausted() {
         let create = |quotas: &mut ClientQuotas, ms, version, partitions| {
-            let mut quota = quotas.mutations(at(ms), "a", ApiKey::CreateTopics, version);
+            let mut quota = quotas.mutation_quota(at(ms), "a", ApiKey::CreateTopics, version);
             let done = quota.record(partitions).is_ok();
             (done, quota.violation().map_or(0, |v| v.throttle_ms()))
         };
@@ -368,13 +368,13 @@ mod tests {
     }
 
     #[test]
-    fn who_was_not_there_for_an_hour_is_forgotten() {
+    fn idle_sensors_expire_after_an_hour() {
         let mut quotas = quotas(&[("p", "producer_byte_rate", 1_000)]);
         for (i, client_id) in ["a", "b", "p"].into_iter().enumerate() {
-            quotas.produced(at(i as u64), client_id, 1);
+            quotas.record_produce(at(i as u64), client_id, 1);
         }
         assert_eq!(quotas.produce.sensors.len(), 3);
-        quotas.produced(at(3_600_001), "c", 1);
+        quotas.record_produce(at(3_600_001), "c", 1);
         let left: Vec<&str> = quotas.produce.sensors.iter().map(|s| &*s.client_id).collect();
         assert_eq!(left, ["c", "p"]);
     }

@@ -27,7 +27,7 @@ pub const ANONYMOUS: &str = "ANONYMOUS";
 
 /// One component (user or client id) of a quota entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Part<T> {
+enum EntityPart<T> {
     /// The entity does not have this component.
     Absent,
     /// Matches any name without a quota of its own.
@@ -36,12 +36,12 @@ enum Part<T> {
     Named(T),
 }
 
-impl Part<Arc<str>> {
-    fn as_ref(&self) -> Part<&str> {
+impl EntityPart<Arc<str>> {
+    fn as_ref(&self) -> EntityPart<&str> {
         match self {
-            Part::Absent => Part::Absent,
-            Part::Default => Part::Default,
-            Part::Named(name) => Part::Named(name),
+            EntityPart::Absent => EntityPart::Absent,
+            EntityPart::Default => EntityPart::Default,
+            EntityPart::Named(name) => EntityPart::Named(name),
         }
     }
 }
@@ -55,8 +55,8 @@ pub struct Tags<'a> {
 
 #[derive(Clone, Debug)]
 struct Limit {
-    user: Part<Arc<str>>,
-    client_id: Part<Arc<str>>,
+    user: EntityPart<Arc<str>>,
+    client_id: EntityPart<Arc<str>>,
     bound: Bound,
 }
 
@@ -79,21 +79,21 @@ mod levels {
 
 impl Limits {
     /// Collects the quotas with this key, for example `producer_byte_rate`.
-    pub fn of(image: &ClientQuotasImage, key: &str) -> Limits {
+    pub fn from_image(image: &ClientQuotasImage, key: &str) -> Limits {
         let mut limits = Limits::default();
         for (entity, quotas) in &image.entities {
             let Some(&bits) = quotas.get(key) else { continue };
-            let (user, client_id) = (part(entity, "user"), part(entity, "client-id"));
+            let (user, client_id) = (entity_part(entity, "user"), entity_part(entity, "client-id"));
             limits.levels |= match (&user, &client_id) {
                 // An IP quota, which does not apply to clients.
-                (Part::Absent, Part::Absent) => continue,
-                (Part::Absent, _) => levels::CLIENT_ID,
-                (_, Part::Absent) => levels::USER,
+                (EntityPart::Absent, EntityPart::Absent) => continue,
+                (EntityPart::Absent, _) => levels::CLIENT_ID,
+                (_, EntityPart::Absent) => levels::USER,
                 (_, _) => levels::USER_AND_CLIENT_ID,
             };
             limits.limits.push(Limit { user, client_id, bound: Bound::from_double_bits(bits) });
         }
-        limits.limits.sort_by(|a, b| a.order(b.user.as_ref(), b.client_id.as_ref()));
+        limits.limits.sort_by(|a, b| a.cmp_entity(b.user.as_ref(), b.client_id.as_ref()));
         limits
     }
 
@@ -104,30 +104,30 @@ impl Limits {
     /// Returns the tags under which a client's usage is measured (`quotaMetricTags`).
     pub fn tags<'a>(&self, user: &'a str, client_id: &'a str) -> Tags<'a> {
         let both = Tags { user, client_id };
-        let of_user = Tags { user, client_id: "" };
-        let of_client_id = Tags { user: "", client_id };
+        let by_user = Tags { user, client_id: "" };
+        let by_client_id = Tags { user: "", client_id };
         match self.levels {
-            0 | levels::CLIENT_ID => return of_client_id,
-            levels::USER => return of_user,
+            0 | levels::CLIENT_ID => return by_client_id,
+            levels::USER => return by_user,
             levels::USER_AND_CLIENT_ID => return both,
             _ => {}
         }
-        use Part::{Absent, Default, Named};
-        let first = [
+        use EntityPart::{Absent, Default, Named};
+        let precedence = [
             (Named(user), Named(client_id), both),
             (Named(user), Default, both),
-            (Named(user), Absent, of_user),
+            (Named(user), Absent, by_user),
             (Default, Named(client_id), both),
             (Default, Default, both),
-            (Default, Absent, of_user),
+            (Default, Absent, by_user),
         ];
-        let found = first.into_iter().find(|&(user, client_id, _)| self.get(user, client_id).is_some());
-        found.map_or(of_client_id, |(_, _, tags)| tags)
+        let found = precedence.into_iter().find(|&(user, client_id, _)| self.get(user, client_id).is_some());
+        found.map_or(by_client_id, |(_, _, tags)| tags)
     }
 
     /// Returns the bound for these tags (`quotaLimit`), or `None` if they are unlimited.
     pub fn limit(&self, tags: Tags<'_>) -> Option<Bound> {
-        use Part::{Absent, Default, Named};
+        use EntityPart::{Absent, Default, Named};
         let (user, client_id) = (Named(tags.user), Named(tags.client_id));
         match (tags.user.is_empty(), tags.client_id.is_empty()) {
             (false, false) => (self.get(user, client_id))
@@ -140,23 +140,23 @@ impl Limits {
         }
     }
 
-    fn get(&self, user: Part<&str>, client_id: Part<&str>) -> Option<Bound> {
-        let at = self.limits.binary_search_by(|limit| limit.order(user, client_id)).ok()?;
+    fn get(&self, user: EntityPart<&str>, client_id: EntityPart<&str>) -> Option<Bound> {
+        let at = self.limits.binary_search_by(|limit| limit.cmp_entity(user, client_id)).ok()?;
         Some(self.limits[at].bound)
     }
 }
 
 impl Limit {
-    fn order(&self, user: Part<&str>, client_id: Part<&str>) -> Ordering {
+    fn cmp_entity(&self, user: EntityPart<&str>, client_id: EntityPart<&str>) -> Ordering {
         (self.user.as_ref(), self.client_id.as_ref()).cmp(&(user, client_id))
     }
 }
 
-fn part(entity: &QuotaEntity, kind: &str) -> Part<Arc<str>> {
+fn entity_part(entity: &QuotaEntity, kind: &str) -> EntityPart<Arc<str>> {
     match entity.iter().find(|(other, _)| **other == *kind) {
-        None => Part::Absent,
-        Some((_, None)) => Part::Default,
-        Some((_, Some(name))) => Part::Named(name.clone()),
+        None => EntityPart::Absent,
+        Some((_, None)) => EntityPart::Default,
+        Some((_, Some(name))) => EntityPart::Named(name.clone()),
     }
 }
 
@@ -182,8 +182,8 @@ mod tests {
         image
     }
 
-    fn in_force(quotas: &[(&str, u32)], user: &str, client_id: &str) -> Option<Bound> {
-        let limits = Limits::of(&image(quotas), "producer_byte_rate");
+    fn effective_quota(quotas: &[(&str, u32)], user: &str, client_id: &str) -> Option<Bound> {
+        let limits = Limits::from_image(&image(quotas), "producer_byte_rate");
         limits.limit(limits.tags(user, client_id))
     }
 
@@ -200,38 +200,38 @@ mod tests {
     ];
 
     #[test]
-    fn the_first_level_that_fits_is_in_force() {
+    fn first_matching_level_applies() {
         // Remove quotas in order of precedence; each time the next one applies.
         for from in 0..ALL.len() {
             let expected = Some(Bound::per_second(u64::from(ALL[from].1)));
-            assert_eq!(in_force(&ALL[from..], "ann", "c"), expected, "without the first {from}");
+            assert_eq!(effective_quota(&ALL[from..], "ann", "c"), expected, "without the first {from}");
         }
-        assert_eq!(in_force(&[], "ann", "c"), None);
+        assert_eq!(effective_quota(&[], "ann", "c"), None);
     }
 
     #[test]
-    fn each_client_falls_under_what_names_it() {
+    fn quotas_apply_only_to_matching_clients() {
         let table =
             [("ann", "c", Some(1)), ("ann", "d", Some(2)), ("bob", "c", Some(4)), ("bob", "d", Some(5))];
         for (user, client_id, expected) in table {
             let expected = expected.map(Bound::per_second);
-            assert_eq!(in_force(&ALL, user, client_id), expected, "{user} {client_id}");
+            assert_eq!(effective_quota(&ALL, user, client_id), expected, "{user} {client_id}");
         }
         // A user quota takes precedence over a client id quota. A user without one falls through to the
         // client id.
         let users_and_ids = [("user=ann", 3), ("client-id=c", 7)];
-        assert_eq!(in_force(&users_and_ids, "ann", "c"), Some(Bound::per_second(3)));
-        assert_eq!(in_force(&users_and_ids, "bob", "c"), Some(Bound::per_second(7)));
-        assert_eq!(in_force(&users_and_ids, "bob", "d"), None);
+        assert_eq!(effective_quota(&users_and_ids, "ann", "c"), Some(Bound::per_second(3)));
+        assert_eq!(effective_quota(&users_and_ids, "bob", "c"), Some(Bound::per_second(7)));
+        assert_eq!(effective_quota(&users_and_ids, "bob", "d"), None);
         // No client id quota applies to an empty client id.
-        assert_eq!(in_force(&[("client-id=*", 8)], "bob", ""), None);
-        assert_eq!(in_force(&[("user=*", 6)], "bob", ""), Some(Bound::per_second(6)));
+        assert_eq!(effective_quota(&[("client-id=*", 8)], "bob", ""), None);
+        assert_eq!(effective_quota(&[("user=*", 6)], "bob", ""), Some(Bound::per_second(6)));
     }
 
     #[test]
-    fn who_shares_a_quota_is_measured_together() {
+    fn clients_sharing_a_quota_share_tags() {
         let tags = |quotas: &[(&str, u32)], user: &str, client_id: &str| {
-            let limits = Limits::of(&image(quotas), "producer_byte_rate");
+            let limits = Limits::from_image(&image(quotas), "producer_byte_rate");
             let tags = limits.tags(user, client_id);
             vec![alloc::string::String::from(tags.user), tags.client_id.into()]
         };
@@ -245,11 +245,11 @@ mod tests {
     }
 
     #[test]
-    fn addresses_and_other_keys_are_no_quotas_of_this_kind() {
+    fn ip_quotas_and_other_keys_are_ignored() {
         let mut image = image(&[("ip=10.0.0.1", 9)]);
         let entity = vec![(Arc::from("client-id"), Some(Arc::from("c")))];
         image.entities.entry(entity).or_default().insert("consumer_byte_rate".into(), 1f64.to_bits());
-        assert!(Limits::of(&image, "producer_byte_rate").is_empty());
-        assert!(!Limits::of(&image, "consumer_byte_rate").is_empty());
+        assert!(Limits::from_image(&image, "producer_byte_rate").is_empty());
+        assert!(!Limits::from_image(&image, "consumer_byte_rate").is_empty());
     }
 }

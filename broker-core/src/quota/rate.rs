@@ -6,9 +6,9 @@
 
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
-use crate::config::quota::Samples;
+use crate::config::quota::SampleWindow;
 
 /// Upper bound of a rate, in millionths per second. Never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +50,7 @@ impl Sample {
 
 /// Minimum time span over which a rate is computed while the window is not yet full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Elapsed {
+enum MinWindow {
     /// Assume that all samples but the current one already existed (`Rate`).
     AllSamples,
     /// Use at least the length of one sample (`SimpleRate`).
@@ -60,8 +60,8 @@ enum Elapsed {
 /// The rate of what is recorded, per second.
 #[derive(Clone, Debug)]
 pub struct Rate {
-    window: Samples,
-    elapsed: Elapsed,
+    window: SampleWindow,
+    min_window: MinWindow,
     /// Ring buffer with one extra slot, for the sample that overlaps the start of the window.
     samples: Vec<Sample>,
     current: usize,
@@ -70,14 +70,14 @@ pub struct Rate {
 impl Rate {
     /// Creates a rate for client quotas. Time without samples counts as idle, so an initial burst does not
     /// look like a high rate.
-    pub fn new(window: Samples) -> Rate {
-        Rate { window, elapsed: Elapsed::AllSamples, samples: Vec::new(), current: 0 }
+    pub fn new(window: SampleWindow) -> Rate {
+        Rate { window, min_window: MinWindow::AllSamples, samples: Vec::new(), current: 0 }
     }
 
     /// Creates a rate for replication throttles. It is measured since the start of the oldest sample, over at
     /// least one sample length.
-    pub fn simple(window: Samples) -> Rate {
-        Rate { elapsed: Elapsed::OneSample, ..Rate::new(window) }
+    pub fn simple(window: SampleWindow) -> Rate {
+        Rate { min_window: MinWindow::OneSample, ..Rate::new(window) }
     }
 
     /// Records an amount. A negative amount undoes an earlier one.
@@ -110,14 +110,14 @@ impl Rate {
     /// Whether the rate is greater than the bound.
     pub fn exceeds(&mut self, bound: Bound, now: Instant) -> bool {
         let (total, window_ms) = self.measure(now);
-        over(total, window_ms, bound)
+        exceeds_bound(total, window_ms, bound)
     }
 
     /// Returns the idle time needed to bring the rate down to the bound: (O - T) / T * W for rate O, bound T
     /// and window W, rounded to milliseconds. Zero if the rate does not exceed the bound.
     pub fn throttle_time(&mut self, bound: Bound, now: Instant) -> Nanos {
         let (total, window_ms) = self.measure(now);
-        if !over(total, window_ms, bound) {
+        if !exceeds_bound(total, window_ms, bound) {
             return Nanos::ZERO;
         }
         // O * W is the total, so that the formula is total / T - W. Half of the divisor is added for rounding.
@@ -146,9 +146,9 @@ impl Rate {
 
     fn window_ms(&self, elapsed_ms: u64) -> u64 {
         let length_ms = self.window.length_ms();
-        match self.elapsed {
-            Elapsed::OneSample => elapsed_ms.max(length_ms),
-            Elapsed::AllSamples => {
+        match self.min_window {
+            MinWindow::OneSample => elapsed_ms.max(length_ms),
+            MinWindow::AllSamples => {
                 let full = elapsed_ms / length_ms;
                 let missing = u64::from(self.window.num.saturating_sub(1)).saturating_sub(full);
                 (elapsed_ms + missing * length_ms).max(1)
@@ -157,7 +157,7 @@ impl Rate {
     }
 }
 
-fn over(total: i128, window_ms: u64, bound: Bound) -> bool {
+fn exceeds_bound(total: i128, window_ms: u64, bound: Bound) -> bool {
     total > 0 && total.unsigned_abs() * 1000 * MILLION > bound.0.saturating_mul(u128::from(window_ms))
 }
 
@@ -176,7 +176,7 @@ fn now_ms(now: Instant) -> u64 {
 /// Unlike a [`Rate`], it stops throttling as soon as a burst has been paid off.
 #[derive(Clone, Debug)]
 pub struct TokenBucket {
-    window: Samples,
+    window: SampleWindow,
     /// In billionths of a token, so that a bound in millionths earns a whole number per millisecond. `None`
     /// until first use, when the bucket is full.
     tokens: Option<i128>,
@@ -188,7 +188,7 @@ const TOKEN: i128 = MILLION as i128 * 1000;
 
 impl TokenBucket {
     /// A full bucket.
-    pub fn new(window: Samples) -> TokenBucket {
+    pub fn new(window: SampleWindow) -> TokenBucket {
         TokenBucket { window, tokens: None, updated_ms: 0 }
     }
 
@@ -213,9 +213,9 @@ impl TokenBucket {
         let now_ms = now_ms(now);
         let burst = self.burst(bound);
         let earned = bound.0.saturating_mul(u128::from(now_ms.saturating_sub(self.updated_ms)));
-        let tokens = self
-            .tokens
-            .map_or(burst, |had| had.saturating_add(i128::try_from(earned).unwrap_or(i128::MAX)).min(burst));
+        let tokens = self.tokens.map_or(burst, |previous| {
+            previous.saturating_add(i128::try_from(earned).unwrap_or(i128::MAX)).min(burst)
+        });
         self.tokens = Some(tokens);
         self.updated_ms = now_ms;
         tokens
@@ -230,7 +230,7 @@ impl TokenBucket {
 mod tests {
     use super::*;
 
-    const WINDOW: Samples = Samples { num: 11, seconds: 1 };
+    const WINDOW: SampleWindow = SampleWindow { num: 11, seconds: 1 };
 
     fn at(ms: u64) -> Instant {
         Instant::default().plus_millis(ms)
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_seconds_count_as_if_ten_had_passed() {
+    fn initial_window_is_padded_to_ten_seconds() {
         check(
             Rate::new(WINDOW),
             &[
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sample_is_forgotten_when_its_last_event_is_as_old_as_the_window() {
+    fn sample_expires_when_its_last_event_leaves_the_window() {
         check(
             Rate::new(WINDOW),
             &[
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_back_does_not_count() {
+    fn negative_amount_undoes_a_recorded_one() {
         let mut rate = Rate::new(WINDOW);
         rate.record(5_000, at(100));
         rate.record(-5_000, at(100));
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_simple_rate_is_taken_over_the_time_that_passed_and_at_least_a_second() {
+    fn simple_rate_uses_elapsed_time_of_at_least_one_sample() {
         check(
             Rate::simple(WINDOW),
             &[
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_holds_what_a_window_is_worth_and_may_be_overdrawn() {
+    fn token_bucket_holds_one_window_and_can_be_overdrawn() {
         let five = Bound::per_second(5);
         let mut bucket = TokenBucket::new(WINDOW);
         bucket.record(55, five, at(0));

@@ -7,10 +7,10 @@
 //! listed replicas counts towards the rate, but only out-of-sync replicas are delayed, so a throttle never
 //! removes a replica from the ISR.
 
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 
 use super::rate::{Bound, Rate};
-use crate::config::quota::Samples;
+use crate::config::quota::SampleWindow;
 
 /// The roles in which a replica is throttled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub struct ReplicationQuota {
 
 impl ReplicationQuota {
     /// Creates an unlimited quota.
-    pub fn new(window: Samples) -> ReplicationQuota {
+    pub fn new(window: SampleWindow) -> ReplicationQuota {
         ReplicationQuota { bound: None, rate: Rate::simple(window), used: false }
     }
 
@@ -43,7 +43,7 @@ impl ReplicationQuota {
     }
 
     /// Records that a replica is subject to this quota.
-    pub fn begin_use(&mut self) {
+    pub fn mark_used(&mut self) {
         self.used = true;
     }
 
@@ -73,7 +73,7 @@ pub struct ReplicationQuotas {
 
 impl ReplicationQuotas {
     /// Creates unlimited quotas.
-    pub fn new(window: Samples) -> ReplicationQuotas {
+    pub fn new(window: SampleWindow) -> ReplicationQuotas {
         ReplicationQuotas { leader: ReplicationQuota::new(window), follower: ReplicationQuota::new(window) }
     }
 }
@@ -83,9 +83,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quota_is_exceeded_only_above_its_rate_and_forgets() {
+    fn quota_is_exceeded_only_above_its_rate_and_recovers() {
         let at = |ms| Instant::default().plus_millis(ms);
-        let mut quota = ReplicationQuota::new(Samples { num: 11, seconds: 1 });
+        let mut quota = ReplicationQuota::new(SampleWindow { num: 11, seconds: 1 });
         quota.record(1_000_000, at(0));
         assert!(!quota.exceeded(at(0)), "no rate is set");
         quota.set_rate(Some(500_000));

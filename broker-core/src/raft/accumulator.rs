@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::Codecs;
 use wire::batch::{BatchBuilder, BatchOptions, HEADER_LEN};
-use wire::drive::{Instant, Nanos, Now};
 use wire::records::MetadataRecord;
+use wire::sans_io::{Instant, Nanos, Now};
 
 use super::log::MAX_BATCH_BYTES;
 use super::records::encode_record;
@@ -40,7 +40,7 @@ pub(super) struct TooLarge {
 
 /// The open batch and the completed batches that are waiting for the log.
 #[derive(Clone, Debug)]
-pub(super) struct Accumulator {
+pub(super) struct BatchAccumulator {
     epoch: i32,
     next_offset: i64,
     open: Option<OpenBatch>,
@@ -48,9 +48,9 @@ pub(super) struct Accumulator {
     drain_at: Option<Instant>,
 }
 
-impl Accumulator {
-    pub(super) fn new(epoch: i32, next_offset: i64) -> Accumulator {
-        Accumulator { epoch, next_offset, open: None, completed: Vec::new(), drain_at: None }
+impl BatchAccumulator {
+    pub(super) fn new(epoch: i32, next_offset: i64) -> BatchAccumulator {
+        BatchAccumulator { epoch, next_offset, open: None, completed: Vec::new(), drain_at: None }
     }
 
     /// Returns the offset of the next record.
@@ -64,8 +64,11 @@ impl Accumulator {
     }
 
     /// Records that a control batch ending before `next_offset` was appended directly to the log.
-    pub(super) fn control_appended(&mut self, next_offset: i64) {
-        assert!(self.open.is_none() && self.completed.is_empty(), "the accumulator must be drained before a control batch is appended");
+    pub(super) fn on_control_batch_appended(&mut self, next_offset: i64) {
+        assert!(
+            self.open.is_none() && self.completed.is_empty(),
+            "the accumulator must be drained before a control batch is appended"
+        );
         self.next_offset = next_offset;
     }
 
@@ -122,7 +125,10 @@ impl Accumulator {
             ..BatchOptions::default()
         };
         let last_offset = open.base_offset + i64::from(open.builder.count()) - 1;
-        let bytes = open.builder.finish(codecs, &options).expect("an uncompressed batch within the size limit can be built");
+        let bytes = open
+            .builder
+            .finish(codecs, &options)
+            .expect("an uncompressed batch within the size limit can be built");
         self.completed.push(CompletedBatch {
             base_offset: open.base_offset,
             last_offset,

@@ -5,11 +5,11 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::Uuid;
-use wire::drive::Endpoint;
 use wire::error::ErrorCode;
 use wire::messages as m;
+use wire::sans_io::Endpoint;
 
-use super::rpc::{Request, Response, Standing, Writing};
+use super::rpc::{LeaderAndEpoch, MessageWriter, Request, Response};
 use super::voters::{ReplicaKey, VoterNode};
 
 /// Name of the feature that versions the quorum's control records.
@@ -47,7 +47,7 @@ pub(super) struct UpdateVoter {
 
 /// The relevant parts of a new voter's ApiVersions response.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Versions {
+pub(super) struct SupportedVersions {
     pub(super) error: ErrorCode,
     /// Minimum and maximum supported kraft.version.
     pub(super) kraft: Option<(i16, i16)>,
@@ -108,14 +108,14 @@ pub(super) fn api_versions() -> m::ApiVersionsRequest<'static> {
     }
 }
 
-impl<'a> Writing<'a> {
+impl<'a> MessageWriter<'a> {
     pub(super) fn add_voter<'r>(&self, add: &'r AddVoter, timeout_ms: i32) -> m::AddRaftVoterRequest<'r> {
         use m::add_raft_voter_request::Listener;
         let (id, directory) = parts(add.voter);
-        let listener = |(name, at): &'r (Arc<str>, Endpoint)| Listener {
+        let listener = |(name, endpoint): &'r (Arc<str>, Endpoint)| Listener {
             name: Cow::Borrowed(name),
-            host: Cow::Borrowed(&at.host),
-            port: at.port,
+            host: Cow::Borrowed(&endpoint.host),
+            port: endpoint.port,
         };
         m::AddRaftVoterRequest {
             cluster_id: add.cluster_id.as_deref().map(Cow::Borrowed),
@@ -135,10 +135,10 @@ impl<'a> Writing<'a> {
 
     pub(super) fn update_voter<'r>(&self, update: &'r UpdateVoter) -> m::UpdateRaftVoterRequest<'r> {
         use m::update_raft_voter_request::{KRaftVersionFeature, Listener};
-        let listener = |(name, at): &'r (Arc<str>, Endpoint)| Listener {
+        let listener = |(name, endpoint): &'r (Arc<str>, Endpoint)| Listener {
             name: Cow::Borrowed(name),
-            host: Cow::Borrowed(&at.host),
-            port: at.port,
+            host: Cow::Borrowed(&endpoint.host),
+            port: endpoint.port,
         };
         let (min_supported_version, max_supported_version) = update.node.supported_kraft_versions;
         m::UpdateRaftVoterRequest {
@@ -151,17 +151,17 @@ impl<'a> Writing<'a> {
         }
     }
 
-    pub(super) fn update_voter_response(&self, standing: Standing) -> m::UpdateRaftVoterResponse<'a> {
+    pub(super) fn update_voter_response(&self, status: LeaderAndEpoch) -> m::UpdateRaftVoterResponse<'a> {
         use m::update_raft_voter_response::CurrentLeader;
-        let at = self.endpoint_of_leader(standing.leader);
+        let endpoint = self.find_leader_endpoint(status.leader);
         m::UpdateRaftVoterResponse {
             throttle_time_ms: 0,
-            error_code: standing.error.0,
+            error_code: status.error.0,
             current_leader: CurrentLeader {
-                leader_id: standing.leader.unwrap_or(-1),
-                leader_epoch: standing.epoch,
-                host: at.map_or(Cow::Borrowed(""), |at| Cow::Borrowed(&*at.host)),
-                port: at.map_or(0, |at| i32::from(at.port)),
+                leader_id: status.leader.unwrap_or(-1),
+                leader_epoch: status.epoch,
+                host: endpoint.map_or(Cow::Borrowed(""), |endpoint| Cow::Borrowed(&*endpoint.host)),
+                port: endpoint.map_or(0, |endpoint| i32::from(endpoint.port)),
             },
         }
     }
@@ -175,7 +175,7 @@ fn parts(key: Option<ReplicaKey>) -> (i32, Uuid) {
 
 pub(super) fn read_api_versions_response(response: &m::ApiVersionsResponse<'_>) -> Response {
     let kraft = response.supported_features.iter().find(|feature| feature.name == KRAFT_VERSION);
-    Response::Versions(Versions {
+    Response::Versions(SupportedVersions {
         error: ErrorCode(response.error_code),
         kraft: kraft.map(|feature| (feature.min_version, feature.max_version)),
     })
@@ -183,7 +183,7 @@ pub(super) fn read_api_versions_response(response: &m::ApiVersionsResponse<'_>) 
 
 pub(super) fn read_update_voter_response(response: &m::UpdateRaftVoterResponse<'_>) -> Response {
     let leader = response.current_leader.leader_id;
-    Response::UpdateVoter(Standing {
+    Response::UpdateVoter(LeaderAndEpoch {
         error: ErrorCode(response.error_code),
         leader: (leader >= 0).then_some(leader),
         epoch: response.current_leader.leader_epoch,

@@ -20,13 +20,13 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use wire::batch::control_batch;
-use wire::drive::Instant;
 use wire::error::ErrorCode;
 use wire::messages as m;
+use wire::sans_io::Instant;
 
-use super::change_rpc::{self, AddVoter, Listeners, RemoveVoter, UpdateVoter, Versions};
+use super::change_rpc::{self, AddVoter, Listeners, RemoveVoter, SupportedVersions, UpdateVoter};
 use super::records::voters_record;
-use super::rpc::{Request, Response, Standing};
+use super::rpc::{LeaderAndEpoch, Request, Response};
 use super::state::Role;
 use super::voters::{ReplicaKey, VoterNode, VoterSet};
 use super::{Effect, Io, Raft, RaftCall};
@@ -59,7 +59,7 @@ enum Kind {
 
 impl VoterChange {
     /// Returns the listeners of node `id` if this change is adding it.
-    pub(super) fn listeners_of(&self, id: i32) -> Option<&Listeners> {
+    pub(super) fn pending_listeners(&self, id: i32) -> Option<&Listeners> {
         match &self.kind {
             Kind::Add { voter, listeners, .. } if voter.id == id => Some(listeners),
             _ => None,
@@ -68,10 +68,10 @@ impl VoterChange {
 }
 
 /// An error code and a message; `None` means the code's default message.
-type Refusal = (ErrorCode, Option<String>);
+type ChangeError = (ErrorCode, Option<String>);
 
-fn refused(error: ErrorCode, text: impl Into<String>) -> Refusal {
-    (error, Some(text.into()))
+fn change_error(error: ErrorCode, message: impl Into<String>) -> ChangeError {
+    (error, Some(message.into()))
 }
 
 /// Request handlers.
@@ -110,54 +110,64 @@ impl Raft {
 /// The leader's side.
 impl Raft {
     /// Sends ApiVersions to the new voter. Returns a response only if the request fails immediately.
-    pub(super) fn answer_add_voter(
+    pub(super) fn process_add_voter(
         &mut self,
         io: &mut Io<'_>,
         token: RequestToken,
         add: AddVoter,
     ) -> Option<Response> {
-        match self.begin_adding(io, token, add) {
+        match self.start_adding_voter(io, token, add) {
             Ok(()) => None,
-            Err((error, text)) => Some(Response::AddVoter(error, text)),
+            Err((error, message)) => Some(Response::AddVoter(error, message)),
         }
     }
 
-    fn begin_adding(&mut self, io: &mut Io<'_>, token: RequestToken, add: AddVoter) -> Result<(), Refusal> {
+    fn start_adding_voter(
+        &mut self,
+        io: &mut Io<'_>,
+        token: RequestToken,
+        add: AddVoter,
+    ) -> Result<(), ChangeError> {
         self.check_cluster_and_leader(&add.cluster_id)?;
         self.expire_change(io.now.mono);
         let voter = add.voter.filter(|voter| !voter.directory_id.is_zero()).ok_or_else(|| {
-            refused(ErrorCode::INVALID_REQUEST, "Add voter request didn't include a valid voter")
+            change_error(ErrorCode::INVALID_REQUEST, "Add voter request didn't include a valid voter")
         })?;
         let wanted = &self.config.listener_name;
         if !add.listeners.iter().any(|(name, _)| name == wanted) {
-            let text = format!(
+            let message = format!(
                 "Add voter request didn't include the endpoint ({}) for the default listener ListenerName({wanted})",
-                endpoints_text(&add.listeners)
+                format_endpoints(&add.listeners)
             );
-            return Err(refused(ErrorCode::INVALID_REQUEST, text));
+            return Err(change_error(ErrorCode::INVALID_REQUEST, message));
         }
         let voters = self.check_change("adding")?;
         if voters.node(voter.id).is_some() {
-            let text = format!(
+            let message = format!(
                 "The voter id for {} is already part of the set of voters {}.",
-                key_text(voter),
-                keys_text(voters)
+                format_key(voter),
+                format_keys(voters)
             );
-            return Err(refused(ErrorCode::DUPLICATE_VOTER, text));
+            return Err(change_error(ErrorCode::DUPLICATE_VOTER, message));
         }
         let kind = Kind::Add { voter, listeners: add.listeners, ack_when_committed: add.ack_when_committed };
         let deadline = io.now.mono + self.config.request_timeout;
         self.change = Some(VoterChange { kind, token: Some(token), deadline, offset: None });
         if !self.send(io, voter.id, Request::ApiVersions) {
             self.change = None;
-            let text = format!("New voter {} is not ready to receive requests", key_text(voter));
-            return Err(refused(ErrorCode::REQUEST_TIMED_OUT, text));
+            let message = format!("New voter {} is not ready to receive requests", format_key(voter));
+            return Err(change_error(ErrorCode::REQUEST_TIMED_OUT, message));
         }
         Ok(())
     }
 
     /// Handles the new voter's ApiVersions response.
-    pub(super) fn versions_answered(&mut self, io: &mut Io<'_>, peer: i32, versions: Versions) -> bool {
+    pub(super) fn on_api_versions_response(
+        &mut self,
+        io: &mut Io<'_>,
+        peer: i32,
+        versions: SupportedVersions,
+    ) -> bool {
         let expected = self.change.as_ref().filter(|change| change.offset.is_none());
         let Some(VoterChange { kind: Kind::Add { voter, listeners, ack_when_committed }, .. }) = expected
         else {
@@ -168,7 +178,7 @@ impl Raft {
             return true;
         }
         if versions.error.is_error() {
-            self.abort_adding(versions.error);
+            self.abort_adding_voter(versions.error);
             return false;
         }
         let level = self.quorum.voters.kraft_version();
@@ -177,21 +187,21 @@ impl Raft {
             let range = versions.kraft.unwrap_or((0, 0));
             // Kafka omits the closing bracket when the node reported a range.
             let close = if versions.kraft.is_some() { "" } else { ")" };
-            let text = format!(
+            let message = format!(
                 "Aborted add voter operation for {} since the kraft.version range (min: {}, max: {}{close} doesn't \
                  support the finalized version {level}",
-                key_text(voter),
+                format_key(voter),
                 range.0,
                 range.1
             );
-            self.end_change(ErrorCode::INVALID_REQUEST, Some(text));
+            self.end_change(ErrorCode::INVALID_REQUEST, Some(message));
             return true;
         };
         let Role::Leader(leader) = &self.quorum.role else { return true };
         if !leader.is_caught_up(voter, io.now.wall_ms - CAUGHT_UP_WITHIN_MS) {
-            let text =
-                format!("Aborted add voter operation for {} since it is lagging behind", key_text(voter));
-            self.end_change(ErrorCode::REQUEST_TIMED_OUT, Some(text));
+            let message =
+                format!("Aborted add voter operation for {} since it is lagging behind", format_key(voter));
+            self.end_change(ErrorCode::REQUEST_TIMED_OUT, Some(message));
             return true;
         }
         let node = VoterNode { key: voter, listeners: listeners.clone(), supported_kraft_versions };
@@ -205,55 +215,56 @@ impl Raft {
         }
         // The append alone does not commit an addition, even in a quorum of one, and a change is never
         // completed twice.
-        self.voters_committed();
+        self.maybe_complete_voter_change();
         true
     }
 
     /// Aborts the addition because the new voter did not respond to ApiVersions.
-    pub(super) fn versions_unanswered(&mut self, io: &Io<'_>, peer: i32) {
-        let asked = |change: &VoterChange| change.offset.is_none() && change.listeners_of(peer).is_some();
-        if self.change.as_ref().is_some_and(asked) && !self.expire_change(io.now.mono) {
-            self.abort_adding(ErrorCode::BROKER_NOT_AVAILABLE);
+    pub(super) fn on_api_versions_failure(&mut self, io: &Io<'_>, peer: i32) {
+        let is_awaiting =
+            |change: &VoterChange| change.offset.is_none() && change.pending_listeners(peer).is_some();
+        if self.change.as_ref().is_some_and(is_awaiting) && !self.expire_change(io.now.mono) {
+            self.abort_adding_voter(ErrorCode::BROKER_NOT_AVAILABLE);
         }
     }
 
-    fn abort_adding(&mut self, error: ErrorCode) {
+    fn abort_adding_voter(&mut self, error: ErrorCode) {
         let name = error.name();
-        let text = format!("Aborted add voter operation for since API_VERSIONS returned an error {name}");
-        self.end_change(ErrorCode::REQUEST_TIMED_OUT, Some(text));
+        let message = format!("Aborted add voter operation for since API_VERSIONS returned an error {name}");
+        self.end_change(ErrorCode::REQUEST_TIMED_OUT, Some(message));
     }
 
-    pub(super) fn answer_remove_voter(
+    pub(super) fn process_remove_voter(
         &mut self,
         io: &mut Io<'_>,
         token: RequestToken,
         remove: &RemoveVoter,
     ) -> Option<Response> {
-        match self.begin_removing(io, token, remove) {
+        match self.start_removing_voter(io, token, remove) {
             Ok(()) => None,
-            Err((error, text)) => Some(Response::RemoveVoter(error, text)),
+            Err((error, message)) => Some(Response::RemoveVoter(error, message)),
         }
     }
 
-    fn begin_removing(
+    fn start_removing_voter(
         &mut self,
         io: &mut Io<'_>,
         token: RequestToken,
         remove: &RemoveVoter,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ChangeError> {
         self.check_cluster_and_leader(&remove.cluster_id)?;
         self.expire_change(io.now.mono);
         let voter = remove.voter.filter(|voter| !voter.directory_id.is_zero()).ok_or_else(|| {
-            refused(ErrorCode::INVALID_REQUEST, "Remove voter request didn't include a valid voter")
+            change_error(ErrorCode::INVALID_REQUEST, "Remove voter request didn't include a valid voter")
         })?;
         let voters = self.check_change("removing")?;
         let without = voters.without(voter).ok_or_else(|| {
-            let text = format!(
+            let message = format!(
                 "Cannot remove voter {} from the set of voters {}",
-                key_text(voter),
-                keys_text(voters)
+                format_key(voter),
+                format_keys(voters)
             );
-            refused(ErrorCode::VOTER_NOT_FOUND, text)
+            change_error(ErrorCode::VOTER_NOT_FOUND, message)
         })?;
         let deadline = io.now.mono + self.config.request_timeout;
         self.change = Some(VoterChange { kind: Kind::Remove, token: Some(token), deadline, offset: None });
@@ -261,29 +272,29 @@ impl Raft {
         if let Some(change) = &mut self.change {
             change.offset = Some(offset);
         }
-        self.voters_committed(); // if only the leader remains, the append has already committed
+        self.maybe_complete_voter_change(); // if only the leader remains, the append has already committed
         Ok(())
     }
 
-    pub(super) fn answer_update_voter(&mut self, io: &mut Io<'_>, update: UpdateVoter) -> Response {
+    pub(super) fn process_update_voter(&mut self, io: &mut Io<'_>, update: UpdateVoter) -> Response {
         let error = match self.update_voter(io, update) {
             Ok(()) => ErrorCode::NONE,
             Err(error) => error,
         };
-        Response::UpdateVoter(self.standing(error))
+        Response::UpdateVoter(self.status(error))
     }
 
     fn update_voter(&mut self, io: &mut Io<'_>, update: UpdateVoter) -> Result<(), ErrorCode> {
         if update.cluster_id.as_ref().is_some_and(|id| *id != self.config.cluster_id) {
             return Err(ErrorCode::INCONSISTENT_CLUSTER_ID);
         }
-        if let Some(error) = self.refuse_leader_only(update.epoch) {
+        if let Some(error) = self.validate_leader_request(update.epoch) {
             return Err(error);
         }
         let node = update.node;
         let (min, max) = node.supported_kraft_versions;
-        let listens = node.listeners.iter().any(|(name, _)| *name == self.config.listener_name);
-        if node.key.id < 0 || node.key.directory_id.is_zero() || !listens || min < 0 || max < min {
+        let has_listener = node.listeners.iter().any(|(name, _)| *name == self.config.listener_name);
+        if node.key.id < 0 || node.key.directory_id.is_zero() || !has_listener || min < 0 || max < min {
             return Err(ErrorCode::INVALID_REQUEST);
         }
         self.expire_change(io.now.mono);
@@ -309,47 +320,48 @@ impl Raft {
         if let Role::Leader(leader) = &mut self.quorum.role
             && key.id != self.config.node_id
         {
-            leader.heard_from(key, io.now.mono);
+            leader.update_check_quorum(key, io.now.mono);
         }
         Ok(())
     }
 
-    fn check_cluster_and_leader(&self, cluster_id: &Option<String>) -> Result<(), Refusal> {
+    fn check_cluster_and_leader(&self, cluster_id: &Option<String>) -> Result<(), ChangeError> {
         let own = &self.config.cluster_id;
         if let Some(given) = cluster_id.as_ref().filter(|given| *given != own) {
-            let text = format!("The given id \"{given}\" doesn't match the cluster id \"{own}\"");
-            return Err(refused(ErrorCode::INCONSISTENT_CLUSTER_ID, text));
+            let message = format!("The given id \"{given}\" doesn't match the cluster id \"{own}\"");
+            return Err(change_error(ErrorCode::INCONSISTENT_CLUSTER_ID, message));
         }
-        match self.refuse_leader_only(self.quorum.epoch()) {
+        match self.validate_leader_request(self.quorum.epoch()) {
             Some(error) => Err((error, None)),
             None => Ok(()),
         }
     }
 
     /// Checks that a voter change is allowed now, and returns the current voters.
-    fn check_change(&self, doing: &str) -> Result<&VoterSet, Refusal> {
-        let waiting = |text: String| Err(refused(ErrorCode::REQUEST_TIMED_OUT, text));
+    fn check_change(&self, action: &str) -> Result<&VoterSet, ChangeError> {
+        let timed_out = |message: String| Err(change_error(ErrorCode::REQUEST_TIMED_OUT, message));
         if self.change.is_some() {
-            let text = "Request timed out waiting for leader to handle previous voter change request";
-            return waiting(text.to_string());
+            let message = "Request timed out waiting for leader to handle previous voter change request";
+            return timed_out(message.to_string());
         }
         let Some(high_watermark) = self.quorum.high_watermark else {
-            let text =
+            let message =
                 "Request timed out waiting for leader to establish HWM and fence previous voter changes";
-            return waiting(text.to_string());
+            return timed_out(message.to_string());
         };
         let voters = &self.quorum.voters;
         if voters.kraft_version() < 1 {
             let level = voters.kraft_version();
-            let text =
-                format!("Cluster doesn't support {doing} voter because the kraft.version feature is {level}");
-            return Err(refused(ErrorCode::UNSUPPORTED_VERSION, text));
+            let message = format!(
+                "Cluster doesn't support {action} voter because the kraft.version feature is {level}"
+            );
+            return Err(change_error(ErrorCode::UNSUPPORTED_VERSION, message));
         }
         match voters.last_offset() {
             Some(offset) if offset < high_watermark => Ok(voters.last()),
             at => {
                 let at = at.map_or("Optional.empty".to_string(), |at| format!("Optional[{at}]"));
-                waiting(format!(
+                timed_out(format!(
                     "Request timed out waiting for voters to commit the latest voter change at {at} with HWM \
                      {high_watermark}"
                 ))
@@ -370,20 +382,20 @@ impl Raft {
             core::slice::from_ref(&record),
         );
         let batch = batch.expect("an uncompressed batch within the size limit can be built");
-        self.quorum.voters.learn(offset, &record);
+        self.quorum.voters.apply_control_record(offset, &record);
         if let Role::Leader(leader) = &mut self.quorum.role {
-            leader.accumulator.control_appended(offset + 1);
+            leader.accumulator.on_control_batch_appended(offset + 1);
             leader.set_voters(self.quorum.voters.last(), io.now.mono);
         }
         self.append_to_log(io, offset, &batch.into());
-        self.tell_of_voters(io);
+        self.emit_voters_if_changed(io);
         self.flush_leader_log(io);
         offset
     }
 
     /// Completes the pending change if the high watermark has passed it, and notes whether the leader itself
     /// was removed.
-    pub(super) fn voters_committed(&mut self) {
+    pub(super) fn maybe_complete_voter_change(&mut self) {
         let Some(high_watermark) = self.quorum.high_watermark else { return };
         let committed = |offset: i64| offset < high_watermark;
         if self.change.as_ref().is_some_and(|change| change.offset.is_some_and(committed)) {
@@ -410,28 +422,28 @@ impl Raft {
     }
 
     /// Ends the pending change and responds to its request.
-    pub(super) fn end_change(&mut self, error: ErrorCode, text: Option<String>) {
+    pub(super) fn end_change(&mut self, error: ErrorCode, message: Option<String>) {
         let Some(change) = self.change.take() else { return };
         let Some(token) = change.token else { return };
         let response = match change.kind {
-            Kind::Add { .. } => Response::AddVoter(error, text),
-            Kind::Remove => Response::RemoveVoter(error, text),
+            Kind::Add { .. } => Response::AddVoter(error, message),
+            Kind::Remove => Response::RemoveVoter(error, message),
         };
         self.outbox.push(Effect::Reply(token, response));
     }
 
     /// Emits an event if the voter set has changed since the last one.
-    pub(super) fn tell_of_voters(&mut self, io: &mut Io<'_>) {
+    pub(super) fn emit_voters_if_changed(&mut self, io: &mut Io<'_>) {
         let offset = self.quorum.voters.last_offset();
-        if self.told_voters == offset {
+        if self.emitted_voters_offset == offset {
             return;
         }
-        self.told_voters = offset;
-        let (voters, leads) = (self.quorum.voters.last(), self.quorum.is_leader());
+        self.emitted_voters_offset = offset;
+        let (voters, is_leader) = (self.quorum.voters.last(), self.quorum.is_leader());
         io.out.event(|| Event::VotersChanged {
             offset: offset.unwrap_or(-1),
             voters: voters.ids().collect(),
-            leads,
+            is_leader,
         });
     }
 }
@@ -439,22 +451,22 @@ impl Raft {
 /// The follower's side: voter changes that it requests for itself.
 impl Raft {
     /// Returns true if this replica needs the leader to update its entry or add it as a voter.
-    pub(super) fn wants_change(&self) -> bool {
+    pub(super) fn needs_voter_change(&self) -> bool {
         match (self.quorum.voters.kraft_version(), self.quorum.is_voter()) {
             (0, true) => matches!(self.quorum.role, Role::Follower { has_updated_leader: false, .. }),
             (0, false) => false,
-            (_, true) => self.is_known_otherwise(),
+            (_, true) => self.is_voter_entry_outdated(),
             (_, false) => self.config.auto_join && self.config.can_become_voter,
         }
     }
 
     /// Returns true if this voter's listeners or supported versions differ from those in the log.
-    pub(super) fn is_known_otherwise(&self) -> bool {
+    pub(super) fn is_voter_entry_outdated(&self) -> bool {
         let listeners = &self.config.listeners;
-        self.quorum.voters.last().knows_otherwise(self.quorum.local, listeners, SUPPORTED_KRAFT_VERSIONS)
+        self.quorum.voters.last().is_entry_outdated(self.quorum.local, listeners, SUPPORTED_KRAFT_VERSIONS)
     }
 
-    fn wanted_change(&self) -> Request {
+    fn voter_change_request(&self) -> Request {
         let (local, voters) = (self.quorum.local, self.quorum.voters.last());
         let cluster_id = Some(self.config.cluster_id.clone());
         if voters.is_voter(local) {
@@ -483,27 +495,32 @@ impl Raft {
 
     /// Sends a voter change request to the leader if one is due. Returns true if one is due, in which case
     /// the replica does not fetch.
-    pub(super) fn maybe_ask_for_change(&mut self, io: &mut Io<'_>) -> bool {
-        let Role::Follower { leader, ask_at, .. } = &self.quorum.role else { return false };
-        let (leader, due) = (*leader, io.now.mono >= *ask_at);
-        if !due || !self.wants_change() {
+    pub(super) fn maybe_request_voter_change(&mut self, io: &mut Io<'_>) -> bool {
+        let Role::Follower { leader, change_request_at, .. } = &self.quorum.role else { return false };
+        let (leader, due) = (*leader, io.now.mono >= *change_request_at);
+        if !due || !self.needs_voter_change() {
             return false;
         }
-        if self.requests.is_ready(leader, io.now.mono) && self.send(io, leader, self.wanted_change()) {
-            self.reset_ask_timer(io);
+        if self.requests.is_ready(leader, io.now.mono) && self.send(io, leader, self.voter_change_request()) {
+            self.reset_change_request_timer(io);
         }
         true
     }
 
-    fn reset_ask_timer(&mut self, io: &Io<'_>) {
+    fn reset_change_request_timer(&mut self, io: &Io<'_>) {
         let next = io.now.mono + self.config.fetch_timeout;
-        if let Role::Follower { ask_at, .. } = &mut self.quorum.role {
-            *ask_at = next;
+        if let Role::Follower { change_request_at, .. } = &mut self.quorum.role {
+            *change_request_at = next;
         }
     }
 
     /// Handles the response to AddRaftVoter or RemoveRaftVoter.
-    pub(super) fn change_answered(&mut self, io: &mut Io<'_>, call: RaftCall, error: ErrorCode) -> bool {
+    pub(super) fn on_voter_change_response(
+        &mut self,
+        io: &mut Io<'_>,
+        call: RaftCall,
+        error: ErrorCode,
+    ) -> bool {
         let expected = [
             ErrorCode::NONE,
             ErrorCode::REQUEST_TIMED_OUT,
@@ -511,7 +528,7 @@ impl Raft {
             ErrorCode::VOTER_NOT_FOUND,
         ];
         if expected.contains(&error) {
-            self.reset_ask_timer(io);
+            self.reset_change_request_timer(io);
             return true;
         }
         self.warn(io, || {
@@ -521,31 +538,31 @@ impl Raft {
     }
 
     /// Handles the response to UpdateRaftVoter.
-    pub(super) fn update_answered(&mut self, io: &mut Io<'_>, standing: Standing) -> bool {
-        if let Some(useful) = self.learn_fetched(io, standing) {
-            return useful;
+    pub(super) fn on_update_voter_response(&mut self, io: &mut Io<'_>, status: LeaderAndEpoch) -> bool {
+        if let Some(success) = self.handle_common_leader_response(io, status) {
+            return success;
         }
         // Older leaders respond with UNSUPPORTED_VERSION under kraft.version 0.
-        if ![ErrorCode::NONE, ErrorCode::UNSUPPORTED_VERSION].contains(&standing.error) {
+        if ![ErrorCode::NONE, ErrorCode::UNSUPPORTED_VERSION].contains(&status.error) {
             return false;
         }
         if let Role::Follower { has_updated_leader, .. } = &mut self.quorum.role {
             *has_updated_leader = true;
         }
-        self.leader_answered(io);
+        self.reset_fetch_timeout(io);
         true
     }
 }
 
 /// Formats a key as Kafka does.
-fn key_text(key: ReplicaKey) -> String {
+fn format_key(key: ReplicaKey) -> String {
     let directory =
         if key.directory_id.is_zero() { "<undefined>".to_string() } else { key.directory_id.to_text() };
     format!("ReplicaKey(id={}, directoryId={directory})", key.id)
 }
 
 /// Formats the keys of a set as Kafka does, in the order of a Java `HashSet`.
-fn keys_text(voters: &VoterSet) -> String {
+fn format_keys(voters: &VoterSet) -> String {
     let capacity = (voters.len() * 4 / 3 + 1).next_power_of_two().max(16) as u32;
     let bucket = |key: &ReplicaKey| {
         let hash = java_hash(*key);
@@ -553,7 +570,7 @@ fn keys_text(voters: &VoterSet) -> String {
     };
     let mut keys: Vec<_> = voters.nodes().iter().map(|node| node.key).collect();
     keys.sort_by_key(bucket);
-    format!("[{}]", keys.into_iter().map(key_text).collect::<Vec<_>>().join(", "))
+    format!("[{}]", keys.into_iter().map(format_key).collect::<Vec<_>>().join(", "))
 }
 
 /// `Objects.hash(id, Optional.of(directoryId))`.
@@ -565,8 +582,8 @@ fn java_hash(key: ReplicaKey) -> u32 {
     first.wrapping_mul(31).wrapping_add(directory)
 }
 
-fn endpoints_text(listeners: &Listeners) -> String {
-    let one = |(name, at): &(alloc::sync::Arc<str>, wire::drive::Endpoint)| {
+fn format_endpoints(listeners: &Listeners) -> String {
+    let one = |(name, at): &(alloc::sync::Arc<str>, wire::sans_io::Endpoint)| {
         format!("ListenerName({name})={}/<unresolved>:{}", at.host, at.port)
     };
     format!("Endpoints(endpoints={{{}}})", listeners.iter().map(one).collect::<Vec<_>>().join(", "))

@@ -4,7 +4,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::Uuid;
-use wire::drive::{Endpoint, Nanos};
+use wire::sans_io::{Endpoint, Nanos};
 
 use super::voters::VoterSet;
 use crate::config::NodeConfig;

@@ -9,38 +9,38 @@ use wire::records::MetadataRecord;
 
 use super::log::MAX_BATCH_BYTES;
 use super::records::{kraft_version, leader_change, voters_record};
-use super::rpc::{BeginQuorumEpoch, EndQuorumEpoch, Request, Response, Standing, Vote};
+use super::rpc::{BeginQuorumEpoch, EndQuorumEpoch, LeaderAndEpoch, Request, Response, Vote};
 use super::state::Role;
 use super::{Api, AppendError, AppendedAt, Io, METADATA_VERSION, Raft, RaftCall};
 use crate::event::Event;
 use crate::mutant::Mutant;
 
 /// Result of the handling that all responses share.
-enum Common {
+enum CommonHandling {
     /// The API's own handler must process the response.
-    Pass,
+    Continue,
     /// Fully handled. The flag is false if the peer should be backed off.
-    Done(bool),
+    Handled(bool),
 }
 
 /// Request handlers.
 impl Raft {
-    pub(super) fn answer_vote(&mut self, io: &mut Io<'_>, vote: &Vote) -> Response {
+    pub(super) fn process_vote(&mut self, io: &mut Io<'_>, vote: &Vote) -> Response {
         // A candidate's new epoch has had no leader, so its log cannot contain that epoch. A pre-vote uses
         // the replica's current epoch.
         let last_epoch_possible =
             if vote.pre_vote { vote.last.epoch <= vote.epoch } else { vote.last.epoch < vote.epoch };
         if vote.last.offset < 0 || vote.last.epoch < 0 || !last_epoch_possible {
-            return Response::Vote(self.standing(ErrorCode::INVALID_REQUEST), false);
+            return Response::Vote(self.status(ErrorCode::INVALID_REQUEST), false);
         }
-        if let Some(error) = self.refuse_voter(vote.replica.id, vote.epoch) {
-            return Response::Vote(self.standing(error), false);
+        if let Some(error) = self.validate_voter_request(vote.replica.id, vote.epoch) {
+            return Response::Vote(self.status(error), false);
         }
         if vote.epoch > self.quorum.epoch() {
             self.become_unattached(io, vote.epoch, None);
         }
         if vote.voter.is_some_and(|voter| !voter.matches(self.quorum.local)) {
-            return Response::Vote(self.standing(ErrorCode::INVALID_VOTER_KEY), false);
+            return Response::Vote(self.status(ErrorCode::INVALID_VOTER_KEY), false);
         }
         let up_to_date = vote.last >= self.log.end() || self.config.mutants.has(Mutant::VoteForShorterLog);
         let granted = self.quorum.can_grant_vote(vote.replica, up_to_date, vote.pre_vote);
@@ -51,28 +51,28 @@ impl Raft {
             let (epoch, candidate, pre_vote) = (vote.epoch, vote.replica.id, vote.pre_vote);
             io.out.event(|| Event::VoteGranted { epoch, candidate, pre_vote });
         }
-        Response::Vote(self.standing(ErrorCode::NONE), granted)
+        Response::Vote(self.status(ErrorCode::NONE), granted)
     }
 
-    pub(super) fn answer_begin_quorum_epoch(
+    pub(super) fn process_begin_quorum_epoch(
         &mut self,
         io: &mut Io<'_>,
         begin: &BeginQuorumEpoch,
     ) -> Response {
-        if let Some(error) = self.refuse_voter(begin.leader, begin.epoch) {
-            return Response::BeginQuorumEpoch(self.standing(error));
+        if let Some(error) = self.validate_voter_request(begin.leader, begin.epoch) {
+            return Response::BeginQuorumEpoch(self.status(error));
         }
-        self.learn_leader(io, Some(begin.leader), begin.epoch);
-        let mine = begin.voter.is_none_or(|voter| voter.matches(self.quorum.local));
-        let error = if mine { ErrorCode::NONE } else { ErrorCode::INVALID_VOTER_KEY };
-        Response::BeginQuorumEpoch(self.standing(error))
+        self.maybe_transition(io, Some(begin.leader), begin.epoch);
+        let is_for_local = begin.voter.is_none_or(|voter| voter.matches(self.quorum.local));
+        let error = if is_for_local { ErrorCode::NONE } else { ErrorCode::INVALID_VOTER_KEY };
+        Response::BeginQuorumEpoch(self.status(error))
     }
 
-    pub(super) fn answer_end_quorum_epoch(&mut self, io: &mut Io<'_>, end: &EndQuorumEpoch) -> Response {
-        if let Some(error) = self.refuse_voter(end.leader, end.epoch) {
-            return Response::EndQuorumEpoch(self.standing(error));
+    pub(super) fn process_end_quorum_epoch(&mut self, io: &mut Io<'_>, end: &EndQuorumEpoch) -> Response {
+        if let Some(error) = self.validate_voter_request(end.leader, end.epoch) {
+            return Response::EndQuorumEpoch(self.status(error));
         }
-        self.learn_leader(io, Some(end.leader), end.epoch);
+        self.maybe_transition(io, Some(end.leader), end.epoch);
         let local = self.quorum.local;
         let backoff_max = self.config.election_backoff_max.as_millis();
         if let Role::Follower { leader, fetch_deadline, .. } = &mut self.quorum.role
@@ -83,11 +83,11 @@ impl Raft {
             let backoff = end_epoch_backoff_ms(position, candidates.len(), backoff_max);
             *fetch_deadline = io.now.mono.plus_millis(backoff);
         }
-        Response::EndQuorumEpoch(self.standing(ErrorCode::NONE))
+        Response::EndQuorumEpoch(self.status(ErrorCode::NONE))
     }
 
     /// Validates a request that only voters send, and returns the error if there is one.
-    fn refuse_voter(&self, id: i32, epoch: i32) -> Option<ErrorCode> {
+    fn validate_voter_request(&self, id: i32, epoch: i32) -> Option<ErrorCode> {
         if epoch < self.quorum.epoch() {
             Some(ErrorCode::FENCED_LEADER_EPOCH)
         } else if id < 0 || id == self.config.node_id {
@@ -98,22 +98,22 @@ impl Raft {
     }
 
     /// Returns the leader and epoch that every response carries, with `error`.
-    pub(super) fn standing(&self, error: ErrorCode) -> Standing {
-        Standing { error, leader: self.quorum.leader(), epoch: self.quorum.epoch() }
+    pub(super) fn status(&self, error: ErrorCode) -> LeaderAndEpoch {
+        LeaderAndEpoch { error, leader: self.quorum.leader(), epoch: self.quorum.epoch() }
     }
 }
 
 /// Response handlers.
 impl Raft {
-    pub(super) fn vote_answered(
+    pub(super) fn on_vote_response(
         &mut self,
         io: &mut Io<'_>,
         peer: i32,
-        standing: Standing,
+        status: LeaderAndEpoch,
         granted: bool,
     ) -> bool {
-        if let Common::Done(useful) = self.learn(io, standing) {
-            return useful;
+        if let CommonHandling::Handled(success) = self.handle_common_response(io, status) {
+            return success;
         }
         let (Role::Prospective { election, .. } | Role::Candidate { election, .. }) = &mut self.quorum.role
         else {
@@ -130,21 +130,21 @@ impl Raft {
         true
     }
 
-    pub(super) fn begin_quorum_epoch_answered(&mut self, io: &mut Io<'_>, standing: Standing) -> bool {
-        match self.learn(io, standing) {
-            Common::Done(useful) => useful,
-            Common::Pass => true,
+    pub(super) fn on_begin_quorum_epoch_response(&mut self, io: &mut Io<'_>, status: LeaderAndEpoch) -> bool {
+        match self.handle_common_response(io, status) {
+            CommonHandling::Handled(success) => success,
+            CommonHandling::Continue => true,
         }
     }
 
-    pub(super) fn end_quorum_epoch_answered(
+    pub(super) fn on_end_quorum_epoch_response(
         &mut self,
         io: &mut Io<'_>,
         peer: i32,
-        standing: Standing,
+        status: LeaderAndEpoch,
     ) -> bool {
-        if let Common::Done(useful) = self.learn(io, standing) {
-            return useful;
+        if let CommonHandling::Handled(success) = self.handle_common_response(io, status) {
+            return success;
         }
         if let Role::Resigned { unacknowledged, .. } = &mut self.quorum.role {
             unacknowledged.retain(|id| *id != peer);
@@ -153,7 +153,7 @@ impl Raft {
     }
 
     /// Handles a response with a top-level error.
-    pub(super) fn refused(&mut self, io: &mut Io<'_>, call: RaftCall, error: ErrorCode) -> bool {
+    pub(super) fn on_rejected_request(&mut self, io: &mut Io<'_>, call: RaftCall, error: ErrorCode) -> bool {
         let voting = call.api == Api::Vote;
         if voting
             && error == ErrorCode::UNSUPPORTED_VERSION
@@ -173,61 +173,68 @@ impl Raft {
     ///
     /// If a response reveals nothing new, Kafka retries the same peer immediately. Here the peer is backed
     /// off as after an error, so that a leaderless quorum does not send requests at network speed.
-    fn learn(&mut self, io: &mut Io<'_>, standing: Standing) -> Common {
-        let Standing { error, leader, epoch } = standing;
-        let mine = self.quorum.epoch();
-        if epoch < mine || error == ErrorCode::UNKNOWN_LEADER_EPOCH {
-            return Common::Done(false);
+    fn handle_common_response(&mut self, io: &mut Io<'_>, status: LeaderAndEpoch) -> CommonHandling {
+        let LeaderAndEpoch { error, leader, epoch } = status;
+        let current_epoch = self.quorum.epoch();
+        if epoch < current_epoch || error == ErrorCode::UNKNOWN_LEADER_EPOCH {
+            return CommonHandling::Handled(false);
         }
         let stale = matches!(error, ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        if epoch > mine || stale {
-            return Common::Done(self.learn_leader(io, leader, epoch));
+        if epoch > current_epoch || stale {
+            return CommonHandling::Handled(self.maybe_transition(io, leader, epoch));
         }
         if leader.is_some() && self.quorum.leader().is_none() {
             // The API's handler still gets the response, so that an observer can find the leader and append
             // in one step.
-            let learnt = self.learn_leader(io, leader, epoch);
-            return if learnt && error == ErrorCode::NONE { Common::Pass } else { Common::Done(learnt) };
+            let transitioned_role = self.maybe_transition(io, leader, epoch);
+            return if transitioned_role && error == ErrorCode::NONE {
+                CommonHandling::Continue
+            } else {
+                CommonHandling::Handled(transitioned_role)
+            };
         }
         match error {
             ErrorCode::NONE | ErrorCode::SNAPSHOT_NOT_FOUND | ErrorCode::POSITION_OUT_OF_RANGE => {
-                Common::Pass
+                CommonHandling::Continue
             }
             _ => {
                 self.warn(io, || format!("{} in an answer of epoch {epoch}", error.name()));
-                Common::Done(false)
+                CommonHandling::Handled(false)
             }
         }
     }
 
     /// Transitions after a peer has reported `leader` for `epoch`, which is at least this replica's. Returns
     /// true if the state changed.
-    fn learn_leader(&mut self, io: &mut Io<'_>, leader: Option<i32>, epoch: i32) -> bool {
-        let mine = self.quorum.epoch();
-        assert!(epoch >= mine, "the reported epoch {epoch} must not be below the current epoch {mine}");
+    fn maybe_transition(&mut self, io: &mut Io<'_>, leader: Option<i32>, epoch: i32) -> bool {
+        let current_epoch = self.quorum.epoch();
+        assert!(
+            epoch >= current_epoch,
+            "the reported epoch {epoch} must not be below the current epoch {current_epoch}"
+        );
         let known = self.quorum.leader();
-        if epoch == mine && leader.is_some() && known.is_some() && leader != known {
+        if epoch == current_epoch && leader.is_some() && known.is_some() && leader != known {
             self.fail(format!(
                 "Received request or response with leader {leader:?} and epoch {epoch} which is inconsistent with \
-                 current leader {known:?} and epoch {mine}"
+                 current leader {known:?} and epoch {current_epoch}"
             ));
             return false;
         }
         if leader == Some(self.config.node_id) {
             // This replica led that epoch and has lost its disk since. It must not vote in it again.
-            if epoch > mine {
+            if epoch > current_epoch {
                 self.become_unattached(io, epoch, leader);
             }
-            return epoch > mine;
+            return epoch > current_epoch;
         }
         // Follow a known leader again that this replica had dropped after a fetch timeout.
-        let given_up = matches!(self.quorum.role, Role::Unattached { .. });
-        let leader = leader.filter(|id| self.endpoint_of(*id).is_some());
+        let unattached = matches!(self.quorum.role, Role::Unattached { .. });
+        let leader = leader.filter(|id| self.peer_endpoint(*id).is_some());
         match leader {
-            Some(leader) if epoch > mine || known.is_none() || given_up => {
+            Some(leader) if epoch > current_epoch || known.is_none() || unattached => {
                 self.become_follower(io, epoch, leader);
             }
-            None if epoch > mine => self.become_unattached(io, epoch, None),
+            None if epoch > current_epoch => self.become_unattached(io, epoch, None),
             _ => return false,
         }
         true
@@ -235,20 +242,24 @@ impl Raft {
 
     /// Common handling for responses from the leader, which first lets an observer follow a leader again that
     /// it had dropped. Returns `None` if the API's handler must continue.
-    pub(super) fn learn_fetched(&mut self, io: &mut Io<'_>, standing: Standing) -> Option<bool> {
-        let same = standing.epoch == self.quorum.epoch() && standing.error == ErrorCode::NONE;
+    pub(super) fn handle_common_leader_response(
+        &mut self,
+        io: &mut Io<'_>,
+        status: LeaderAndEpoch,
+    ) -> Option<bool> {
+        let same = status.epoch == self.quorum.epoch() && status.error == ErrorCode::NONE;
         if let (Role::Unattached { leader: Some(known), .. }, Some(leader)) =
-            (&self.quorum.role, standing.leader)
+            (&self.quorum.role, status.leader)
             && same
             && *known == leader
             && leader != self.config.node_id
-            && self.endpoint_of(leader).is_some()
+            && self.peer_endpoint(leader).is_some()
         {
-            self.become_follower(io, standing.epoch, leader);
+            self.become_follower(io, status.epoch, leader);
         }
-        match self.learn(io, standing) {
-            Common::Done(useful) => Some(useful),
-            Common::Pass => None,
+        match self.handle_common_response(io, status) {
+            CommonHandling::Handled(success) => Some(success),
+            CommonHandling::Continue => None,
         }
     }
 }
@@ -264,7 +275,7 @@ impl Raft {
             self.become_prospective(io);
             return true;
         }
-        self.fetch_from_anybody(io);
+        self.fetch_from_any_peer(io);
         false
     }
 
@@ -278,7 +289,7 @@ impl Raft {
             self.lose_pre_vote(io);
             return true;
         }
-        self.ask_for_votes(io, true);
+        self.send_vote_requests(io, true);
         false
     }
 
@@ -292,7 +303,7 @@ impl Raft {
             self.become_prospective(io);
             return true;
         }
-        self.ask_for_votes(io, false);
+        self.send_vote_requests(io, false);
         false
     }
 
@@ -306,7 +317,7 @@ impl Raft {
             self.become_resigned(io, "the leader is not in the committed voter set");
             return true;
         }
-        if leader.epoch_started && !self.waiting.is_empty() {
+        if leader.epoch_started && !self.queued_inputs.is_empty() {
             // Inputs that waited for the disk go first. They may be the fetches that keep the quorum, and on a slow
             // disk the next append would otherwise block them again, for ever.
             return false;
@@ -325,7 +336,7 @@ impl Raft {
             self.flush_leader_log(io);
         }
         if !self.is_leader_flushing() {
-            self.begin_quorum_epoch(io);
+            self.send_begin_quorum_epoch(io);
         }
         false
     }
@@ -350,7 +361,7 @@ impl Raft {
         false
     }
 
-    fn ask_for_votes(&mut self, io: &mut Io<'_>, pre_vote: bool) {
+    fn send_vote_requests(&mut self, io: &mut Io<'_>, pre_vote: bool) {
         let (Role::Prospective { election, .. } | Role::Candidate { election, .. }) = &self.quorum.role
         else {
             return;
@@ -371,7 +382,7 @@ impl Raft {
         }
     }
 
-    fn begin_quorum_epoch(&mut self, io: &mut Io<'_>) {
+    fn send_begin_quorum_epoch(&mut self, io: &mut Io<'_>) {
         let Role::Leader(leader) = &mut self.quorum.role else { return };
         if leader.begin_quorum_deadline.is_none_or(|at| io.now.mono < at) {
             return;
@@ -391,7 +402,7 @@ impl Raft {
 impl Raft {
     fn become_prospective(&mut self, io: &mut Io<'_>) {
         self.quorum.transition_to_prospective(io.now.mono, io.rng);
-        self.transitioned(io);
+        self.after_transition(io);
         if self.config.mutants.has(Mutant::PreVoteLeftOut) {
             self.become_candidate(io);
         }
@@ -399,41 +410,43 @@ impl Raft {
 
     fn become_candidate(&mut self, io: &mut Io<'_>) {
         self.quorum.transition_to_candidate(io.now.mono, io.rng);
-        self.transitioned(io);
+        self.after_transition(io);
     }
 
     fn become_leader(&mut self, io: &mut Io<'_>) {
         let start_offset = self.log.end_offset();
         self.quorum.transition_to_leader(start_offset, io.now.mono);
         if let Role::Leader(leader) = &self.quorum.role {
-            let (epoch, granting) = (self.quorum.epoch(), leader.granting.clone());
+            let (epoch, granting) = (self.quorum.epoch(), leader.granting_voters.clone());
             io.out.event(|| Event::ElectionWon { epoch, granting, start_offset });
         }
-        self.transitioned(io);
+        self.after_transition(io);
     }
 
     fn become_unattached(&mut self, io: &mut Io<'_>, epoch: i32, leader: Option<i32>) {
         self.quorum.transition_to_unattached(epoch, leader, io.now.mono, io.rng);
-        self.transitioned(io);
+        self.after_transition(io);
     }
 
     fn become_follower(&mut self, io: &mut Io<'_>, epoch: i32, leader: i32) {
         self.quorum.transition_to_follower(epoch, leader, io.now.mono);
-        self.transitioned(io);
+        self.after_transition(io);
     }
 
-    pub(super) fn become_resigned(&mut self, io: &mut Io<'_>, why: &str) {
-        let Role::Leader(leader) = &self.quorum.role else { panic!("only a leader can resign, not {:?}", self.quorum.role.kind()) };
+    pub(super) fn become_resigned(&mut self, io: &mut Io<'_>, reason: &str) {
+        let Role::Leader(leader) = &self.quorum.role else {
+            panic!("only a leader can resign, not {:?}", self.quorum.role.kind())
+        };
         let successors = leader.preferred_successors();
         self.quorum.transition_to_resigned(successors, io.now.mono, io.rng);
         let epoch = self.quorum.epoch();
-        io.out.event(|| Event::LeaderResigned { epoch, why: why.to_string() });
-        self.transitioned(io);
+        io.out.event(|| Event::LeaderResigned { epoch, reason: reason.to_string() });
+        self.after_transition(io);
     }
 
     /// Handles a follower's fetch timeout. A voter starts a pre-vote; an observer looks for a leader, and
     /// follows the same one again if it still leads.
-    pub(super) fn give_leader_up(&mut self, io: &mut Io<'_>) {
+    pub(super) fn on_fetch_timeout(&mut self, io: &mut Io<'_>) {
         if self.quorum.is_voter() {
             self.become_prospective(io);
         } else {
@@ -445,7 +458,7 @@ impl Raft {
     /// After a lost pre-vote, follows the known leader again, or else waits for a new one.
     fn lose_pre_vote(&mut self, io: &mut Io<'_>) {
         let (epoch, leader) = (self.quorum.epoch(), self.quorum.leader());
-        match leader.filter(|id| *id != self.config.node_id && self.endpoint_of(*id).is_some()) {
+        match leader.filter(|id| *id != self.config.node_id && self.peer_endpoint(*id).is_some()) {
             Some(leader) => self.become_follower(io, epoch, leader),
             None => self.become_unattached(io, epoch, leader),
         }
@@ -453,10 +466,10 @@ impl Raft {
 
     /// After a transition, fails the requests parked at a former leader and ignores the responses to earlier
     /// requests.
-    fn transitioned(&mut self, io: &mut Io<'_>) {
+    fn after_transition(&mut self, io: &mut Io<'_>) {
         if !self.quorum.is_leader() {
             self.end_change(ErrorCode::NOT_LEADER_OR_FOLLOWER, None);
-            self.send_parked_away();
+            self.fail_parked_fetches();
             self.uncommitted.clear();
         }
         self.requests.reset_all();
@@ -501,10 +514,10 @@ impl Raft {
         let Role::Leader(leader) = &self.quorum.role else { panic!("only a leader can start an epoch") };
         let base_offset = leader.epoch_start_offset;
         let voters = self.quorum.voters.last();
-        let mut control = alloc::vec![leader_change(self.config.node_id, voters, &leader.granting)];
+        let mut control = alloc::vec![leader_change(self.config.node_id, voters, &leader.granting_voters)];
         // Voters that are only in a bootstrap snapshot must be written to the log, because that snapshot is
         // not replicated. The same goes for the leader's own outdated entry.
-        let outdated = self.quorum.voters.last_offset() == Some(-1) || self.is_known_otherwise();
+        let outdated = self.quorum.voters.last_offset() == Some(-1) || self.is_voter_entry_outdated();
         if self.quorum.voters.kraft_version() >= 1 && outdated {
             control.push(kraft_version(self.quorum.voters.kraft_version()));
             control.push(voters_record(&voters.with(self.local_node())));
@@ -512,22 +525,24 @@ impl Raft {
         let batch = control_batch(io.codecs, base_offset, epoch, io.now.wall_ms, &control);
         let batch = batch.expect("an uncompressed batch within the size limit can be built");
         for (i, record) in control.iter().enumerate() {
-            self.quorum.voters.learn(base_offset + i as i64, record);
+            self.quorum.voters.apply_control_record(base_offset + i as i64, record);
         }
         if let Role::Leader(leader) = &mut self.quorum.role {
             leader.epoch_started = true;
             leader.set_voters(self.quorum.voters.last(), io.now.mono);
-            leader.accumulator.control_appended(base_offset + control.len() as i64);
+            leader.accumulator.on_control_batch_appended(base_offset + control.len() as i64);
         }
         self.append_to_log(io, base_offset, &batch.into());
-        self.tell_of_voters(io);
+        self.emit_voters_if_changed(io);
         self.flush_leader_log(io);
         true
     }
 
     /// Appends the accumulated batches to the log. [`Raft::flush_leader_log`] must follow.
     pub(super) fn drain_accumulator(&mut self, io: &mut Io<'_>) {
-        let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader can drain the accumulator") };
+        let Role::Leader(leader) = &mut self.quorum.role else {
+            panic!("only a leader can drain the accumulator")
+        };
         for batch in leader.accumulator.drain(io.codecs) {
             let (base_offset, bytes) = (batch.base_offset, batch.bytes.clone());
             self.uncommitted.push_back(batch);
@@ -544,7 +559,7 @@ impl Raft {
                     "the batch was appended at {} instead of its assigned offset {base_offset}",
                     info.base_offset
                 );
-                super::fetch::tell_of_append(io, batch, base_offset);
+                super::fetch::emit_appended(io, batch, base_offset);
             }
             Err(error) => self.fail(format!("the metadata log: {error}")),
         }
@@ -555,7 +570,7 @@ impl Raft {
     pub(super) fn flush_leader_log(&mut self, io: &mut Io<'_>) {
         let (end, high_watermark) = (self.log.end_offset(), self.quorum.high_watermark);
         let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader can flush as leader") };
-        if let Some(high_watermark) = leader.local_end_offset(end, high_watermark) {
+        if let Some(high_watermark) = leader.update_local_end_offset(end, high_watermark) {
             self.advance_high_watermark(io, high_watermark);
         }
         self.log.flush(io.now, io.disk);
@@ -580,7 +595,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn successors_wait_their_turn() {
+    fn successor_backoff_grows_with_position() {
         let cases =
             [(0, 0, 0), (0, 3, 0), (1, 3, 250), (2, 3, 500), (3, 3, 1_000), (1, 2, 500), (70, 70, 1_000)];
         for (position, candidates, want) in cases {

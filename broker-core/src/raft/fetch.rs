@@ -10,13 +10,13 @@ use alloc::format;
 use alloc::string::ToString;
 use wire::Rope;
 use wire::batch::Batches;
-use wire::drive::Instant;
 use wire::error::ErrorCode;
+use wire::sans_io::Instant;
 
-use super::log::{MAX_BATCH_BYTES, Validity};
-use super::records::{Content, read_batches, read_control_records};
+use super::log::{FetchValidation, MAX_BATCH_BYTES};
+use super::records::{BatchContent, read_batches, read_control_records};
 use super::rpc::{
-    Fetch, FetchSnapshot, Fetched, QuorumDescription, ReplicaDescription, Request, Response, Standing,
+    Fetch, FetchData, FetchSnapshot, LeaderAndEpoch, QuorumDescription, ReplicaDescription, Request, Response,
 };
 use super::snapshot::{self, SnapshotName};
 use super::state::{OffsetAndEpoch, Role};
@@ -40,83 +40,83 @@ pub(super) struct ParkedFetch {
 /// The leader's side.
 impl Raft {
     /// Returns the response to a fetch, or parks the fetch if there is nothing new.
-    pub(super) fn answer_fetch(
+    pub(super) fn process_fetch(
         &mut self,
         io: &mut Io<'_>,
         token: RequestToken,
         fetch: Fetch,
     ) -> Option<Response> {
-        let possible = fetch.max_wait_ms >= 0
+        let is_valid = fetch.max_wait_ms >= 0
             && fetch.from.offset >= 0
             && fetch.from.epoch >= 0
             && fetch.from.epoch <= fetch.epoch;
-        if !possible {
-            return Some(self.nothing_fetched(ErrorCode::INVALID_REQUEST));
+        if !is_valid {
+            return Some(self.fetch_error_response(ErrorCode::INVALID_REQUEST));
         }
-        let (standing, fetched) = self.try_fetch(io, &fetch);
-        let at_once = standing.error.is_error()
+        let (status, fetched) = self.try_fetch(io, &fetch);
+        let respond_now = status.error.is_error()
             || !fetched.records.is_empty()
             || fetch.max_wait_ms == 0
             || fetched.diverging.is_some()
             || fetched.snapshot.is_some()
             || fetch.high_watermark < fetched.high_watermark.unwrap_or(-1);
-        if at_once {
-            return Some(Response::Fetch(standing, fetched));
+        if respond_now {
+            return Some(Response::Fetch(status, fetched));
         }
         let deadline = io.now.mono.plus_millis(fetch.max_wait_ms as u64);
         self.parked.push(ParkedFetch { token, fetch, deadline });
         None
     }
 
-    fn try_fetch(&mut self, io: &mut Io<'_>, fetch: &Fetch) -> (Standing, Fetched) {
+    fn try_fetch(&mut self, io: &mut Io<'_>, fetch: &Fetch) -> (LeaderAndEpoch, FetchData) {
         let mut fetched = self.empty_fetched();
-        if let Some(error) = self.refuse_leader_only(fetch.epoch) {
-            return (self.standing(error), fetched);
+        if let Some(error) = self.validate_leader_request(fetch.epoch) {
+            return (self.status(error), fetched);
         }
         if fetch.replica.id == self.config.node_id {
-            return (self.standing(ErrorCode::UNKNOWN_SERVER_ERROR), fetched);
+            return (self.status(ErrorCode::UNKNOWN_SERVER_ERROR), fetched);
         }
         let latest = self.log.latest_snapshot().filter(|id| id.offset > 0);
         let validity = match latest {
             // An empty log is filled faster from a snapshot than record by record.
-            Some(latest) if fetch.from.offset == 0 => Validity::Snapshot(latest),
+            Some(latest) if fetch.from.offset == 0 => FetchValidation::Snapshot(latest),
             _ => self.log.validate(fetch.from),
         };
         match validity {
-            Validity::Valid => {
+            FetchValidation::Valid => {
                 let (end, max_bytes) = (self.log.end_offset(), fetch.max_bytes.max(0) as usize);
                 if fetch.from.offset < end {
                     match self.log.read(io.disk, fetch.from.offset, end, max_bytes) {
                         Ok(records) => fetched.records = records,
                         Err(error) => {
                             self.warn(io, || format!("the metadata log: {error}"));
-                            return (self.standing(ErrorCode::UNKNOWN_SERVER_ERROR), fetched);
+                            return (self.status(ErrorCode::UNKNOWN_SERVER_ERROR), fetched);
                         }
                     }
                 }
-                self.replica_fetched(io, fetch);
+                self.record_replica_fetch(io, fetch);
             }
-            Validity::Diverging(point) => fetched.diverging = Some(point),
-            Validity::Snapshot(id) => fetched.snapshot = Some(id),
+            FetchValidation::Diverging(point) => fetched.diverging = Some(point),
+            FetchValidation::Snapshot(id) => fetched.snapshot = Some(id),
         }
         fetched.high_watermark = self.quorum.high_watermark;
-        (self.standing(ErrorCode::NONE), fetched)
+        (self.status(ErrorCode::NONE), fetched)
     }
 
-    fn replica_fetched(&mut self, io: &mut Io<'_>, fetch: &Fetch) {
+    fn record_replica_fetch(&mut self, io: &mut Io<'_>, fetch: &Fetch) {
         if fetch.replica.id < 0 {
             return; // not a replica
         }
         let high_watermark = self.quorum.high_watermark;
         let Role::Leader(leader) = &mut self.quorum.role else { panic!("only a leader can serve fetches") };
-        let moved = leader.fetched(fetch.replica, fetch.from.offset, high_watermark, io.now);
+        let moved = leader.on_fetch(fetch.replica, fetch.from.offset, high_watermark, io.now);
         if let Some(high_watermark) = moved {
             self.advance_high_watermark(io, high_watermark);
         }
     }
 
     /// Validates a request that only the leader of `epoch` can serve, and returns the error if there is one.
-    pub(super) fn refuse_leader_only(&self, epoch: i32) -> Option<ErrorCode> {
+    pub(super) fn validate_leader_request(&self, epoch: i32) -> Option<ErrorCode> {
         let mine = self.quorum.epoch();
         if epoch < mine {
             Some(ErrorCode::FENCED_LEADER_EPOCH)
@@ -148,8 +148,8 @@ impl Raft {
                 continue;
             }
             let ParkedFetch { token, fetch, .. } = self.parked.remove(i);
-            let (standing, fetched) = self.try_fetch(io, &fetch);
-            self.outbox.push(Effect::Reply(token, Response::Fetch(standing, fetched)));
+            let (status, fetched) = self.try_fetch(io, &fetch);
+            self.outbox.push(Effect::Reply(token, Response::Fetch(status, fetched)));
             // Rescan only if this fetch moved the high watermark, which may make earlier ones ready.
             if self.quorum.high_watermark.unwrap_or(-1) != high_watermark {
                 i = 0;
@@ -169,25 +169,25 @@ impl Raft {
             let ParkedFetch { token, .. } = self.parked.remove(i);
             let mut fetched = self.empty_fetched();
             fetched.high_watermark = self.quorum.high_watermark;
-            let response = Response::Fetch(self.standing(ErrorCode::NONE), fetched);
+            let response = Response::Fetch(self.status(ErrorCode::NONE), fetched);
             self.outbox.push(Effect::Reply(token, response));
         }
     }
 
     /// Fails all parked fetches after losing leadership, so that they go to the next leader.
-    pub(super) fn send_parked_away(&mut self) {
+    pub(super) fn fail_parked_fetches(&mut self) {
         for parked in core::mem::take(&mut self.parked) {
-            let response = self.nothing_fetched(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+            let response = self.fetch_error_response(ErrorCode::NOT_LEADER_OR_FOLLOWER);
             self.outbox.push(Effect::Reply(parked.token, response));
         }
     }
 
-    fn nothing_fetched(&self, error: ErrorCode) -> Response {
-        Response::Fetch(self.standing(error), self.empty_fetched())
+    fn fetch_error_response(&self, error: ErrorCode) -> Response {
+        Response::Fetch(self.status(error), self.empty_fetched())
     }
 
-    fn empty_fetched(&self) -> Fetched {
-        Fetched {
+    fn empty_fetched(&self) -> FetchData {
+        FetchData {
             high_watermark: None,
             log_start_offset: self.log.start_offset(),
             diverging: None,
@@ -196,19 +196,19 @@ impl Raft {
         }
     }
 
-    pub(super) fn answer_describe_quorum(&mut self, io: &mut Io<'_>) -> Response {
+    pub(super) fn process_describe_quorum(&mut self, io: &mut Io<'_>) -> Response {
         let (local, epoch, high_watermark) =
             (self.quorum.local, self.quorum.epoch(), self.quorum.high_watermark);
         let Role::Leader(leader) = &mut self.quorum.role else {
             return Response::DescribeQuorum(ErrorCode::NOT_LEADER_OR_FOLLOWER, None);
         };
         let describe = |progress: &super::ReplicaProgress| {
-            let leads = progress.key.id == local.id;
+            let is_leader = progress.key.id == local.id;
             ReplicaDescription {
                 key: progress.key,
                 log_end_offset: progress.end_offset.unwrap_or(-1),
-                last_fetch_ms: if leads { io.now.wall_ms } else { progress.last_fetch_ms },
-                last_caught_up_ms: if leads { io.now.wall_ms } else { progress.last_caught_up_ms },
+                last_fetch_ms: if is_leader { io.now.wall_ms } else { progress.last_fetch_ms },
+                last_caught_up_ms: if is_leader { io.now.wall_ms } else { progress.last_caught_up_ms },
             }
         };
         let description = QuorumDescription {
@@ -232,11 +232,11 @@ impl Raft {
             return false;
         }
         if io.now.mono >= *fetch_deadline {
-            self.give_leader_up(io);
+            self.on_fetch_timeout(io);
             return true;
         }
         let leader = *leader;
-        if self.maybe_ask_for_change(io) {
+        if self.maybe_request_voter_change(io) {
             return false;
         }
         let Role::Follower { fetching_snapshot, .. } = &self.quorum.role else { return false };
@@ -245,7 +245,7 @@ impl Raft {
         }
         if self.requests.is_backing_off(leader, io.now.mono) {
             // The leader is not responding. Another peer may know a newer one.
-            self.fetch_from_anybody(io);
+            self.fetch_from_any_peer(io);
             return false;
         }
         let request = match fetching_snapshot {
@@ -267,7 +267,7 @@ impl Raft {
     }
 
     /// Fetches from any ready peer, which either is the leader or reports it.
-    pub(super) fn fetch_from_anybody(&mut self, io: &mut Io<'_>) {
+    pub(super) fn fetch_from_any_peer(&mut self, io: &mut Io<'_>) {
         let Some(fetch) = self.next_fetch() else { return };
         let known = self.quorum.voters.last();
         let others: smallvec::SmallVec<[i32; 8]> = match self.bootstrap.as_slice() {
@@ -282,8 +282,8 @@ impl Raft {
     /// Builds the next fetch. Returns `None` while appended records are unflushed, because a voter's fetch
     /// acknowledges them.
     fn next_fetch(&self) -> Option<Fetch> {
-        let waits = !self.config.mutants.has(Mutant::VoterFetchesUnflushed);
-        if waits && self.must_flush() && !self.log.is_flushed() {
+        let wait_for_flush = !self.config.mutants.has(Mutant::VoterFetchesUnflushed);
+        if wait_for_flush && self.must_flush() && !self.log.is_flushed() {
             return None;
         }
         Some(Fetch {
@@ -300,28 +300,33 @@ impl Raft {
         self.config.can_become_voter || self.quorum.is_voter()
     }
 
-    pub(super) fn fetch_answered(&mut self, io: &mut Io<'_>, standing: Standing, fetched: Fetched) -> bool {
-        if let Some(useful) = self.learn_fetched(io, standing) {
-            return useful;
+    pub(super) fn on_fetch_response(
+        &mut self,
+        io: &mut Io<'_>,
+        status: LeaderAndEpoch,
+        fetched: FetchData,
+    ) -> bool {
+        if let Some(success) = self.handle_common_leader_response(io, status) {
+            return success;
         }
-        if !matches!(self.quorum.role, Role::Follower { .. }) || standing.error.is_error() {
+        if !matches!(self.quorum.role, Role::Follower { .. }) || status.error.is_error() {
             return false;
         }
-        let useful = if let Some(point) = fetched.diverging {
-            self.cut_log(io, point)
+        let success = if let Some(point) = fetched.diverging {
+            self.truncate_diverging_log(io, point)
         } else if let Some(id) = fetched.snapshot {
-            self.begin_fetching_snapshot(io, id)
+            self.start_fetching_snapshot(io, id)
         } else {
             self.append_fetched(io, &fetched)
         };
-        if useful && !self.failed {
-            self.leader_answered(io);
+        if success && !self.failed {
+            self.reset_fetch_timeout(io);
         }
-        useful
+        success
     }
 
     /// Resets the fetch timeout after a successful response from the leader.
-    pub(super) fn leader_answered(&mut self, io: &Io<'_>) {
+    pub(super) fn reset_fetch_timeout(&mut self, io: &Io<'_>) {
         let timeout = self.config.fetch_timeout;
         if let Role::Follower { fetch_deadline, has_fetched, .. } = &mut self.quorum.role {
             *fetch_deadline = io.now.mono + timeout;
@@ -330,7 +335,7 @@ impl Raft {
     }
 
     /// Truncates the log at the divergence point. Committed records are never truncated.
-    fn cut_log(&mut self, io: &mut Io<'_>, point: OffsetAndEpoch) -> bool {
+    fn truncate_diverging_log(&mut self, io: &mut Io<'_>, point: OffsetAndEpoch) -> bool {
         if point.epoch < 0 || point.offset < 0 {
             self.warn(io, || format!("the leader sent the diverging point {point:?}"));
             return false;
@@ -350,7 +355,7 @@ impl Raft {
             return false;
         }
         self.quorum.voters.truncate_new(to);
-        self.tell_of_voters(io);
+        self.emit_voters_if_changed(io);
         if self.must_flush() {
             self.log.flush(io.now, io.disk);
         }
@@ -358,12 +363,12 @@ impl Raft {
         true
     }
 
-    fn append_fetched(&mut self, io: &mut Io<'_>, fetched: &Fetched) -> bool {
+    fn append_fetched(&mut self, io: &mut Io<'_>, fetched: &FetchData) -> bool {
         if !fetched.records.is_empty() {
             let epoch = self.quorum.epoch();
             let appended = self.log.append_as_follower(io.now, io.disk, io.codecs, &fetched.records, epoch);
             match appended {
-                Ok(info) => self.appended_fetched(io, &fetched.records, info.base_offset),
+                Ok(info) => self.after_follower_append(io, &fetched.records, info.base_offset),
                 Err(AppendError::Disk(error)) => {
                     self.fail(format!("the metadata log: {error}"));
                     return false;
@@ -375,8 +380,8 @@ impl Raft {
                 }
             }
         }
-        let Some(leaders) = fetched.high_watermark else { return true };
-        let high_watermark = leaders.min(self.log.end_offset());
+        let Some(leader_high_watermark) = fetched.high_watermark else { return true };
+        let high_watermark = leader_high_watermark.min(self.log.end_offset());
         let before = self.quorum.high_watermark;
         if let Some(before) = before.filter(|before| high_watermark < *before) {
             self.fail(format!("Non-monotonic update of high watermark from {before} to {high_watermark}"));
@@ -388,19 +393,19 @@ impl Raft {
         true
     }
 
-    fn appended_fetched(&mut self, io: &mut Io<'_>, records: &Rope, base_offset: i64) {
+    fn after_follower_append(&mut self, io: &mut Io<'_>, records: &Rope, base_offset: i64) {
         let end = self.log.end_offset();
         let voters = &mut self.quorum.voters;
         let read = read_control_records(records, io.codecs, |offset, record| {
             if offset >= base_offset && offset < end {
-                voters.learn(offset, &record);
+                voters.apply_control_record(offset, &record);
             }
         });
         if let Err(error) = read {
             self.warn(io, || format!("a control record of the metadata log: {error}"));
         }
-        self.tell_of_voters(io);
-        tell_of_append(io, records, base_offset);
+        self.emit_voters_if_changed(io);
+        emit_appended(io, records, base_offset);
         if self.must_flush() {
             self.log.flush(io.now, io.disk);
         }
@@ -415,12 +420,15 @@ impl Raft {
             before.is_none_or(|before| before <= high_watermark),
             "the high watermark must not go back from {before:?} to {high_watermark}"
         );
-        assert!(high_watermark <= self.log.end_offset(), "the high watermark must not exceed the log end offset");
+        assert!(
+            high_watermark <= self.log.end_offset(),
+            "the high watermark must not exceed the log end offset"
+        );
         self.quorum.high_watermark = Some(high_watermark);
         self.log.update_high_watermark(high_watermark.max(self.log.high_watermark()));
         io.out.event(|| Event::MetadataCommitted { high_watermark });
         if self.quorum.is_leader() {
-            self.voters_committed();
+            self.maybe_complete_voter_change();
         }
         self.signal_committed(io, high_watermark);
         self.fire_leader_change();
@@ -437,14 +445,14 @@ impl Raft {
             }
         }
         while let Some(next) = self.next_committed.filter(|next| *next < high_watermark && !self.failed) {
-            if !self.signal_own(next, high_watermark) {
+            if !self.signal_from_memory(next, high_watermark) {
                 self.signal_from_log(io, next, high_watermark);
             }
         }
     }
 
     /// Signals one of this leader's own batches from memory. Returns false if it must be read from the log.
-    fn signal_own(&mut self, next: i64, high_watermark: i64) -> bool {
+    fn signal_from_memory(&mut self, next: i64, high_watermark: i64) -> bool {
         while self.uncommitted.front().is_some_and(|batch| batch.base_offset < next) {
             self.uncommitted.pop_front();
         }
@@ -468,14 +476,14 @@ impl Raft {
     }
 
     fn signal_from_log(&mut self, io: &mut Io<'_>, from: i64, high_watermark: i64) {
-        let piece = match self.log.read(io.disk, from, high_watermark, MAX_BATCH_BYTES) {
-            Ok(piece) => piece,
+        let chunk = match self.log.read(io.disk, from, high_watermark, MAX_BATCH_BYTES) {
+            Ok(chunk) => chunk,
             Err(error) => return self.fail(format!("the metadata log: {error}")),
         };
         let mut next = from;
         let mut timestamp = self.last_committed_timestamp;
         let signals = &mut self.signals;
-        let read = read_batches(&piece, io.codecs, |batch| {
+        let read = read_batches(&chunk, io.codecs, |batch| {
             let header = batch.header;
             let (base_offset, last_offset) = (header.base_offset, header.last_offset());
             if last_offset < next || last_offset >= high_watermark {
@@ -484,8 +492,8 @@ impl Raft {
             next = last_offset + 1;
             timestamp = header.max_timestamp;
             let (records, partitions) = match batch.content {
-                Content::Data(records, partitions) => (records, partitions),
-                Content::Control(_) => Default::default(),
+                BatchContent::Data(records, partitions) => (records, partitions),
+                BatchContent::Control(_) => Default::default(),
             };
             signals.push(Signal::Committed {
                 base_offset,
@@ -503,18 +511,18 @@ impl Raft {
         if next == from {
             return self.fail(format!("no batch at offset {from} of the metadata log"));
         }
-        self.bytes_since_snapshot += piece.len() as u64;
+        self.bytes_since_snapshot += chunk.len() as u64;
         self.last_committed_timestamp = timestamp;
         self.next_committed = Some(next);
     }
 
     fn signal_snapshot(&mut self, io: &mut Io<'_>, id: OffsetAndEpoch) {
-        let path = SnapshotName::whole(id).path(self.log.dir());
+        let path = SnapshotName::complete(id).path(self.log.dir());
         match snapshot::load(io.disk, io.codecs, &path) {
             Ok(loaded) => {
                 self.next_committed = Some(id.offset);
                 self.last_committed_timestamp = loaded.last_timestamp;
-                self.snapshot_counters_reset(io.now.mono);
+                self.reset_snapshot_counters(io.now.mono);
                 io.out.event(|| Event::SnapshotLoaded { end_offset: id.offset, epoch: id.epoch });
                 self.signals.push(Signal::LoadSnapshot {
                     end_offset: id.offset,
@@ -523,13 +531,13 @@ impl Raft {
                     records: loaded.records,
                 });
             }
-            Err(why) => self.fail(format!("{path}: {why}")),
+            Err(reason) => self.fail(format!("{path}: {reason}")),
         }
     }
 }
 
 /// Emits an event for the batches appended from `base_offset` on.
-pub(super) fn tell_of_append(io: &mut Io<'_>, records: &Rope, base_offset: i64) {
+pub(super) fn emit_appended(io: &mut Io<'_>, records: &Rope, base_offset: i64) {
     io.out.event(|| {
         let headers = Batches::new(records).filter_map(Result::ok).map(|batch| batch.header);
         let marks =

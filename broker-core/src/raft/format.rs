@@ -113,7 +113,7 @@ pub fn format(
         let dir = format!("{}/{PARTITION_DIR}", options.metadata_dir);
         disk.mkdir(&dir)?;
         let snapshot = concat(build(codecs, 0, options.now_ms, 0, Some((1, voters)), &[]));
-        let name = SnapshotName::whole(OffsetAndEpoch::new(0, 0));
+        let name = SnapshotName::complete(OffsetAndEpoch::new(0, 0));
         tickets.push(disk.replace(&name.path(&dir), snapshot));
         tickets.push(disk.sync_dir(&options.metadata_dir));
     }
@@ -130,7 +130,7 @@ pub fn read_bootstrap(
     if !disk.exists(&path) {
         return Ok(Vec::new());
     }
-    load(disk, codecs, &path).map(|loaded| loaded.records).map_err(|why| format!("{path}: {why}"))
+    load(disk, codecs, &path).map(|loaded| loaded.records).map_err(|reason| format!("{path}: {reason}"))
 }
 
 fn concat(batches: Vec<Bytes>) -> Bytes {
@@ -146,11 +146,11 @@ fn java_date(ms: i64) -> String {
     let (day, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
     // Days since 0000-03-01, in eras of 400 years (Hinnant, "chrono-Compatible Low-Level Date Algorithms").
     let shifted = day + 719_468;
-    let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
-    let year_of_era = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * of_year + 2) / 153;
-    let day_of_month = of_year - (153 * month_from_march + 2) / 5 + 1;
+    let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
+    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let month_from_march = (5 * day_of_year + 2) / 153;
+    let day_of_month = day_of_year - (153 * month_from_march + 2) / 5 + 1;
     let month = (month_from_march + 2) % 12;
     let year = year_of_era + era * 400 + i64::from(month < 2);
     format!(
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_read_as_javas() {
+    fn dates_match_javas_format() {
         for (ms, text) in [
             (0, "Thu Jan 01 00:00:00 UTC 1970"),
             (1_795_209_845_999, "Fri Nov 20 21:24:05 UTC 2026"),

@@ -9,10 +9,10 @@
 use crate::mutant::{Mutant, Mutants};
 use alloc::vec::Vec;
 use smallvec::SmallVec;
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
-use super::accumulator::Accumulator;
+use super::accumulator::BatchAccumulator;
 use super::voters::{ReplicaKey, VoterSet};
 
 /// An observer that has not fetched for this long is dropped from DescribeQuorum.
@@ -47,7 +47,7 @@ impl ReplicaProgress {
     }
 
     /// Records a fetch at `offset` while the leader's log ends at `leader_end_offset`.
-    fn fetched(&mut self, offset: i64, leader_end_offset: i64, now: Now) {
+    fn on_fetch(&mut self, offset: i64, leader_end_offset: i64, now: Now) {
         if offset >= leader_end_offset {
             self.last_caught_up_ms = self.last_caught_up_ms.max(now.wall_ms);
         } else if self.last_fetch_leader_end_offset > 0 && offset >= self.last_fetch_leader_end_offset {
@@ -67,12 +67,12 @@ pub(super) struct LeaderState {
     /// The log end offset when the epoch started.
     pub(super) epoch_start_offset: i64,
     /// Ids of the voters that granted their vote, ascending.
-    pub(super) granting: Vec<i32>,
+    pub(super) granting_voters: Vec<i32>,
     /// True once this replica's removal from the voters is committed, so that it must resign.
     pub(super) is_removed: bool,
     /// True once the first batch of the epoch is appended, which requires the epoch to be durable.
     pub(super) epoch_started: bool,
-    pub(super) accumulator: Accumulator,
+    pub(super) accumulator: BatchAccumulator,
     /// Ordered by id.
     voters: Vec<ReplicaProgress>,
     observers: SortedMap<ReplicaKey, ReplicaProgress>,
@@ -92,34 +92,38 @@ impl LeaderState {
         local: ReplicaKey,
         epoch: i32,
         epoch_start_offset: i64,
-        granting: Vec<i32>,
+        granting_voters: Vec<i32>,
         voters: &VoterSet,
         fetch_timeout: Nanos,
         now: Instant,
     ) -> LeaderState {
         // 1.5 times the follower's fetch timeout, to allow for network and disk latency.
         let check_quorum_timeout = Nanos(fetch_timeout.0 / 2 * 3);
-        let alone = voters.is_only_voter(local);
+        let is_only_voter = voters.is_only_voter(local);
         LeaderState {
             local,
             epoch_start_offset,
-            granting,
+            granting_voters,
             is_removed: false,
             epoch_started: false,
-            accumulator: Accumulator::new(epoch, epoch_start_offset),
+            accumulator: BatchAccumulator::new(epoch, epoch_start_offset),
             voters: voters.nodes().iter().map(|node| ReplicaProgress::new(node.key)).collect(),
             observers: SortedMap::new(),
             fetched_voters: Vec::new(),
             check_quorum_timeout,
-            check_quorum_deadline: (!alone).then_some(now + check_quorum_timeout),
+            check_quorum_deadline: (!is_only_voter).then_some(now + check_quorum_timeout),
             begin_quorum_interval: Nanos(fetch_timeout.0 / 2),
-            begin_quorum_deadline: (!alone).then_some(now),
+            begin_quorum_deadline: (!is_only_voter).then_some(now),
             mutants: Mutants::NONE,
         }
     }
 
     /// Updates the leader's own log end offset. Returns the new high watermark if it advances.
-    pub(super) fn local_end_offset(&mut self, end_offset: i64, high_watermark: Option<i64>) -> Option<i64> {
+    pub(super) fn update_local_end_offset(
+        &mut self,
+        end_offset: i64,
+        high_watermark: Option<i64>,
+    ) -> Option<i64> {
         let local = self.local;
         let progress = self.progress_mut(local);
         assert!(
@@ -132,7 +136,7 @@ impl LeaderState {
     }
 
     /// Records a replica's fetch at `offset`. Returns the new high watermark if it advances.
-    pub(super) fn fetched(
+    pub(super) fn on_fetch(
         &mut self,
         replica: ReplicaKey,
         offset: i64,
@@ -141,8 +145,8 @@ impl LeaderState {
     ) -> Option<i64> {
         assert!(replica.id != self.local.id, "the leader must not fetch from itself");
         let leader_end_offset = self.local_progress().end_offset.unwrap_or(self.epoch_start_offset);
-        self.progress_mut(replica).fetched(offset, leader_end_offset, now);
-        self.heard_from(replica, now.mono);
+        self.progress_mut(replica).on_fetch(offset, leader_end_offset, now);
+        self.update_check_quorum(replica, now.mono);
         match self.voter(replica) {
             Some(_) => self.next_high_watermark(high_watermark),
             None => None,
@@ -151,7 +155,7 @@ impl LeaderState {
 
     /// Counts a Fetch or FetchSnapshot from a voter, and resets the check-quorum timer once a majority has
     /// sent one.
-    pub(super) fn heard_from(&mut self, replica: ReplicaKey, now: Instant) {
+    pub(super) fn update_check_quorum(&mut self, replica: ReplicaKey, now: Instant) {
         if self.voter(replica).is_none() || self.check_quorum_deadline.is_none() {
             return;
         }
@@ -210,9 +214,9 @@ impl LeaderState {
             self.observers.entry(progress.key).or_insert(progress);
         }
         self.fetched_voters.retain(|id| self.voters.iter().any(|voter| voter.key.id == *id));
-        let alone = self.voters.len() == 1 && self.voter(self.local).is_some();
+        let is_only_voter = self.voters.len() == 1 && self.voter(self.local).is_some();
         let (quorum_timeout, begin_interval) = (self.check_quorum_timeout, self.begin_quorum_interval);
-        if alone {
+        if is_only_voter {
             (self.check_quorum_deadline, self.begin_quorum_deadline) = (None, None);
         } else {
             self.check_quorum_deadline.get_or_insert(now + quorum_timeout);
@@ -245,8 +249,8 @@ impl LeaderState {
         // later leader have the committed records.
         let own_epoch =
             offset > self.epoch_start_offset || self.mutants.has(Mutant::MetadataCommittedOfEarlierEpoch);
-        let moves = own_epoch && current.is_none_or(|current| offset > current);
-        moves.then_some(offset)
+        let advances = own_epoch && current.is_none_or(|current| offset > current);
+        advances.then_some(offset)
     }
 
     fn voter(&self, replica: ReplicaKey) -> Option<&ReplicaProgress> {
@@ -279,7 +283,7 @@ mod tests {
     use alloc::sync::Arc;
     use alloc::vec;
     use wire::Uuid;
-    use wire::drive::Endpoint;
+    use wire::sans_io::Endpoint;
 
     fn key(id: i32) -> ReplicaKey {
         ReplicaKey::new(id, Uuid([id as u8; 16]))
@@ -318,23 +322,23 @@ mod tests {
     fn the_high_watermark_needs_a_record_of_its_own_epoch() {
         // Epoch 5 starts at offset 10. Replicating only the records before it commits nothing.
         let mut leader = leader(3, 10);
-        assert_eq!(leader.local_end_offset(11, None), None);
-        assert_eq!(leader.fetched(key(2), 10, None, at(1)), None);
-        assert_eq!(leader.fetched(key(3), 8, None, at(2)), None);
-        assert_eq!(leader.fetched(key(2), 11, None, at(3)), Some(11));
-        assert_eq!(leader.fetched(key(3), 11, Some(11), at(4)), None, "nothing new");
-        assert_eq!(leader.local_end_offset(15, Some(11)), None);
-        assert_eq!(leader.fetched(key(3), 13, Some(11), at(5)), Some(13));
+        assert_eq!(leader.update_local_end_offset(11, None), None);
+        assert_eq!(leader.on_fetch(key(2), 10, None, at(1)), None);
+        assert_eq!(leader.on_fetch(key(3), 8, None, at(2)), None);
+        assert_eq!(leader.on_fetch(key(2), 11, None, at(3)), Some(11));
+        assert_eq!(leader.on_fetch(key(3), 11, Some(11), at(4)), None, "nothing new");
+        assert_eq!(leader.update_local_end_offset(15, Some(11)), None);
+        assert_eq!(leader.on_fetch(key(3), 13, Some(11), at(5)), Some(13));
         // A voter that returns with an empty disk does not lower the high watermark.
-        assert_eq!(leader.fetched(key(3), 0, Some(13), at(6)), None);
-        assert_eq!(leader.fetched(key(2), 15, Some(13), at(7)), Some(15));
+        assert_eq!(leader.on_fetch(key(3), 0, Some(13), at(6)), None);
+        assert_eq!(leader.on_fetch(key(2), 15, Some(13), at(7)), Some(15));
     }
 
     #[test]
     fn observers_commit_nothing() {
         let mut leader = leader(3, 0);
-        assert_eq!(leader.local_end_offset(5, None), None);
-        assert_eq!(leader.fetched(key(7), 5, None, at(1)), None);
+        assert_eq!(leader.update_local_end_offset(5, None), None);
+        assert_eq!(leader.on_fetch(key(7), 5, None, at(1)), None);
         assert_eq!(leader.observers(at(1).mono).map(|o| o.key.id).collect::<Vec<_>>(), [7]);
         assert_eq!(leader.observers(at(300_001).mono).count(), 0, "it is gone");
     }
@@ -349,34 +353,42 @@ mod tests {
             (5, &[2, 4], true),
             (4, &[2, 3], true),
         ];
-        for (voters, heard, holds) in cases {
+        for (voters, fetchers, holds) in cases {
             let mut leader = leader(*voters, 0);
             assert_eq!(leader.check_quorum_deadline, Some(at(3_000).mono));
-            heard.iter().for_each(|id| leader.heard_from(key(*id), at(500).mono));
+            fetchers.iter().for_each(|id| leader.update_check_quorum(key(*id), at(500).mono));
             let want = if *holds { 3_500 } else { 3_000 };
-            assert_eq!(leader.check_quorum_deadline, Some(at(want).mono), "{voters} voters, heard {heard:?}");
+            assert_eq!(
+                leader.check_quorum_deadline,
+                Some(at(want).mono),
+                "{voters} voters, heard {fetchers:?}"
+            );
         }
-        let mut alone = leader(1, 0);
-        assert_eq!((alone.check_quorum_deadline, alone.begin_quorum_deadline), (None, None));
-        assert_eq!(alone.local_end_offset(1, None), Some(1), "a quorum of one commits what it appends");
+        let mut is_only_voter = leader(1, 0);
+        assert_eq!((is_only_voter.check_quorum_deadline, is_only_voter.begin_quorum_deadline), (None, None));
+        assert_eq!(
+            is_only_voter.update_local_end_offset(1, None),
+            Some(1),
+            "a quorum of one commits what it appends"
+        );
     }
 
     #[test]
-    fn begin_quorum_epoch_goes_to_those_that_do_not_fetch() {
+    fn begin_quorum_epoch_goes_to_voters_that_do_not_fetch() {
         let mut leader = leader(3, 0);
         assert_eq!(leader.begin_quorum_epoch_targets(at(0).mono), [2, 3]);
         assert_eq!(leader.begin_quorum_deadline, Some(at(1_000).mono));
-        leader.fetched(key(2), 0, None, at(900));
+        leader.on_fetch(key(2), 0, None, at(900));
         assert_eq!(leader.begin_quorum_epoch_targets(at(1_000).mono), [3]);
         assert_eq!(leader.begin_quorum_epoch_targets(at(2_000).mono), [2, 3]);
     }
 
     #[test]
-    fn the_furthest_voter_shall_succeed() {
+    fn most_caught_up_voter_is_the_preferred_successor() {
         let mut leader = leader(4, 0);
-        leader.local_end_offset(9, None);
-        leader.fetched(key(4), 9, None, at(1));
-        leader.fetched(key(3), 7, None, at(1));
+        leader.update_local_end_offset(9, None);
+        leader.on_fetch(key(4), 9, None, at(1));
+        leader.on_fetch(key(3), 7, None, at(1));
         let ids: Vec<_> = leader.preferred_successors().iter().map(|key| key.id).collect();
         assert_eq!(ids, [4, 3, 2]);
     }
@@ -384,13 +396,13 @@ mod tests {
     #[test]
     fn caught_up_means_having_what_the_leader_had_at_the_last_fetch() {
         let mut leader = leader(3, 0);
-        leader.local_end_offset(10, None);
-        leader.fetched(key(2), 4, None, at(100));
+        leader.update_local_end_offset(10, None);
+        leader.on_fetch(key(2), 4, None, at(100));
         assert_eq!(leader.voters()[1].last_caught_up_ms, -1);
-        leader.local_end_offset(20, None);
-        leader.fetched(key(2), 10, None, at(200));
+        leader.update_local_end_offset(20, None);
+        leader.on_fetch(key(2), 10, None, at(200));
         assert_eq!(leader.voters()[1].last_caught_up_ms, 1_000_100, "at the fetch before it was not behind");
-        leader.fetched(key(2), 20, None, at(300));
+        leader.on_fetch(key(2), 20, None, at(300));
         assert_eq!(
             (leader.voters()[1].last_caught_up_ms, leader.voters()[1].last_fetch_ms),
             (1_000_300, 1_000_300)

@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 use wire::{Codecs, Rope, Uuid};
 
 use super::RaftConfig;
@@ -15,8 +15,8 @@ use super::snapshot::{self, SnapshotName};
 use super::state::OffsetAndEpoch;
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::log::{
-    AppendError, AppendInfo, LoadState, Log, LogConfig, LogDir, LogError, Origin, ReadError, Recovered,
-    Synced,
+    AppendError, AppendInfo, LoadState, Log, LogConfig, LogDir, LogError, Origin, ReadError, RecoveryInfo,
+    SyncOutcome,
 };
 
 /// Name of the metadata partition's directory.
@@ -35,7 +35,7 @@ pub(super) struct SnapshotFile {
 
 /// Result of validating a replica's fetch offset and epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Validity {
+pub(super) enum FetchValidation {
     /// The position is in the log.
     Valid,
     /// The replica's log diverges. Holds this log's end of that epoch, or of the largest epoch below it.
@@ -59,7 +59,7 @@ impl MetadataLog {
         now: Now,
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
-    ) -> Result<(MetadataLog, Recovered), LogError> {
+    ) -> Result<(MetadataLog, RecoveryInfo), LogError> {
         let dir = format!("{}/{PARTITION_DIR}", config.dir);
         let log_config = LogConfig {
             max_message_bytes: MAX_BATCH_BYTES as u32,
@@ -166,8 +166,8 @@ impl MetadataLog {
         self.log.take_tickets();
     }
 
-    pub(super) fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) -> Synced {
-        self.log.synced(ticket, result)
+    pub(super) fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) -> SyncOutcome {
+        self.log.on_synced(ticket, result)
     }
 
     pub(super) fn close(
@@ -215,9 +215,9 @@ impl MetadataLog {
     }
 
     /// Checks whether a replica whose log ends at `point` can continue fetching from there.
-    pub(super) fn validate(&self, point: OffsetAndEpoch) -> Validity {
+    pub(super) fn validate(&self, point: OffsetAndEpoch) -> FetchValidation {
         if self.start_offset() == 0 && point == OffsetAndEpoch::new(0, 0) {
-            return Validity::Valid;
+            return FetchValidation::Valid;
         }
         if let (Some(earliest), Some(latest)) = (self.earliest_snapshot(), self.latest_snapshot()) {
             let start = self.start_offset();
@@ -225,14 +225,14 @@ impl MetadataLog {
                 || (point.offset == start && point.epoch != earliest.epoch)
                 || point.epoch < earliest.epoch;
             if before_start {
-                return Validity::Snapshot(latest);
+                return FetchValidation::Snapshot(latest);
             }
         }
         let end = self.end_offset_for_epoch(point.epoch);
         if end.epoch != point.epoch || end.offset < point.offset {
-            return Validity::Diverging(end);
+            return FetchValidation::Diverging(end);
         }
-        Validity::Valid
+        FetchValidation::Valid
     }
 
     /// Returns the offset to truncate to, given the end of `diverging.epoch` in the leader's log.
@@ -301,7 +301,7 @@ impl MetadataLog {
         self.log.truncate_fully_and_start_at(now, disk, latest.offset)?;
         self.log.update_high_watermark(latest.offset);
         self.log.take_tickets();
-        self.forget_snapshots_before(disk, latest);
+        self.delete_snapshots_before(disk, latest);
         Ok(true)
     }
 
@@ -345,7 +345,7 @@ impl MetadataLog {
         self.log.increment_log_start_offset(disk, id.offset);
         self.log.delete_old_segments(now, disk, codecs)?;
         self.log.take_tickets();
-        self.forget_snapshots_before(disk, id);
+        self.delete_snapshots_before(disk, id);
         Ok(true)
     }
 
@@ -354,11 +354,11 @@ impl MetadataLog {
         Some((*ids.next()?, *ids.next()?))
     }
 
-    fn forget_snapshots_before(&mut self, disk: &mut dyn Disk, id: OffsetAndEpoch) {
+    fn delete_snapshots_before(&mut self, disk: &mut dyn Disk, id: OffsetAndEpoch) {
         let keep = self.snapshots.split_off(&id);
         for old in core::mem::replace(&mut self.snapshots, keep).into_keys() {
             // A file that cannot be removed now is removed the next time the log is opened.
-            let _ = disk.remove(&SnapshotName::whole(old).path(self.dir()));
+            let _ = disk.remove(&SnapshotName::complete(old).path(self.dir()));
         }
     }
 
@@ -376,14 +376,14 @@ impl MetadataLog {
                 continue;
             }
             let file = snapshot::describe(disk, codecs, &path)
-                .map_err(|why| LogError::Malformed { path: path.clone(), why })?;
+                .map_err(|reason| LogError::Malformed { path: path.clone(), reason })?;
             self.snapshots.insert(name.id, file);
         }
         let covered = self.latest_snapshot().is_some_and(|id| id.offset >= self.start_offset());
         if self.start_offset() > 0 && !covered {
             return Err(LogError::Malformed {
                 path: dir,
-                why: format!(
+                reason: format!(
                     "there must be a snapshot at an offset larger then the current log start offset {}, but the \
                      latest snapshot is {:?}",
                     self.start_offset(),
@@ -404,7 +404,7 @@ mod tests {
     use wire::records::SnapshotFooterRecord;
 
     /// Builds a log from one digit per record, its epoch: `1122` ends at offset 4.
-    fn drawn(epochs: &str) -> (MetadataLog, MemDisk) {
+    fn log_from_epochs(epochs: &str) -> (MetadataLog, MemDisk) {
         let mut disk = MemDisk::new();
         disk.mkdir("data").unwrap();
         let now = Now::default();
@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_comes_to_agree_with_its_leader() {
+    fn follower_truncates_until_it_matches_the_leader() {
         // The leader's log, the follower's log, and where the follower ends after each truncation.
         let cases: &[(&str, &str, &[i64])] = &[
             ("1122", "1122", &[]),
@@ -436,33 +436,33 @@ mod tests {
             ("11", "1122", &[2]),
         ];
         for (leader, follower, want) in cases {
-            let (leads, _) = drawn(leader);
-            let (mut follows, mut disk) = drawn(follower);
-            let mut cuts = Vec::new();
+            let (leads, _) = log_from_epochs(leader);
+            let (mut follows, mut disk) = log_from_epochs(follower);
+            let mut truncations = Vec::new();
             loop {
                 match leads.validate(follows.end()) {
-                    Validity::Valid => break,
-                    Validity::Diverging(point) => {
+                    FetchValidation::Valid => break,
+                    FetchValidation::Diverging(point) => {
                         let to = follows.truncation_offset(point);
                         assert!(
                             to < follows.end_offset(),
                             "{leader} {follower}: nothing is cut at {point:?}"
                         );
                         follows.truncate_to(Now::default(), &mut disk, &StdCodecs, to).unwrap();
-                        cuts.push(to);
+                        truncations.push(to);
                     }
-                    Validity::Snapshot(id) => panic!("there is no snapshot {id:?}"),
+                    FetchValidation::Snapshot(id) => panic!("there is no snapshot {id:?}"),
                 }
             }
-            assert_eq!(cuts, *want, "leader {leader}, follower {follower}");
+            assert_eq!(truncations, *want, "leader {leader}, follower {follower}");
             let end = follows.end_offset() as usize;
             assert_eq!(&leader[..end], &follower[..end], "they agree");
         }
     }
 
     #[test]
-    fn who_is_before_the_log_gets_a_snapshot() {
-        let (mut log, mut disk) = drawn("112233");
+    fn fetch_before_the_log_start_gets_a_snapshot() {
+        let (mut log, mut disk) = log_from_epochs("112233");
         let now = Now::default();
         let file = SnapshotFile { size: 1, last_timestamp: 0 };
         let (first, second) = (OffsetAndEpoch::new(3, 2), OffsetAndEpoch::new(5, 3));
@@ -471,15 +471,15 @@ mod tests {
         log.update_high_watermark(6);
         assert!(log.delete_before_snapshot(now, &mut disk, &StdCodecs, first).unwrap());
         let cases = [
-            (OffsetAndEpoch::new(2, 1), Validity::Snapshot(second)),
-            (OffsetAndEpoch::new(3, 1), Validity::Snapshot(second)),
-            (OffsetAndEpoch::new(3, 2), Validity::Valid),
-            (OffsetAndEpoch::new(4, 2), Validity::Valid),
-            (OffsetAndEpoch::new(4, 1), Validity::Snapshot(second)),
-            (OffsetAndEpoch::new(5, 2), Validity::Diverging(OffsetAndEpoch::new(4, 2))),
-            (OffsetAndEpoch::new(6, 3), Validity::Valid),
-            (OffsetAndEpoch::new(7, 3), Validity::Diverging(OffsetAndEpoch::new(6, 3))),
-            (OffsetAndEpoch::new(6, 4), Validity::Diverging(OffsetAndEpoch::new(6, 3))),
+            (OffsetAndEpoch::new(2, 1), FetchValidation::Snapshot(second)),
+            (OffsetAndEpoch::new(3, 1), FetchValidation::Snapshot(second)),
+            (OffsetAndEpoch::new(3, 2), FetchValidation::Valid),
+            (OffsetAndEpoch::new(4, 2), FetchValidation::Valid),
+            (OffsetAndEpoch::new(4, 1), FetchValidation::Snapshot(second)),
+            (OffsetAndEpoch::new(5, 2), FetchValidation::Diverging(OffsetAndEpoch::new(4, 2))),
+            (OffsetAndEpoch::new(6, 3), FetchValidation::Valid),
+            (OffsetAndEpoch::new(7, 3), FetchValidation::Diverging(OffsetAndEpoch::new(6, 3))),
+            (OffsetAndEpoch::new(6, 4), FetchValidation::Diverging(OffsetAndEpoch::new(6, 3))),
         ];
         for (point, want) in cases {
             assert_eq!(log.validate(point), want, "{point:?}");

@@ -39,6 +39,7 @@ mod leader;
 mod log;
 mod open;
 mod outbox;
+mod poll;
 pub mod quorum_state_file;
 mod records;
 mod requests;
@@ -48,7 +49,6 @@ mod snapshot;
 mod state;
 mod stored;
 mod transport;
-mod turn;
 mod voters;
 
 #[cfg(test)]
@@ -57,10 +57,10 @@ mod tests;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Now};
 use wire::error::ErrorCode;
 use wire::messages as m;
 use wire::records::MetadataRecord;
+use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
 
 use crate::ctx::{Ctx, Rng};
@@ -83,12 +83,12 @@ use self::fetch::ParkedFetch;
 use self::log::MetadataLog;
 use self::open::{bootstrap_peers, read_election_state, read_voters};
 use self::outbox::Effect;
+use self::poll::Input;
 use self::requests::RequestManager;
 use self::rpc::{Request, Response};
 pub use self::signal::{AppendError, AppendedAt, OpenError, Signal, SnapshotError};
 use self::snapshot::WritingSnapshot;
 use self::state::{QuorumState, Role};
-use self::turn::Input;
 use self::voters::VoterHistory;
 
 /// Maximum time that a shutdown waits for a new leader (`KafkaRaftManager.shutdown`).
@@ -143,7 +143,7 @@ pub struct Raft {
     /// negative ids because their node ids are unknown.
     bootstrap: Vec<i32>,
     /// Endpoints, learned from peers, of leaders that the log does not list yet.
-    learned: SortedMap<i32, Endpoint>,
+    learned_endpoints: SortedMap<i32, Endpoint>,
     quorum: QuorumState,
     log: MetadataLog,
     requests: RequestManager,
@@ -151,17 +151,17 @@ pub struct Raft {
     /// The voter change in progress on this leader.
     change: Option<VoterChange>,
     /// Offset of the voter set in the last emitted event.
-    told_voters: Option<i64>,
+    emitted_voters_offset: Option<i64>,
     /// This leader's uncommitted batches, kept to avoid reading them back.
     uncommitted: VecDeque<CompletedBatch>,
     /// Offset at which the next commit signal starts; `None` before the first.
     next_committed: Option<i64>,
     last_committed_timestamp: i64,
-    fired_leader: (Option<i32>, i32),
+    signaled_leader: (Option<i32>, i32),
     /// The write of `quorum-state` in progress.
     election_write: Option<Ticket>,
     /// Inputs that arrived during that write, or during the leader's flush.
-    waiting: VecDeque<Input>,
+    queued_inputs: VecDeque<Input>,
     outbox: Vec<Effect>,
     signals: Vec<Signal>,
     snapshot: Option<WritingSnapshot>,
@@ -205,9 +205,9 @@ impl Raft {
         }
         let mut raft = Raft {
             bootstrap: bootstrap_peers(&config),
-            learned: SortedMap::new(),
+            learned_endpoints: SortedMap::new(),
             requests: RequestManager::new(config.retry_backoff),
-            told_voters: quorum.voters.last_offset(),
+            emitted_voters_offset: quorum.voters.last_offset(),
             config,
             quorum,
             log,
@@ -216,9 +216,9 @@ impl Raft {
             uncommitted: VecDeque::new(),
             next_committed: None,
             last_committed_timestamp: 0,
-            fired_leader: (None, 0),
+            signaled_leader: (None, 0),
             election_write: None,
-            waiting: VecDeque::new(),
+            queued_inputs: VecDeque::new(),
             outbox: Vec::new(),
             signals: Vec::new(),
             snapshot: None,
@@ -253,8 +253,8 @@ impl Raft {
         // Only the leader itself can report its endpoint if it became a voter recently.
         let leader = request.topics.first().and_then(|t| t.partitions.first()).map_or(-1, |p| p.leader_id);
         let listener = self.config.listener_name.clone();
-        for at in request.leader_endpoints.iter().filter(|at| at.name == *listener) {
-            self.learn_endpoint(leader, &at.host, at.port);
+        for endpoint in request.leader_endpoints.iter().filter(|endpoint| endpoint.name == *listener) {
+            self.learn_endpoint(leader, &endpoint.host, endpoint.port);
         }
         let request = rpc::read_begin_quorum_epoch(request, &self.config.cluster_id);
         self.handle_request(ctx, token, request);
@@ -297,7 +297,7 @@ impl Raft {
     ) {
         let request = rpc::read_describe_quorum(request);
         if let Err(error) = request {
-            let response = self.writing().describe_quorum_response(token.version, error, None);
+            let response = self.writer().describe_quorum_response(token.version, error, None);
             return ctx.net.respond(ctx.out, token, &response);
         }
         self.handle_request(ctx, token, request);
@@ -305,15 +305,15 @@ impl Raft {
 
     /// Handles the outcome of a request that this replica sent.
     pub fn handle_outcome(&mut self, ctx: &mut Ctx<'_>, call: RaftCall, outcome: CallOutcome) {
-        let answer = match outcome {
-            CallOutcome::Answered { body, version } => {
-                transport::decode_answer(call.api, &body, version, &mut |id, host, port| {
+        let response = match outcome {
+            CallOutcome::Response { body, version } => {
+                transport::decode_response(call.api, &body, version, &mut |id, host, port| {
                     self.learn_endpoint(id, host, port)
                 })
             }
             CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
         };
-        self.take(&mut Io::of(ctx), Input::Answer(call, answer));
+        self.on_input(&mut Io::from_ctx(ctx), Input::Response(call, response));
         self.send_effects(ctx);
     }
 
@@ -324,8 +324,8 @@ impl Raft {
         request: Result<Request, ErrorCode>,
     ) {
         match request {
-            Ok(request) => self.take(&mut Io::of(ctx), Input::Request(token, request)),
-            Err(error) => self.outbox.push(Effect::Reply(token, Response::Refused(error))),
+            Ok(request) => self.on_input(&mut Io::from_ctx(ctx), Input::Request(token, request)),
+            Err(error) => self.outbox.push(Effect::Reply(token, Response::Rejected(error))),
         }
         self.send_effects(ctx);
     }
@@ -334,9 +334,9 @@ impl Raft {
 
     /// Handles a completed sync. Returns true if it belonged to this replica.
     pub fn synced(&mut self, ctx: &mut Ctx<'_>, ticket: Ticket, result: Result<(), DiskError>) -> bool {
-        let mine = self.take_synced(&mut Io::of(ctx), ticket, result);
+        let is_ours = self.process_synced(&mut Io::from_ctx(ctx), ticket, result);
         self.send_effects(ctx);
-        mine
+        is_ours
     }
 
     /// Returns the next time to call [`Raft::on_timer`].
@@ -346,7 +346,7 @@ impl Raft {
     }
 
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>) {
-        self.take_timer(&mut Io::of(ctx));
+        self.process_timer(&mut Io::from_ctx(ctx));
         self.send_effects(ctx);
     }
 
@@ -359,9 +359,9 @@ impl Raft {
         ctx: &mut Ctx<'_>,
         records: &[MetadataRecord],
     ) -> Result<AppendedAt, AppendError> {
-        let at = self.accumulate(&Io::of(ctx), records);
+        let appended = self.accumulate(&Io::from_ctx(ctx), records);
         self.update_deadline(ctx.now.mono);
-        at
+        appended
     }
 
     /// Takes the signals since the last call, in order.
@@ -379,9 +379,9 @@ impl Raft {
     pub fn resign(&mut self, ctx: &mut Ctx<'_>, epoch: i32) {
         assert!(epoch <= self.quorum.epoch(), "cannot resign from the future epoch {epoch}");
         if self.quorum.is_leader() && self.quorum.epoch() == epoch && !self.is_persisting_election() {
-            let mut io = Io::of(ctx);
+            let mut io = Io::from_ctx(ctx);
             self.become_resigned(&mut io, "the controller asked for it");
-            self.proceed(&mut io);
+            self.run_until_blocked(&mut io);
         }
         self.send_effects(ctx);
     }
@@ -410,7 +410,7 @@ impl Raft {
 
     /// Returns true if no disk operation is pending.
     pub fn is_closed(&self) -> bool {
-        self.election_write.is_none() && self.snapshot.is_none() && !self.log.inner().flushing()
+        self.election_write.is_none() && self.snapshot.is_none() && !self.log.inner().is_flushing()
     }
 
     // --- inspection
@@ -505,7 +505,7 @@ impl Raft {
     /// Signals a leader change, if there is one. A node's own leadership is signaled only after the first
     /// batch of its epoch, and therefore after everything committed earlier.
     fn fire_leader_change(&mut self) {
-        let now = match &self.quorum.role {
+        let current = match &self.quorum.role {
             Role::Resigned { .. } => return,
             Role::Leader(leader)
                 if self.next_committed.is_none_or(|next| next <= leader.epoch_start_offset) =>
@@ -515,17 +515,18 @@ impl Raft {
             _ => (self.quorum.leader(), self.quorum.epoch()),
         };
         // Unattached may name this replica if it led the epoch and lost that state. It is not the leader now.
-        let now = (now.0.filter(|leader| *leader != self.config.node_id || self.quorum.is_leader()), now.1);
-        let fired = self.fired_leader;
-        if now.1 > fired.1 || (now.0.is_some() && fired.0.is_none()) {
-            self.fired_leader = now;
-            self.signals.push(Signal::LeaderChanged { leader: now.0, epoch: now.1 });
+        let current =
+            (current.0.filter(|leader| *leader != self.config.node_id || self.quorum.is_leader()), current.1);
+        let fired = self.signaled_leader;
+        if current.1 > fired.1 || (current.0.is_some() && fired.0.is_none()) {
+            self.signaled_leader = current;
+            self.signals.push(Signal::LeaderChanged { leader: current.0, epoch: current.1 });
         }
     }
 }
 
 impl<'a> Io<'a> {
-    fn of<'c>(ctx: &'a mut Ctx<'c>) -> Io<'a> {
+    fn from_ctx<'c>(ctx: &'a mut Ctx<'c>) -> Io<'a> {
         Io { now: ctx.now, disk: &mut *ctx.disk, codecs: ctx.codecs, out: &mut *ctx.out, rng: &mut *ctx.rng }
     }
 }

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use wire::Codecs;
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 
 use super::log::MetadataLog;
 use super::quorum_state_file::{ElectionState, FILE_NAME, QuorumStateError};
@@ -20,8 +20,8 @@ pub(super) fn bootstrap_peers(config: &RaftConfig) -> Vec<i32> {
     if !config.voters.is_empty() {
         return config.voters.ids().filter(|id| *id != config.node_id).collect();
     }
-    let own = |at: &Endpoint| config.listeners.iter().any(|(_, own)| own == at);
-    let servers = config.bootstrap_servers.iter().enumerate().filter(|(_, at)| !own(at));
+    let own = |endpoint: &Endpoint| config.listeners.iter().any(|(_, own)| own == endpoint);
+    let servers = config.bootstrap_servers.iter().enumerate().filter(|(_, endpoint)| !own(endpoint));
     servers.map(|(i, _)| FIRST_BOOTSTRAP_PEER - i as i32).collect()
 }
 
@@ -50,19 +50,19 @@ pub(super) fn read_voters(
 ) -> Result<(), OpenError> {
     let records_error = |error: records::RecordsError| OpenError::Records(error.to_string());
     if let Some(id) = log.latest_snapshot() {
-        let path = snapshot::SnapshotName::whole(id).path(log.dir());
+        let path = snapshot::SnapshotName::complete(id).path(log.dir());
         let bytes = snapshot::read_file(disk, &path).map_err(|error| OpenError::Disk { path, error })?;
         let at = if id.offset == 0 { -1 } else { id.offset - 1 };
-        records::read_control_records(&bytes, codecs, |_, record| voters.learn(at, &record))
+        records::read_control_records(&bytes, codecs, |_, record| voters.apply_control_record(at, &record))
             .map_err(records_error)?;
     }
     let mut offset = log.start_offset();
     while offset < log.end_offset() {
-        let piece = log.read(disk, offset, log.end_offset(), 1 << 20);
-        let piece = piece.map_err(|error| OpenError::Records(error.to_string()))?;
-        records::read_control_records(&piece, codecs, |at, record| voters.learn(at, &record))
+        let chunk = log.read(disk, offset, log.end_offset(), 1 << 20);
+        let chunk = chunk.map_err(|error| OpenError::Records(error.to_string()))?;
+        records::read_control_records(&chunk, codecs, |at, record| voters.apply_control_record(at, &record))
             .map_err(records_error)?;
-        let last = wire::batch::Batches::new(&piece).filter_map(Result::ok).last();
+        let last = wire::batch::Batches::new(&chunk).filter_map(Result::ok).last();
         let Some(last) = last else {
             return Err(OpenError::Records(format!("no batch at offset {offset}")));
         };

@@ -1,9 +1,9 @@
 //! Outgoing messages and peer endpoints. Nothing is sent before the election state is durable.
 
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 
 use super::open::FIRST_BOOTSTRAP_PEER;
-use super::rpc::{Request, Response, Writing};
+use super::rpc::{MessageWriter, Request, Response};
 use super::{Api, Io, Raft, RaftCall, transport};
 use crate::ctx::Ctx;
 use crate::net::{Peer, RequestToken};
@@ -33,27 +33,28 @@ impl Raft {
             Request::UpdateVoter(_) => Api::UpdateVoter,
             Request::DescribeQuorum => panic!("a replica never sends DescribeQuorum"),
         };
-        let call = self.requests.sent(peer);
+        let call = self.requests.on_request_sent(peer);
         self.outbox.push(Effect::Send(peer, RaftCall { peer, call, api }, request));
         true
     }
 
     /// Returns a peer's endpoint: from the log for voters, from peers for the leader, and from the
     /// configuration for bootstrap servers.
-    pub(super) fn endpoint_of(&self, peer: i32) -> Option<&Endpoint> {
+    pub(super) fn peer_endpoint(&self, peer: i32) -> Option<&Endpoint> {
         if peer > FIRST_BOOTSTRAP_PEER {
-            let joining = self.change.as_ref().and_then(|change| change.listeners_of(peer)?.first());
-            let known = self.quorum.voters.last().endpoint(peer).or(joining.map(|(_, at)| at));
-            return known.or_else(|| self.learned.get(&peer));
+            let joining = self.change.as_ref().and_then(|change| change.pending_listeners(peer)?.first());
+            let known = self.quorum.voters.last().endpoint(peer).or(joining.map(|(_, endpoint)| endpoint));
+            return known.or_else(|| self.learned_endpoints.get(&peer));
         }
         self.config.bootstrap_servers.get((FIRST_BOOTSTRAP_PEER - peer) as usize)
     }
 
     /// Records an endpoint reported by a peer. Voter endpoints in the log take precedence.
     pub(super) fn learn_endpoint(&mut self, id: i32, host: &str, port: u16) {
-        let known = self.endpoint_of(id).is_some_and(|at| &*at.host == host && at.port == port);
+        let known =
+            self.peer_endpoint(id).is_some_and(|endpoint| &*endpoint.host == host && endpoint.port == port);
         if id >= 0 && !known && self.quorum.voters.last().endpoint(id).is_none() {
-            self.learned.insert(id, Endpoint::new(host, port));
+            self.learned_endpoints.insert(id, Endpoint::new(host, port));
         }
     }
 
@@ -62,30 +63,33 @@ impl Raft {
             return;
         }
         let effects = core::mem::take(&mut self.outbox);
-        let writing = self.writing();
+        let writer = self.writer();
         for effect in &effects {
             match effect {
-                Effect::Reply(token, response) => transport::reply(ctx, *token, response, &writing),
+                Effect::Reply(token, response) => transport::reply(ctx, *token, response, &writer),
                 Effect::Send(peer, call, request) => {
-                    let (to, at) = (Peer::Controller(*peer), self.endpoint_of(*peer));
-                    if let Some(at) = at.filter(|at| ctx.net.endpoint(to) != Some(*at)) {
-                        ctx.net.set_endpoint(to, at.clone());
+                    let (to, endpoint) = (Peer::Controller(*peer), self.peer_endpoint(*peer));
+                    if let Some(endpoint) =
+                        endpoint.filter(|endpoint| ctx.net.endpoint(to) != Some(*endpoint))
+                    {
+                        ctx.net.set_endpoint(to, endpoint.clone());
                     }
-                    transport::send(ctx, *peer, *call, request, &writing, self.config.request_timeout);
+                    transport::send(ctx, *peer, *call, request, &writer, self.config.request_timeout);
                 }
             }
         }
     }
 
-    pub(super) fn writing(&self) -> Writing<'_> {
+    pub(super) fn writer(&self) -> MessageWriter<'_> {
         let leader = self.quorum.leader();
-        let own = self.config.listeners.first().map(|(_, at)| at).filter(|_| self.quorum.is_leader());
-        let at = own.or_else(|| leader.and_then(|id| self.endpoint_of(id)));
-        Writing {
+        let own =
+            self.config.listeners.first().map(|(_, endpoint)| endpoint).filter(|_| self.quorum.is_leader());
+        let endpoint = own.or_else(|| leader.and_then(|id| self.peer_endpoint(id)));
+        MessageWriter {
             cluster_id: &self.config.cluster_id,
             voters: self.quorum.voters.last(),
             local: &self.config.listeners,
-            leader_at: leader.zip(at),
+            leader_endpoint: leader.zip(endpoint),
         }
     }
 }

@@ -112,7 +112,7 @@ mod tests {
     use alloc::vec;
 
     #[test]
-    fn texts_are_those_that_kafka_wrote() {
+    fn serialization_matches_kafka() {
         let cases = [
             (
                 0,
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_an_error_with_a_reason() {
+    fn corrupt_file_is_an_error_with_a_reason() {
         use QuorumStateError::{DirectoryId, Field, Syntax, Version};
         let cases = [
             ("", Syntax { line: 1, column: 0 }),
@@ -169,9 +169,9 @@ mod tests {
         for (text, error) in cases {
             assert_eq!(ElectionState::parse(text), Err(error), "{text}");
         }
-        let whole = r#"{"leaderId":1,"leaderEpoch":4,"votedId":2,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAQ","data_version":1}"#;
-        for cut in 0..whole.len() {
-            assert!(ElectionState::parse(&whole[..cut]).is_err(), "cut at {cut}");
+        let complete = r#"{"leaderId":1,"leaderEpoch":4,"votedId":2,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAQ","data_version":1}"#;
+        for cut in 0..complete.len() {
+            assert!(ElectionState::parse(&complete[..cut]).is_err(), "cut at {cut}");
         }
     }
 }

@@ -9,9 +9,9 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, ControlRecord};
-use wire::drive::Endpoint;
 use wire::records::{KRaftVersionRecord, LeaderChangeMessage, MetadataRecord, VotersRecord};
 use wire::records::{leader_change_message, voters_record};
+use wire::sans_io::Endpoint;
 use wire::{Codecs, DecodeError, Reader, Rope, Uuid, Writer};
 
 use super::voters::{ReplicaKey, VoterNode, VoterSet};
@@ -51,7 +51,9 @@ pub(super) fn encode_record(record: &MetadataRecord, metadata_version: i16) -> V
     w.uvarint(FRAME_VERSION);
     w.uvarint(record.key() as u32);
     w.uvarint(version as u32);
-    record.encode_fields(&mut w, version).expect("record_version picks a version that can express the record");
+    record
+        .encode_fields(&mut w, version)
+        .expect("record_version picks a version that can express the record");
     w.into_bytes().expect("the record was encoded without error above")
 }
 
@@ -73,7 +75,7 @@ pub(super) fn decode_record(offset: i64, value: Option<&[u8]>) -> Result<Metadat
 /// cluster. Returns `None` for other records, and for one with a reassignment, tagged fields, missing directories
 /// or 127 replicas or more.
 #[inline(always)]
-fn usual_partition(value: &[u8]) -> Option<(TopicIdPartition, PartitionRegistration)> {
+fn decode_partition_fast(value: &[u8]) -> Option<(TopicIdPartition, PartitionRegistration)> {
     // Frame version, record type and record version.
     let [1, 3, 1 | 2, rest @ ..] = value else { return None };
     let (partition_id, rest) = rest.split_first_chunk()?;
@@ -132,11 +134,11 @@ fn short_array<const N: usize>(bytes: &[u8]) -> Option<(&[[u8; N]], &[u8])> {
 #[derive(Clone, Debug)]
 pub(super) struct MetadataBatch {
     pub(super) header: BatchHeader,
-    pub(super) content: Content,
+    pub(super) content: BatchContent,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Content {
+pub(super) enum BatchContent {
     /// Metadata records, and the partitions that were read by the fast path instead.
     Data(Vec<MetadataRecord>, Vec<PartitionRun>),
     Control(Vec<ControlRecord>),
@@ -146,10 +148,10 @@ pub(super) enum Content {
 pub(super) fn read_batches(
     records: &Rope,
     codecs: &dyn Codecs,
-    mut each: impl FnMut(MetadataBatch) -> Result<(), RecordsError>,
+    mut visit: impl FnMut(MetadataBatch) -> Result<(), RecordsError>,
 ) -> Result<(), RecordsError> {
     for batch in Batches::new(records) {
-        each(read_batch(&batch?, codecs)?)?;
+        visit(read_batch(&batch?, codecs)?)?;
     }
     Ok(())
 }
@@ -158,7 +160,7 @@ pub(super) fn read_batches(
 pub(super) fn read_control_records(
     records: &Rope,
     codecs: &dyn Codecs,
-    mut each: impl FnMut(i64, ControlRecord),
+    mut visit: impl FnMut(i64, ControlRecord),
 ) -> Result<(), RecordsError> {
     for batch in Batches::new(records) {
         let batch = batch?;
@@ -167,7 +169,7 @@ pub(super) fn read_control_records(
         }
         for record in &batch.records(codecs, DECOMPRESSED_LIMIT)? {
             let record = record?;
-            each(record.offset, ControlRecord::of(&record)?);
+            visit(record.offset, ControlRecord::from_record(&record)?);
         }
     }
     Ok(())
@@ -176,13 +178,14 @@ pub(super) fn read_control_records(
 fn read_batch(batch: &Batch, codecs: &dyn Codecs) -> Result<MetadataBatch, RecordsError> {
     let records = batch.records(codecs, DECOMPRESSED_LIMIT)?;
     let content = if batch.header.is_control() {
-        let control = records.iter().map(|record| ControlRecord::of(&record?)).collect::<Result<_, _>>();
-        Content::Control(control?)
+        let control =
+            records.iter().map(|record| ControlRecord::from_record(&record?)).collect::<Result<_, _>>();
+        BatchContent::Control(control?)
     } else {
         let (mut data, mut runs) = (Vec::new(), Vec::<PartitionRun>::new());
         for (index, record) in records.iter().enumerate() {
             let record = record?;
-            let Some((id, registration)) = record.value.and_then(usual_partition) else {
+            let Some((id, registration)) = record.value.and_then(decode_partition_fast) else {
                 data.push(decode_record(record.offset, record.value)?);
                 continue;
             };
@@ -193,9 +196,12 @@ fn read_batch(batch: &Batch, codecs: &dyn Codecs) -> Result<MetadataBatch, Recor
                 let partitions = Vec::with_capacity(if runs.is_empty() { rest } else { 0 });
                 runs.push(PartitionRun { position: data.len(), topic_id: id.topic_id, partitions });
             }
-            runs.last_mut().expect("a run was pushed above if there was none").partitions.push((id.partition, registration));
+            runs.last_mut()
+                .expect("a run was pushed above if there was none")
+                .partitions
+                .push((id.partition, registration));
         }
-        Content::Data(data, runs)
+        BatchContent::Data(data, runs)
     };
     Ok(MetadataBatch { header: batch.header, content })
 }
@@ -262,8 +268,8 @@ mod tests {
 
     use super::*;
 
-    fn usual_partition_record(value: &[u8]) -> Option<PartitionRecord> {
-        usual_partition(value).map(|(id, registration)| registration.to_record(id))
+    fn fast_partition_record(value: &[u8]) -> Option<PartitionRecord> {
+        decode_partition_fast(value).map(|(id, registration)| registration.to_record(id))
     }
 
     #[test]
@@ -280,13 +286,13 @@ mod tests {
             ..PartitionRecord::default()
         };
         let value = encode_record(&record.clone().into(), i16::MAX);
-        assert_eq!(usual_partition_record(&value), Some(record));
+        assert_eq!(fast_partition_record(&value), Some(record));
         for at in 0..value.len() {
-            assert_eq!(usual_partition_record(&value[..at]), None);
+            assert_eq!(fast_partition_record(&value[..at]), None);
             for byte in 0..=u8::MAX {
                 let mut changed = value.clone();
                 changed[at] = byte;
-                if let Some(fast) = usual_partition_record(&changed) {
+                if let Some(fast) = fast_partition_record(&changed) {
                     assert_eq!(decode_record(0, Some(&changed)), Ok(fast.into()), "byte {at} is {byte}");
                 }
             }

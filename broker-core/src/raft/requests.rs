@@ -6,7 +6,7 @@
 
 use alloc::vec::Vec;
 use rand_core::Rng as _;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use crate::ctx::Rng;
 
@@ -59,7 +59,7 @@ impl RequestManager {
     }
 
     /// Records a sent request and returns the id that identifies its response.
-    pub(super) fn sent(&mut self, peer: i32) -> u64 {
+    pub(super) fn on_request_sent(&mut self, peer: i32) -> u64 {
         self.next_call += 1;
         let call = self.next_call;
         *self.connection_mut(peer) = Connection::Awaiting { call };
@@ -72,11 +72,11 @@ impl RequestManager {
     }
 
     /// Records a response. The peer becomes ready, or backs off for `retry.backoff` if `success` is false.
-    pub(super) fn answered(&mut self, peer: i32, call: u64, useful: bool, now: Instant) {
+    pub(super) fn on_response(&mut self, peer: i32, call: u64, success: bool, now: Instant) {
         if !self.is_expected(peer, call) {
             return; // the handler changed state, which reset all requests
         }
-        *self.connection_mut(peer) = if useful {
+        *self.connection_mut(peer) = if success {
             Connection::Ready
         } else {
             Connection::BackingOff { until: now + self.retry_backoff }
@@ -125,22 +125,22 @@ mod tests {
     }
 
     #[test]
-    fn one_request_at_a_time_and_a_pause_after_failure() {
+    fn one_request_in_flight_and_backoff_after_failure() {
         let mut requests = RequestManager::new(Nanos::from_millis(20));
         let mut rng = Rng::seed_from_u64(1);
         assert!(requests.is_ready(2, ms(0)));
-        let call = requests.sent(2);
+        let call = requests.on_request_sent(2);
         assert!(!requests.is_ready(2, ms(0)) && requests.is_ready(3, ms(0)));
         assert_eq!(requests.find_ready(&[2, 3], ms(0), &mut rng), None, "one is under way");
-        requests.answered(2, call + 1, true, ms(1));
+        requests.on_response(2, call + 1, true, ms(1));
         assert!(requests.is_expected(2, call), "an answer to another call changes nothing");
-        requests.answered(2, call, false, ms(10));
+        requests.on_response(2, call, false, ms(10));
         assert!(requests.is_backing_off(2, ms(29)) && !requests.is_backing_off(2, ms(30)));
         assert_eq!(requests.next_ready(ms(10)), Some(ms(30)));
         assert_eq!(requests.find_ready(&[2, 3], ms(10), &mut rng), Some(3));
         assert_eq!(requests.find_ready(&[2], ms(10), &mut rng), None);
         assert_eq!(requests.find_ready(&[2], ms(30), &mut rng), Some(2));
-        let stale = requests.sent(2);
+        let stale = requests.on_request_sent(2);
         requests.reset_all();
         assert!(!requests.is_expected(2, stale) && requests.is_ready(2, ms(30)));
     }

@@ -45,9 +45,7 @@ pub enum Signal {
         epoch: i32,
     },
     /// The node must stop: its metadata disk failed, or the quorum lost committed records.
-    Fatal {
-        why: String,
-    },
+    Fatal { why: String },
 }
 
 /// Offsets of an append. It is committed when a [`Signal::Committed`] reaches `last_offset`.
@@ -94,10 +92,7 @@ pub enum OpenError {
     QuorumState(#[from] QuorumStateError),
     /// A file could not be read.
     #[error("{path}: {error}")]
-    Disk {
-        path: String,
-        error: DiskError,
-    },
+    Disk { path: String, error: DiskError },
     /// A control record in the log or a snapshot is unreadable.
     #[error("{0}")]
     Records(String),
@@ -106,8 +101,5 @@ pub enum OpenError {
         "Configured voter set: {configured:?} is different from the voter set read from the state file: {stored:?}. \
          Check if the quorum configuration is up to date, or wipe out the local state file if necessary"
     )]
-    OtherVoters {
-        configured: Vec<i32>,
-        stored: Vec<i32>,
-    },
+    OtherVoters { configured: Vec<i32>, stored: Vec<i32> },
 }

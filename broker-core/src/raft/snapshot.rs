@@ -10,16 +10,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::batch::{BatchBuilder, BatchOptions, ControlRecord, HEADER_LEN, control_batch};
-use wire::drive::{Instant, Now};
 use wire::error::ErrorCode;
 use wire::records::{MetadataRecord, SnapshotFooterRecord, SnapshotHeaderRecord};
+use wire::sans_io::{Instant, Now};
 use wire::{Codecs, Rope};
 
-use super::log::{MAX_BATCH_BYTES, SnapshotFile, Validity};
+use super::log::{FetchValidation, MAX_BATCH_BYTES, SnapshotFile};
 use super::records::{
-    Content, encode_record, kraft_version, read_batches, read_control_records, voters_record,
+    BatchContent, encode_record, kraft_version, read_batches, read_control_records, voters_record,
 };
-use super::rpc::{FetchSnapshot, Response, SnapshotChunk, Standing};
+use super::rpc::{FetchSnapshot, LeaderAndEpoch, Response, SnapshotChunk};
 use super::state::{OffsetAndEpoch, Role};
 use super::voters::VoterSet;
 use super::{CLEAN_INTERVAL_MS, Io, METADATA_VERSION, Raft, SnapshotError};
@@ -37,12 +37,12 @@ pub(super) struct SnapshotName {
 }
 
 impl SnapshotName {
-    pub(super) fn whole(id: OffsetAndEpoch) -> SnapshotName {
+    pub(super) fn complete(id: OffsetAndEpoch) -> SnapshotName {
         SnapshotName { id, partial: false, deleted: false }
     }
 
-    fn part(id: OffsetAndEpoch) -> SnapshotName {
-        SnapshotName { partial: true, ..SnapshotName::whole(id) }
+    fn partial(id: OffsetAndEpoch) -> SnapshotName {
+        SnapshotName { partial: true, ..SnapshotName::complete(id) }
     }
 
     /// Parses a file name; returns `None` for other files. Kafka puts a random number before `.part`.
@@ -54,7 +54,7 @@ impl SnapshotName {
         let (partial, deleted) = match rest {
             "" => (false, false),
             ".deleted" => (false, true),
-            part if part.ends_with(".part") => (true, false),
+            suffix if suffix.ends_with(".part") => (true, false),
             _ => return None,
         };
         let (offset, epoch) = stem.split_once('-')?;
@@ -81,7 +81,7 @@ impl SnapshotName {
 
 /// A snapshot's content.
 #[derive(Clone, Debug)]
-pub(super) struct Loaded {
+pub(super) struct LoadedSnapshot {
     pub(super) last_timestamp: i64,
     pub(super) records: Vec<MetadataRecord>,
 }
@@ -96,14 +96,14 @@ pub(super) fn read_file(disk: &mut dyn Disk, path: &str) -> Result<Rope, DiskErr
 }
 
 /// Loads a snapshot, which must have both its header and its footer.
-pub(super) fn load(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> Result<Loaded, String> {
+pub(super) fn load(disk: &mut dyn Disk, codecs: &dyn Codecs, path: &str) -> Result<LoadedSnapshot, String> {
     let bytes = read_file(disk, path).map_err(|error| error.to_string())?;
-    let mut loaded = Loaded { last_timestamp: -1, records: Vec::new() };
+    let mut loaded = LoadedSnapshot { last_timestamp: -1, records: Vec::new() };
     let (mut header, mut footer) = (false, false);
     read_batches(&bytes, codecs, |batch| {
         match batch.content {
-            Content::Data(records, runs) => loaded.records.extend(PartitionRun::merge(records, &runs)),
-            Content::Control(control) => {
+            BatchContent::Data(records, runs) => loaded.records.extend(PartitionRun::merge(records, &runs)),
+            BatchContent::Control(control) => {
                 for record in control {
                     match record {
                         ControlRecord::SnapshotHeader(it) => {
@@ -155,15 +155,15 @@ pub(super) fn build(
         control.push(voters_record(voters));
     }
     let mut base_offset = control.len() as i64;
-    let whole = "an uncompressed batch within the size limit can be built";
-    let mut batches = alloc::vec![control_batch(codecs, 0, epoch, created_ms, &control).expect(whole)];
+    let invariant = "an uncompressed batch within the size limit can be built";
+    let mut batches = alloc::vec![control_batch(codecs, 0, epoch, created_ms, &control).expect(invariant)];
     let mut builder = BatchBuilder::with_capacity(4_096);
     let mut complete = |builder: BatchBuilder, base_offset: &mut i64| {
         if !builder.is_empty() {
             let count = i64::from(builder.count());
             let options =
                 BatchOptions { base_offset: *base_offset, leader_epoch: epoch, ..BatchOptions::default() };
-            batches.push(builder.finish(codecs, &options).expect(whole));
+            batches.push(builder.finish(codecs, &options).expect(invariant));
             *base_offset += count;
         }
     };
@@ -177,7 +177,7 @@ pub(super) fn build(
     }
     complete(builder, &mut base_offset);
     let footer = ControlRecord::SnapshotFooter(SnapshotFooterRecord { version: 0 });
-    batches.push(control_batch(codecs, base_offset, epoch, created_ms, &[footer]).expect(whole));
+    batches.push(control_batch(codecs, base_offset, epoch, created_ms, &[footer]).expect(invariant));
     batches
 }
 
@@ -200,9 +200,9 @@ impl Seal {
 
 /// State of a snapshot file after one of its syncs has completed.
 #[derive(Clone, Copy, Debug)]
-enum Sealed {
+enum SealProgress {
     /// Another sync is pending.
-    Not(Seal),
+    Pending(Seal),
     /// The file is durable under its final name.
     Durable,
     /// The disk failed.
@@ -233,8 +233,8 @@ impl FetchingSnapshot {
     }
 }
 
-fn append_file(disk: &mut dyn Disk, path: &str, pieces: &[Bytes], anew: bool) -> Result<(), DiskError> {
-    if anew && disk.exists(path) {
+fn append_file(disk: &mut dyn Disk, path: &str, pieces: &[Bytes], truncate: bool) -> Result<(), DiskError> {
+    if truncate && disk.exists(path) {
         disk.remove(path)?;
     }
     let file = disk.open(path, true)?;
@@ -272,13 +272,13 @@ impl Raft {
         epoch: i32,
         records: &[MetadataRecord],
     ) -> Result<(), SnapshotError> {
-        let mut io = Io::of(ctx);
-        let begun = self.begin_writing_snapshot(&mut io, OffsetAndEpoch::new(end_offset, epoch), records);
+        let mut io = Io::from_ctx(ctx);
+        let result = self.start_writing_snapshot(&mut io, OffsetAndEpoch::new(end_offset, epoch), records);
         self.update_deadline(ctx.now.mono);
-        begun
+        result
     }
 
-    pub(super) fn begin_writing_snapshot(
+    pub(super) fn start_writing_snapshot(
         &mut self,
         io: &mut Io<'_>,
         id: OffsetAndEpoch,
@@ -293,7 +293,10 @@ impl Raft {
             "a snapshot at {} must only contain records signaled as committed",
             id.offset
         );
-        assert!(self.log.validate(id) == Validity::Valid, "snapshot {id:?} must end at a position in the log");
+        assert!(
+            self.log.validate(id) == FetchValidation::Valid,
+            "snapshot {id:?} must end at a position in the log"
+        );
         let kraft_version = self.quorum.voters.kraft_version_at(id.offset - 1);
         let voters = self.quorum.voters.set_at(id.offset - 1).filter(|_| kraft_version > 0);
         let last_timestamp = self.last_committed_timestamp;
@@ -306,39 +309,40 @@ impl Raft {
             records,
         );
         let size = batches.iter().map(|batch| batch.len() as u64).sum();
-        let part = SnapshotName::part(id).path(self.log.dir());
-        let written = append_file(io.disk, &part, &batches, true).and_then(|()| sync_file(io.disk, &part));
+        let partial_path = SnapshotName::partial(id).path(self.log.dir());
+        let written = append_file(io.disk, &partial_path, &batches, true)
+            .and_then(|()| sync_file(io.disk, &partial_path));
         match written {
             Ok(ticket) => {
                 let file = SnapshotFile { size, last_timestamp };
                 self.snapshot = Some(WritingSnapshot { id, file, seal: Seal::Content(ticket) });
-                self.snapshot_counters_reset(io.now.mono);
+                self.reset_snapshot_counters(io.now.mono);
                 Ok(())
             }
             Err(error) => {
-                self.fail(format!("{part}: {error}"));
+                self.fail(format!("{partial_path}: {error}"));
                 Err(SnapshotError::Disk(error))
             }
         }
     }
 
-    pub(super) fn snapshot_counters_reset(&mut self, now: Instant) {
+    pub(super) fn reset_snapshot_counters(&mut self, now: Instant) {
         self.bytes_since_snapshot = 0;
         self.snapshot_clock = now;
     }
 
     /// Handles a completed sync if it belongs to a snapshot. Returns true if it did.
-    pub(super) fn snapshot_synced(
+    pub(super) fn on_snapshot_synced(
         &mut self,
         io: &mut Io<'_>,
         ticket: Ticket,
         result: Result<(), DiskError>,
     ) -> bool {
         if let Some(writing) = self.snapshot.filter(|writing| writing.seal.ticket() == ticket) {
-            match self.seal_further(io, writing.id, writing.seal, result) {
-                Sealed::Not(seal) => self.snapshot = Some(WritingSnapshot { seal, ..writing }),
-                Sealed::Durable => self.snapshot_written(io, writing),
-                Sealed::Failed => self.snapshot = None,
+            match self.advance_seal(io, writing.id, writing.seal, result) {
+                SealProgress::Pending(seal) => self.snapshot = Some(WritingSnapshot { seal, ..writing }),
+                SealProgress::Durable => self.on_snapshot_written(io, writing),
+                SealProgress::Failed => self.snapshot = None,
             }
             return true;
         }
@@ -347,44 +351,44 @@ impl Raft {
         };
         let (id, size) = (fetching.id, fetching.size);
         let Some(seal) = fetching.seal.filter(|seal| seal.ticket() == ticket) else { return false };
-        let further = self.seal_further(io, id, seal, result);
+        let progress = self.advance_seal(io, id, seal, result);
         if let Role::Follower { fetching_snapshot, .. } = &mut self.quorum.role {
-            *fetching_snapshot = match further {
-                Sealed::Not(seal) => Some(FetchingSnapshot { id, size, seal: Some(seal) }),
-                Sealed::Durable | Sealed::Failed => None,
+            *fetching_snapshot = match progress {
+                SealProgress::Pending(seal) => Some(FetchingSnapshot { id, size, seal: Some(seal) }),
+                SealProgress::Durable | SealProgress::Failed => None,
             };
         }
-        if matches!(further, Sealed::Durable) {
+        if matches!(progress, SealProgress::Durable) {
             self.install_snapshot(io, id, size);
         }
         true
     }
 
     /// Takes the next step in making a snapshot file durable. An error is fatal.
-    fn seal_further(
+    fn advance_seal(
         &mut self,
         io: &mut Io<'_>,
         id: OffsetAndEpoch,
         seal: Seal,
         result: Result<(), DiskError>,
-    ) -> Sealed {
-        let (part, whole) =
-            (SnapshotName::part(id).path(self.log.dir()), SnapshotName::whole(id).path(self.log.dir()));
+    ) -> SealProgress {
+        let (partial_path, final_path) =
+            (SnapshotName::partial(id).path(self.log.dir()), SnapshotName::complete(id).path(self.log.dir()));
         let renamed = match (result, seal) {
-            (Ok(()), Seal::Name(_)) => return Sealed::Durable,
-            (Ok(()), Seal::Content(_)) => io.disk.rename(&part, &whole),
+            (Ok(()), Seal::Name(_)) => return SealProgress::Durable,
+            (Ok(()), Seal::Content(_)) => io.disk.rename(&partial_path, &final_path),
             (Err(error), _) => Err(error),
         };
         match renamed {
-            Ok(()) => Sealed::Not(Seal::Name(io.disk.sync_dir(self.log.dir()))),
+            Ok(()) => SealProgress::Pending(Seal::Name(io.disk.sync_dir(self.log.dir()))),
             Err(error) => {
-                self.fail(format!("{whole}: {error}"));
-                Sealed::Failed
+                self.fail(format!("{final_path}: {error}"));
+                SealProgress::Failed
             }
         }
     }
 
-    fn snapshot_written(&mut self, io: &mut Io<'_>, writing: WritingSnapshot) {
+    fn on_snapshot_written(&mut self, io: &mut Io<'_>, writing: WritingSnapshot) {
         self.snapshot = None;
         self.log.add_snapshot(writing.id, writing.file);
         let OffsetAndEpoch { offset: end_offset, epoch } = writing.id;
@@ -413,18 +417,18 @@ impl Raft {
 
 /// Serving and fetching snapshots.
 impl Raft {
-    pub(super) fn answer_fetch_snapshot(&mut self, io: &mut Io<'_>, fetch: &FetchSnapshot) -> Response {
-        if let Some(error) = self.refuse_leader_only(fetch.epoch) {
-            return self.no_chunk(error);
+    pub(super) fn process_fetch_snapshot(&mut self, io: &mut Io<'_>, fetch: &FetchSnapshot) -> Response {
+        if let Some(error) = self.validate_leader_request(fetch.epoch) {
+            return self.fetch_snapshot_error(error);
         }
         // A bootstrap snapshot is not replicated, because its contents are in the log.
         let known = self.log.snapshot(fetch.snapshot).filter(|_| fetch.snapshot.offset > 0);
-        let Some(file) = known else { return self.no_chunk(ErrorCode::SNAPSHOT_NOT_FOUND) };
+        let Some(file) = known else { return self.fetch_snapshot_error(ErrorCode::SNAPSHOT_NOT_FOUND) };
         if fetch.position < 0 || fetch.position as u64 >= file.size {
-            return self.no_chunk(ErrorCode::POSITION_OUT_OF_RANGE);
+            return self.fetch_snapshot_error(ErrorCode::POSITION_OUT_OF_RANGE);
         }
         let len = (file.size - fetch.position as u64).min(fetch.max_bytes.max(1) as u64) as usize;
-        let path = SnapshotName::whole(fetch.snapshot).path(self.log.dir());
+        let path = SnapshotName::complete(fetch.snapshot).path(self.log.dir());
         let mut bytes = Rope::new();
         let read = io.disk.open(&path, false).and_then(|opened| {
             let read = io.disk.read(opened, fetch.position as u64, len, &mut bytes);
@@ -433,10 +437,10 @@ impl Raft {
         });
         if let Err(error) = read {
             self.warn(io, || format!("{path}: {error}"));
-            return self.no_chunk(ErrorCode::SNAPSHOT_NOT_FOUND);
+            return self.fetch_snapshot_error(ErrorCode::SNAPSHOT_NOT_FOUND);
         }
         if let Role::Leader(leader) = &mut self.quorum.role {
-            leader.heard_from(fetch.replica, io.now.mono);
+            leader.update_check_quorum(fetch.replica, io.now.mono);
         }
         let chunk = SnapshotChunk {
             snapshot: Some(fetch.snapshot),
@@ -444,16 +448,16 @@ impl Raft {
             position: fetch.position,
             bytes,
         };
-        Response::FetchSnapshot(self.standing(ErrorCode::NONE), chunk)
+        Response::FetchSnapshot(self.status(ErrorCode::NONE), chunk)
     }
 
-    fn no_chunk(&self, error: ErrorCode) -> Response {
+    fn fetch_snapshot_error(&self, error: ErrorCode) -> Response {
         let chunk = SnapshotChunk { snapshot: None, size: 0, position: 0, bytes: Rope::new() };
-        Response::FetchSnapshot(self.standing(error), chunk)
+        Response::FetchSnapshot(self.status(error), chunk)
     }
 
     /// Starts fetching the leader's snapshot, because the leader's log starts after this one ends.
-    pub(super) fn begin_fetching_snapshot(&mut self, io: &mut Io<'_>, id: OffsetAndEpoch) -> bool {
+    pub(super) fn start_fetching_snapshot(&mut self, io: &mut Io<'_>, id: OffsetAndEpoch) -> bool {
         if id.epoch < 0 || id.offset <= 0 {
             self.warn(io, || format!("the leader sent the snapshot id {id:?}"));
             return false;
@@ -462,9 +466,9 @@ impl Raft {
             self.warn(io, || format!("the leader sent the snapshot id {id:?}, which is already stored"));
             return false;
         }
-        let part = SnapshotName::part(id).path(self.log.dir());
-        if let Err(error) = append_file(io.disk, &part, &[], true) {
-            self.fail(format!("{part}: {error}"));
+        let partial_path = SnapshotName::partial(id).path(self.log.dir());
+        if let Err(error) = append_file(io.disk, &partial_path, &[], true) {
+            self.fail(format!("{partial_path}: {error}"));
             return false;
         }
         if let Role::Follower { fetching_snapshot, .. } = &mut self.quorum.role {
@@ -473,14 +477,14 @@ impl Raft {
         true
     }
 
-    pub(super) fn fetch_snapshot_answered(
+    pub(super) fn on_fetch_snapshot_response(
         &mut self,
         io: &mut Io<'_>,
-        standing: Standing,
+        status: LeaderAndEpoch,
         chunk: SnapshotChunk,
     ) -> bool {
-        if let Some(useful) = self.learn_fetched(io, standing) {
-            return useful;
+        if let Some(success) = self.handle_common_leader_response(io, status) {
+            return success;
         }
         let Role::Follower { fetching_snapshot, .. } = &mut self.quorum.role else { return false };
         let Some(fetching) = fetching_snapshot.filter(|fetching| !fetching.is_sealing()) else {
@@ -489,7 +493,7 @@ impl Raft {
         let Some(id) = chunk.snapshot else {
             // The leader has deleted the snapshot since. The next Fetch returns the id of another.
             *fetching_snapshot = None;
-            self.leader_answered(io);
+            self.reset_fetch_timeout(io);
             return true;
         };
         let fits = id == fetching.id
@@ -502,21 +506,21 @@ impl Raft {
             self.warn(io, || format!("bytes {} of snapshot {id:?} came, not {size}", chunk.position));
             return false;
         }
-        let part = SnapshotName::part(id).path(self.log.dir());
+        let partial_path = SnapshotName::partial(id).path(self.log.dir());
         let size = fetching.size + chunk.bytes.len() as u64;
-        let whole = size as i64 == chunk.size;
-        let written = append_file(io.disk, &part, chunk.bytes.pieces(), false)
-            .and_then(|()| if whole { sync_file(io.disk, &part).map(Some) } else { Ok(None) });
+        let is_complete = size as i64 == chunk.size;
+        let written = append_file(io.disk, &partial_path, chunk.bytes.pieces(), false)
+            .and_then(|()| if is_complete { sync_file(io.disk, &partial_path).map(Some) } else { Ok(None) });
         match written {
             Ok(ticket) => {
                 if let Role::Follower { fetching_snapshot, .. } = &mut self.quorum.role {
                     *fetching_snapshot = Some(FetchingSnapshot { id, size, seal: ticket.map(Seal::Content) });
                 }
-                self.leader_answered(io);
+                self.reset_fetch_timeout(io);
                 true
             }
             Err(error) => {
-                self.fail(format!("{part}: {error}"));
+                self.fail(format!("{partial_path}: {error}"));
                 false
             }
         }
@@ -524,7 +528,7 @@ impl Raft {
 
     /// Restarts the log from a fetched snapshot that has become durable.
     fn install_snapshot(&mut self, io: &mut Io<'_>, id: OffsetAndEpoch, size: u64) {
-        let path = SnapshotName::whole(id).path(self.log.dir());
+        let path = SnapshotName::complete(id).path(self.log.dir());
         let read = read_file(io.disk, &path).map_err(|error| error.to_string()).and_then(|bytes| {
             let mut found = Vec::new();
             let read = read_control_records(&bytes, io.codecs, |_, record| found.push(record));
@@ -532,7 +536,7 @@ impl Raft {
         });
         let control = match read {
             Ok(control) => control,
-            Err(why) => return self.fail(format!("{path}: {why}")),
+            Err(reason) => return self.fail(format!("{path}: {reason}")),
         };
         let mut last_timestamp = -1;
         for record in &control {
@@ -545,8 +549,10 @@ impl Raft {
         match self.log.truncate_to_latest_snapshot(io.now, io.disk) {
             Ok(true) => {
                 self.quorum.voters.clear();
-                control.iter().for_each(|record| self.quorum.voters.learn(id.offset - 1, record));
-                self.tell_of_voters(io);
+                control
+                    .iter()
+                    .for_each(|record| self.quorum.voters.apply_control_record(id.offset - 1, record));
+                self.emit_voters_if_changed(io);
                 if from > id.offset {
                     io.out.event(|| Event::MetadataTruncated { from, to: id.offset });
                 }
@@ -555,7 +561,7 @@ impl Raft {
                     return self.fail(format!("snapshot {id:?} ends below the high watermark {before}"));
                 }
                 self.advance_high_watermark(io, id.offset);
-                self.leader_answered(io);
+                self.reset_fetch_timeout(io);
             }
             Ok(false) => {
                 self.fail(format!("Full log truncation expected but didn't happen. Snapshot of {id:?}"))

@@ -17,7 +17,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use rand_core::Rng as _;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use super::leader::LeaderState;
 use super::quorum_state_file::ElectionState;
@@ -79,7 +79,7 @@ impl EpochElection {
     }
 
     /// Returns the voters that granted their vote, ascending.
-    pub(super) fn granting(&self) -> Vec<i32> {
+    pub(super) fn granting_voters(&self) -> Vec<i32> {
         self.votes.iter().filter(|(_, vote)| *vote == Some(true)).map(|(id, _)| *id).collect()
     }
 
@@ -117,7 +117,7 @@ pub(super) enum Role {
         has_fetched: bool,
         fetching_snapshot: Option<FetchingSnapshot>,
         /// Next time to request a voter change, if one is needed.
-        ask_at: Instant,
+        change_request_at: Instant,
         /// True once this leader has accepted an UpdateRaftVoter from this replica.
         has_updated_leader: bool,
     },
@@ -347,10 +347,10 @@ impl QuorumState {
     /// Starts a pre-vote after a timeout. No durable state changes.
     pub(super) fn transition_to_prospective(&mut self, now: Instant, rng: &mut Rng) {
         assert!(self.is_voter(), "an observer must not start a pre-vote");
-        let alone = self.is_only_voter();
+        let is_only_voter = self.is_only_voter();
         assert!(
             !matches!(self.role, Role::Leader(_) | Role::Prospective { .. })
-                && (alone || !matches!(self.role, Role::Resigned { .. })),
+                && (is_only_voter || !matches!(self.role, Role::Resigned { .. })),
             "{:?} must not become Prospective",
             self.role.kind()
         );
@@ -386,7 +386,7 @@ impl QuorumState {
             self.local,
             self.epoch,
             epoch_start_offset,
-            election.granting(),
+            election.granting_voters(),
             self.voters.last(),
             self.fetch_timeout,
             now,
@@ -429,7 +429,7 @@ impl QuorumState {
             fetch_deadline: now + self.fetch_timeout,
             has_fetched: false,
             fetching_snapshot: None,
-            ask_at: now + self.fetch_timeout,
+            change_request_at: now + self.fetch_timeout,
             has_updated_leader: false,
         }
     }
@@ -454,7 +454,7 @@ mod tests {
     use alloc::sync::Arc;
     use rand_core::SeedableRng;
     use wire::Uuid;
-    use wire::drive::Endpoint;
+    use wire::sans_io::Endpoint;
 
     const T: (Nanos, Nanos) = (Nanos::from_millis(1_000), Nanos::from_millis(2_000));
 
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_file_says_decides_how_it_starts() {
+    fn stored_state_determines_the_initial_role() {
         let cases = [
             // node, stored, epoch of the log, role, epoch, leader, voted
             (1, None, 0, RaftRole::Unattached, 0, None, None),
@@ -541,8 +541,13 @@ mod tests {
             ("prospective, knows a leader", prospective(stored(4, Some(3), None)), [t, f, f, f]),
         ];
         for (name, state, want) in cases {
-            let ask = |up_to_date, pre_vote| state.can_grant_vote(key(2), up_to_date, pre_vote);
-            let got = [ask(true, true), ask(false, true), ask(true, false), ask(false, false)];
+            let request_vote = |up_to_date, pre_vote| state.can_grant_vote(key(2), up_to_date, pre_vote);
+            let got = [
+                request_vote(true, true),
+                request_vote(false, true),
+                request_vote(true, false),
+                request_vote(false, false),
+            ];
             assert_eq!(got, want, "{name}");
         }
     }

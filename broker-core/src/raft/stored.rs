@@ -24,7 +24,7 @@ impl Raft {
     ) -> Result<(), String> {
         let mut offset = self.log.start_offset();
         if let Some(id) = self.log.latest_snapshot() {
-            let path = snapshot::SnapshotName::whole(id).path(self.log.dir());
+            let path = snapshot::SnapshotName::complete(id).path(self.log.dir());
             let bytes = snapshot::read_file(disk, &path).map_err(|e| alloc::format!("{path}: {e}"))?;
             read_records(&bytes, 0, codecs, keys, each).map_err(|e| alloc::format!("{path}: {e}"))?;
             offset = offset.max(id.offset);

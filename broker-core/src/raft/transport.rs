@@ -2,30 +2,36 @@
 
 use alloc::borrow::Cow;
 
-use wire::drive::Nanos;
 use wire::error::ErrorCode;
 use wire::messages as m;
+use wire::sans_io::Nanos;
 use wire::{ApiKey, Message, Reader, Rope};
 
 use super::change_rpc::{self, read_api_versions_response, read_update_voter_response};
-use super::rpc::{self, Request, Response, Writing};
+use super::rpc::{self, MessageWriter, Request, Response};
 use super::{Api, RaftCall};
 use crate::ctx::Ctx;
 use crate::net::{Call, Peer, RequestToken};
 
 /// Sends the response to a peer's request, in the request's version.
-pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response, w: &Writing<'_>) {
+pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response, w: &MessageWriter<'_>) {
     let v = token.version;
     match response {
-        Response::Refused(error) => reply_refused(ctx, token, *error),
-        Response::Vote(at, granted) => ctx.net.respond(ctx.out, token, &w.vote_response(v, *at, *granted)),
-        Response::BeginQuorumEpoch(at) => {
-            ctx.net.respond(ctx.out, token, &w.begin_quorum_epoch_response(v, *at));
+        Response::Rejected(error) => reply_rejected(ctx, token, *error),
+        Response::Vote(status, granted) => {
+            ctx.net.respond(ctx.out, token, &w.vote_response(v, *status, *granted))
         }
-        Response::EndQuorumEpoch(at) => ctx.net.respond(ctx.out, token, &w.end_quorum_epoch_response(v, *at)),
-        Response::Fetch(at, fetched) => ctx.net.respond(ctx.out, token, &w.fetch_response(v, *at, fetched)),
-        Response::FetchSnapshot(at, chunk) => {
-            ctx.net.respond(ctx.out, token, &w.fetch_snapshot_response(v, *at, chunk));
+        Response::BeginQuorumEpoch(status) => {
+            ctx.net.respond(ctx.out, token, &w.begin_quorum_epoch_response(v, *status));
+        }
+        Response::EndQuorumEpoch(status) => {
+            ctx.net.respond(ctx.out, token, &w.end_quorum_epoch_response(v, *status))
+        }
+        Response::Fetch(status, fetched) => {
+            ctx.net.respond(ctx.out, token, &w.fetch_response(v, *status, fetched))
+        }
+        Response::FetchSnapshot(status, chunk) => {
+            ctx.net.respond(ctx.out, token, &w.fetch_snapshot_response(v, *status, chunk));
         }
         Response::DescribeQuorum(error, described) => {
             ctx.net.respond(ctx.out, token, &w.describe_quorum_response(v, *error, described.as_ref()));
@@ -42,13 +48,13 @@ pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response,
                 m::RemoveRaftVoterResponse { error_code: error.0, error_message, ..Default::default() };
             ctx.net.respond(ctx.out, token, &response);
         }
-        Response::UpdateVoter(at) => ctx.net.respond(ctx.out, token, &w.update_voter_response(*at)),
+        Response::UpdateVoter(status) => ctx.net.respond(ctx.out, token, &w.update_voter_response(*status)),
         Response::Versions(_) => panic!("the Raft client never responds to ApiVersions"),
     }
 }
 
 /// Sends a response that has only a top-level error.
-fn reply_refused(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
+fn reply_rejected(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
     let error_code = error.0;
     match token.key {
         ApiKey::Vote => {
@@ -80,32 +86,36 @@ pub(super) fn send(
     peer: i32,
     call: RaftCall,
     request: &Request,
-    w: &Writing<'_>,
+    w: &MessageWriter<'_>,
     timeout: Nanos,
 ) {
     let (now, to, owner) = (ctx.now, Peer::Controller(peer), Call::Raft(call));
     match request {
-        Request::Vote(it) => ctx.net.call(now, ctx.out, to, &w.vote(it), 2, timeout, owner),
-        Request::BeginQuorumEpoch(it) => {
-            ctx.net.call(now, ctx.out, to, &w.begin_quorum_epoch(it), 1, timeout, owner);
+        Request::Vote(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.vote(request_body), 2, timeout, owner)
         }
-        Request::EndQuorumEpoch(it) => {
-            ctx.net.call(now, ctx.out, to, &w.end_quorum_epoch(it), 1, timeout, owner)
+        Request::BeginQuorumEpoch(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.begin_quorum_epoch(request_body), 1, timeout, owner);
         }
-        Request::Fetch(it) => ctx.net.call(now, ctx.out, to, &w.fetch(it), 18, timeout, owner),
-        Request::FetchSnapshot(it) => {
-            ctx.net.call(now, ctx.out, to, &w.fetch_snapshot(it), 1, timeout, owner)
+        Request::EndQuorumEpoch(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.end_quorum_epoch(request_body), 1, timeout, owner)
+        }
+        Request::Fetch(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.fetch(request_body), 18, timeout, owner)
+        }
+        Request::FetchSnapshot(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.fetch_snapshot(request_body), 1, timeout, owner)
         }
         Request::DescribeQuorum => panic!("a replica never sends DescribeQuorum"),
-        Request::AddVoter(it) => {
+        Request::AddVoter(request_body) => {
             let ms = timeout.as_millis().min(i32::MAX as u64) as i32;
-            ctx.net.call(now, ctx.out, to, &w.add_voter(it, ms), 1, timeout, owner);
+            ctx.net.call(now, ctx.out, to, &w.add_voter(request_body, ms), 1, timeout, owner);
         }
-        Request::RemoveVoter(it) => {
-            ctx.net.call(now, ctx.out, to, &w.remove_voter(it), 0, timeout, owner);
+        Request::RemoveVoter(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.remove_voter(request_body), 0, timeout, owner);
         }
-        Request::UpdateVoter(it) => {
-            ctx.net.call(now, ctx.out, to, &w.update_voter(it), 0, timeout, owner);
+        Request::UpdateVoter(request_body) => {
+            ctx.net.call(now, ctx.out, to, &w.update_voter(request_body), 0, timeout, owner);
         }
         // Up to version 3, a node omits features whose minimum level is 0, such as kraft.version.
         Request::ApiVersions => {
@@ -115,7 +125,7 @@ pub(super) fn send(
 }
 
 /// Decodes a response body, or returns `None` if it is malformed. Calls `learn` for each node endpoint in it.
-pub(super) fn decode_answer(
+pub(super) fn decode_response(
     api: Api,
     body: &Rope,
     version: i16,
@@ -129,50 +139,65 @@ pub(super) fn decode_answer(
     }
     Some(match api {
         Api::Vote => {
-            let it: m::VoteResponse<'_> = decode(body, version)?;
-            it.node_endpoints.iter().for_each(|at| learn(at.node_id, &at.host, at.port));
-            rpc::read_vote_response(&it)
+            let response: m::VoteResponse<'_> = decode(body, version)?;
+            response
+                .node_endpoints
+                .iter()
+                .for_each(|endpoint| learn(endpoint.node_id, &endpoint.host, endpoint.port));
+            rpc::read_vote_response(&response)
         }
         Api::BeginQuorumEpoch => {
-            let it: m::BeginQuorumEpochResponse<'_> = decode(body, version)?;
-            it.node_endpoints.iter().for_each(|at| learn(at.node_id, &at.host, at.port));
-            rpc::read_begin_quorum_epoch_response(&it)
+            let response: m::BeginQuorumEpochResponse<'_> = decode(body, version)?;
+            response
+                .node_endpoints
+                .iter()
+                .for_each(|endpoint| learn(endpoint.node_id, &endpoint.host, endpoint.port));
+            rpc::read_begin_quorum_epoch_response(&response)
         }
         Api::EndQuorumEpoch => {
-            let it: m::EndQuorumEpochResponse<'_> = decode(body, version)?;
-            it.node_endpoints.iter().for_each(|at| learn(at.node_id, &at.host, at.port));
-            rpc::read_end_quorum_epoch_response(&it)
+            let response: m::EndQuorumEpochResponse<'_> = decode(body, version)?;
+            response
+                .node_endpoints
+                .iter()
+                .for_each(|endpoint| learn(endpoint.node_id, &endpoint.host, endpoint.port));
+            rpc::read_end_quorum_epoch_response(&response)
         }
         Api::Fetch => {
-            let it: m::FetchResponse<'_> = decode(body, version)?;
+            let response: m::FetchResponse<'_> = decode(body, version)?;
             let port = |port: i32| u16::try_from(port).unwrap_or(0);
-            it.node_endpoints.iter().for_each(|at| learn(at.node_id, &at.host, port(at.port)));
-            rpc::read_fetch_response(it)
+            response
+                .node_endpoints
+                .iter()
+                .for_each(|endpoint| learn(endpoint.node_id, &endpoint.host, port(endpoint.port)));
+            rpc::read_fetch_response(response)
         }
         Api::FetchSnapshot => {
-            let it: m::FetchSnapshotResponse<'_> = decode(body, version)?;
-            it.node_endpoints.iter().for_each(|at| learn(at.node_id, &at.host, at.port));
-            rpc::read_fetch_snapshot_response(it)
+            let response: m::FetchSnapshotResponse<'_> = decode(body, version)?;
+            response
+                .node_endpoints
+                .iter()
+                .for_each(|endpoint| learn(endpoint.node_id, &endpoint.host, endpoint.port));
+            rpc::read_fetch_snapshot_response(response)
         }
         Api::ApiVersions => {
-            let it: m::ApiVersionsResponse<'_> = decode(body, version)?;
-            read_api_versions_response(&it)
+            let response: m::ApiVersionsResponse<'_> = decode(body, version)?;
+            read_api_versions_response(&response)
         }
         Api::AddVoter => {
-            let it: m::AddRaftVoterResponse<'_> = decode(body, version)?;
-            Response::AddVoter(ErrorCode(it.error_code), None)
+            let response: m::AddRaftVoterResponse<'_> = decode(body, version)?;
+            Response::AddVoter(ErrorCode(response.error_code), None)
         }
         Api::RemoveVoter => {
-            let it: m::RemoveRaftVoterResponse<'_> = decode(body, version)?;
-            Response::RemoveVoter(ErrorCode(it.error_code), None)
+            let response: m::RemoveRaftVoterResponse<'_> = decode(body, version)?;
+            Response::RemoveVoter(ErrorCode(response.error_code), None)
         }
         Api::UpdateVoter => {
-            let it: m::UpdateRaftVoterResponse<'_> = decode(body, version)?;
-            let at = &it.current_leader;
-            if !at.host.is_empty() {
-                learn(at.leader_id, &at.host, u16::try_from(at.port).unwrap_or(0));
+            let response: m::UpdateRaftVoterResponse<'_> = decode(body, version)?;
+            let endpoint = &response.current_leader;
+            if !endpoint.host.is_empty() {
+                learn(endpoint.leader_id, &endpoint.host, u16::try_from(endpoint.port).unwrap_or(0));
             }
-            read_update_voter_response(&it)
+            read_update_voter_response(&response)
         }
     })
 }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use wire::Uuid;
 use wire::batch::ControlRecord;
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 
 use super::records::voter_set;
 
@@ -123,7 +123,7 @@ impl VoterSet {
     }
 
     /// Returns true if this replica is a voter whose entry differs from the given key, listeners or versions.
-    pub fn knows_otherwise(
+    pub fn is_entry_outdated(
         &self,
         key: ReplicaKey,
         listeners: &[(Arc<str>, Endpoint)],
@@ -150,20 +150,20 @@ impl VoterSet {
 /// Voter sets and kraft.version by the offset at which they took effect.
 #[derive(Clone, Debug)]
 pub struct VoterHistory {
-    fixed: VoterSet,
+    static_voters: VoterSet,
     sets: Vec<(i64, VoterSet)>,
     versions: Vec<(i64, i16)>,
 }
 
 impl VoterHistory {
     /// Creates a history that starts with the configured voters at kraft.version 0.
-    pub fn new(fixed: VoterSet) -> VoterHistory {
-        VoterHistory { fixed, sets: Vec::new(), versions: Vec::new() }
+    pub fn new(static_voters: VoterSet) -> VoterHistory {
+        VoterHistory { static_voters, sets: Vec::new(), versions: Vec::new() }
     }
 
     /// The set in effect at the log end.
     pub fn last(&self) -> &VoterSet {
-        self.sets.last().map_or(&self.fixed, |(_, set)| set)
+        self.sets.last().map_or(&self.static_voters, |(_, set)| set)
     }
 
     /// Returns the offset of the current set's record: -1 in a bootstrap snapshot, `None` for configured
@@ -200,7 +200,7 @@ impl VoterHistory {
     }
 
     /// Applies the control record at `offset` if it sets the voters or kraft.version.
-    pub(super) fn learn(&mut self, offset: i64, record: &ControlRecord) {
+    pub(super) fn apply_control_record(&mut self, offset: i64, record: &ControlRecord) {
         match record {
             ControlRecord::KRaftVersion(it) => self.add_version(offset, it.kraft_version),
             ControlRecord::KRaftVoters(it) => self.add_set(offset, voter_set(it)),
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_without_directory_means_any_directory() {
+    fn key_without_directory_matches_any_directory() {
         let voter = set(&[3, 1, 2]);
         assert_eq!(voter.ids().collect::<Vec<_>>(), [1, 2, 3]);
         assert!(voter.is_voter(ReplicaKey::new(2, Uuid([7; 16]))));
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn truncation_brings_an_older_set_back() {
+    fn truncation_restores_an_older_set() {
         let mut history = VoterHistory::new(set(&[1]));
         assert_eq!((history.last().len(), history.kraft_version(), history.last_offset()), (1, 0, None));
         history.add_version(-1, 1);

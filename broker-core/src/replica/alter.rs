@@ -5,10 +5,10 @@
 //! Kafka's `AlterPartitionManager` and `Partition.submitAlterPartition`.
 
 use alloc::vec::Vec;
-use wire::drive::{Instant, Nanos};
 use wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use wire::messages::alter_partition_response::PartitionData as Decision;
 use wire::messages::{AlterPartitionRequest, AlterPartitionResponse};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Message, Reader, Uuid};
 
@@ -35,10 +35,10 @@ pub enum AlterPartitionCall {
 
 /// A proposal in the in-flight request.
 #[derive(Clone, Copy, Debug)]
-struct Sent {
+struct SentProposal {
     topic_id: Uuid,
     index: i32,
-    at: PartitionIx,
+    ix: PartitionIx,
     proposal: u64,
 }
 
@@ -46,7 +46,7 @@ struct Sent {
 #[derive(Clone, Debug, Default)]
 pub(super) struct AlterPartitions {
     unsent: SortedMap<PartitionIx, u64>,
-    in_flight: Option<Vec<Sent>>,
+    in_flight: Option<Vec<SentProposal>>,
     pub retry_at: Option<Instant>,
 }
 
@@ -57,16 +57,16 @@ impl ReplicaManager {
     pub(super) fn maybe_expand_isr(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, id: i32) {
         let partition = self.table.get(ix);
         let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { return };
-        let leading = partition.leading.as_ref().expect("only a leader has a leader view");
-        let Some(follower) = leading.follower(id) else { return };
-        if view.may_join(follower, partition.log().high_watermark(), leading.epoch_start_offset) {
+        let leader_state = partition.leader_state.as_ref().expect("only a leader has a leader view");
+        let Some(follower) = leader_state.follower(id) else { return };
+        if view.may_join(follower, partition.log().high_watermark(), leader_state.epoch_start_offset) {
             self.propose_isr(ctx, ix, PendingIsr::Expand(id));
         }
     }
 
     /// Proposes removing lagging followers from their ISRs. Runs every half of `replica.lag.time.max.ms`.
     pub(super) fn shrink_isrs(&mut self, ctx: &mut Ctx<'_>) {
-        for ix in self.table.all() {
+        for ix in self.table.indexes() {
             let partition = self.table.get(ix);
             let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else { continue };
             let leaving = view.out_of_sync(self.node_id, ctx.now.mono);
@@ -105,11 +105,11 @@ impl ReplicaManager {
         let mut sent = Vec::new();
         for (ix, proposal) in core::mem::take(&mut self.alter.unsent) {
             let Some(partition) = self.table.try_get(ix) else { continue };
-            let Some(leading) = &partition.leading else { continue };
-            if leading.proposal != proposal || leading.isr.pending.is_none() {
+            let Some(leader_state) = &partition.leader_state else { continue };
+            if leader_state.proposal != proposal || leader_state.isr.pending.is_none() {
                 continue;
             }
-            sent.push(Sent { topic_id: partition.topic_id, index: partition.index, at: ix, proposal });
+            sent.push(SentProposal { topic_id: partition.topic_id, index: partition.index, ix, proposal });
             let with_epoch = |id: i32| BrokerState {
                 broker_id: id,
                 // The broker epoch of a member that has not fetched from this leader yet is unknown. If that
@@ -117,13 +117,13 @@ impl ReplicaManager {
                 // partition epoch.
                 broker_epoch: match id == self.node_id {
                     true => self.broker_epoch,
-                    false => leading.follower(id).and_then(|f| f.broker_epoch).unwrap_or(-1),
+                    false => leader_state.follower(id).and_then(|f| f.broker_epoch).unwrap_or(-1),
                 },
             };
             let data = PartitionData {
                 partition_index: partition.index,
                 leader_epoch: partition.leader_epoch,
-                new_isr_with_epochs: leading.isr.proposed().into_iter().map(with_epoch).collect(),
+                new_isr_with_epochs: leader_state.isr.proposed().into_iter().map(with_epoch).collect(),
                 // An uncleanly elected leader needs no further recovery, and reports that with its first
                 // change.
                 leader_recovery_state: 0,
@@ -155,16 +155,21 @@ impl ReplicaManager {
         outcome: CallOutcome,
     ) {
         match call {
-            AlterPartitionCall::AlterPartition => self.alter_partition_answered(ctx, image, outcome),
-            AlterPartitionCall::AssignReplicasToDirs => self.assignments_answered(ctx, outcome),
+            AlterPartitionCall::AlterPartition => self.on_alter_partition_response(ctx, image, outcome),
+            AlterPartitionCall::AssignReplicasToDirs => self.on_assignments_response(ctx, outcome),
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
-    fn alter_partition_answered(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, outcome: CallOutcome) {
+    fn on_alter_partition_response(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        outcome: CallOutcome,
+    ) {
         let sent = self.alter.in_flight.take().expect("an outcome implies a request in flight");
         let response = match &outcome {
-            CallOutcome::Answered { body, version } => {
+            CallOutcome::Response { body, version } => {
                 let bytes = body.clone();
                 decode(&bytes, *version)
             }
@@ -177,30 +182,38 @@ impl ReplicaManager {
                         .flat_map(|t| &t.partitions)
                         .find(|p| p.partition_index == sent.index);
                     match decision {
-                        Some(decision) => self.decided(ctx, image, sent, decision),
-                        None => self.propose_again(sent),
+                        Some(decision) => self.on_proposal_result(ctx, image, sent, decision),
+                        None => self.retry_proposal(sent),
                     }
                 }
             }
             None => {
                 self.alter.retry_at = Some(ctx.now.mono + RETRY_BACKOFF);
-                sent.into_iter().for_each(|sent| self.propose_again(sent));
+                sent.into_iter().for_each(|sent| self.retry_proposal(sent));
             }
         }
     }
 
-    fn propose_again(&mut self, sent: Sent) {
-        self.alter.unsent.entry(sent.at).or_insert(sent.proposal);
+    fn retry_proposal(&mut self, sent: SentProposal) {
+        self.alter.unsent.entry(sent.ix).or_insert(sent.proposal);
     }
 
     /// Applies the controller's response for one proposal.
-    fn decided(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, sent: Sent, decision: &Decision) {
-        let Some(partition) = self.table.try_get_mut(sent.at) else { return };
+    fn on_proposal_result(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        sent: SentProposal,
+        decision: &Decision,
+    ) {
+        let Some(partition) = self.table.try_get_mut(sent.ix) else { return };
         let same = partition.topic_id == sent.topic_id && partition.index == sent.index;
-        let Some(leading) = partition.leading.as_mut().filter(|l| same && l.proposal == sent.proposal) else {
+        let Some(leader_state) =
+            partition.leader_state.as_mut().filter(|l| same && l.proposal == sent.proposal)
+        else {
             return;
         };
-        if leading.isr.pending.is_none() {
+        if leader_state.isr.pending.is_none() {
             // A metadata update has already resolved the proposal.
             return;
         }
@@ -211,12 +224,14 @@ impl ReplicaManager {
                 {
                     return;
                 }
-                let before = core::mem::replace(&mut leading.isr, IsrState::committed(&decision.isr));
+                let before = core::mem::replace(&mut leader_state.isr, IsrState::committed(&decision.isr));
                 partition.partition_epoch = decision.partition_epoch;
-                self.isr_committed(ctx, image, sent.at, &before.committed);
+                self.on_isr_committed(ctx, image, sent.ix, &before.committed);
             }
             // The epochs were current and the controller changed nothing, so the committed ISR still applies.
-            ErrorCode::OPERATION_NOT_ATTEMPTED | ErrorCode::INELIGIBLE_REPLICA => leading.isr.pending = None,
+            ErrorCode::OPERATION_NOT_ATTEMPTED | ErrorCode::INELIGIBLE_REPLICA => {
+                leader_state.isr.pending = None
+            }
             // The controller has newer state, which a metadata update will deliver. Until then, assume that
             // the proposal may have been applied.
             ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
@@ -225,13 +240,13 @@ impl ReplicaManager {
             | ErrorCode::INVALID_UPDATE_VERSION
             | ErrorCode::INVALID_REQUEST
             | ErrorCode::NEW_LEADER_ELECTED => {}
-            _ => self.propose_again(sent),
+            _ => self.retry_proposal(sent),
         }
     }
 
     /// Handles a newly committed ISR: the high watermark may advance, and fetches of followers outside of the
     /// ISR are evaluated again.
-    pub(super) fn isr_committed(
+    pub(super) fn on_isr_committed(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
@@ -239,7 +254,7 @@ impl ReplicaManager {
         before: &[i32],
     ) {
         let partition = self.table.get(ix);
-        let after = &partition.leading.as_ref().expect("only a leader's ISR is committed").isr.committed;
+        let after = &partition.leader_state.as_ref().expect("only a leader's ISR is committed").isr.committed;
         let sorted = |ids: &[i32]| {
             let mut ids = BrokerIds::from_slice(ids);
             ids.sort_unstable();
@@ -265,7 +280,8 @@ fn decode(body: &wire::Rope, version: i16) -> Option<AlterPartitionResponse> {
         return None;
     }
     // The active controller has changed, so resend all proposals.
-    let moved = response.topics.iter().flat_map(|t| &t.partitions);
-    let moved = moved.into_iter().any(|p| ErrorCode(p.error_code) == ErrorCode::NOT_CONTROLLER);
-    (!moved).then_some(response)
+    let not_controller = response.topics.iter().flat_map(|t| &t.partitions);
+    let not_controller =
+        not_controller.into_iter().any(|p| ErrorCode(p.error_code) == ErrorCode::NOT_CONTROLLER);
+    (!not_controller).then_some(response)
 }

@@ -9,38 +9,41 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::{ErrorCode, Rope};
 
 use super::ReplicaManager;
 use super::partition::{PartitionIx, ProduceWaiter};
-use super::purgatory::Waiting;
+use super::purgatory::DelayedOp;
 use super::session::{TopicKey, TopicRef};
 use crate::ctx::Ctx;
 use crate::event::Event;
-use crate::log::{AppendError, AppendInfo, AppendTerms, RecordError};
+use crate::log::{AppendError, AppendInfo, LeaderAppendParams, RecordError};
 use crate::metadata::MetadataImage;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
 /// One partition of a produce request.
 #[derive(Clone, Copy)]
-pub(super) struct Incoming<'a> {
+pub(super) struct ProducePartition<'a> {
     pub topic: TopicRef<'a>,
     pub index: i32,
     pub records: Option<&'a Rope>,
 }
 
 /// Owned copies of a request's partitions, kept while the request waits.
-pub(super) type Kept = Vec<(TopicKey, i32, Option<Rope>)>;
+pub(super) type OwnedPartitions = Vec<(TopicKey, i32, Option<Rope>)>;
 
-pub(super) fn keep(image: &MetadataImage, incoming: &[Incoming<'_>]) -> Kept {
-    incoming.iter().map(|i| (key_of(image, i.topic), i.index, i.records.cloned())).collect()
+pub(super) fn to_owned_partitions(
+    image: &MetadataImage,
+    partitions: &[ProducePartition<'_>],
+) -> OwnedPartitions {
+    partitions.iter().map(|i| (topic_key(image, i.topic), i.index, i.records.cloned())).collect()
 }
 
-pub(super) fn kept(parts: &Kept) -> SmallVec<[Incoming<'_>; 4]> {
+pub(super) fn borrow_partitions(parts: &OwnedPartitions) -> SmallVec<[ProducePartition<'_>; 4]> {
     (parts.iter())
-        .map(|(topic, index, records)| Incoming {
+        .map(|(topic, index, records)| ProducePartition {
             topic: topic.as_ref(),
             index: *index,
             records: records.as_ref(),
@@ -50,16 +53,16 @@ pub(super) fn kept(parts: &Kept) -> SmallVec<[Incoming<'_>; 4]> {
 
 /// Parameters shared by all partitions of a request.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Terms {
+pub(super) struct AppendParams {
     pub token: RequestToken,
     pub acks: i16,
     pub deadline: Instant,
-    pub answer: Answer,
+    pub response_kind: ResponseKind,
 }
 
 /// Type of response that an append request gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum ResponseKind {
     Produce,
     /// WriteTxnMarkers.
     Markers,
@@ -67,7 +70,7 @@ pub(super) enum Answer {
 
 /// Result of the append to one partition.
 #[derive(Clone, Debug)]
-pub(super) struct PartitionAnswer {
+pub(super) struct PartitionResult {
     pub topic: TopicKey,
     pub index: i32,
     pub error: ErrorCode,
@@ -79,14 +82,14 @@ pub(super) struct PartitionAnswer {
     pub record_errors: Vec<RecordError>,
     pub message: Option<String>,
     /// The partition, if the append succeeded.
-    pub at: Option<PartitionIx>,
+    pub partition_ix: Option<PartitionIx>,
     pub required_offset: i64,
     pub pending: bool,
 }
 
-impl PartitionAnswer {
-    pub(super) fn refused(topic: TopicKey, index: i32, error: ErrorCode) -> PartitionAnswer {
-        PartitionAnswer {
+impl PartitionResult {
+    pub(super) fn new(topic: TopicKey, index: i32, error: ErrorCode) -> PartitionResult {
+        PartitionResult {
             topic,
             index,
             error,
@@ -96,50 +99,50 @@ impl PartitionAnswer {
             log_start_offset: -1,
             record_errors: Vec::new(),
             message: None,
-            at: None,
+            partition_ix: None,
             required_offset: -1,
             pending: false,
         }
     }
 }
 
-pub(super) type PartitionAnswers = Vec<PartitionAnswer>;
+pub(super) type PartitionResults = Vec<PartitionResult>;
 
 /// An acks=all request that waits for the high watermark.
 #[derive(Clone, Debug)]
 pub(super) struct DelayedProduce {
-    terms: Terms,
-    parts: PartitionAnswers,
+    params: AppendParams,
+    parts: PartitionResults,
     pending: u32,
 }
 
 /// A completed append whose effects on other requests are deferred until after this request's response.
 #[derive(Clone, Copy)]
-pub(super) struct Touched {
-    pub at: PartitionIx,
+pub(super) struct AppendEffect {
+    pub partition_ix: PartitionIx,
     pub high_watermark_moved: bool,
 }
 
 impl ReplicaManager {
     /// Responds to a request or delays it, then completes other requests that its appends unblocked.
-    pub(super) fn appended_all(
+    pub(super) fn complete_appends(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: Terms,
-        parts: PartitionAnswers,
-        touched: SmallVec<[Touched; 4]>,
+        params: AppendParams,
+        parts: PartitionResults,
+        effects: SmallVec<[AppendEffect; 4]>,
     ) {
         let appended = parts.iter().any(|p| p.error.is_none());
-        let flushing = || touched.iter().any(|t| self.table.get(t.at).flush_barrier.is_some());
-        if appended && (terms.acks == -1 || flushing()) {
-            self.await_commit(ctx, image, terms, parts);
+        let flushing = || effects.iter().any(|t| self.table.get(t.partition_ix).flush_barrier.is_some());
+        if appended && (params.acks == -1 || flushing()) {
+            self.await_commit(ctx, image, params, parts);
         } else {
-            self.answer(ctx, image, &terms, parts);
+            self.send_append_response(ctx, image, &params, parts);
         }
-        for effect in &touched {
+        for effect in &effects {
             if effect.high_watermark_moved {
-                self.complete_produces(ctx, image, effect.at);
+                self.complete_produces(ctx, image, effect.partition_ix);
             }
         }
         self.complete_ready(ctx, image);
@@ -147,15 +150,15 @@ impl ReplicaManager {
 
     /// Appends to a local partition if this broker is its leader and the ISR is large enough for `acks`.
     #[allow(clippy::too_many_arguments, reason = "per-partition state of a request")]
-    pub(super) fn append_to(
+    pub(super) fn append_to_leader(
         &mut self,
         ctx: &mut Ctx<'_>,
         acks: i16,
         ix: PartitionIx,
         records: &Rope,
-        terms_of_log: impl FnOnce(i32) -> AppendTerms,
-        part: &mut PartitionAnswer,
-        touched: &mut SmallVec<[Touched; 4]>,
+        log_params: impl FnOnce(i32) -> LeaderAppendParams,
+        part: &mut PartitionResult,
+        effects: &mut SmallVec<[AppendEffect; 4]>,
     ) -> Result<(), ErrorCode> {
         let partition = self.table.get(ix);
         if partition.log.is_none() {
@@ -167,32 +170,32 @@ impl ReplicaManager {
             part.log_start_offset = partition.log().log_start_offset();
             return Err(ErrorCode::NOT_ENOUGH_REPLICAS);
         }
-        let terms_of_log = terms_of_log(partition.leader_epoch);
+        let log_params = log_params(partition.leader_epoch);
         let log = self.table.get_mut(ix).log_mut();
-        match log.append_on_terms(ctx.now, ctx.disk, ctx.codecs, records, &terms_of_log) {
+        match log.append_as_leader_with(ctx.now, ctx.disk, ctx.codecs, records, &log_params) {
             Ok(mut info) => {
                 // A duplicate appends nothing, but still waits for the original to be committed.
                 if info.bytes > 0 {
-                    self.appended(ctx, ix, &mut info, touched);
+                    self.on_leader_append(ctx, ix, &mut info, effects);
                 }
                 part.base_offset = info.base_offset;
                 part.log_append_time = info.log_append_time;
                 part.log_start_offset = info.log_start_offset;
                 part.required_offset = info.last_offset + 1;
-                part.at = Some(ix);
+                part.partition_ix = Some(ix);
                 Ok(())
             }
-            Err(error) => Err(self.append_refused(ctx, ix, error, part)),
+            Err(error) => Err(self.on_append_error(ctx, ix, error, part)),
         }
     }
 
     /// Handles an append on the leader: notifies waiting fetches and tries to advance the high watermark.
-    fn appended(
+    fn on_leader_append(
         &mut self,
         ctx: &mut Ctx<'_>,
         ix: PartitionIx,
         info: &mut AppendInfo,
-        touched: &mut SmallVec<[Touched; 4]>,
+        effects: &mut SmallVec<[AppendEffect; 4]>,
     ) {
         let partition = self.table.get(ix);
         ctx.out.event(|| Event::RecordsAppended {
@@ -207,17 +210,17 @@ impl ReplicaManager {
         self.after_log_change(ix);
         let high_watermark_moved = self.move_high_watermark(ctx, ix);
         self.table.get(ix).check_invariants(self.node_id);
-        touched.push(Touched { at: ix, high_watermark_moved });
+        effects.push(AppendEffect { partition_ix: ix, high_watermark_moved });
     }
 
     #[cold]
     #[inline(never)]
-    fn append_refused(
+    fn on_append_error(
         &mut self,
         ctx: &mut Ctx<'_>,
         ix: PartitionIx,
         error: AppendError,
-        part: &mut PartitionAnswer,
+        part: &mut PartitionResult,
     ) -> ErrorCode {
         let log_start = self.table.get(ix).log().log_start_offset();
         match error {
@@ -247,7 +250,7 @@ impl ReplicaManager {
             AppendError::UnexpectedOffset { .. } => ErrorCode::UNKNOWN_SERVER_ERROR,
             AppendError::Disk(error) => {
                 let dir = self.table.get(ix).dir;
-                self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
+                self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
                 ErrorCode::KAFKA_STORAGE_ERROR
             }
         }
@@ -260,47 +263,48 @@ impl ReplicaManager {
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: Terms,
-        mut parts: PartitionAnswers,
+        params: AppendParams,
+        mut parts: PartitionResults,
     ) {
         let mut pending = 0;
         for part in &mut parts {
-            let (Some(ix), true) = (part.at, part.error.is_none()) else { continue };
-            part.pending = if terms.acks == -1 {
-                !self.committed(ix, part) && !ctx.config.mutants.has(Mutant::AckBeforeReplication)
+            let (Some(ix), true) = (part.partition_ix, part.error.is_none()) else { continue };
+            part.pending = if params.acks == -1 {
+                !self.check_committed(ix, part) && !ctx.config.mutants.has(Mutant::AckBeforeReplication)
             } else {
                 self.table.get(ix).flush_barrier.is_some_and(|barrier| barrier >= part.required_offset)
             };
             pending += u32::from(part.pending);
         }
         if pending == 0 {
-            return self.answer(ctx, image, &terms, parts);
+            return self.send_append_response(ctx, image, &params, parts);
         }
         // Kafka flushes synchronously while handling the request, so only the wait for replication can time
         // out.
-        let terms = if terms.acks == -1 { terms } else { Terms { deadline: Instant(u64::MAX), ..terms } };
-        let op = self.purgatory.produces.insert(DelayedProduce { terms, parts, pending });
-        self.purgatory.timeouts.insert((terms.deadline, Waiting::Produce(op)));
+        let params =
+            if params.acks == -1 { params } else { AppendParams { deadline: Instant(u64::MAX), ..params } };
+        let op = self.purgatory.produces.insert(DelayedProduce { params, parts, pending });
+        self.purgatory.timeouts.insert((params.deadline, DelayedOp::Produce(op)));
         let delayed = self.purgatory.produces.get_mut(op).expect("the operation was inserted above");
         for part in delayed.parts.iter().filter(|p| p.pending) {
-            let ix = part.at.expect("a pending partition has been appended to");
+            let ix = part.partition_ix.expect("a pending partition has been appended to");
             let partition = self.table.get_mut(ix);
-            let waiters = match terms.acks {
+            let waiters = match params.acks {
                 -1 => &mut partition.produce_waiters,
                 _ => &mut partition.flush_waiters,
             };
             // A duplicate batch waits at its original offset, so waiters for later offsets may already be
             // queued.
-            let behind = |w: &&ProduceWaiter| w.required_offset > part.required_offset;
-            let behind = waiters.iter().rev().take_while(behind).count();
+            let later = |w: &&ProduceWaiter| w.required_offset > part.required_offset;
+            let later = waiters.iter().rev().take_while(later).count();
             let waiter = ProduceWaiter { required_offset: part.required_offset, op };
-            waiters.insert(waiters.len() - behind, waiter);
+            waiters.insert(waiters.len() - later, waiter);
         }
     }
 
     /// Returns true if the wait for an append is over. Sets an error if it was committed with too few in-sync
     /// replicas.
-    fn committed(&self, ix: PartitionIx, part: &mut PartitionAnswer) -> bool {
+    fn check_committed(&self, ix: PartitionIx, part: &mut PartitionResult) -> bool {
         let partition = self.table.get(ix);
         let Some(view) = partition.view(&self.brokers, self.settings.lag_time_max) else {
             // The log directory failed while a later partition of the same request was appended.
@@ -331,7 +335,7 @@ impl ReplicaManager {
             match waiters.front() {
                 Some(first) if first.required_offset <= high_watermark => {
                     let op = waiters.pop_front().expect("the first waiter was checked above").op;
-                    self.part_done(ctx, image, op, ix, error);
+                    self.complete_partition(ctx, image, op, ix, error);
                 }
                 _ => return,
             }
@@ -341,7 +345,7 @@ impl ReplicaManager {
     /// Acknowledges requests that were waiting only for a flush.
     pub(super) fn complete_flushed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx) {
         for waiter in core::mem::take(&mut self.table.get_mut(ix).flush_waiters) {
-            self.part_done(ctx, image, waiter.op, ix, ErrorCode::NONE);
+            self.complete_partition(ctx, image, waiter.op, ix, ErrorCode::NONE);
         }
     }
 
@@ -357,12 +361,12 @@ impl ReplicaManager {
         let committing = core::mem::take(&mut partition.produce_waiters);
         let flushing = core::mem::take(&mut partition.flush_waiters);
         for waiter in committing.into_iter().chain(flushing) {
-            self.part_done(ctx, image, waiter.op, ix, error);
+            self.complete_partition(ctx, image, waiter.op, ix, error);
         }
     }
 
     /// Completes one pending partition of a request. A request may list the same partition twice.
-    fn part_done(
+    fn complete_partition(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
@@ -370,41 +374,56 @@ impl ReplicaManager {
         ix: PartitionIx,
         error: ErrorCode,
     ) {
-        let delayed = self.purgatory.produces.get_mut(op).expect("a waiter is removed together with its delayed produce");
-        let part = delayed.parts.iter_mut().find(|p| p.pending && p.at == Some(ix));
+        let delayed = self
+            .purgatory
+            .produces
+            .get_mut(op)
+            .expect("a waiter is removed together with its delayed produce");
+        let part = delayed.parts.iter_mut().find(|p| p.pending && p.partition_ix == Some(ix));
         let part = part.expect("every waiter has a pending partition in its request");
         part.pending = false;
         part.error = error;
         delayed.pending -= 1;
         if delayed.pending == 0 {
-            let delayed = self.purgatory.produces.remove(op).expect("the delayed produce was looked up above");
-            let was_there = self.purgatory.timeouts.remove(&(delayed.terms.deadline, Waiting::Produce(op)));
-            assert!(was_there, "a delayed produce must have a registered timeout");
-            self.answer(ctx, image, &delayed.terms, delayed.parts);
+            let delayed =
+                self.purgatory.produces.remove(op).expect("the delayed produce was looked up above");
+            let removed = self.purgatory.timeouts.remove(&(delayed.params.deadline, DelayedOp::Produce(op)));
+            assert!(removed, "a delayed produce must have a registered timeout");
+            self.send_append_response(ctx, image, &delayed.params, delayed.parts);
         }
     }
 
     /// Fails the pending partitions of a request that timed out. Their records may still be committed later.
-    pub(super) fn produce_timed_out(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
-        let mut delayed = self.purgatory.produces.remove(op).expect("a timeout is removed together with its delayed produce");
+    pub(super) fn on_produce_timeout(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
+        let mut delayed = self
+            .purgatory
+            .produces
+            .remove(op)
+            .expect("a timeout is removed together with its delayed produce");
         for part in delayed.parts.iter_mut().filter(|p| p.pending) {
             part.error = ErrorCode::REQUEST_TIMED_OUT;
-            let ix = part.at.expect("a pending partition has been appended to");
+            let ix = part.partition_ix.expect("a pending partition has been appended to");
             self.table.get_mut(ix).produce_waiters.retain(|w| w.op != op);
         }
-        self.answer(ctx, image, &delayed.terms, delayed.parts);
+        self.send_append_response(ctx, image, &delayed.params, delayed.parts);
     }
 
     /// Sends the response with the result of each partition.
-    fn answer(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, terms: &Terms, parts: PartitionAnswers) {
-        match terms.answer {
-            Answer::Produce => self.answer_produce(ctx, image, terms, parts),
-            Answer::Markers => self.answer_markers(ctx, terms, &parts),
+    fn send_append_response(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        image: &MetadataImage,
+        params: &AppendParams,
+        parts: PartitionResults,
+    ) {
+        match params.response_kind {
+            ResponseKind::Produce => self.respond_to_produce(ctx, image, params, parts),
+            ResponseKind::Markers => self.respond_to_markers(ctx, params, &parts),
         }
     }
 }
 
-pub(super) fn key_of(image: &MetadataImage, topic: TopicRef<'_>) -> TopicKey {
+pub(super) fn topic_key(image: &MetadataImage, topic: TopicRef<'_>) -> TopicKey {
     match topic {
         TopicRef::Id(id) => TopicKey::Id(id),
         TopicRef::Name(name) => {

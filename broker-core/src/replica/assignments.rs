@@ -2,9 +2,9 @@
 //! replicas a directory failure affects. Follows Kafka's `AssignmentsManager`.
 
 use alloc::vec::Vec;
-use wire::drive::{Instant, Nanos};
 use wire::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
 use wire::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Message, Reader, Uuid};
 
@@ -19,7 +19,7 @@ const VERSION: i16 = 0;
 /// Maximum number of assignments per request.
 const MAX_ASSIGNMENTS: usize = 2_250;
 /// Delay for batching assignments. Also the initial retry backoff, which doubles up to `MAX_BACKOFF`.
-const DISPATCH: Nanos = Nanos::from_millis(500);
+const DISPATCH_DELAY: Nanos = Nanos::from_millis(500);
 const MAX_BACKOFF: Nanos = Nanos::from_secs(10);
 
 /// Assignments that the controller has not yet confirmed.
@@ -48,7 +48,7 @@ impl ReplicaManager {
         }
         self.assignments.pending.insert(id, actual);
         if self.assignments.in_flight.is_none() && self.assignments.send_at.is_none() {
-            self.assignments.send_at = Some(ctx.now.mono + DISPATCH);
+            self.assignments.send_at = Some(ctx.now.mono + DISPATCH_DELAY);
         }
     }
 
@@ -66,13 +66,15 @@ impl ReplicaManager {
     fn send_pending_assignments(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         self.assignments.send_at = None;
         // Skip replicas that have left this broker in the meantime.
-        let still =
+        let is_local =
             |id: &TopicIdPartition| image.partition(*id).is_some_and(|r| r.replicas.contains(&self.node_id));
-        self.assignments.pending.retain(|id, _| still(id));
+        self.assignments.pending.retain(|id, _| is_local(id));
         if self.assignments.pending.is_empty() {
             return;
         }
-        let Some(controller) = ctx.net.active_controller() else { return self.assignments_failed(ctx) };
+        let Some(controller) = ctx.net.active_controller() else {
+            return self.schedule_assignments_retry(ctx);
+        };
         let sent: Vec<(TopicIdPartition, Uuid)> =
             self.assignments.pending.iter().take(MAX_ASSIGNMENTS).map(|(id, dir)| (*id, *dir)).collect();
         let mut request = AssignReplicasToDirsRequest {
@@ -81,14 +83,14 @@ impl ReplicaManager {
             ..AssignReplicasToDirsRequest::default()
         };
         for (id, dir) in &sent {
-            let at = match request.directories.iter().position(|d| d.id == *dir) {
-                Some(at) => at,
+            let index = match request.directories.iter().position(|d| d.id == *dir) {
+                Some(index) => index,
                 None => {
                     request.directories.push(DirectoryData { id: *dir, topics: Vec::new() });
                     request.directories.len() - 1
                 }
             };
-            let topics = &mut request.directories[at].topics;
+            let topics = &mut request.directories[index].topics;
             if topics.last().is_none_or(|t| t.topic_id != id.topic_id) {
                 topics.push(TopicData { topic_id: id.topic_id, partitions: Vec::new() });
             }
@@ -101,23 +103,23 @@ impl ReplicaManager {
         ctx.net.call(ctx.now, ctx.out, controller, &request, VERSION, timeout, call);
     }
 
-    fn assignments_failed(&mut self, ctx: &Ctx<'_>) {
-        let backoff = DISPATCH.0 << self.assignments.failures.min(5);
+    fn schedule_assignments_retry(&mut self, ctx: &Ctx<'_>) {
+        let backoff = DISPATCH_DELAY.0 << self.assignments.failures.min(5);
         self.assignments.failures += 1;
         self.assignments.send_at = Some(ctx.now.mono + Nanos(backoff.min(MAX_BACKOFF.0)));
     }
 
     /// Handles the outcome of an AssignReplicasToDirs request.
-    pub(super) fn assignments_answered(&mut self, ctx: &mut Ctx<'_>, outcome: CallOutcome) {
+    pub(super) fn on_assignments_response(&mut self, ctx: &mut Ctx<'_>, outcome: CallOutcome) {
         let sent = self.assignments.in_flight.take().expect("an outcome implies a request in flight");
-        let Some(response) = decode(outcome) else { return self.assignments_failed(ctx) };
+        let Some(response) = decode(outcome) else { return self.schedule_assignments_retry(ctx) };
         self.assignments.failures = 0;
         for (id, dir) in sent {
-            let answer = (response.directories.iter().filter(|d| d.id == dir))
+            let result = (response.directories.iter().filter(|d| d.id == dir))
                 .flat_map(|d| d.topics.iter().filter(|t| t.topic_id == id.topic_id))
                 .flat_map(|t| t.partitions.iter().filter(|p| p.partition_index == id.partition))
                 .next();
-            let done = answer.is_some_and(|p| {
+            let done = result.is_some_and(|p| {
                 // Do not retry a replica that the controller does not know.
                 matches!(
                     ErrorCode(p.error_code),
@@ -132,13 +134,13 @@ impl ReplicaManager {
             }
         }
         if !self.assignments.pending.is_empty() {
-            self.assignments.send_at = Some(ctx.now.mono + DISPATCH);
+            self.assignments.send_at = Some(ctx.now.mono + DISPATCH_DELAY);
         }
     }
 }
 
 fn decode(outcome: CallOutcome) -> Option<AssignReplicasToDirsResponse> {
-    let CallOutcome::Answered { body, version } = outcome else { return None };
+    let CallOutcome::Response { body, version } = outcome else { return None };
     let mut reader = Reader::new(&body);
     let response = AssignReplicasToDirsResponse::decode(&mut reader, version).ok()?;
     (response.error_code == 0).then_some(response)

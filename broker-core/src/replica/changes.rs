@@ -5,11 +5,11 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::ErrorCode;
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::sorted::Cursor;
 
 use super::ReplicaManager;
-use super::isr::BrokerStanding;
+use super::isr::BrokerStatus;
 use super::partition::{Partition, PartitionIx};
 use super::session::TopicRef;
 use crate::config::Dynamic;
@@ -21,10 +21,10 @@ use crate::metadata::{
 
 /// Maximum number of logs created per call. Each takes several file operations, and a broker with a late
 /// heartbeat is fenced.
-const NEW_AT_ONCE: usize = 100;
+const MAX_NEW_LOGS_PER_CALL: usize = 100;
 
 /// A partition with a replica on this broker.
-struct Local<'i> {
+struct LocalPartition<'i> {
     topic: &'i Arc<TopicImage>,
     index: i32,
     registration: &'i PartitionRegistration,
@@ -39,64 +39,64 @@ impl ReplicaManager {
         }
         self.last_settings = None;
         if delta.everything || !delta.brokers.is_empty() {
-            self.brokers_changed(image);
+            self.update_brokers(image);
         }
-        self.replicas_changed(ctx, image, delta);
+        self.apply_partition_changes(ctx, image, delta);
         if delta.everything || delta.configs.iter().any(|c| c.resource_type != ResourceType::Group) {
-            self.configs_changed(ctx, image, delta);
+            self.apply_config_changes(ctx, image, delta);
         }
         if delta.everything || !delta.brokers.is_empty() {
-            self.brokers_settled(ctx, image);
+            self.recheck_low_watermarks(ctx, image);
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
-    fn replicas_changed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, delta: &ImageDelta) {
-        let (gone, mut leading, mut following) = self.local_changes(image, delta);
-        for ix in gone {
+    fn apply_partition_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, delta: &ImageDelta) {
+        let (removed, mut leading, mut following) = self.local_changes(image, delta);
+        for ix in removed {
             self.delete_replica(ctx, image, ix);
         }
-        self.put_off(ctx.now.mono, [&mut leading, &mut following]);
+        self.defer_excess_changes(ctx.now.mono, [&mut leading, &mut following]);
         for local in &leading {
-            self.lead(ctx, image, local);
+            self.become_leader(ctx, image, local);
         }
         for local in &following {
-            self.follow(ctx, image, local);
+            self.become_follower(ctx, image, local);
         }
     }
 
     /// Defers changes beyond the limit on new logs to later calls.
-    fn put_off(&mut self, now: Instant, changes: [&mut Vec<Local<'_>>; 2]) {
-        let mut room = NEW_AT_ONCE;
+    fn defer_excess_changes(&mut self, now: Instant, changes: [&mut Vec<LocalPartition<'_>>; 2]) {
+        let mut budget = MAX_NEW_LOGS_PER_CALL;
         for changes in changes {
             changes.retain(|local| {
                 let known = self.table.find(TopicRef::Id(local.topic.id), local.index).is_some()
-                    || self.storage.has_loaded(&local.topic.name, local.index);
-                if known || room > 0 {
-                    room -= usize::from(!known);
+                    || self.storage.has_unclaimed(&local.topic.name, local.index);
+                if known || budget > 0 {
+                    budget -= usize::from(!known);
                     return true;
                 }
-                self.put_off.insert(TopicIdPartition { topic_id: local.topic.id, partition: local.index });
+                self.deferred.insert(TopicIdPartition { topic_id: local.topic.id, partition: local.index });
                 false
             });
         }
-        self.put_off_to = (!self.put_off.is_empty()).then_some(now);
+        self.deferred_at = (!self.deferred.is_empty()).then_some(now);
     }
 
     /// Applies the next deferred changes, using the current metadata.
-    pub(super) fn catch_up_with_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
-        let partitions = (0..NEW_AT_ONCE).map_while(|_| self.put_off.pop_first()).collect();
-        self.replicas_changed(ctx, image, &ImageDelta { partitions, ..ImageDelta::default() });
+    pub(super) fn apply_deferred_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
+        let partitions = (0..MAX_NEW_LOGS_PER_CALL).map_while(|_| self.deferred.pop_first()).collect();
+        self.apply_partition_changes(ctx, image, &ImageDelta { partitions, ..ImageDelta::default() });
     }
 
     /// Records that controlled shutdown is in progress, so replicas outside of the ISR stop fetching.
-    pub fn begin_controlled_shutdown(&mut self) {
+    pub fn start_controlled_shutdown(&mut self) {
         self.in_controlled_shutdown = true;
     }
 
-    fn brokers_changed(&mut self, image: &MetadataImage) {
+    fn update_brokers(&mut self, image: &MetadataImage) {
         self.brokers.0.clear();
-        self.brokers.0.extend(image.brokers.values().map(|b| BrokerStanding {
+        self.brokers.0.extend(image.brokers.values().map(|b| BrokerStatus {
             id: b.id,
             epoch: b.epoch,
             fenced: b.fenced,
@@ -106,7 +106,7 @@ impl ReplicaManager {
 
     /// Re-evaluates waiting DeleteRecords requests, since the low watermark depends on which brokers are
     /// alive.
-    fn brokers_settled(&mut self, ctx: &mut Ctx<'_>, _image: &MetadataImage) {
+    fn recheck_low_watermarks(&mut self, ctx: &mut Ctx<'_>, _image: &MetadataImage) {
         let waiting: Vec<PartitionIx> =
             self.table.iter().filter(|(_, p)| !p.delete_waiters.is_empty()).map(|(ix, _)| ix).collect();
         for ix in waiting {
@@ -118,14 +118,14 @@ impl ReplicaManager {
         &self,
         image: &'i MetadataImage,
         delta: &ImageDelta,
-    ) -> (Vec<PartitionIx>, Vec<Local<'i>>, Vec<Local<'i>>) {
-        let (mut gone, mut leading, mut following) = (Vec::new(), Vec::new(), Vec::new());
+    ) -> (Vec<PartitionIx>, Vec<LocalPartition<'i>>, Vec<LocalPartition<'i>>) {
+        let (mut removed, mut leading, mut following) = (Vec::new(), Vec::new(), Vec::new());
         let mut changed =
             |topic: &'i Arc<TopicImage>, index: i32, registration: &'i PartitionRegistration| {
                 let hosted = self.table.find(TopicRef::Id(topic.id), index);
-                let local = Local { topic, index, registration };
+                let local = LocalPartition { topic, index, registration };
                 if !registration.replicas.contains(&self.node_id) {
-                    gone.extend(hosted);
+                    removed.extend(hosted);
                 } else if registration.leader == self.node_id {
                     leading.push(local);
                 } else {
@@ -141,7 +141,7 @@ impl ReplicaManager {
             let known = |p: &Partition| {
                 image.partition(TopicIdPartition { topic_id: p.topic_id, partition: p.index }).is_some()
             };
-            gone.extend(self.table.iter().filter(|(_, p)| !known(p)).map(|(ix, _)| ix));
+            removed.extend(self.table.iter().filter(|(_, p)| !known(p)).map(|(ix, _)| ix));
         } else {
             for (topic_id, partitions) in delta.partitions.by_topic() {
                 let Some(topic) = image.topics.topic(topic_id) else { continue };
@@ -153,14 +153,18 @@ impl ReplicaManager {
                 }
             }
             for (id, topic) in &delta.topics_deleted {
-                gone.extend(topic.partitions.keys().filter_map(|p| self.table.find(TopicRef::Id(*id), *p)));
+                removed
+                    .extend(topic.partitions.keys().filter_map(|p| self.table.find(TopicRef::Id(*id), *p)));
             }
         }
-        (gone, leading, following)
+        (removed, leading, following)
     }
 
-    fn lead(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, local: &Local<'_>) {
-        let Some(ix) = self.replica(ctx, image, local.topic, local.index, local.registration) else { return };
+    fn become_leader(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, local: &LocalPartition<'_>) {
+        let Some(ix) = self.get_or_create_replica(ctx, image, local.topic, local.index, local.registration)
+        else {
+            return;
+        };
         self.check_assignment(ctx, ix, local.registration);
         self.stop_fetching(ix);
         // A leader has no other copy to compare with, so its gaps stay, as in Kafka.
@@ -168,14 +172,19 @@ impl ReplicaManager {
         // Follower fetches up to now belong to the previous epoch.
         self.notify_changed(ix, false);
         let partition = self.table.get_mut(ix);
-        let Some(made) = partition.make_leader(ctx.now.mono, self.node_id, local.registration, ctx.disk)
+        let Some(transition) =
+            partition.make_leader(ctx.now.mono, self.node_id, local.registration, ctx.disk)
         else {
             return;
         };
         self.after_log_change(ix);
-        if made.new_epoch {
+        if transition.new_epoch {
             let partition = self.table.get(ix);
-            let start_offset = partition.leading.as_ref().expect("the replica was made leader above").epoch_start_offset;
+            let start_offset = partition
+                .leader_state
+                .as_ref()
+                .expect("the replica was made leader above")
+                .epoch_start_offset;
             ctx.out.event(|| Event::BecameLeader {
                 partition: partition.name(),
                 epoch: partition.leader_epoch,
@@ -183,25 +192,28 @@ impl ReplicaManager {
                 high_watermark: partition.log().high_watermark(),
             });
             self.notify_changed(ix, true);
-            self.state_led(ix);
+            self.notify_state_leader(ix);
         }
         // The high watermark may advance, for example if this broker is the only ISR member.
-        let before = made.isr_before.unwrap_or_else(|| local.registration.isr.to_vec());
-        self.isr_committed(ctx, image, ix, &before);
+        let before = transition.isr_before.unwrap_or_else(|| local.registration.isr.to_vec());
+        self.on_isr_committed(ctx, image, ix, &before);
         self.check_low_watermark(ctx, ix);
         self.table.get(ix).check_invariants(self.node_id);
     }
 
-    fn follow(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, local: &Local<'_>) {
-        let Some(ix) = self.replica(ctx, image, local.topic, local.index, local.registration) else { return };
+    fn become_follower(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, local: &LocalPartition<'_>) {
+        let Some(ix) = self.get_or_create_replica(ctx, image, local.topic, local.index, local.registration)
+        else {
+            return;
+        };
         self.check_assignment(ctx, ix, local.registration);
-        let led = self.table.get(ix).is_leader();
+        let was_leader = self.table.get(ix).is_leader();
         let Some(new_epoch) = self.table.get_mut(ix).make_follower(local.registration) else { return };
-        if led || new_epoch {
+        if was_leader || new_epoch {
             self.fail_produces(ctx, image, ix, ErrorCode::NOT_LEADER_OR_FOLLOWER);
             self.fail_deletes(ctx, ix, ErrorCode::NOT_LEADER_OR_FOLLOWER);
-            if led {
-                self.state_lost(ix);
+            if was_leader {
+                self.notify_state_lost(ix);
             }
             let partition = self.table.get(ix);
             ctx.out.event(|| Event::BecameFollower {
@@ -222,7 +234,7 @@ impl ReplicaManager {
                 self.start_fetching(ctx, ix);
             }
         }
-        if led || new_epoch {
+        if was_leader || new_epoch {
             self.notify_changed(ix, true);
         }
     }
@@ -250,27 +262,27 @@ impl ReplicaManager {
         partition.min_insync_replicas = settings.min_insync_replicas;
         partition.throttled = settings.throttled(partition.index, self.node_id);
         if partition.throttled.leader {
-            self.quotas.leader.begin_use();
+            self.quotas.leader.mark_used();
         }
         if let Some(log) = &mut partition.log {
             log.set_config(settings.log.clone());
         }
     }
 
-    fn configs_changed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, delta: &ImageDelta) {
-        let everywhere =
+    fn apply_config_changes(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, delta: &ImageDelta) {
+        let all_topics =
             delta.everything || delta.configs.iter().any(|c| c.resource_type == ResourceType::Broker);
-        if everywhere {
-            self.set_quotas(Dynamic::of_broker(&image.configs, self.node_id));
+        if all_topics {
+            self.set_quotas(Dynamic::for_broker(&image.configs, self.node_id));
         }
-        for ix in self.table.all() {
+        for ix in self.table.indexes() {
             let topic = &self.table.get(ix).topic;
-            let concerned = everywhere
+            let affected = all_topics
                 || delta.configs.iter().any(|c| c.resource_type == ResourceType::Topic && *c.name == **topic);
-            if concerned {
+            if affected {
                 self.configure(ctx, image, ix);
                 self.after_log_change(ix);
-                self.watch_throttle(ix);
+                self.track_follower_throttle(ix);
                 // A lower min.insync.replicas may let the high watermark move.
                 self.advance_high_watermark(ctx, image, ix);
             }
@@ -290,16 +302,16 @@ impl ReplicaManager {
         self.fail_deletes(ctx, ix, error);
         self.detach_watchers(ix);
         if self.table.get(ix).is_leader() {
-            self.state_lost(ix);
+            self.notify_state_lost(ix);
         }
         let partition = self.table.remove(ix);
-        self.forget_log(ctx.now.mono, ix, &partition);
+        self.unregister_log(ctx.now.mono, ix, &partition);
         self.delete_log(ctx, partition);
     }
 }
 
 /// Looks up a topic by id or name.
-pub(super) fn topic_of<'i>(image: &'i MetadataImage, topic: TopicRef<'_>) -> Option<&'i Arc<TopicImage>> {
+pub(super) fn find_topic<'i>(image: &'i MetadataImage, topic: TopicRef<'_>) -> Option<&'i Arc<TopicImage>> {
     match topic {
         TopicRef::Id(id) => image.topics.topic(id),
         TopicRef::Name(name) => image.topics.topic_named(name),
@@ -307,8 +319,8 @@ pub(super) fn topic_of<'i>(image: &'i MetadataImage, topic: TopicRef<'_>) -> Opt
 }
 
 /// Returns the error for a request to a partition without a replica on this broker.
-pub(super) fn not_hosted(image: &MetadataImage, topic: TopicRef<'_>, partition: i32) -> ErrorCode {
-    match (topic_of(image, topic), topic) {
+pub(super) fn not_hosted_error(image: &MetadataImage, topic: TopicRef<'_>, partition: i32) -> ErrorCode {
+    match (find_topic(image, topic), topic) {
         (Some(found), _) if found.partitions.contains_key(&partition) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         (None, TopicRef::Id(_)) => ErrorCode::UNKNOWN_TOPIC_ID,
         _ => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,

@@ -5,13 +5,13 @@ use alloc::borrow::Cow;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::ErrorCode;
-use wire::drive::Instant;
 use wire::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use wire::sans_io::Instant;
 
 use super::ReplicaManager;
 use super::partition::PartitionIx;
-use super::purgatory::Waiting;
+use super::purgatory::DelayedOp;
 use super::session::TopicRef;
 use crate::api::is_internal;
 use crate::ctx::Ctx;
@@ -24,12 +24,12 @@ const HIGH_WATERMARK: i64 = -1;
 
 /// Status of one partition of a request.
 #[derive(Clone, Debug)]
-struct Part {
+struct PartitionStatus {
     topic: Arc<str>,
     index: i32,
     error: ErrorCode,
     low_watermark: i64,
-    at: Option<PartitionIx>,
+    partition_ix: Option<PartitionIx>,
     required_offset: i64,
     pending: bool,
 }
@@ -39,7 +39,7 @@ struct Part {
 pub(super) struct DelayedDelete {
     token: RequestToken,
     deadline: Instant,
-    parts: Vec<Part>,
+    parts: Vec<PartitionStatus>,
 }
 
 impl ReplicaManager {
@@ -55,12 +55,12 @@ impl ReplicaManager {
         for topic in &request.topics {
             let name = self.topic_name(image, TopicRef::Name(&topic.name));
             for p in &topic.partitions {
-                let mut part = Part {
+                let mut part = PartitionStatus {
                     topic: name.clone(),
                     index: p.partition_index,
                     error: ErrorCode::NONE,
                     low_watermark: -1,
-                    at: None,
+                    partition_ix: None,
                     required_offset: -1,
                     pending: false,
                 };
@@ -73,17 +73,17 @@ impl ReplicaManager {
         let deadline = ctx.now.mono.plus_millis(request.timeout_ms.max(0) as u64);
         let delayed = DelayedDelete { token, deadline, parts };
         if !delayed.parts.iter().any(|p| p.pending) {
-            answer(ctx, &delayed);
+            send_response(ctx, &delayed);
         } else {
-            let waits: Vec<PartitionIx> =
-                delayed.parts.iter().filter(|p| p.pending).filter_map(|p| p.at).collect();
+            let pending_partitions: Vec<PartitionIx> =
+                delayed.parts.iter().filter(|p| p.pending).filter_map(|p| p.partition_ix).collect();
             let op = self.purgatory.deletes.insert(delayed);
-            self.purgatory.timeouts.insert((deadline, Waiting::DeleteRecords(op)));
-            for ix in waits {
+            self.purgatory.timeouts.insert((deadline, DelayedOp::DeleteRecords(op)));
+            for ix in pending_partitions {
                 self.table.get_mut(ix).delete_waiters.push(op);
             }
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
     fn delete_on_leader(
@@ -91,11 +91,11 @@ impl ReplicaManager {
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
         offset: i64,
-        part: &mut Part,
+        part: &mut PartitionStatus,
     ) -> Result<(), ErrorCode> {
         let name = TopicRef::Name(&part.topic);
         let located =
-            self.table.find(name, part.index).ok_or_else(|| super::not_hosted(image, name, part.index));
+            self.table.find(name, part.index).ok_or_else(|| super::not_hosted_error(image, name, part.index));
         if let Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) = located {
             return Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
         }
@@ -113,9 +113,10 @@ impl ReplicaManager {
             return Err(ErrorCode::OFFSET_OUT_OF_RANGE);
         }
         self.raise_log_start(ctx, ix, offset);
-        part.low_watermark = self.table.get(ix).low_watermark(&self.brokers).expect("leadership was checked above");
+        part.low_watermark =
+            self.table.get(ix).low_watermark(&self.brokers).expect("leadership was checked above");
         part.required_offset = offset;
-        part.at = Some(ix);
+        part.partition_ix = Some(ix);
         part.pending = part.low_watermark < offset;
         Ok(())
     }
@@ -148,52 +149,62 @@ impl ReplicaManager {
         }
         let Some(low_watermark) = partition.low_watermark(&self.brokers) else { return };
         for op in partition.delete_waiters.clone() {
-            let delayed = self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
-            for part in delayed.parts.iter_mut().filter(|p| p.pending && p.at == Some(ix)) {
+            let delayed = self
+                .purgatory
+                .deletes
+                .get_mut(op)
+                .expect("a waiter is removed together with its delayed delete");
+            for part in delayed.parts.iter_mut().filter(|p| p.pending && p.partition_ix == Some(ix)) {
                 if low_watermark >= part.required_offset {
                     (part.pending, part.low_watermark) = (false, low_watermark);
                 }
             }
-            self.delete_progressed(ctx, ix, op);
+            self.try_complete_delete(ctx, ix, op);
         }
     }
 
     /// Fails all requests that wait for this partition.
     pub(super) fn fail_deletes(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: ErrorCode) {
         for op in self.table.get(ix).delete_waiters.clone() {
-            let delayed = self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
-            for part in delayed.parts.iter_mut().filter(|p| p.pending && p.at == Some(ix)) {
+            let delayed = self
+                .purgatory
+                .deletes
+                .get_mut(op)
+                .expect("a waiter is removed together with its delayed delete");
+            for part in delayed.parts.iter_mut().filter(|p| p.pending && p.partition_ix == Some(ix)) {
                 (part.pending, part.low_watermark, part.error) = (false, -1, error);
             }
-            self.delete_progressed(ctx, ix, op);
+            self.try_complete_delete(ctx, ix, op);
         }
     }
 
-    fn delete_progressed(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, op: u32) {
-        let delayed = self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
-        if !delayed.parts.iter().any(|p| p.pending && p.at == Some(ix)) {
+    fn try_complete_delete(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, op: u32) {
+        let delayed =
+            self.purgatory.deletes.get_mut(op).expect("a waiter is removed together with its delayed delete");
+        if !delayed.parts.iter().any(|p| p.pending && p.partition_ix == Some(ix)) {
             self.table.get_mut(ix).delete_waiters.retain(|w| *w != op);
         }
         if !delayed.parts.iter().any(|p| p.pending) {
             let delayed = self.purgatory.deletes.remove(op).expect("the delayed delete was looked up above");
-            self.purgatory.timeouts.remove(&(delayed.deadline, Waiting::DeleteRecords(op)));
-            answer(ctx, &delayed);
+            self.purgatory.timeouts.remove(&(delayed.deadline, DelayedOp::DeleteRecords(op)));
+            send_response(ctx, &delayed);
         }
     }
 
     /// Fails the pending partitions of a request that timed out.
-    pub(super) fn delete_timed_out(&mut self, ctx: &mut Ctx<'_>, op: u32) {
-        let mut delayed = self.purgatory.deletes.remove(op).expect("a timeout is removed together with its delayed delete");
+    pub(super) fn on_delete_timeout(&mut self, ctx: &mut Ctx<'_>, op: u32) {
+        let mut delayed =
+            self.purgatory.deletes.remove(op).expect("a timeout is removed together with its delayed delete");
         for part in delayed.parts.iter_mut().filter(|p| p.pending) {
             part.error = ErrorCode::REQUEST_TIMED_OUT;
-            let ix = part.at.expect("a pending partition has a local replica");
+            let ix = part.partition_ix.expect("a pending partition has a local replica");
             self.table.get_mut(ix).delete_waiters.retain(|w| *w != op);
         }
-        answer(ctx, &delayed);
+        send_response(ctx, &delayed);
     }
 }
 
-fn answer(ctx: &mut Ctx<'_>, delayed: &DelayedDelete) {
+fn send_response(ctx: &mut Ctx<'_>, delayed: &DelayedDelete) {
     let mut response = DeleteRecordsResponse::default();
     for part in &delayed.parts {
         if response.topics.last().is_none_or(|t: &DeleteRecordsTopicResult<'_>| *t.name != *part.topic) {
@@ -201,11 +212,13 @@ fn answer(ctx: &mut Ctx<'_>, delayed: &DelayedDelete) {
                 .topics
                 .push(DeleteRecordsTopicResult { name: Cow::Borrowed(&part.topic), ..Default::default() });
         }
-        response.topics.last_mut().expect("a topic was pushed above if none matched").partitions.push(DeleteRecordsPartitionResult {
-            partition_index: part.index,
-            low_watermark: part.low_watermark,
-            error_code: part.error.0,
-        });
+        response.topics.last_mut().expect("a topic was pushed above if none matched").partitions.push(
+            DeleteRecordsPartitionResult {
+                partition_index: part.index,
+                low_watermark: part.low_watermark,
+                error_code: part.error.0,
+            },
+        );
     }
     ctx.net.respond(ctx.out, delayed.token, &response);
 }

@@ -10,13 +10,13 @@
 //! moved, and a response only those with updates.
 
 use alloc::vec::Vec;
-use wire::direct::fetch::{self, Head};
-use wire::drive::Instant;
+use wire::fast_path::fetch::{self, FetchParams};
+use wire::sans_io::Instant;
 use wire::{ApiKey, ErrorCode, Reader, Rope};
 
 use super::ReplicaManager;
-use super::fetch_form::{self, Arrived};
-use super::following::{Fetcher, Fetchers, Followed, State, last_fetched_epoch};
+use super::fetch_codec::{self, FetchedPartition};
+use super::fetcher_state::{Fetcher, Fetchers, PartitionFetchState, State, last_fetched_epoch};
 use super::partition::PartitionIx;
 use crate::ctx::Ctx;
 use crate::event::Event;
@@ -29,12 +29,12 @@ use crate::net::{Call, CallOutcome, ConnClass, Peer};
 pub struct FetchCall {
     pub(super) leader: i32,
     /// Id of the fetcher, which distinguishes responses to a stopped fetcher from those to its successor.
-    pub(super) fetcher: u64,
-    pub(super) what: Asked,
+    pub(super) fetcher_id: u64,
+    pub(super) kind: FetchCallKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum FetchCallKind {
     Records,
     /// ListOffsets for the leader's log end offset, after this replica's position was out of range.
     LatestOffset {
@@ -58,13 +58,13 @@ struct Position {
 
 /// Failure of a fetch for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum FetchError {
     /// The fetch offset is outside of the leader's log.
     OutOfRange,
     /// Transient error; retry after a backoff.
     Retry,
     /// Permanent until the leadership changes.
-    Failed,
+    Fatal,
 }
 
 impl ReplicaManager {
@@ -75,13 +75,13 @@ impl ReplicaManager {
         let Some(leader) = self.fetchers.leader_of.remove(&ix) else { return };
         let partition = self.table.get(ix);
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        let fetcher = self.fetchers.of_leader(leader).expect("every followed partition has a fetcher");
+        let fetcher = self.fetchers.get_by_leader(leader).expect("every followed partition has a fetcher");
         let before = fetcher.deadline();
         fetcher.remove(id);
         if fetcher.deadline() != before {
             self.fetchers.update_deadline();
         }
-        self.fetchers.wants_to_send(leader);
+        self.fetchers.schedule_send(leader);
     }
 
     /// Starts fetching from the partition's leader at the local log end offset.
@@ -99,8 +99,8 @@ impl ReplicaManager {
         }
         let partition = self.table.get(ix);
         let log = partition.log();
-        let followed = Followed {
-            at: ix,
+        let partition_state = PartitionFetchState {
+            partition_ix: ix,
             id: TopicIdPartition { topic_id: partition.topic_id, partition: partition.index },
             leader_epoch: partition.leader_epoch,
             fetch_offset: log.log_end_offset(),
@@ -112,38 +112,44 @@ impl ReplicaManager {
             flushing: false,
         };
         let leader = partition.leader;
-        self.fetchers.made += 1;
-        let number = self.fetchers.made;
-        self.fetchers.by_leader.entry(leader).or_insert_with(|| Fetcher::new(number)).add(followed);
+        self.fetchers.last_fetcher_id += 1;
+        let fetcher_id = self.fetchers.last_fetcher_id;
+        self.fetchers
+            .by_leader
+            .entry(leader)
+            .or_insert_with(|| Fetcher::new(fetcher_id))
+            .add(partition_state);
         self.fetchers.leader_of.insert(ix, leader);
-        self.watch_throttle(ix);
-        self.fetchers.wants_to_send(leader);
+        self.track_follower_throttle(ix);
+        self.fetchers.schedule_send(leader);
     }
 
     /// Makes the fetcher check the follower quota for this partition if the topic's list includes it.
     /// Partitions that are no longer listed are dropped at the next check.
-    pub(super) fn watch_throttle(&mut self, ix: PartitionIx) {
+    pub(super) fn track_follower_throttle(&mut self, ix: PartitionIx) {
         let partition = self.table.get(ix);
         if !partition.throttled.follower {
             return;
         }
         let Some(leader) = self.fetchers.leader_of.get(&ix) else { return };
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        let fetcher = self.fetchers.by_leader.get_mut(leader).expect("every followed partition has a fetcher");
+        let fetcher =
+            self.fetchers.by_leader.get_mut(leader).expect("every followed partition has a fetcher");
         let slot = fetcher.find(id).expect("a followed partition is in its fetcher");
-        fetcher.listed.insert(slot);
+        fetcher.throttle_listed.insert(slot);
     }
 
     /// Resumes a fetcher that was waiting for a follower's append to become durable.
-    pub(super) fn follower_flushed(&mut self, ix: PartitionIx) {
+    pub(super) fn on_follower_flushed(&mut self, ix: PartitionIx) {
         let Some(&leader) = self.fetchers.leader_of.get(&ix) else { return };
         let partition = self.table.get(ix);
         let id = TopicIdPartition { topic_id: partition.topic_id, partition: partition.index };
-        let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("every followed partition has a fetcher");
+        let fetcher =
+            self.fetchers.by_leader.get_mut(&leader).expect("every followed partition has a fetcher");
         let slot = fetcher.find(id).expect("a followed partition is in its fetcher");
         if core::mem::replace(&mut fetcher.get(slot).flushing, false) {
-            fetcher.busy -= 1;
-            self.fetchers.wants_to_send(leader);
+            fetcher.blocking_ops -= 1;
+            self.fetchers.schedule_send(leader);
         }
     }
 
@@ -168,40 +174,40 @@ impl ReplicaManager {
     /// Pauses or resumes throttled out-of-sync partitions, according to the follower quota.
     #[cold]
     #[inline(never)]
-    fn throttle(&mut self, now: Instant, leader: i32) {
+    fn apply_follower_throttle(&mut self, now: Instant, leader: i32) {
         let fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the caller looked up the fetcher");
         let exceeded = self.quotas.follower.exceeded(now);
-        for slot in fetcher.listed.iter().copied().collect::<Vec<_>>() {
-            let followed = fetcher.get(slot);
-            let listed = self.table.get(followed.at).throttled.follower;
-            let held_back = listed && exceeded && !followed.is_in_sync();
-            match followed.state {
-                State::Fetching if held_back => fetcher.hold_back(slot),
-                State::Throttled if !held_back => fetcher.resume(slot),
+        for slot in fetcher.throttle_listed.iter().copied().collect::<Vec<_>>() {
+            let partition_state = fetcher.get(slot);
+            let listed = self.table.get(partition_state.partition_ix).throttled.follower;
+            let paused = listed && exceeded && !partition_state.is_in_sync();
+            match partition_state.state {
+                State::Fetching if paused => fetcher.pause_for_quota(slot),
+                State::Throttled if !paused => fetcher.resume(slot),
                 _ => {}
             }
             if !listed {
-                fetcher.listed.remove(&slot);
+                fetcher.throttle_listed.remove(&slot);
             }
         }
     }
 
     #[inline(never)]
     fn send_fetch(&mut self, ctx: &mut Ctx<'_>, leader: i32) {
-        let Some(mut fetcher) = self.fetchers.of_leader(leader) else { return };
+        let Some(mut fetcher) = self.fetchers.get_by_leader(leader) else { return };
         if fetcher.len == 0 {
             self.fetchers.by_leader.remove(&leader);
             self.fetchers.update_deadline();
             return ctx.net.disconnect(ctx.now, ctx.out, Peer::Broker(leader), ConnClass::Fetcher);
         }
-        if fetcher.in_flight || fetcher.busy > 0 {
+        if fetcher.in_flight || fetcher.blocking_ops > 0 {
             return;
         }
-        if !fetcher.listed.is_empty() {
-            self.throttle(ctx.now.mono, leader);
+        if !fetcher.throttle_listed.is_empty() {
+            self.apply_follower_throttle(ctx.now.mono, leader);
             fetcher = self.fetchers.by_leader.get_mut(&leader).expect("the fetcher was looked up above");
         }
-        let head = Head {
+        let params = FetchParams {
             replica_id: self.node_id,
             replica_epoch: self.broker_epoch,
             max_wait_ms: self.settings.fetch_wait_max_ms,
@@ -211,26 +217,27 @@ impl ReplicaManager {
             session_id: fetcher.session_id,
             session_epoch: fetcher.session_epoch,
         };
-        let forgotten = fetcher.name_partitions(&self.table, self.settings.fetch_max_bytes);
-        let waited = fetcher.look_again.take().is_some();
+        let forgotten = fetcher.build_partition_list(&self.table, self.settings.fetch_max_bytes);
+        let had_timer = fetcher.quota_check_at.take().is_some();
         if fetcher.in_session.is_empty() && forgotten.is_empty() {
             // No response will trigger another quota check, so set a timer.
-            let throttled = |f: &Followed| f.state == State::Throttled;
-            let waits = !fetcher.listed.is_empty() && fetcher.followed.iter().any(|(_, f)| throttled(f));
-            fetcher.look_again = waits.then(|| ctx.now.mono + self.settings.fetch_backoff);
-            if waits || waited {
+            let throttled = |f: &PartitionFetchState| f.state == State::Throttled;
+            let needs_timer =
+                !fetcher.throttle_listed.is_empty() && fetcher.partitions.iter().any(|(_, f)| throttled(f));
+            fetcher.quota_check_at = needs_timer.then(|| ctx.now.mono + self.settings.fetch_backoff);
+            if needs_timer || had_timer {
                 self.fetchers.update_deadline();
             }
             return;
         }
         fetcher.in_flight = true;
-        let call = Call::Fetcher(FetchCall { leader, fetcher: fetcher.number, what: Asked::Records });
+        let call = Call::Fetcher(FetchCall { leader, fetcher_id: fetcher.id, kind: FetchCallKind::Records });
         let timeout = self.settings.socket_timeout;
-        let (to, api) = (Peer::Broker(leader), (ApiKey::Fetch, fetch_form::VERSION));
+        let (to, api) = (Peer::Broker(leader), (ApiKey::Fetch, fetch_codec::VERSION));
         ctx.net.call_with(ctx.now, ctx.out, to, api, timeout, call, |correlation_id, client_id| {
-            fetch_form::encode(correlation_id, client_id, &head, &fetcher.asks, &forgotten)
+            fetch_codec::encode(correlation_id, client_id, &params, &fetcher.request_partitions, &forgotten)
         });
-        if waited {
+        if had_timer {
             self.fetchers.update_deadline();
         }
     }
@@ -243,45 +250,55 @@ impl ReplicaManager {
         call: FetchCall,
         outcome: CallOutcome,
     ) {
-        if self.fetchers.of_call(&call).is_some() {
-            match call.what {
-                Asked::Records => self.records_arrived(ctx, image, &call, outcome),
-                Asked::LatestOffset { .. } | Asked::EarliestOffset { .. } => {
-                    self.offset_arrived(ctx, &call, outcome);
+        if self.fetchers.get_by_call(&call).is_some() {
+            match call.kind {
+                FetchCallKind::Records => self.on_fetch_response(ctx, image, &call, outcome),
+                FetchCallKind::LatestOffset { .. } | FetchCallKind::EarliestOffset { .. } => {
+                    self.on_list_offsets_response(ctx, &call, outcome);
                 }
             }
-            self.fetchers.wants_to_send(call.leader);
+            self.fetchers.schedule_send(call.leader);
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
-    fn records_arrived(
+    fn on_fetch_response(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
         call: &FetchCall,
         outcome: CallOutcome,
     ) {
-        let fetcher = self.fetchers.of_call(call).expect("the caller looked up the fetcher");
-        assert!(core::mem::replace(&mut fetcher.in_flight, false), "got a fetch response without a fetch in flight");
-        let mut usual = fetch::Response::default();
-        let usual = match &outcome {
-            CallOutcome::Answered { body, version: fetch::VERSION } => usual.read(&mut Reader::new(body)),
+        let fetcher = self.fetchers.get_by_call(call).expect("the caller looked up the fetcher");
+        assert!(
+            core::mem::replace(&mut fetcher.in_flight, false),
+            "got a fetch response without a fetch in flight"
+        );
+        let mut fast = fetch::Response::default();
+        let fast = match &outcome {
+            CallOutcome::Response { body, version: fetch::VERSION } => fast.read(&mut Reader::new(body)),
             _ => None,
         };
-        let Some(&mut fetch::Response { session_id, topic_id, ref mut partitions }) = usual else {
-            return self.any_outcome_arrived(ctx, image, call, &outcome);
+        let Some(&mut fetch::Response { session_id, topic_id, ref mut partitions }) = fast else {
+            return self.on_fetch_response_general(ctx, image, call, &outcome);
         };
-        let named = partitions.iter().map(|named| TopicIdPartition { topic_id, partition: named.index });
-        if fetcher.session_answered(ErrorCode::NONE, session_id, named) {
+        let partition_ids = partitions
+            .iter()
+            .map(|partition_ids| TopicIdPartition { topic_id, partition: partition_ids.index });
+        if fetcher.on_session_response(ErrorCode::NONE, session_id, partition_ids) {
             for partition in partitions {
-                self.partition_arrived(ctx, image, call, &Arrived::usual(topic_id, partition));
+                self.on_partition_response(
+                    ctx,
+                    image,
+                    call,
+                    &FetchedPartition::from_fast_path(topic_id, partition),
+                );
             }
         }
     }
 
     #[inline(never)]
-    fn any_outcome_arrived(
+    fn on_fetch_response_general(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
@@ -289,93 +306,98 @@ impl ReplicaManager {
         outcome: &CallOutcome,
     ) {
         let retry_at = ctx.now.mono + self.settings.fetch_backoff;
-        let fetcher = self.fetchers.of_call(call).expect("the caller looked up the fetcher");
-        let answer = match outcome {
-            CallOutcome::Answered { body, version } => fetch_form::decode(body, *version).ok(),
+        let fetcher = self.fetchers.get_by_call(call).expect("the caller looked up the fetcher");
+        let response = match outcome {
+            CallOutcome::Response { body, version } => fetch_codec::decode(body, *version).ok(),
             CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
         };
-        let Some(answer) = answer else {
-            fetcher.begin_anew(true);
+        let Some(response) = response else {
+            fetcher.reset_session(true);
             fetcher.delay_all(retry_at);
             return self.fetchers.update_deadline();
         };
-        let named = answer.partitions.iter().map(|arrived| arrived.id);
-        if !fetcher.session_answered(answer.error, answer.session_id, named) {
-            if answer.error == ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR {
+        let partition_ids = response.partitions.iter().map(|fetched| fetched.id);
+        if !fetcher.on_session_response(response.error, response.session_id, partition_ids) {
+            if response.error == ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR {
                 fetcher.delay_all(retry_at);
                 self.fetchers.update_deadline();
             }
             return;
         }
-        for arrived in &answer.partitions {
-            self.partition_arrived(ctx, image, call, arrived);
+        for fetched in &response.partitions {
+            self.on_partition_response(ctx, image, call, fetched);
         }
     }
 
-    fn partition_arrived(
+    fn on_partition_response(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
         call: &FetchCall,
-        arrived: &Arrived,
+        fetched: &FetchedPartition,
     ) {
-        let id = arrived.id;
+        let id = fetched.id;
         // A log directory failure in the meantime may have removed the fetcher or the partition.
-        let Some(fetcher) = self.fetchers.of_call(call) else { return };
+        let Some(fetcher) = self.fetchers.get_by_call(call) else { return };
         let Some(slot) = fetcher.find(id) else { return };
-        let followed = fetcher.get(slot);
-        if followed.state != State::Fetching
-            || followed.requested != Some((followed.fetch_offset, followed.leader_epoch))
+        let partition_state = fetcher.get(slot);
+        if partition_state.state != State::Fetching
+            || partition_state.requested != Some((partition_state.fetch_offset, partition_state.leader_epoch))
         {
             return;
         }
-        let (ix, epoch) = (followed.at, followed.leader_epoch);
-        let position = Position { ix, epoch, offset: followed.fetch_offset };
-        let result = match (arrived.error, arrived.diverging) {
+        let (ix, epoch) = (partition_state.partition_ix, partition_state.leader_epoch);
+        let position = Position { ix, epoch, offset: partition_state.fetch_offset };
+        let result = match (fetched.error, fetched.diverging) {
             (ErrorCode::NONE, Some(end)) => self.truncate_to_leader(ctx, ix, end),
-            (ErrorCode::NONE, None) => self.append_fetched(ctx, image, (call, slot), position, arrived),
+            (ErrorCode::NONE, None) => self.append_fetched(ctx, image, (call, slot), position, fetched),
             (error, _) => {
-                self.fetch_failed(ctx, ix, error);
+                self.emit_fetch_failed(ctx, ix, error);
                 Err(match error {
-                    ErrorCode::OFFSET_OUT_OF_RANGE => Trouble::OutOfRange,
+                    ErrorCode::OFFSET_OUT_OF_RANGE => FetchError::OutOfRange,
                     // The leader has a newer epoch, which a metadata update will deliver.
-                    ErrorCode::FENCED_LEADER_EPOCH => Trouble::Failed,
-                    _ => Trouble::Retry,
+                    ErrorCode::FENCED_LEADER_EPOCH => FetchError::Fatal,
+                    _ => FetchError::Retry,
                 })
             }
         };
         // Requests waiting for these records were completed above, and their reads may have taken a log
         // directory offline.
-        let Some(fetcher) = self.fetchers.of_call(call) else { return };
-        let Some(followed) = fetcher.followed.get_mut(slot).filter(|followed| followed.id == id) else {
+        let Some(fetcher) = self.fetchers.get_by_call(call) else { return };
+        let Some(partition_state) =
+            fetcher.partitions.get_mut(slot).filter(|partition_state| partition_state.id == id)
+        else {
             return;
         };
         match result {
             Ok(()) => {
                 let partition = self.table.get(ix);
-                if arrived.diverging.is_none() && (followed.lag.is_none() || !arrived.records.is_empty()) {
-                    followed.lag = Some((arrived.high_watermark - partition.log().log_end_offset()).max(0));
+                if fetched.diverging.is_none()
+                    && (partition_state.lag.is_none() || !fetched.records.is_empty())
+                {
+                    partition_state.lag =
+                        Some((fetched.high_watermark - partition.log().log_end_offset()).max(0));
                 }
-                fetcher.follow_end(slot, partition);
+                fetcher.move_to_log_end(slot, partition);
             }
-            Err(Trouble::OutOfRange) => {
+            Err(FetchError::OutOfRange) => {
                 fetcher.get(slot).state = State::Resetting;
-                fetcher.busy += 1;
-                let what = Asked::LatestOffset { partition: id, leader_epoch: epoch };
-                self.ask_offset(ctx, FetchCall { what, ..*call });
+                fetcher.blocking_ops += 1;
+                let kind = FetchCallKind::LatestOffset { partition: id, leader_epoch: epoch };
+                self.send_list_offsets(ctx, FetchCall { kind, ..*call });
             }
-            Err(Trouble::Failed) => self.stop_fetching(ix),
-            Err(Trouble::Retry) => {
+            Err(FetchError::Fatal) => self.stop_fetching(ix),
+            Err(FetchError::Retry) => {
                 self.fetchers.delay(call, slot, ctx.now.mono + self.settings.fetch_backoff)
             }
         }
     }
 
     /// Moves the fetch position to the new log end offset.
-    pub(super) fn position_moved(&mut self, call: &FetchCall, slot: u32) {
-        let Some(fetcher) = self.fetchers.of_call(call) else { return };
-        let partition = self.table.get(fetcher.get(slot).at);
-        fetcher.follow_end(slot, partition);
+    pub(super) fn update_fetch_position(&mut self, call: &FetchCall, slot: u32) {
+        let Some(fetcher) = self.fetchers.get_by_call(call) else { return };
+        let partition = self.table.get(fetcher.get(slot).partition_ix);
+        fetcher.move_to_log_end(slot, partition);
     }
 
     /// Appends the fetched records, then adopts the leader's high watermark and log start offset.
@@ -386,9 +408,13 @@ impl ReplicaManager {
         image: &MetadataImage,
         (call, slot): (&FetchCall, u32),
         Position { ix, epoch, offset }: Position,
-        data: &Arrived,
-    ) -> Result<(), Trouble> {
-        assert_eq!(offset, self.table.get(ix).log().log_end_offset(), "the fetch offset must equal the log end offset");
+        data: &FetchedPartition,
+    ) -> Result<(), FetchError> {
+        assert_eq!(
+            offset,
+            self.table.get(ix).log().log_end_offset(),
+            "the fetch offset must equal the log end offset"
+        );
         let records = Some(&data.records).filter(|r| !r.is_empty());
         if let Some(records) = records {
             let info = self.append_as_follower(ctx, ix, records, epoch)?;
@@ -425,8 +451,8 @@ impl ReplicaManager {
         if data.log_start_offset > log.log_start_offset() && data.log_start_offset <= log.high_watermark() {
             self.raise_log_start(ctx, ix, data.log_start_offset);
             // Report it in the next request, since a DeleteRecords on the leader may be waiting for it.
-            if let Some(fetcher) = self.fetchers.of_call(call) {
-                fetcher.mark(slot);
+            if let Some(fetcher) = self.fetchers.get_by_call(call) {
+                fetcher.mark_changed(slot);
             }
         }
         self.table.get(ix).check_invariants(self.node_id);
@@ -441,25 +467,25 @@ impl ReplicaManager {
         ix: PartitionIx,
         records: &Rope,
         epoch: i32,
-    ) -> Result<AppendInfo, Trouble> {
+    ) -> Result<AppendInfo, FetchError> {
         let log = self.table.get_mut(ix).log_mut();
         match log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch) {
             Ok(info) => Ok(info),
-            Err(error) => self.follower_refused(ctx, ix, records, epoch, error),
+            Err(error) => self.on_follower_append_error(ctx, ix, records, epoch, error),
         }
     }
 
     /// Handles an error from appending the leader's records.
     #[cold]
     #[inline(never)]
-    fn follower_refused(
+    fn on_follower_append_error(
         &mut self,
         ctx: &mut Ctx<'_>,
         ix: PartitionIx,
         records: &Rope,
         epoch: i32,
         error: AppendError,
-    ) -> Result<AppendInfo, Trouble> {
+    ) -> Result<AppendInfo, FetchError> {
         let (log, mut result) = (self.table.get_mut(ix).log_mut(), Err(error));
         if let Err(AppendError::UnexpectedOffset { first_offset, .. }) = result
             && log.log_end_offset() == log.log_start_offset()
@@ -470,8 +496,8 @@ impl ReplicaManager {
             result = match log.truncate_fully_and_start_at(ctx.now, ctx.disk, first_offset) {
                 Ok(()) => log.append_as_follower(ctx.now, ctx.disk, ctx.codecs, records, epoch),
                 Err(error) => {
-                    self.log_failed(ctx, ix, &error);
-                    return Err(Trouble::Failed);
+                    self.on_log_error(ctx, ix, &error);
+                    return Err(FetchError::Fatal);
                 }
             };
         }
@@ -482,16 +508,16 @@ impl ReplicaManager {
         result.map_err(|error| match error {
             AppendError::Disk(error) => {
                 let dir = self.table.get(ix).dir;
-                self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
-                Trouble::Failed
+                self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
+                FetchError::Fatal
             }
             AppendError::Corrupt { .. }
             | AppendError::InvalidRecord { .. }
             | AppendError::InvalidTimestamp { .. }
             | AppendError::UnsupportedCompression { .. } => {
                 // The next fetch may return intact data.
-                self.fetch_failed(ctx, ix, ErrorCode::CORRUPT_MESSAGE);
-                Trouble::Retry
+                self.emit_fetch_failed(ctx, ix, ErrorCode::CORRUPT_MESSAGE);
+                FetchError::Retry
             }
             AppendError::MessageTooLarge { .. }
             | AppendError::RecordListTooLarge { .. }
@@ -507,8 +533,8 @@ impl ReplicaManager {
                         "Unexpected error while processing data for partition {name} at offset {end}: {error}"
                     ),
                 });
-                self.fetch_failed(ctx, ix, ErrorCode::UNKNOWN_SERVER_ERROR);
-                Trouble::Failed
+                self.emit_fetch_failed(ctx, ix, ErrorCode::UNKNOWN_SERVER_ERROR);
+                FetchError::Fatal
             }
         })
     }
@@ -528,8 +554,8 @@ impl ReplicaManager {
                 fetcher.resume(slot);
                 any = true;
             }
-            if fetcher.look_again.is_some_and(|at| at <= now) {
-                fetcher.look_again = None;
+            if fetcher.quota_check_at.is_some_and(|at| at <= now) {
+                fetcher.quota_check_at = None;
                 any = true;
             }
             if any && !to_send.contains(leader) {

@@ -26,8 +26,8 @@ pub(super) struct LeaderHint<'a> {
 impl<'a> LeaderHint<'a> {
     /// Inserts a hint, keeping the list sorted and unique by leader id.
     pub(super) fn add(hints: &mut Vec<LeaderHint<'a>>, hint: LeaderHint<'a>) {
-        if let Err(at) = hints.binary_search_by_key(&hint.leader, |h| h.leader) {
-            hints.insert(at, hint);
+        if let Err(index) = hints.binary_search_by_key(&hint.leader, |h| h.leader) {
+            hints.insert(index, hint);
         }
     }
 }
@@ -45,7 +45,7 @@ impl ReplicaManager {
                 let p = self.table.get(ix);
                 (p.leader, p.leader_epoch)
             }
-            None => match super::topic_of(image, topic).and_then(|t| t.partitions.get(&partition)) {
+            None => match super::find_topic(image, topic).and_then(|t| t.partitions.get(&partition)) {
                 Some(registration) => (registration.leader, registration.leader_epoch),
                 None => (-1, -1),
             },

@@ -6,7 +6,7 @@
 
 use alloc::vec::Vec;
 use smallvec::SmallVec;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use crate::mutant::{Mutant, Mutants};
 
@@ -71,7 +71,7 @@ impl Follower {
     ///
     /// A follower that always trails a busy leader by one round trip counts as caught up: if it now fetches
     /// from the leader's log end offset at its previous fetch, it was caught up as of that fetch.
-    pub fn fetched(
+    pub fn on_fetch(
         &mut self,
         offset: i64,
         log_start_offset: i64,
@@ -149,7 +149,7 @@ impl IsrState {
 
 /// The parts of a broker's registration that affect ISR eligibility.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BrokerStanding {
+pub struct BrokerStatus {
     pub id: i32,
     /// Broker epoch, which is the offset of its registration record.
     pub epoch: i64,
@@ -159,16 +159,16 @@ pub struct BrokerStanding {
 
 /// The brokers of the cluster, ascending by id.
 #[derive(Clone, Debug, Default)]
-pub struct Brokers(pub Vec<BrokerStanding>);
+pub struct Brokers(pub Vec<BrokerStatus>);
 
 impl Brokers {
-    fn find(&self, id: i32) -> Option<&BrokerStanding> {
+    fn find(&self, id: i32) -> Option<&BrokerStatus> {
         // Ids are usually consecutive, and this runs for every follower fetch.
         let guess = self.0.get(id.wrapping_sub(self.0.first()?.id) as usize);
         if guess.is_some_and(|broker| broker.id == id) {
             return guess;
         }
-        self.0.binary_search_by_key(&id, |b| b.id).ok().map(|at| &self.0[at])
+        self.0.binary_search_by_key(&id, |b| b.id).ok().map(|index| &self.0[index])
     }
 
     /// The epoch of a broker that is registered and not fenced.
@@ -188,7 +188,7 @@ impl Brokers {
         let Some(broker) = self.find(follower.id) else { return false };
         !broker.fenced
             && !broker.in_controlled_shutdown
-            && follower.broker_epoch.is_some_and(|fetched| fetched == -1 || fetched == broker.epoch)
+            && follower.broker_epoch.is_some_and(|epoch| epoch == -1 || epoch == broker.epoch)
     }
 
     /// Whether a fetch comes from an incarnation that the metadata has already replaced.
@@ -237,12 +237,12 @@ impl LeaderView<'_> {
             return Some(self.log_end_offset);
         }
         if self.mutants.has(Mutant::HighWatermarkByMajority) {
-            return Some(self.of_majority());
+            return Some(self.majority_offset());
         }
         let mut lowest = self.log_end_offset;
         for follower in self.followers {
             if follower.log_end_offset < lowest
-                && (self.must_have(follower.id)
+                && (self.is_required_for_commit(follower.id)
                     || (follower.is_caught_up(self.log_end_offset, now, self.max_lag)
                         && self.brokers.isr_eligible(follower)))
             {
@@ -253,7 +253,7 @@ impl LeaderView<'_> {
     }
 
     /// Returns true if a record is committed only once this follower has it.
-    fn must_have(&self, id: i32) -> bool {
+    fn is_required_for_commit(&self, id: i32) -> bool {
         if self.mutants.has(Mutant::ShrinkBeforeCommitted) {
             return self.isr.proposed().contains(&id);
         }
@@ -263,7 +263,7 @@ impl LeaderView<'_> {
     /// Returns the highest offset that a majority of all replicas has reached, in sync or not.
     #[cold]
     #[inline(never)]
-    fn of_majority(&self) -> i64 {
+    fn majority_offset(&self) -> i64 {
         let ends = self.followers.iter().map(|f| f.log_end_offset.max(0));
         let mut ends: SmallVec<[i64; 6]> = ends.chain([self.log_end_offset]).collect();
         ends.sort_unstable_by(|a, b| b.cmp(a));
@@ -275,7 +275,7 @@ impl LeaderView<'_> {
         if self.isr.pending.is_some() {
             return BrokerIds::new();
         }
-        let kept_up = |id: &i32| {
+        let in_sync = |id: &i32| {
             *id == leader
                 || self
                     .followers
@@ -283,7 +283,7 @@ impl LeaderView<'_> {
                     .find(|f| f.id == *id)
                     .is_some_and(|f| f.is_caught_up(self.log_end_offset, now, self.max_lag))
         };
-        self.isr.committed.iter().copied().filter(|id| !kept_up(id)).collect()
+        self.isr.committed.iter().copied().filter(|id| !in_sync(id)).collect()
     }
 
     /// Returns true if a follower may be proposed for the ISR: it has reached both the high watermark and the

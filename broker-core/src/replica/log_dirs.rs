@@ -22,12 +22,12 @@ impl ReplicaManager {
         token: RequestToken,
         request: &DescribeLogDirsRequest<'_>,
     ) {
-        let asked = |p: &Partition| match &request.topics {
+        let is_requested = |p: &Partition| match &request.topics {
             None => true,
             Some(topics) => topics.iter().any(|t| *t.topic == *p.topic && t.partitions.contains(&p.index)),
         };
         let mut response = DescribeLogDirsResponse::default();
-        for (at, path, online) in self.log_dirs() {
+        for (dir, path, online) in self.log_dirs() {
             let mut result = DescribeLogDirsResult {
                 log_dir: Cow::Owned(alloc::format!("/{path}")),
                 ..DescribeLogDirsResult::default()
@@ -37,13 +37,13 @@ impl ReplicaManager {
                 response.results.push(result);
                 continue;
             }
-            let mut here: Vec<&Partition> = (self.table.iter().map(|(_, p)| p))
-                .filter(|p| p.dir == at && p.log.is_some() && asked(p))
+            let mut partitions: Vec<&Partition> = (self.table.iter().map(|(_, p)| p))
+                .filter(|p| p.dir == dir && p.log.is_some() && is_requested(p))
                 .collect();
-            here.sort_by(|a, b| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
-            for p in here {
+            partitions.sort_by(|a, b| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
+            for p in partitions {
                 let log = p.log();
-                let one = DescribeLogDirsPartition {
+                let described = DescribeLogDirsPartition {
                     partition_index: p.index,
                     partition_size: log.size_bytes() as i64,
                     offset_lag: (log.high_watermark() - log.log_end_offset()).max(0),
@@ -54,7 +54,12 @@ impl ReplicaManager {
                         .topics
                         .push(DescribeLogDirsTopic { name: Cow::Borrowed(&p.topic), ..Default::default() });
                 }
-                result.topics.last_mut().expect("a topic was pushed above if none matched").partitions.push(one);
+                result
+                    .topics
+                    .last_mut()
+                    .expect("a topic was pushed above if none matched")
+                    .partitions
+                    .push(described);
             }
             response.results.push(result);
         }

@@ -16,12 +16,12 @@ use wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use wire::{ErrorCode, Rope};
 
 use super::ReplicaManager;
-use super::append::{Answer, PartitionAnswer, PartitionAnswers, Terms, Touched, key_of};
+use super::append::{AppendEffect, AppendParams, PartitionResult, PartitionResults, ResponseKind, topic_key};
 use super::session::{TopicKey, TopicRef};
 use crate::coordinator::GROUP_TOPIC;
 use crate::ctx::Ctx;
 use crate::event::Event;
-use crate::log::{AppendTerms, Origin, Verification};
+use crate::log::{LeaderAppendParams, Origin, Verification};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
@@ -48,32 +48,32 @@ impl ReplicaManager {
         request: &WriteTxnMarkersRequest<'_>,
     ) {
         let deadline = ctx.now.mono + ctx.config.lifecycle.request_timeout;
-        let terms = Terms { token, acks: -1, deadline, answer: Answer::Markers };
-        let mut touched: SmallVec<[Touched; 4]> = SmallVec::new();
-        let mut parts = PartitionAnswers::new();
-        for (at, marker) in request.markers.iter().enumerate() {
+        let params = AppendParams { token, acks: -1, deadline, response_kind: ResponseKind::Markers };
+        let mut effects: SmallVec<[AppendEffect; 4]> = SmallVec::new();
+        let mut parts = PartitionResults::new();
+        for (marker_index, marker) in request.markers.iter().enumerate() {
             for topic in &marker.topics {
                 for &index in &topic.partition_indexes {
-                    let topic = key_of(image, TopicRef::Name(&topic.name));
-                    let mut part = PartitionAnswer::refused(topic, index, ErrorCode::NONE);
-                    part.marker = Some((at as u32, marker.producer_id));
-                    if let Err(error) = self.append_marker(ctx, marker, &mut part, &mut touched) {
+                    let topic = topic_key(image, TopicRef::Name(&topic.name));
+                    let mut part = PartitionResult::new(topic, index, ErrorCode::NONE);
+                    part.marker = Some((marker_index as u32, marker.producer_id));
+                    if let Err(error) = self.append_marker(ctx, marker, &mut part, &mut effects) {
                         part.error = error;
                     }
                     parts.push(part);
                 }
             }
         }
-        self.appended_all(ctx, image, terms, parts, touched);
-        self.finish(ctx, image);
+        self.complete_appends(ctx, image, params, parts, effects);
+        self.finish_input(ctx, image);
     }
 
     fn append_marker(
         &mut self,
         ctx: &mut Ctx<'_>,
         marker: &WritableTxnMarker<'_>,
-        part: &mut PartitionAnswer,
-        touched: &mut SmallVec<[Touched; 4]>,
+        part: &mut PartitionResult,
+        effects: &mut SmallVec<[AppendEffect; 4]>,
     ) -> Result<(), ErrorCode> {
         let ix = self.table.find(part.topic.as_ref(), part.index);
         let ix = ix.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
@@ -90,13 +90,13 @@ impl ReplicaManager {
         let epoch = marker.coordinator_epoch;
         let batch = end_txn_marker_batch(ctx.codecs, &options, ctx.now.wall_ms, commit, epoch);
         let batch = Rope::from(batch.expect("a marker batch has a small fixed size"));
-        let terms_of_log = |leader_epoch| AppendTerms {
+        let log_params = |leader_epoch| LeaderAppendParams {
             leader_epoch,
             origin: Origin::Coordinator,
             verification: Verification::Off,
             transaction_version: marker.transaction_version,
         };
-        self.append_to(ctx, -1, ix, &batch, terms_of_log, part, touched)?;
+        self.append_to_leader(ctx, -1, ix, &batch, log_params, part, effects)?;
         let partition = self.table.get(ix);
         let offset = part.required_offset - 1;
         ctx.out.event(|| Event::TransactionMarkerAppended {
@@ -124,7 +124,12 @@ impl ReplicaManager {
     }
 
     /// Sends the response, with partitions in request order.
-    pub(super) fn answer_markers(&mut self, ctx: &mut Ctx<'_>, terms: &Terms, parts: &PartitionAnswers) {
+    pub(super) fn respond_to_markers(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        params: &AppendParams,
+        parts: &PartitionResults,
+    ) {
         let mut response = WriteTxnMarkersResponse::default();
         let mut last = None;
         for part in parts {
@@ -134,7 +139,9 @@ impl ReplicaManager {
                 let topics = Vec::new();
                 response.markers.push(WritableTxnMarkerResult { producer_id, topics });
             }
-            let TopicKey::Name(topic) = &part.topic else { unreachable!("WriteTxnMarkers identifies topics by name") };
+            let TopicKey::Name(topic) = &part.topic else {
+                unreachable!("WriteTxnMarkers identifies topics by name")
+            };
             let topics = &mut response.markers.last_mut().expect("a marker result was pushed above").topics;
             if topics.last().is_none_or(|last| *last.name != **topic) {
                 topics.push(WritableTxnMarkerTopicResult {
@@ -142,12 +149,13 @@ impl ReplicaManager {
                     ..WritableTxnMarkerTopicResult::default()
                 });
             }
-            let partitions = &mut topics.last_mut().expect("a topic was pushed above if none matched").partitions;
+            let partitions =
+                &mut topics.last_mut().expect("a topic was pushed above if none matched").partitions;
             partitions.push(WritableTxnMarkerPartitionResult {
                 partition_index: part.index,
                 error_code: part.error.0,
             });
         }
-        ctx.net.respond(ctx.out, terms.token, &response);
+        ctx.net.respond(ctx.out, params.token, &response);
     }
 }

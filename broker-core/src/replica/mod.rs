@@ -34,12 +34,12 @@ mod caught_up;
 mod changes;
 mod cleaning;
 mod delete_records;
-mod direct;
+mod fast_path;
 mod fetch;
-mod fetch_form;
+mod fetch_codec;
 mod fetch_response;
 mod fetcher;
-mod following;
+mod fetcher_state;
 mod hash;
 mod hints;
 pub mod isr;
@@ -66,29 +66,29 @@ mod watch;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::DueSet;
 use wire::{Codecs, ErrorCode, Uuid};
 
 pub use alter::AlterPartitionCall;
 pub use fetcher::FetchCall;
 pub use markers::OffsetsMarker;
-pub use state_log::{StateChange, StateLog, StatePartition, StateSignal};
+pub use state_log::{StateChange, StateLogOffsets, StatePartition, StatePartitionEvent};
 pub(crate) use storage::{Loader, StoredSettings};
 pub use verify::{OffsetsVerified, VerifyCall};
 
 use alter::AlterPartitions;
 use assignments::Assignments;
-use changes::{not_hosted, topic_of};
+use changes::{find_topic, not_hosted_error};
 use cleaning::LogCleaner;
-use fetch::Read;
-use following::Fetchers;
+use fetch::PartitionRead;
+use fetcher_state::Fetchers;
 use isr::{Brokers, Follower};
 use partition::PartitionIx;
-use purgatory::{Purgatory, Waiting};
-use session::{FetchSets, SetIx};
+use purgatory::{DelayedOp, Purgatory};
+use session::{ContextIx, FetchContexts};
 use storage::Storage;
-use table::Table;
+use table::ReplicaTable;
 
 use crate::config::{NodeConfig, ReplicaConfig};
 use crate::ctx::Ctx;
@@ -181,12 +181,12 @@ fn half(span: Nanos) -> Nanos {
 
 /// Returns true if a periodic task is due, and schedules its next run relative to `now`, so that missed runs
 /// do not accumulate after a pause.
-fn due(date: &mut Instant, now: Instant, every: Nanos) -> bool {
-    if *date > now {
+fn take_if_due(next_run: &mut Instant, now: Instant, period: Nanos) -> bool {
+    if *next_run > now {
         return false;
     }
     // Kafka's scheduler runs a task with a zero period only once.
-    *date = if every == Nanos::ZERO { Instant::NEVER } else { now + every };
+    *next_run = if period == Nanos::ZERO { Instant::NEVER } else { now + period };
     true
 }
 
@@ -197,11 +197,11 @@ pub struct ReplicaManager {
     broker_epoch: i64,
     settings: ReplicaConfig,
     brokers: Brokers,
-    table: Table,
+    table: ReplicaTable,
     storage: Storage,
-    sets: FetchSets,
+    fetch_contexts: FetchContexts,
     /// Fetch contexts whose parked request is ready to complete.
-    ready: VecDeque<SetIx>,
+    ready: VecDeque<ContextIx>,
     purgatory: Purgatory,
     quotas: ReplicationQuotas,
     fetchers: Fetchers,
@@ -210,27 +210,27 @@ pub struct ReplicaManager {
     log_timers: DueSet<(Instant, PartitionIx)>,
     schedule: Schedule,
     /// The earliest time in `schedule`.
-    regular_at: Instant,
+    next_periodic_at: Instant,
     cleaner: LogCleaner,
     /// Replicas that went offline. Their waiting requests are failed at the end of the current input.
     offline: Vec<PartitionIx>,
     /// Partitions whose metadata change was deferred. `deferred_at` is the time of the next batch.
-    put_off: BTreeSet<TopicIdPartition>,
-    put_off_to: Option<Instant>,
+    deferred: BTreeSet<TopicIdPartition>,
+    deferred_at: Option<Instant>,
     /// Settings of the most recently used topic. Cleared on every metadata change.
     last_settings: Option<Arc<settings::TopicSettings>>,
     in_controlled_shutdown: bool,
     stopping: bool,
     /// Events not yet taken by the coordinators.
-    state_signals: Vec<StateSignal>,
+    state_events: Vec<StatePartitionEvent>,
     /// Coordinator partitions that this broker leads in an epoch that is not yet durable.
     state_waiting: Vec<PartitionIx>,
     /// Pool of read buffers. Completing one fetch may complete another, so several can be in use at once.
-    scratch_reads: Vec<Vec<Read>>,
+    scratch_reads: Vec<Vec<PartitionRead>>,
     /// Markers appended to `__consumer_offsets` and not yet taken by the group coordinator.
     offsets_markers: Vec<OffsetsMarker>,
     /// Completed verifications of transactional offset commits, not yet taken by the group coordinator.
-    offsets_verified: Vec<OffsetsVerified>,
+    offsets_verifications: Vec<OffsetsVerified>,
 }
 
 impl ReplicaManager {
@@ -246,26 +246,26 @@ impl ReplicaManager {
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) -> ReplicaManager {
-        let mut with = Loader { config, now, disk, codecs, out };
-        ReplicaManager::open_with(&dirs, StoredSettings::default(), &mut with)
+        let mut loader = Loader { config, now, disk, codecs, out };
+        ReplicaManager::open_with(&dirs, StoredSettings::default(), &mut loader)
     }
 
     /// Like [`ReplicaManager::open`], but recovers logs with their topics' settings.
     pub(crate) fn open_with(
         dirs: &[LogDir],
         settings: StoredSettings,
-        with: &mut Loader<'_>,
+        loader: &mut Loader<'_>,
     ) -> ReplicaManager {
-        let (config, now) = (with.config, with.now);
+        let (config, now) = (loader.config, loader.now);
         let schedule = Schedule::new(now.mono, &config.replica);
         let mut manager = ReplicaManager {
             node_id: config.node_id,
             broker_epoch: -1,
             settings: config.replica.clone(),
             brokers: Brokers::default(),
-            table: Table::default(),
+            table: ReplicaTable::default(),
             storage: Storage::default(),
-            sets: FetchSets::new(config.replica.fetch_session_slots.max(0) as usize),
+            fetch_contexts: FetchContexts::new(config.replica.fetch_session_slots.max(0) as usize),
             ready: VecDeque::new(),
             purgatory: Purgatory::default(),
             quotas: ReplicationQuotas::new(config.replica.quota_window),
@@ -274,22 +274,22 @@ impl ReplicaManager {
             assignments: Assignments::default(),
             log_timers: DueSet::default(),
             schedule,
-            regular_at: schedule.next(),
+            next_periodic_at: schedule.next(),
             cleaner: LogCleaner::new(now.mono, config),
             offline: Vec::new(),
-            put_off: BTreeSet::new(),
-            put_off_to: None,
+            deferred: BTreeSet::new(),
+            deferred_at: None,
             last_settings: None,
             in_controlled_shutdown: false,
             stopping: false,
-            state_signals: Vec::new(),
+            state_events: Vec::new(),
             state_waiting: Vec::new(),
 
             scratch_reads: Vec::new(),
             offsets_markers: Vec::new(),
-            offsets_verified: Vec::new(),
+            offsets_verifications: Vec::new(),
         };
-        manager.load(dirs, settings, with);
+        manager.load(dirs, settings, loader);
         manager
     }
 
@@ -300,7 +300,7 @@ impl ReplicaManager {
 
     /// Returns the time at which [`ReplicaManager::on_timer`] must be called next.
     pub fn deadline(&self) -> Option<Instant> {
-        self.due().if_ever()
+        self.due().as_deadline()
     }
 
     /// Like [`ReplicaManager::deadline`], with [`Instant::NEVER`] instead of `None`.
@@ -310,20 +310,20 @@ impl ReplicaManager {
             return self.storage.step_at.unwrap_or(Instant::NEVER);
         }
         let waiting = self.purgatory.timeouts.first().map(|(at, _)| *at);
-        let usual = self
-            .regular_at
+        let frequent = self
+            .next_periodic_at
             .or_sooner(waiting)
             .or_sooner(self.cleaner.next)
             .or_sooner(self.fetchers.deadline());
         let log = self.log_timers.first().map(|(at, _)| *at);
         let rare =
-            [log, self.alter.retry_at, self.assignments.send_at, self.storage.deadline(), self.put_off_to];
-        if rare.iter().all(Option::is_none) { usual } else { usual.or_sooner(Instant::soonest(rare)) }
+            [log, self.alter.retry_at, self.assignments.send_at, self.storage.deadline(), self.deferred_at];
+        if rare.iter().all(Option::is_none) { frequent } else { frequent.or_sooner(Instant::soonest(rare)) }
     }
 
     pub fn on_timer(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         if self.storage.step_at.is_some() {
-            return self.next_step(ctx);
+            return self.next_storage_step(ctx);
         }
         if self.stopping {
             return;
@@ -333,65 +333,73 @@ impl ReplicaManager {
             && at <= now
         {
             match waiting {
-                Waiting::Fetch(set) => self.complete_fetch(ctx, image, set),
-                Waiting::Produce(op) => {
+                DelayedOp::Fetch(context) => self.complete_fetch(ctx, image, context),
+                DelayedOp::Produce(op) => {
                     self.purgatory.timeouts.pop_first();
-                    self.produce_timed_out(ctx, image, op);
+                    self.on_produce_timeout(ctx, image, op);
                 }
-                Waiting::DeleteRecords(op) => {
+                DelayedOp::DeleteRecords(op) => {
                     self.purgatory.timeouts.pop_first();
-                    self.delete_timed_out(ctx, op);
+                    self.on_delete_timeout(ctx, op);
                 }
-                Waiting::Verify(op) => {
+                DelayedOp::Verify(op) => {
                     self.purgatory.timeouts.pop_first();
-                    self.verify_again(ctx, image, op);
+                    self.retry_verification(ctx, image, op);
                 }
             }
         }
-        self.log_timers_due(ctx);
+        self.run_log_timers(ctx);
         self.resume_delayed(now);
         if self.alter.retry_at.is_some_and(|at| at <= now) {
             self.alter.retry_at = None;
         }
-        self.remove_dead(ctx);
-        if self.put_off_to.is_some_and(|at| at <= now) {
-            self.catch_up_with_changes(ctx, image);
+        self.remove_deleted_logs(ctx);
+        if self.deferred_at.is_some_and(|at| at <= now) {
+            self.apply_deferred_changes(ctx, image);
         }
-        self.regular_work(ctx, image);
-        self.clean(ctx, image);
-        self.finish(ctx, image);
+        self.run_periodic_tasks(ctx, image);
+        self.poll_cleaner(ctx, image);
+        self.finish_input(ctx, image);
     }
 
-    fn regular_work(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
+    fn run_periodic_tasks(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         let now = ctx.now.mono;
-        if due(&mut self.schedule.shrink, now, half(self.settings.lag_time_max)) {
+        if take_if_due(&mut self.schedule.shrink, now, half(self.settings.lag_time_max)) {
             self.shrink_isrs(ctx);
         }
-        if due(&mut self.schedule.high_watermarks, now, self.settings.high_watermark_checkpoint_interval) {
+        if take_if_due(
+            &mut self.schedule.high_watermarks,
+            now,
+            self.settings.high_watermark_checkpoint_interval,
+        ) {
             self.checkpoint_high_watermarks(ctx);
         }
-        if due(&mut self.schedule.recovery_points, now, self.settings.recovery_point_checkpoint_interval) {
+        if take_if_due(
+            &mut self.schedule.recovery_points,
+            now,
+            self.settings.recovery_point_checkpoint_interval,
+        ) {
             (0..self.dir_count()).for_each(|dir| self.checkpoint_recovery_points(ctx, dir));
         }
-        if due(&mut self.schedule.log_starts, now, self.settings.log_start_checkpoint_interval) {
+        if take_if_due(&mut self.schedule.log_starts, now, self.settings.log_start_checkpoint_interval) {
             (0..self.dir_count()).for_each(|dir| self.checkpoint_log_starts(ctx, dir));
         }
-        if due(&mut self.schedule.retention, now, self.settings.retention_check_interval) {
-            self.retain(ctx);
+        if take_if_due(&mut self.schedule.retention, now, self.settings.retention_check_interval) {
+            self.enforce_retention(ctx);
         }
-        if due(&mut self.schedule.flush, now, millis(self.settings.flush_scheduler_interval_ms)) {
+        if take_if_due(&mut self.schedule.flush, now, millis(self.settings.flush_scheduler_interval_ms)) {
             self.flush_by_time(ctx);
         }
-        if due(&mut self.schedule.producers, now, self.settings.producer_expiration_check_interval) {
+        if take_if_due(&mut self.schedule.producers, now, self.settings.producer_expiration_check_interval) {
             self.expire_producers(ctx, image);
         }
-        self.regular_at = self.schedule.next();
+        self.next_periodic_at = self.schedule.next();
     }
 
     /// Runs at the end of every input: sends the responses that became ready, then this broker's own
     /// requests.
     #[inline(always)]
-    fn finish(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
+    fn finish_input(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         if !self.offline.is_empty() {
             self.fail_offline(ctx, image);
         }
@@ -408,7 +416,7 @@ impl ReplicaManager {
     #[inline(never)]
     fn fail_offline(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         while let Some(ix) = self.offline.pop() {
-            self.state_lost(ix);
+            self.notify_state_lost(ix);
             self.fail_produces(ctx, image, ix, ErrorCode::KAFKA_STORAGE_ERROR);
             self.fail_deletes(ctx, ix, ErrorCode::KAFKA_STORAGE_ERROR);
             self.notify_changed(ix, true);
@@ -431,7 +439,7 @@ impl ReplicaManager {
             as_leader: true,
         });
         self.notify_high_watermark(ctx, ix);
-        self.state_moved(ix);
+        self.notify_state_committed(ix);
         true
     }
 
@@ -446,23 +454,23 @@ impl ReplicaManager {
 
     /// All replicas, for checkers and reports.
     pub fn partitions(&self) -> impl Iterator<Item = ReplicaView<'_>> {
-        self.table.iter().map(|(_, p)| self.look_at(p))
+        self.table.iter().map(|(_, p)| self.replica_view(p))
     }
 
     /// This broker's replica of one partition.
     pub fn partition(&self, topic: &str, partition: i32) -> Option<ReplicaView<'_>> {
         let ix = self.table.find(session::TopicRef::Name(topic), partition)?;
-        Some(self.look_at(self.table.get(ix)))
+        Some(self.replica_view(self.table.get(ix)))
     }
 
-    fn look_at<'a>(&'a self, p: &'a partition::Partition) -> ReplicaView<'a> {
-        let leading = p.leading.as_ref();
+    fn replica_view<'a>(&'a self, p: &'a partition::Partition) -> ReplicaView<'a> {
+        let leader_state = p.leader_state.as_ref();
         let view = p.view(&self.brokers, self.settings.lag_time_max);
         ReplicaView {
             topic: &p.topic,
             topic_id: p.topic_id,
             partition: p.index,
-            role: match (&p.log, leading) {
+            role: match (&p.log, leader_state) {
                 (None, _) => ReplicaRole::Offline,
                 (Some(_), Some(_)) => ReplicaRole::Leader,
                 (Some(_), None) => ReplicaRole::Follower,
@@ -471,29 +479,36 @@ impl ReplicaManager {
             leader_epoch: p.leader_epoch,
             partition_epoch: p.partition_epoch,
             log: p.log.as_ref(),
-            isr: leading.map_or(&[], |l| &l.isr.committed),
-            isr_state: leading.map(|l| &l.isr),
+            isr: leader_state.map_or(&[], |l| &l.isr.committed),
+            isr_state: leader_state.map(|l| &l.isr),
             effective_min_isr: view.map_or(0, |view| view.effective_min_isr()),
-            followers: leading.map_or(&[], |l| &l.followers),
+            followers: leader_state.map_or(&[], |l| &l.followers),
             high_watermark: p.log.as_ref().map_or(-1, Log::high_watermark),
-            epoch_start_offset: leading.map(|l| l.epoch_start_offset),
+            epoch_start_offset: leader_state.map(|l| l.epoch_start_offset),
         }
     }
 
     /// Returns the number of cached incremental fetch sessions.
     pub fn fetch_sessions(&self) -> usize {
-        self.sets.sessions()
+        self.fetch_contexts.sessions()
     }
 
     /// Checks all invariants that must hold between inputs. Visits every partition, so it is meant for the
     /// end of a run, restarts and occasional checks.
     pub fn check_invariants(&self) {
-        assert!(self.ready.is_empty() && self.offline.is_empty(), "ready fetches and offline replicas must be drained after each input");
+        assert!(
+            self.ready.is_empty() && self.offline.is_empty(),
+            "ready fetches and offline replicas must be drained after each input"
+        );
         self.fetchers.check_invariants();
         for (ix, partition) in self.table.iter() {
             partition.check_invariants(self.node_id);
-            for (set, entry) in &partition.watchers {
-                assert_eq!(self.sets.get(*set).entry(*entry).at, Some(ix), "a watching entry must refer back to its partition");
+            for (context, entry) in &partition.watchers {
+                assert_eq!(
+                    self.fetch_contexts.get(*context).entry(*entry).partition_ix,
+                    Some(ix),
+                    "a watching entry must refer back to its partition"
+                );
             }
         }
     }

@@ -45,7 +45,7 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
 
 /// Fields of a ListOffsets request that apply to all of its partitions.
 #[derive(Clone, Copy)]
-struct Asker {
+struct ListOffsetsParams {
     version: i16,
     replica_id: i32,
     read_committed: bool,
@@ -60,90 +60,92 @@ impl ReplicaManager {
         token: RequestToken,
         request: &ListOffsetsRequest<'_>,
     ) {
-        let asker = Asker {
+        let params = ListOffsetsParams {
             version: token.version,
             replica_id: request.replica_id,
             read_committed: request.isolation_level == 1,
         };
-        let mut times_named: SortedMap<(&str, i32), u32> = SortedMap::new();
+        let mut occurrences: SortedMap<(&str, i32), u32> = SortedMap::new();
         for topic in &request.topics {
             for p in &topic.partitions {
-                *times_named.entry((&topic.name, p.partition_index)).or_default() += 1;
+                *occurrences.entry((&topic.name, p.partition_index)).or_default() += 1;
             }
         }
         let mut response = ListOffsetsResponse::default();
         for topic in &request.topics {
-            let mut answer =
+            let mut topic_response =
                 ListOffsetsTopicResponse { name: Cow::Borrowed(&topic.name), ..Default::default() };
             for p in &topic.partitions {
-                let found = if times_named[&(&*topic.name, p.partition_index)] > 1 {
+                let found = if occurrences[&(&*topic.name, p.partition_index)] > 1 {
                     Err(ErrorCode::INVALID_REQUEST)
                 } else {
-                    self.list_offset(ctx, image, asker, &topic.name, p)
+                    self.list_offset(ctx, image, params, &topic.name, p)
                 };
-                let mut one =
+                let mut partition_response =
                     ListOffsetsPartitionResponse { partition_index: p.partition_index, ..Default::default() };
                 match found {
                     Ok(Some(found)) => {
-                        (one.timestamp, one.offset) = (found.timestamp, found.offset);
-                        if asker.version >= 4 {
-                            one.leader_epoch = found.leader_epoch;
+                        (partition_response.timestamp, partition_response.offset) =
+                            (found.timestamp, found.offset);
+                        if params.version >= 4 {
+                            partition_response.leader_epoch = found.leader_epoch;
                         }
                     }
                     Ok(None) => {}
-                    Err(error) => one.error_code = error.0,
+                    Err(error) => partition_response.error_code = error.0,
                 }
-                answer.partitions.push(one);
+                topic_response.partitions.push(partition_response);
             }
-            response.topics.push(answer);
+            response.topics.push(topic_response);
         }
         ctx.net.respond(ctx.out, token, &response);
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
     fn list_offset(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        asker: Asker,
+        params: ListOffsetsParams,
         topic: &str,
-        asked: &ListOffsetsPartition,
+        requested: &ListOffsetsPartition,
     ) -> Result<Option<TimestampOffset>, ErrorCode> {
-        if !is_supported(asked.timestamp, asker.version) {
+        if !is_supported(requested.timestamp, params.version) {
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         let name = TopicRef::Name(topic);
-        let ix = self.table.find(name, asked.partition_index);
-        let ix = ix.ok_or_else(|| super::not_hosted(image, name, asked.partition_index))?;
+        let ix = self.table.find(name, requested.partition_index);
+        let ix = ix.ok_or_else(|| super::not_hosted_error(image, name, requested.partition_index))?;
         let partition = self.table.get(ix);
-        let leader_only = asker.replica_id != DEBUGGING_REPLICA_ID;
-        let log = partition.local_log(asked.current_leader_epoch, leader_only)?;
-        let is_client = asker.replica_id == CONSUMER_REPLICA_ID;
-        let fetchable_end = match (is_client, asker.read_committed) {
+        let leader_only = params.replica_id != DEBUGGING_REPLICA_ID;
+        let log = partition.local_log(requested.current_leader_epoch, leader_only)?;
+        let is_client = params.replica_id == CONSUMER_REPLICA_ID;
+        let fetchable_end = match (is_client, params.read_committed) {
             (false, _) => log.log_end_offset(),
             (true, false) => log.high_watermark(),
             (true, true) => log.last_stable_offset(),
         };
         // A new leader's high watermark may lag until its followers have fetched. It must not return an end
         // offset below one that consumers have already seen (KIP-207).
-        let lags = is_client
-            && partition.leading.as_ref().is_some_and(|l| l.epoch_start_offset > log.high_watermark())
+        let high_watermark_lags = is_client
+            && partition.leader_state.as_ref().is_some_and(|l| l.epoch_start_offset > log.high_watermark())
             && !ctx.config.mutants.has(Mutant::EndOffsetBelowEpochStart);
         let not_available = || {
-            Err(if asker.version >= 5 {
+            Err(if params.version >= 5 {
                 ErrorCode::OFFSET_NOT_AVAILABLE
             } else {
                 ErrorCode::LEADER_NOT_AVAILABLE
             })
         };
         let start = log.log_start_offset();
-        let untimed = |offset, leader_epoch| TimestampOffset { timestamp: -1, offset, leader_epoch };
-        let looked_up = match asked.timestamp {
-            LATEST_TIMESTAMP if lags => return not_available(),
-            LATEST_TIMESTAMP => return Ok(Some(untimed(fetchable_end, partition.leader_epoch))),
+        let without_timestamp =
+            |offset, leader_epoch| TimestampOffset { timestamp: -1, offset, leader_epoch };
+        let looked_up = match requested.timestamp {
+            LATEST_TIMESTAMP if high_watermark_lags => return not_available(),
+            LATEST_TIMESTAMP => return Ok(Some(without_timestamp(fetchable_end, partition.leader_epoch))),
             EARLIEST_TIMESTAMP | EARLIEST_LOCAL_TIMESTAMP => {
                 let first = log.epochs().first().filter(|e| e.start_offset <= start);
-                return Ok(Some(untimed(start, first.map_or(-1, |e| e.epoch))));
+                return Ok(Some(without_timestamp(start, first.map_or(-1, |e| e.epoch))));
             }
             // Tiered storage is not supported.
             LATEST_TIERED_TIMESTAMP | EARLIEST_PENDING_UPLOAD_TIMESTAMP => return Ok(None),
@@ -154,12 +156,12 @@ impl ReplicaManager {
             Ok(found) => found.filter(|found| found.offset < fetchable_end),
             Err(ReadError::Disk(error)) => {
                 let dir = partition.dir;
-                self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
+                self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
                 return Err(ErrorCode::KAFKA_STORAGE_ERROR);
             }
             Err(_) => return Err(ErrorCode::CORRUPT_MESSAGE),
         };
-        if found.is_none() && lags { not_available() } else { Ok(found) }
+        if found.is_none() && high_watermark_lags { not_available() } else { Ok(found) }
     }
 
     /// Handles an OffsetForLeaderEpoch request (KIP-101, KIP-320).
@@ -172,22 +174,26 @@ impl ReplicaManager {
     ) {
         let mut response = OffsetForLeaderEpochResponse::default();
         for topic in &request.topics {
-            let mut answer =
+            let mut topic_response =
                 OffsetForLeaderTopicResult { topic: Cow::Borrowed(&topic.topic), ..Default::default() };
             for p in &topic.partitions {
                 let name = TopicRef::Name(&topic.topic);
                 let end = match self.table.find(name, p.partition) {
-                    None => Err(super::not_hosted(image, name, p.partition)),
+                    None => Err(super::not_hosted_error(image, name, p.partition)),
                     Some(ix) => self.table.get(ix).local_log(p.current_leader_epoch, true),
                 };
-                let mut one = EpochEndOffset { partition: p.partition, ..EpochEndOffset::default() };
+                let mut partition_response =
+                    EpochEndOffset { partition: p.partition, ..EpochEndOffset::default() };
                 match end.map(|log| log.end_offset_for_epoch(p.leader_epoch)) {
-                    Ok(end) => (one.leader_epoch, one.end_offset) = (end.epoch, end.offset),
-                    Err(error) => one.error_code = error.0,
+                    Ok(end) => {
+                        (partition_response.leader_epoch, partition_response.end_offset) =
+                            (end.epoch, end.offset)
+                    }
+                    Err(error) => partition_response.error_code = error.0,
                 }
-                answer.partitions.push(one);
+                topic_response.partitions.push(partition_response);
             }
-            response.topics.push(answer);
+            response.topics.push(topic_response);
         }
         ctx.net.respond(ctx.out, token, &response);
     }

@@ -8,11 +8,11 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 use wire::{ErrorCode, Uuid};
 
 use super::isr::{Brokers, Follower, IsrState, LeaderView, PendingIsr};
-use super::session::SetIx;
+use super::session::ContextIx;
 use crate::disk::Disk;
 use crate::event::TopicPartition;
 use crate::log::Log;
@@ -26,7 +26,7 @@ pub(super) struct PartitionIx(pub u32);
 
 /// State that only a partition's leader has.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Leading {
+pub(super) struct LeaderState {
     /// Log end offset at the start of the leader epoch.
     pub epoch_start_offset: i64,
     /// The other replicas, in assignment order.
@@ -36,7 +36,7 @@ pub(super) struct Leading {
     pub proposal: u64,
 }
 
-impl Leading {
+impl LeaderState {
     pub(super) fn follower(&self, id: i32) -> Option<&Follower> {
         self.followers.iter().find(|f| f.id == id)
     }
@@ -55,7 +55,7 @@ pub(super) struct ProduceWaiter {
 
 /// Result of `make_leader`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct MadeLeader {
+pub(super) struct LeaderTransition {
     /// True if a new leader epoch started.
     pub new_epoch: bool,
     /// The previous ISR, if this broker was already the leader.
@@ -73,7 +73,7 @@ pub(super) struct Partition {
     /// `None` while the log directory is offline.
     pub log: Option<Log>,
     /// Set while this broker is the leader.
-    pub leading: Option<Leading>,
+    pub leader_state: Option<LeaderState>,
     /// Leader id, or -1 for none.
     pub leader: i32,
     /// -1 before the first registration.
@@ -91,7 +91,7 @@ pub(super) struct Partition {
     /// acknowledged and the high watermark does not advance.
     pub flush_barrier: Option<i64>,
     /// Fetch contexts to notify of changes, each with this partition's entry in it.
-    pub watchers: SmallVec<[(SetIx, u32); 4]>,
+    pub watchers: SmallVec<[(ContextIx, u32); 4]>,
     /// Requests with acks=all, ordered by offset.
     pub produce_waiters: VecDeque<ProduceWaiter>,
     /// Requests without acks=all that wait for a flush, in the order of their offsets.
@@ -111,7 +111,7 @@ impl Partition {
             index,
             dir,
             log: Some(log),
-            leading: None,
+            leader_state: None,
             leader: -1,
             leader_epoch: -1,
             partition_epoch: -1,
@@ -133,7 +133,7 @@ impl Partition {
     }
 
     pub(super) fn is_leader(&self) -> bool {
-        self.leading.is_some()
+        self.leader_state.is_some()
     }
 
     /// The log of a replica that is online.
@@ -168,7 +168,7 @@ impl Partition {
     pub(super) fn local_log(&self, current_leader_epoch: i32, leader_only: bool) -> Result<&Log, ErrorCode> {
         let log = self.log.as_ref().ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
         self.check_epoch(current_leader_epoch)?;
-        if leader_only && self.leading.is_none() {
+        if leader_only && self.leader_state.is_none() {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
         Ok(log)
@@ -176,11 +176,11 @@ impl Partition {
 
     /// The leader's view, for the rules of [`super::isr`].
     pub(super) fn view<'a>(&'a self, brokers: &'a Brokers, max_lag: Nanos) -> Option<LeaderView<'a>> {
-        let (leading, log) = (self.leading.as_ref()?, self.log.as_ref()?);
+        let (leader_state, log) = (self.leader_state.as_ref()?, self.log.as_ref()?);
         Some(LeaderView {
             log_end_offset: log.log_end_offset(),
-            followers: &leading.followers,
-            isr: &leading.isr,
+            followers: &leader_state.followers,
+            isr: &leader_state.isr,
             min_insync_replicas: self.min_insync_replicas,
             max_lag,
             brokers,
@@ -206,8 +206,9 @@ impl Partition {
 
     /// The smallest log start offset among this leader and the followers that are alive.
     pub(super) fn low_watermark(&self, brokers: &Brokers) -> Option<i64> {
-        let (leading, log) = (self.leading.as_ref()?, self.log.as_ref()?);
-        let alive = leading.followers.iter().filter(|f| brokers.is_alive(f.id)).map(|f| f.log_start_offset);
+        let (leader_state, log) = (self.leader_state.as_ref()?, self.log.as_ref()?);
+        let alive =
+            leader_state.followers.iter().filter(|f| brokers.is_alive(f.id)).map(|f| f.log_start_offset);
         Some(alive.fold(log.log_start_offset(), i64::min))
     }
 
@@ -218,25 +219,25 @@ impl Partition {
         node: i32,
         registration: &PartitionRegistration,
         disk: &mut dyn Disk,
-    ) -> Option<MadeLeader> {
+    ) -> Option<LeaderTransition> {
         if registration.partition_epoch < self.partition_epoch {
             return None;
         }
-        let before = self.leading.take();
+        let before = self.leader_state.take();
         let new_leader = before.is_none();
         let isr_before = before.as_ref().map(|l| l.isr.committed.to_vec());
-        let mut leading = before.unwrap_or_default();
-        let known = core::mem::take(&mut leading.followers);
-        leading.followers = (registration.replicas.iter().filter(|id| **id != node))
+        let mut leader_state = before.unwrap_or_default();
+        let known = core::mem::take(&mut leader_state.followers);
+        leader_state.followers = (registration.replicas.iter().filter(|id| **id != node))
             .map(|id| known.iter().find(|f| f.id == *id).cloned().unwrap_or_else(|| Follower::new(*id)))
             .collect();
         let new_epoch = registration.leader_epoch > self.leader_epoch;
         // A metadata update may repeat what an AlterPartition response already reported. A change proposed
         // since then is still pending, and a joining follower must still count. (Kafka drops the proposal and
         // may commit without that follower.)
-        let is_news = new_leader || new_epoch || registration.partition_epoch > self.partition_epoch;
-        if is_news || leading.isr.pending.is_none() {
-            leading.isr = IsrState::committed(&registration.isr);
+        let is_newer = new_leader || new_epoch || registration.partition_epoch > self.partition_epoch;
+        if is_newer || leader_state.isr.pending.is_none() {
+            leader_state.isr = IsrState::committed(&registration.isr);
         }
 
         if new_epoch {
@@ -245,18 +246,18 @@ impl Partition {
             // Assign the epoch even if nothing is written in it: a follower with records from an intermediate
             // epoch needs the end offset of the previous epoch instead of "unknown" (KIP-279).
             log.assign_epoch(disk, registration.leader_epoch, start);
-            for follower in &mut leading.followers {
+            for follower in &mut leader_state.followers {
                 let in_isr = registration.isr.contains(&follower.id);
                 follower.reset(now, start, new_leader, in_isr);
             }
-            leading.epoch_start_offset = start;
+            leader_state.epoch_start_offset = start;
             self.leader_epoch = registration.leader_epoch;
         }
-        self.leading = Some(leading);
+        self.leader_state = Some(leader_state);
         self.replicas = registration.replicas.clone();
         self.partition_epoch = registration.partition_epoch;
         self.leader = node;
-        Some(MadeLeader { new_epoch, isr_before })
+        Some(LeaderTransition { new_epoch, isr_before })
     }
 
     /// Becomes or remains a follower, possibly without a leader. Returns whether a new leader epoch started,
@@ -266,7 +267,7 @@ impl Partition {
             return None;
         }
         let new_epoch = registration.leader_epoch > self.leader_epoch;
-        self.leading = None;
+        self.leader_state = None;
         self.leader = registration.leader;
         self.leader_epoch = registration.leader_epoch;
         self.partition_epoch = registration.partition_epoch;
@@ -277,21 +278,21 @@ impl Partition {
     /// Proposes an ISR change and returns its sequence number. For the high watermark, an expansion takes
     /// effect immediately and a shrink only once it is committed.
     pub(super) fn propose(&mut self, change: PendingIsr) -> u64 {
-        let leading = self.leading.as_mut().expect("only a leader proposes ISR changes");
+        let leader_state = self.leader_state.as_mut().expect("only a leader proposes ISR changes");
         assert!(
-            leading.isr.pending.is_none(),
+            leader_state.isr.pending.is_none(),
             "an ISR change of {}-{} is already pending",
             self.topic,
             self.index
         );
-        leading.isr.pending = Some(change);
-        leading.proposal += 1;
-        leading.proposal
+        leader_state.isr.pending = Some(change);
+        leader_state.proposal += 1;
+        leader_state.proposal
     }
 
-    pub(super) fn unwatch(&mut self, set: SetIx, entry: u32) {
-        let at = self.watchers.iter().position(|w| *w == (set, entry));
-        self.watchers.swap_remove(at.expect("the fetch context is among the partition's watchers"));
+    pub(super) fn unwatch(&mut self, context_ix: ContextIx, entry: u32) {
+        let index = self.watchers.iter().position(|w| *w == (context_ix, entry));
+        self.watchers.swap_remove(index.expect("the fetch context is among the partition's watchers"));
     }
 
     /// Checks the invariants that must hold after each input.
@@ -299,10 +300,16 @@ impl Partition {
         let Some(log) = &self.log else { return };
         let (start, hw, end) = (log.log_start_offset(), log.high_watermark(), log.log_end_offset());
         assert!(start <= hw && hw <= end, "{}-{}: start {start}, hw {hw}, end {end}", self.topic, self.index);
-        if let Some(leading) = &self.leading {
+        if let Some(leader_state) = &self.leader_state {
             assert_eq!(self.leader, node, "a leader's own id must be the leader id");
-            assert!(leading.followers.iter().all(|f| f.id != node), "a leader must not be its own follower");
-            assert!(leading.epoch_start_offset <= end, "the leader epoch must not start past the log end");
+            assert!(
+                leader_state.followers.iter().all(|f| f.id != node),
+                "a leader must not be its own follower"
+            );
+            assert!(
+                leader_state.epoch_start_offset <= end,
+                "the leader epoch must not start past the log end"
+            );
         } else {
             assert!(self.produce_waiters.is_empty(), "only a leader may have produce waiters");
         }

@@ -16,25 +16,26 @@ use wire::{Compression, ErrorCode, Rope};
 
 use super::ReplicaManager;
 use super::append::{
-    Answer, Incoming, Kept, PartitionAnswer, PartitionAnswers, Terms, Touched, keep, kept, key_of,
+    AppendEffect, AppendParams, OwnedPartitions, PartitionResult, PartitionResults, ProducePartition,
+    ResponseKind, borrow_partitions, to_owned_partitions, topic_key,
 };
-use super::direct::produced_directly;
+use super::fast_path::encode_produce_response_fast;
 use super::hints::LeaderHint;
 use super::partition::PartitionIx;
 use super::session::{TopicKey, TopicRef};
-use super::verify::Verdict;
+use super::verify::VerificationResult;
 use crate::api::is_internal;
 use crate::ctx::Ctx;
 use crate::event::{Event, TopicPartition};
-use crate::log::{AppendTerms, Origin, Verification};
+use crate::log::{LeaderAppendParams, Origin, Verification};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
 /// A produce request that arrived before a new leader's epoch was durable.
 #[derive(Clone, Debug)]
 pub(super) struct HeldProduce {
-    terms: Terms,
-    parts: Kept,
+    params: AppendParams,
+    parts: OwnedPartitions,
     /// Set if the request is transactional.
     transactional_id: Option<String>,
 }
@@ -50,53 +51,58 @@ impl ReplicaManager {
         token: RequestToken,
         request: &ProduceRequest<'_>,
     ) {
-        let mut incoming: SmallVec<[Incoming<'_>; 4]> = SmallVec::new();
+        let mut partitions: SmallVec<[ProducePartition<'_>; 4]> = SmallVec::new();
         for topic in &request.topic_data {
             let name =
                 if token.version >= 13 { TopicRef::Id(topic.topic_id) } else { TopicRef::Name(&topic.name) };
             for p in &topic.partition_data {
-                incoming.push(Incoming { topic: name, index: p.index, records: p.records.as_ref() });
+                partitions.push(ProducePartition {
+                    topic: name,
+                    index: p.index,
+                    records: p.records.as_ref(),
+                });
             }
         }
         let deadline = ctx.now.mono.plus_millis(request.timeout_ms.max(0) as u64);
-        let terms = Terms { token, acks: request.acks, deadline, answer: Answer::Produce };
-        self.take_incoming(ctx, image, terms, &incoming, request.transactional_id.as_deref());
+        let params =
+            AppendParams { token, acks: request.acks, deadline, response_kind: ResponseKind::Produce };
+        self.start_produce(ctx, image, params, &partitions, request.transactional_id.as_deref());
     }
 
     /// Appends now, or holds or verifies the request first if that is required.
-    pub(super) fn take_incoming(
+    pub(super) fn start_produce(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: Terms,
-        incoming: &[Incoming<'_>],
+        params: AppendParams,
+        partitions: &[ProducePartition<'_>],
         transactional_id: Option<&str>,
     ) {
-        let transactional = incoming.iter().any(|i| i.records.is_some_and(is_transactional));
+        let transactional = partitions.iter().any(|i| i.records.is_some_and(is_transactional));
         if transactional && transactional_id.is_none() {
             let error = ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-            let refused =
-                incoming.iter().map(|i| PartitionAnswer::refused(key_of(image, i.topic), i.index, error));
-            let parts = refused.collect();
-            return self.answer_produce(ctx, image, &terms, parts);
+            let rejected =
+                partitions.iter().map(|i| PartitionResult::new(topic_key(image, i.topic), i.index, error));
+            let parts = rejected.collect();
+            return self.respond_to_produce(ctx, image, &params, parts);
         }
         let transactional_id = transactional_id.filter(|_| transactional);
-        if self.must_hold(incoming) {
-            let parts = keep(image, incoming);
+        if self.must_hold(partitions) {
+            let parts = to_owned_partitions(image, partitions);
             let transactional_id = transactional_id.map(ToString::to_string);
-            self.purgatory.held.push_back(HeldProduce { terms, parts, transactional_id });
+            self.purgatory.held.push_back(HeldProduce { params, parts, transactional_id });
             return;
         }
         match transactional_id {
-            None => self.produce(ctx, image, terms, incoming, &[]),
-            Some(id) => self.verify_produce(ctx, image, terms, incoming, id),
+            None => self.produce(ctx, image, params, partitions, &[]),
+            Some(id) => self.verify_produce(ctx, image, params, partitions, id),
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
     /// Returns true if a partition's new leader epoch is not yet durable, which blocks appends.
-    fn must_hold(&self, incoming: &[Incoming<'_>]) -> bool {
-        incoming.iter().any(|i| {
+    fn must_hold(&self, partitions: &[ProducePartition<'_>]) -> bool {
+        partitions.iter().any(|i| {
             self.table.find(i.topic, i.index).is_some_and(|ix| {
                 let p = self.table.get(ix);
                 p.is_leader() && !p.may_append()
@@ -108,15 +114,15 @@ impl ReplicaManager {
     pub(super) fn release_held(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) {
         for _ in 0..self.purgatory.held.len() {
             let Some(held) = self.purgatory.held.pop_front() else { return };
-            let incoming = kept(&held.parts);
-            if self.must_hold(&incoming) {
-                drop(incoming);
+            let partitions = borrow_partitions(&held.parts);
+            if self.must_hold(&partitions) {
+                drop(partitions);
                 self.purgatory.held.push_back(held);
                 continue;
             }
             match &held.transactional_id {
-                None => self.produce(ctx, image, held.terms, &incoming, &[]),
-                Some(id) => self.verify_produce(ctx, image, held.terms, &incoming, id),
+                None => self.produce(ctx, image, held.params, &partitions, &[]),
+                Some(id) => self.verify_produce(ctx, image, held.params, &partitions, id),
             }
         }
     }
@@ -127,125 +133,125 @@ impl ReplicaManager {
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: Terms,
-        incoming: &[Incoming<'_>],
-        verdicts: &[Verdict],
+        params: AppendParams,
+        partitions: &[ProducePartition<'_>],
+        verifications: &[VerificationResult],
     ) {
-        let mut touched: SmallVec<[Touched; 4]> = SmallVec::new();
-        let mut parts = PartitionAnswers::with_capacity(incoming.len());
-        for (i, one) in incoming.iter().enumerate() {
-            let ix = self.table.find(one.topic, one.index);
-            let topic = match (one.topic, ix) {
+        let mut effects: SmallVec<[AppendEffect; 4]> = SmallVec::new();
+        let mut parts = PartitionResults::with_capacity(partitions.len());
+        for (i, data) in partitions.iter().enumerate() {
+            let ix = self.table.find(data.topic, data.index);
+            let topic = match (data.topic, ix) {
                 (TopicRef::Id(id), _) => TopicKey::Id(id),
                 (TopicRef::Name(_), Some(ix)) => TopicKey::Name(self.table.get(ix).topic.clone()),
-                (name, None) => key_of(image, name),
+                (name, None) => topic_key(image, name),
             };
-            parts.push(PartitionAnswer::refused(topic, one.index, ErrorCode::NONE));
+            parts.push(PartitionResult::new(topic, data.index, ErrorCode::NONE));
             let part = &mut parts[i];
-            let appended = match verdicts.get(i).unwrap_or(&Ok(Verification::Off)) {
+            let appended = match verifications.get(i).unwrap_or(&Ok(Verification::Off)) {
                 Ok(verification) => {
-                    self.append_one(ctx, image, &terms, one, ix, *verification, part, &mut touched)
+                    self.produce_partition(ctx, image, &params, data, ix, *verification, part, &mut effects)
                 }
-                Err(refusal) => {
-                    part.message.clone_from(&refusal.message);
-                    Err(refusal.error)
+                Err(failure) => {
+                    part.message.clone_from(&failure.message);
+                    Err(failure.error)
                 }
             };
             if let Err(error) = appended {
                 part.error = error;
                 let name =
-                    || TopicPartition { topic: self.topic_name(image, one.topic), partition: one.index };
+                    || TopicPartition { topic: self.topic_name(image, data.topic), partition: data.index };
                 ctx.out.event(|| Event::ProduceRefused { partition: name(), error: error.name().into() });
             }
         }
-        self.appended_all(ctx, image, terms, parts, touched);
+        self.complete_appends(ctx, image, params, parts, effects);
     }
 
     #[allow(clippy::too_many_arguments, reason = "per-partition state of a request")]
-    fn append_one(
+    fn produce_partition(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: &Terms,
-        one: &Incoming<'_>,
+        params: &AppendParams,
+        data: &ProducePartition<'_>,
         ix: Option<PartitionIx>,
         verification: Verification,
-        part: &mut PartitionAnswer,
-        touched: &mut SmallVec<[Touched; 4]>,
+        part: &mut PartitionResult,
+        effects: &mut SmallVec<[AppendEffect; 4]>,
     ) -> Result<(), ErrorCode> {
-        let located = ix.ok_or_else(|| super::not_hosted(image, one.topic, one.index));
+        let located = ix.ok_or_else(|| super::not_hosted_error(image, data.topic, data.index));
         // Unknown partitions are rejected before the records are validated, and partitions on other brokers
         // after.
         if let Err(error @ (ErrorCode::UNKNOWN_TOPIC_ID | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)) = located {
             return Err(error);
         }
-        let records = validate_form(terms.token.version, one.records)?;
-        if !matches!(terms.acks, -1..=1) {
+        let records = validate_records(params.token.version, data.records)?;
+        if !matches!(params.acks, -1..=1) {
             return Err(ErrorCode::INVALID_REQUIRED_ACKS);
         }
         let internal = match ix {
             Some(ix) => self.table.get(ix).internal,
-            None => is_internal(&self.topic_name(image, one.topic)),
+            None => is_internal(&self.topic_name(image, data.topic)),
         };
         if internal {
             return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
         }
         let ix = located?;
-        let terms_of_log = |leader_epoch| AppendTerms {
+        let log_params = |leader_epoch| LeaderAppendParams {
             leader_epoch,
             origin: Origin::Client,
             verification,
             transaction_version: 0,
         };
-        self.append_to(ctx, terms.acks, ix, records, terms_of_log, part, touched)
+        self.append_to_leader(ctx, params.acks, ix, records, log_params, part, effects)
     }
 
     // --- responses
 
-    pub(super) fn answer_produce(
+    pub(super) fn respond_to_produce(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: &Terms,
-        parts: PartitionAnswers,
+        params: &AppendParams,
+        parts: PartitionResults,
     ) {
-        let throttle_time_ms = ctx.net.throttle_produce(ctx.now.mono, ctx.out, terms.token);
-        if terms.acks == 0 {
+        let throttle_time_ms = ctx.net.throttle_produce(ctx.now.mono, ctx.out, params.token);
+        if params.acks == 0 {
             // There is no response. Closing the connection makes the producer refresh its metadata.
             match parts.iter().find(|p| p.error.is_error()) {
                 Some(part) => {
-                    let why = alloc::format!(
+                    let reason = alloc::format!(
                         "error during produce request with correlation id {} with ack=0: {}",
-                        terms.token.correlation_id,
+                        params.token.correlation_id,
                         part.error.name()
                     );
-                    ctx.net.close(ctx.out, terms.token.conn, why);
+                    ctx.net.close(ctx.out, params.token.conn, reason);
                 }
-                None => ctx.net.respond_nothing(ctx.out, terms.token),
+                None => ctx.net.complete_without_response(ctx.out, params.token),
             }
             return;
         }
         if throttle_time_ms == 0
-            && let Some(frame) = produced_directly(terms, &parts)
+            && let Some(frame) = encode_produce_response_fast(params, &parts)
         {
-            return ctx.net.respond_encoded(ctx.out, terms.token, frame);
+            return ctx.net.respond_encoded(ctx.out, params.token, frame);
         }
-        self.answer_with_message(ctx, image, terms, &parts, throttle_time_ms);
+        self.respond_to_produce_general(ctx, image, params, &parts, throttle_time_ms);
     }
 
     #[inline(never)]
-    fn answer_with_message(
+    fn respond_to_produce_general(
         &self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: &Terms,
-        parts: &[PartitionAnswer],
+        params: &AppendParams,
+        parts: &[PartitionResult],
         throttle_time_ms: i32,
     ) {
         let mut response = ProduceResponse { throttle_time_ms, ..ProduceResponse::default() };
         let mut hints: Vec<LeaderHint<'_>> = Vec::new();
         for part in parts {
-            let mut answer = PartitionProduceResponse {
+            let mut partition_response = PartitionProduceResponse {
                 index: part.index,
                 error_code: part.error.0,
                 base_offset: part.base_offset,
@@ -254,17 +260,19 @@ impl ReplicaManager {
                 error_message: part.message.as_deref().map(Cow::Borrowed),
                 ..PartitionProduceResponse::default()
             };
-            answer.record_errors.extend(part.record_errors.iter().map(|e| BatchIndexAndErrorMessage {
-                batch_index: e.batch_index,
-                batch_index_error_message: Some(Cow::Borrowed(&e.message)),
+            partition_response.record_errors.extend(part.record_errors.iter().map(|e| {
+                BatchIndexAndErrorMessage {
+                    batch_index: e.batch_index,
+                    batch_index_error_message: Some(Cow::Borrowed(&e.message)),
+                }
             }));
-            if terms.token.version >= 10 && part.error == ErrorCode::NOT_LEADER_OR_FOLLOWER {
+            if params.token.version >= 10 && part.error == ErrorCode::NOT_LEADER_OR_FOLLOWER {
                 let hint = self.leader_hint(image, part.topic.as_ref(), part.index);
-                answer.current_leader =
+                partition_response.current_leader =
                     LeaderIdAndEpoch { leader_id: hint.leader, leader_epoch: hint.leader_epoch };
                 LeaderHint::add(&mut hints, hint);
             }
-            push_part(&mut response.responses, &part.topic, answer);
+            push_partition(&mut response.responses, &part.topic, partition_response);
         }
         for hint in &hints {
             let Some(node) = &hint.node else { continue };
@@ -275,12 +283,12 @@ impl ReplicaManager {
                 rack: node.rack.map(Cow::Borrowed),
             });
         }
-        ctx.net.respond(ctx.out, terms.token, &response);
+        ctx.net.respond(ctx.out, params.token, &response);
     }
 
     /// Returns a topic's name for display, or its id as text if it is unknown.
     pub(super) fn topic_name(&self, image: &MetadataImage, topic: TopicRef<'_>) -> Arc<str> {
-        match super::topic_of(image, topic) {
+        match super::find_topic(image, topic) {
             Some(topic) => topic.name.clone(),
             None => match topic {
                 TopicRef::Name(name) => Arc::from(name),
@@ -290,7 +298,7 @@ impl ReplicaManager {
     }
 }
 
-fn push_part<'s>(
+fn push_partition<'s>(
     topics: &mut Vec<TopicProduceResponse<'s>>,
     topic: &'s TopicKey,
     part: PartitionProduceResponse<'s>,
@@ -299,8 +307,8 @@ fn push_part<'s>(
         TopicKey::Id(id) => t.topic_id == *id,
         TopicKey::Name(name) => *t.name == **name,
     };
-    let at = match topics.iter().rposition(same) {
-        Some(at) => at,
+    let index = match topics.iter().rposition(same) {
+        Some(index) => index,
         None => {
             let mut new = TopicProduceResponse::default();
             match topic {
@@ -311,7 +319,7 @@ fn push_part<'s>(
             topics.len() - 1
         }
     };
-    topics[at].partition_responses.push(part);
+    topics[index].partition_responses.push(part);
 }
 
 /// The header fields needed for the initial validation of a batch.
@@ -323,14 +331,14 @@ struct BatchHead {
 
 /// Returns the header fields of the batch at `position`, or `None` if it is incomplete.
 #[inline(always)]
-fn batch_at(records: &Rope, at: usize) -> Result<Option<BatchHead>, ErrorCode> {
+fn batch_at(records: &Rope, position: usize) -> Result<Option<BatchHead>, ErrorCode> {
     const MIN_RECORD_SIZE: i32 = 14;
-    let left = records.len() - at;
+    let left = records.len() - position;
     if left < 12 {
         return Ok(None);
     }
     let mut length = [0; 4];
-    records.copy_to(at + 8, &mut length);
+    records.copy_to(position + 8, &mut length);
     let length = i32::from_be_bytes(length);
     if length < MIN_RECORD_SIZE {
         return Err(ErrorCode::CORRUPT_MESSAGE);
@@ -340,7 +348,7 @@ fn batch_at(records: &Rope, at: usize) -> Result<Option<BatchHead>, ErrorCode> {
         return Ok(None);
     }
     let mut head = [0; 7];
-    records.copy_to(at + 16, &mut head);
+    records.copy_to(position + 16, &mut head);
     if head[0] > 2 {
         return Err(ErrorCode::CORRUPT_MESSAGE);
     }
@@ -348,7 +356,7 @@ fn batch_at(records: &Rope, at: usize) -> Result<Option<BatchHead>, ErrorCode> {
 }
 
 /// Checks for exactly one batch of format 2, with a codec that `version` supports.
-fn validate_form(version: i16, records: Option<&Rope>) -> Result<&Rope, ErrorCode> {
+fn validate_records(version: i16, records: Option<&Rope>) -> Result<&Rope, ErrorCode> {
     let records = records.ok_or(ErrorCode::INVALID_RECORD)?;
     let first = batch_at(records, 0)?.ok_or(ErrorCode::INVALID_RECORD)?;
     if first.magic != 2 {

@@ -41,10 +41,10 @@ impl ReplicaManager {
     ) -> PartitionResponse<'static> {
         let name = TopicRef::Name(topic);
         let producers = match self.table.find(name, index) {
-            None => Err(super::not_hosted(image, name, index)),
+            None => Err(super::not_hosted_error(image, name, index)),
             Some(ix) => match &self.table.get(ix).log {
                 None => Err(ErrorCode::KAFKA_STORAGE_ERROR),
-                Some(log) => Ok(log.active_producers().map(state).collect::<Vec<_>>()),
+                Some(log) => Ok(log.active_producers().map(to_producer_state).collect::<Vec<_>>()),
             },
         };
         let mut response = PartitionResponse { partition_index: index, ..PartitionResponse::default() };
@@ -56,7 +56,7 @@ impl ReplicaManager {
     }
 }
 
-fn state(producer: ActiveProducer) -> ProducerState {
+fn to_producer_state(producer: ActiveProducer) -> ProducerState {
     ProducerState {
         producer_id: producer.producer_id,
         producer_epoch: i32::from(producer.producer_epoch),

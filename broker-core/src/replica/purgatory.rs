@@ -6,21 +6,21 @@
 //! so an advance touches only the requests that it completes.
 
 use alloc::collections::VecDeque;
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::sorted::DueSet;
 
 use super::append::DelayedProduce;
 use super::delete_records::DelayedDelete;
 use super::produce::HeldProduce;
-use super::session::SetIx;
+use super::session::ContextIx;
 use super::slab::Slab;
-use super::verify::Verifying;
+use super::verify::PendingVerification;
 
 /// A delayed operation with a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Waiting {
+pub(super) enum DelayedOp {
     /// The request parked in this fetch context.
-    Fetch(SetIx),
+    Fetch(ContextIx),
     Produce(u32),
     DeleteRecords(u32),
     /// A transaction verification that waits for its retry.
@@ -33,8 +33,8 @@ pub(super) struct Purgatory {
     pub produces: Slab<DelayedProduce>,
     pub deletes: Slab<DelayedDelete>,
     /// Requests that wait for the verification of their transaction.
-    pub verifying: Slab<Verifying>,
-    pub timeouts: DueSet<(Instant, Waiting)>,
+    pub verifications: Slab<PendingVerification>,
+    pub timeouts: DueSet<(Instant, DelayedOp)>,
     /// Produce requests that arrived before a new leader's epoch was durable, in order.
     pub held: VecDeque<HeldProduce>,
 }

@@ -18,27 +18,27 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 use rand_core::Rng as _;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 use wire::{ErrorCode, Uuid};
 
-use super::fetch::{FetchOp, Isolation, Read};
+use super::fetch::{FetchOp, Isolation, PartitionRead};
 use super::hash::{LookupMap, hash_of};
 use super::partition::PartitionIx;
 use crate::ctx::Rng;
 
 /// Index into [`FetchContexts`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct SetIx(pub u32);
+pub(super) struct ContextIx(pub u32);
 
 /// Idle time or age after which a session may be evicted.
-const MIN_EVICTION: Nanos = Nanos::from_secs(120);
+const MIN_EVICTION_TIME: Nanos = Nanos::from_secs(120);
 /// Number of cache shards. Each gets an equal share of the slots, rounded down
 /// (`KafkaBroker.NumFetchSessionCacheShards`).
 pub(super) const SHARDS: usize = 8;
 /// Size of each shard's range of session ids.
 const IDS_PER_SHARD: i32 = i32::MAX / SHARDS as i32;
 /// Up to this number of entries, a linear search is faster than hashing.
-const FEW_ENTRIES: usize = 8;
+const LINEAR_SEARCH_MAX: usize = 8;
 pub(super) const INVALID_SESSION_ID: i32 = 0;
 const INITIAL_EPOCH: i32 = 0;
 /// Closes the session without creating a new one.
@@ -92,7 +92,7 @@ impl TopicRef<'_> {
 
 /// Fetch parameters for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct PartitionFetch {
     pub partition: i32,
     /// -1 if the request has none.
     pub current_leader_epoch: i32,
@@ -106,21 +106,21 @@ pub(super) struct Wanted {
 
 /// One partition of a fetch context.
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
+pub(super) struct CachedPartition {
     pub topic: TopicKey,
-    pub wanted: Wanted,
+    pub requested: PartitionFetch,
     /// The local replica, once resolved. While this is set, the context is among the partition's watchers.
-    pub at: Option<PartitionIx>,
+    pub partition_ix: Option<PartitionIx>,
     /// High watermark last sent; -1 initially and after an error.
-    pub told_high_watermark: i64,
+    pub sent_high_watermark: i64,
     /// Log start offset last sent.
-    pub told_log_start: i64,
+    pub sent_log_start_offset: i64,
     /// Bytes available to the parked request.
     pub available: usize,
     /// Bytes that would be available but for the leader throttle.
     pub withheld: usize,
     /// True if the response being built has records, an error or a diverging epoch for this partition.
-    pub gave: bool,
+    pub in_response: bool,
     dirty: bool,
     /// Sort key for reads. A partition that returned data moves to the end.
     order: u64,
@@ -135,7 +135,7 @@ pub(super) struct FollowerId {
 
 /// The partitions of one session or of one sessionless request.
 #[derive(Clone, Debug)]
-pub(super) struct FetchSet {
+pub(super) struct FetchContext {
     /// [`INVALID_SESSION_ID`] unless this is a cached session.
     pub session_id: i32,
     pub uses_topic_ids: bool,
@@ -152,7 +152,7 @@ pub(super) struct FetchSet {
     last_used_at: Instant,
     /// Arrival time of the latest request.
     pub last_fetch_at: Instant,
-    entries: Vec<Option<Entry>>,
+    entries: Vec<Option<CachedPartition>>,
     free: Vec<u32>,
     len: usize,
     index: HashTable<u32>,
@@ -166,9 +166,9 @@ pub(super) struct FetchSet {
     pub ready: bool,
 }
 
-impl FetchSet {
-    fn new(now: Instant, uses_topic_ids: bool, follower: Option<FollowerId>) -> FetchSet {
-        FetchSet {
+impl FetchContext {
+    fn new(now: Instant, uses_topic_ids: bool, follower: Option<FollowerId>) -> FetchContext {
+        FetchContext {
             session_id: INVALID_SESSION_ID,
             uses_topic_ids,
             follower,
@@ -199,17 +199,17 @@ impl FetchSet {
         self.len == 0
     }
 
-    pub(super) fn entry(&self, at: u32) -> &Entry {
-        self.entries[at as usize].as_ref().expect("the slot holds an entry")
+    pub(super) fn entry(&self, slot: u32) -> &CachedPartition {
+        self.entries[slot as usize].as_ref().expect("the slot holds an entry")
     }
 
-    pub(super) fn entry_mut(&mut self, at: u32) -> &mut Entry {
-        self.entries[at as usize].as_mut().expect("the slot holds an entry")
+    pub(super) fn entry_mut(&mut self, slot: u32) -> &mut CachedPartition {
+        self.entries[slot as usize].as_mut().expect("the slot holds an entry")
     }
 
     /// Returns the entry in a slot, or `None` if the slot is free.
-    pub(super) fn live_entry(&self, at: u32) -> Option<&Entry> {
-        self.entries[at as usize].as_ref()
+    pub(super) fn live_entry(&self, slot: u32) -> Option<&CachedPartition> {
+        self.entries[slot as usize].as_ref()
     }
 
     /// Returns the number of slots, including free ones.
@@ -219,43 +219,48 @@ impl FetchSet {
 
     #[inline(always)]
     pub(super) fn find(&self, topic: TopicRef<'_>, partition: i32) -> Option<u32> {
-        let same = |e: &Entry| e.wanted.partition == partition && e.topic.as_ref() == topic;
-        if self.entries.len() <= FEW_ENTRIES {
-            return self.entries.iter().position(|e| e.as_ref().is_some_and(same)).map(|at| at as u32);
+        let same = |e: &CachedPartition| e.requested.partition == partition && e.topic.as_ref() == topic;
+        if self.entries.len() <= LINEAR_SEARCH_MAX {
+            return self.entries.iter().position(|e| e.as_ref().is_some_and(same)).map(|slot| slot as u32);
         }
-        self.index.find(topic.hash_with(partition), |at| same(self.entry(*at))).copied()
+        self.index.find(topic.hash_with(partition), |slot| same(self.entry(*slot))).copied()
     }
 
     /// Adds or updates a partition from a request and marks it dirty.
     #[inline(always)]
-    pub(super) fn want(&mut self, topic: TopicRef<'_>, wanted: Wanted, name: impl FnOnce() -> TopicKey) {
-        if let Some(at) = self.find(topic, wanted.partition) {
-            self.entry_mut(at).wanted = wanted;
-            self.mark(at);
+    pub(super) fn upsert(
+        &mut self,
+        topic: TopicRef<'_>,
+        requested: PartitionFetch,
+        make_key: impl FnOnce() -> TopicKey,
+    ) {
+        if let Some(slot) = self.find(topic, requested.partition) {
+            self.entry_mut(slot).requested = requested;
+            self.mark_dirty(slot);
             return;
         }
-        self.add(topic, wanted, name());
+        self.add(topic, requested, make_key());
     }
 
     #[inline(never)]
-    fn add(&mut self, topic: TopicRef<'_>, wanted: Wanted, key: TopicKey) {
-        let entry = Entry {
+    fn add(&mut self, topic: TopicRef<'_>, requested: PartitionFetch, key: TopicKey) {
+        let entry = CachedPartition {
             topic: key,
-            wanted,
-            at: None,
-            told_high_watermark: -1,
-            told_log_start: -1,
+            requested,
+            partition_ix: None,
+            sent_high_watermark: -1,
+            sent_log_start_offset: -1,
             available: 0,
             withheld: 0,
-            gave: false,
+            in_response: false,
             dirty: false,
             order: self.next_order,
         };
         self.next_order += 1;
-        let at = match self.free.pop() {
-            Some(at) => {
-                self.entries[at as usize] = Some(entry);
-                at
+        let slot = match self.free.pop() {
+            Some(slot) => {
+                self.entries[slot as usize] = Some(entry);
+                slot
             }
             None => {
                 self.entries.push(Some(entry));
@@ -264,56 +269,56 @@ impl FetchSet {
         };
         self.len += 1;
         let entries = &self.entries;
-        self.index.insert_unique(topic.hash_with(wanted.partition), at, |at| {
-            let e = entries[*at as usize].as_ref().expect("an indexed slot holds an entry");
-            e.topic.as_ref().hash_with(e.wanted.partition)
+        self.index.insert_unique(topic.hash_with(requested.partition), slot, |slot| {
+            let e = entries[*slot as usize].as_ref().expect("an indexed slot holds an entry");
+            e.topic.as_ref().hash_with(e.requested.partition)
         });
-        self.mark(at);
+        self.mark_dirty(slot);
     }
 
     /// Removes a partition. Returns its slot and entry, so that the caller can stop watching it.
-    pub(super) fn forget(&mut self, topic: TopicRef<'_>, partition: i32) -> Option<(u32, Entry)> {
-        let at = self.find(topic, partition)?;
+    pub(super) fn forget(&mut self, topic: TopicRef<'_>, partition: i32) -> Option<(u32, CachedPartition)> {
+        let slot = self.find(topic, partition)?;
         let hash = topic.hash_with(partition);
-        self.index.find_entry(hash, |other| *other == at).expect("every entry is in the index").remove();
-        let entry = self.entries[at as usize].take().expect("the entry was found above");
-        self.free.push(at);
+        self.index.find_entry(hash, |other| *other == slot).expect("every entry is in the index").remove();
+        let entry = self.entries[slot as usize].take().expect("the entry was found above");
+        self.free.push(slot);
         self.len -= 1;
         if entry.dirty {
-            self.dirty.retain(|d| *d != at);
+            self.dirty.retain(|d| *d != slot);
         }
-        Some((at, entry))
+        Some((slot, entry))
     }
 
     /// Marks an entry dirty. Returns true if it was clean.
     #[inline(always)]
-    pub(super) fn mark(&mut self, at: u32) -> bool {
-        let entry = self.entries[at as usize].as_mut().expect("the slot holds an entry");
+    pub(super) fn mark_dirty(&mut self, slot: u32) -> bool {
+        let entry = self.entries[slot as usize].as_mut().expect("the slot holds an entry");
         let was_clean = !core::mem::replace(&mut entry.dirty, true);
         if was_clean {
-            self.dirty.push(at);
+            self.dirty.push(slot);
         }
         was_clean
     }
 
-    pub(super) fn mark_all(&mut self) {
-        for at in 0..self.entries.len() as u32 {
-            if self.entries[at as usize].is_some() {
-                self.mark(at);
+    pub(super) fn mark_all_dirty(&mut self) {
+        for slot in 0..self.entries.len() as u32 {
+            if self.entries[slot as usize].is_some() {
+                self.mark_dirty(slot);
             }
         }
     }
 
-    pub(super) fn is_dirty(&self, at: u32) -> bool {
-        self.entry(at).dirty
+    pub(super) fn is_dirty(&self, slot: u32) -> bool {
+        self.entry(slot).dirty
     }
 
     /// Appends an empty read for each dirty entry, in session order. Entries stay dirty until
     /// [`FetchContext::clean`].
     #[inline(always)]
-    pub(super) fn dirty_in_order(&mut self, out: &mut Vec<Read>) {
+    pub(super) fn dirty_in_order(&mut self, out: &mut Vec<PartitionRead>) {
         self.sort_dirty();
-        out.extend(self.dirty.iter().map(|entry| Read::refused(*entry, ErrorCode::NONE)));
+        out.extend(self.dirty.iter().map(|entry| PartitionRead::new(*entry, ErrorCode::NONE)));
     }
 
     /// Returns the slots of the dirty entries.
@@ -325,7 +330,7 @@ impl FetchSet {
     #[inline(always)]
     pub(super) fn sort_dirty(&mut self) {
         let entries = &self.entries;
-        let order = |at: &u32| entries[*at as usize].as_ref().map_or(u64::MAX, |e| e.order);
+        let order = |slot: &u32| entries[*slot as usize].as_ref().map_or(u64::MAX, |e| e.order);
         match &mut self.dirty[..] {
             [first, second] if order(first) > order(second) => core::mem::swap(first, second),
             [] | [_] | [_, _] => {}
@@ -336,16 +341,16 @@ impl FetchSet {
     /// Keeps only those entries dirty for which `keep_dirty` returns true, and resets the counts of available
     /// bytes.
     #[inline(always)]
-    pub(super) fn clean(&mut self, mut still: impl FnMut(&mut Entry) -> bool) {
+    pub(super) fn clean(&mut self, mut keep_dirty: impl FnMut(&mut CachedPartition) -> bool) {
         self.accumulated = 0;
         let mut kept = 0;
-        for place in 0..self.dirty.len() {
-            let at = self.dirty[place];
-            let entry = self.entry_mut(at);
+        for position in 0..self.dirty.len() {
+            let slot = self.dirty[position];
+            let entry = self.entry_mut(slot);
             (entry.available, entry.withheld) = (0, 0);
-            entry.dirty = still(entry);
+            entry.dirty = keep_dirty(entry);
             if entry.dirty {
-                self.dirty[kept] = at;
+                self.dirty[kept] = slot;
                 kept += 1;
             }
         }
@@ -353,10 +358,10 @@ impl FetchSet {
     }
 
     /// Moves an entry that returned data to the end, so that the others are read first next time.
-    pub(super) fn move_to_end(&mut self, at: u32) {
+    pub(super) fn move_to_end(&mut self, slot: u32) {
         let order = self.next_order;
         self.next_order += 1;
-        self.entry_mut(at).order = order;
+        self.entry_mut(slot).order = order;
     }
 }
 
@@ -377,33 +382,33 @@ impl SessionRequest {
 
 /// Result of resolving a request's session fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Begun {
+pub(super) enum ResolvedContext {
     /// A request without a session. Its context is dropped with the response.
-    Sessionless(SetIx),
+    Sessionless(ContextIx),
     /// A full request, whose context may be cached as a session when the response is sent.
-    Full(SetIx),
+    Full(ContextIx),
     /// The next request of a session.
-    Incremental(SetIx),
+    Incremental(ContextIx),
     /// The request fails with this top-level error.
-    Refused(ErrorCode),
+    Error(ErrorCode),
 }
 
 /// All fetch contexts: cached sessions, and sessionless requests that are being handled or are parked.
 #[derive(Clone, Debug)]
-pub(super) struct FetchSets {
-    sets: Vec<Option<FetchSet>>,
+pub(super) struct FetchContexts {
+    contexts: Vec<Option<FetchContext>>,
     free: Vec<u32>,
-    by_session: LookupMap<i32, SetIx>,
+    by_session: LookupMap<i32, ContextIx>,
     slots_per_shard: usize,
     /// The number of sessions in each shard.
     shard_sizes: [usize; SHARDS],
     next_shard: usize,
 }
 
-impl FetchSets {
-    pub(super) fn new(max_sessions: usize) -> FetchSets {
-        FetchSets {
-            sets: Vec::new(),
+impl FetchContexts {
+    pub(super) fn new(max_sessions: usize) -> FetchContexts {
+        FetchContexts {
+            contexts: Vec::new(),
             free: Vec::new(),
             by_session: LookupMap::default(),
             slots_per_shard: max_sessions / SHARDS,
@@ -412,17 +417,17 @@ impl FetchSets {
         }
     }
 
-    pub(super) fn get(&self, at: SetIx) -> &FetchSet {
-        self.sets[at.0 as usize].as_ref().expect("the index refers to a live fetch context")
+    pub(super) fn get(&self, ix: ContextIx) -> &FetchContext {
+        self.contexts[ix.0 as usize].as_ref().expect("the index refers to a live fetch context")
     }
 
-    pub(super) fn get_mut(&mut self, at: SetIx) -> &mut FetchSet {
-        self.sets[at.0 as usize].as_mut().expect("the index refers to a live fetch context")
+    pub(super) fn get_mut(&mut self, ix: ContextIx) -> &mut FetchContext {
+        self.contexts[ix.0 as usize].as_mut().expect("the index refers to a live fetch context")
     }
 
     /// Iterates over all contexts by index.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (SetIx, &FetchSet)> {
-        self.sets.iter().enumerate().filter_map(|(at, s)| Some((SetIx(at as u32), s.as_ref()?)))
+    pub(super) fn iter(&self) -> impl Iterator<Item = (ContextIx, &FetchContext)> {
+        self.contexts.iter().enumerate().filter_map(|(ix, s)| Some((ContextIx(ix as u32), s.as_ref()?)))
     }
 
     /// The number of cached sessions.
@@ -431,33 +436,33 @@ impl FetchSets {
     }
 
     /// Looks up a cached session by id.
-    pub(super) fn session(&self, id: i32) -> Option<SetIx> {
+    pub(super) fn session(&self, id: i32) -> Option<ContextIx> {
         if id == INVALID_SESSION_ID { None } else { self.by_session.get(&id).copied() }
     }
 
     /// Finds or creates the context of a request. For a full request, the caller must first remove the
     /// session whose id it carries.
-    pub(super) fn begin(&mut self, now: Instant, request: &SessionRequest) -> Begun {
+    pub(super) fn resolve(&mut self, now: Instant, request: &SessionRequest) -> ResolvedContext {
         if request.is_full() {
-            let set = self.add(FetchSet::new(now, request.uses_topic_ids, request.follower));
+            let context = self.add(FetchContext::new(now, request.uses_topic_ids, request.follower));
             return match request.session_epoch {
-                FINAL_EPOCH => Begun::Sessionless(set),
-                _ => Begun::Full(set),
+                FINAL_EPOCH => ResolvedContext::Sessionless(context),
+                _ => ResolvedContext::Full(context),
             };
         }
-        let Some(at) = self.session(request.session_id) else {
-            return Begun::Refused(ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
+        let Some(ix) = self.session(request.session_id) else {
+            return ResolvedContext::Error(ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
         };
-        let set = self.get_mut(at);
-        if set.epoch != request.session_epoch {
-            return Begun::Refused(ErrorCode::INVALID_FETCH_SESSION_EPOCH);
+        let context = self.get_mut(ix);
+        if context.epoch != request.session_epoch {
+            return ResolvedContext::Error(ErrorCode::INVALID_FETCH_SESSION_EPOCH);
         }
-        if set.uses_topic_ids != request.uses_topic_ids {
-            return Begun::Refused(ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR);
+        if context.uses_topic_ids != request.uses_topic_ids {
+            return ResolvedContext::Error(ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR);
         }
-        set.last_used_at = now;
-        set.epoch = next_epoch(set.epoch);
-        Begun::Incremental(at)
+        context.last_used_at = now;
+        context.epoch = next_epoch(context.epoch);
+        ResolvedContext::Incremental(ix)
     }
 
     /// Returns the shard for the next full request, in round-robin order.
@@ -472,18 +477,18 @@ impl FetchSets {
     /// Also returns the evicted session, which may still have a parked request and watch partitions.
     pub(super) fn try_cache(
         &mut self,
-        at: SetIx,
+        ix: ContextIx,
         shard: usize,
         now: Instant,
         rng: &mut Rng,
-    ) -> (bool, Option<SetIx>) {
-        let (privileged, size) = (self.get(at).follower.is_some(), self.get(at).len());
+    ) -> (bool, Option<ContextIx>) {
+        let (privileged, size) = (self.get(ix).follower.is_some(), self.get(ix).len());
         let mut evicted = None;
         if self.shard_sizes[shard] >= self.slots_per_shard {
             evicted = self.evictable_for(shard, privileged, size, now);
             match evicted {
                 None => return (false, None),
-                Some(gone) => self.uncache(gone),
+                Some(victim) => self.uncache(victim),
             }
         }
         let id = loop {
@@ -492,58 +497,58 @@ impl FetchSets {
                 break id;
             }
         };
-        self.by_session.insert(id, at);
+        self.by_session.insert(id, ix);
         self.shard_sizes[shard] += 1;
-        let set = self.get_mut(at);
-        set.session_id = id;
-        set.epoch = next_epoch(INITIAL_EPOCH);
-        (set.created_at, set.last_used_at) = (now, now);
+        let context = self.get_mut(ix);
+        context.session_id = id;
+        context.epoch = next_epoch(INITIAL_EPOCH);
+        (context.created_at, context.last_used_at) = (now, now);
         (true, evicted)
     }
 
-    fn evictable_for(&self, shard: usize, privileged: bool, size: usize, now: Instant) -> Option<SetIx> {
+    fn evictable_for(&self, shard: usize, privileged: bool, size: usize, now: Instant) -> Option<ContextIx> {
         let sessions = || {
             self.iter().filter(|(_, s)| s.session_id != INVALID_SESSION_ID && shard_of(s.session_id) == shard)
         };
-        let (oldest, set) = sessions().min_by_key(|(_, s)| (s.last_used_at, s.session_id))?;
-        if now.since(set.last_used_at) > MIN_EVICTION {
+        let (oldest, context) = sessions().min_by_key(|(_, s)| (s.last_used_at, s.session_id))?;
+        if now.since(context.last_used_at) > MIN_EVICTION_TIME {
             return Some(oldest);
         }
-        let (at, key) = sessions()
+        let (ix, key) = sessions()
             .filter(|(_, s)| {
-                (privileged && s.follower.is_none()) || s.last_used_at.since(s.created_at) > MIN_EVICTION
+                (privileged && s.follower.is_none()) || s.last_used_at.since(s.created_at) > MIN_EVICTION_TIME
             })
-            .map(|(at, s)| (at, (s.follower.is_some(), s.len(), s.session_id)))
+            .map(|(ix, s)| (ix, (s.follower.is_some(), s.len(), s.session_id)))
             .min_by_key(|(_, key)| *key)?;
-        ((privileged, size, 0) >= key).then_some(at)
+        ((privileged, size, 0) >= key).then_some(ix)
     }
 
     /// Removes a session from the cache. Its context remains until [`FetchContexts::remove`].
-    pub(super) fn uncache(&mut self, at: SetIx) {
-        let id = core::mem::replace(&mut self.get_mut(at).session_id, INVALID_SESSION_ID);
+    pub(super) fn uncache(&mut self, ix: ContextIx) {
+        let id = core::mem::replace(&mut self.get_mut(ix).session_id, INVALID_SESSION_ID);
         if id != INVALID_SESSION_ID {
             self.by_session.remove(&id);
             self.shard_sizes[shard_of(id)] -= 1;
         }
     }
 
-    fn add(&mut self, set: FetchSet) -> SetIx {
+    fn add(&mut self, context: FetchContext) -> ContextIx {
         match self.free.pop() {
-            Some(at) => {
-                self.sets[at as usize] = Some(set);
-                SetIx(at)
+            Some(ix) => {
+                self.contexts[ix as usize] = Some(context);
+                ContextIx(ix)
             }
             None => {
-                self.sets.push(Some(set));
-                SetIx((self.sets.len() - 1) as u32)
+                self.contexts.push(Some(context));
+                ContextIx((self.contexts.len() - 1) as u32)
             }
         }
     }
 
     /// Removes a context that no longer watches any partition.
-    pub(super) fn remove(&mut self, at: SetIx) -> FetchSet {
-        self.uncache(at);
-        self.free.push(at.0);
-        self.sets[at.0 as usize].take().expect("the index refers to a live fetch context")
+    pub(super) fn remove(&mut self, ix: ContextIx) -> FetchContext {
+        self.uncache(ix);
+        self.free.push(ix.0);
+        self.contexts[ix.0 as usize].take().expect("the index refers to a live fetch context")
     }
 }

@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 
 use super::ReplicaManager;
-use crate::config::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS, lists};
+use crate::config::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS, list_contains};
 use crate::config::{Dynamic, NodeConfig};
 use crate::log::LogConfig;
 use crate::metadata::MetadataImage;
@@ -27,8 +27,8 @@ impl TopicSettings {
     /// Returns the roles in which a broker's replica of a partition is throttled.
     pub(super) fn throttled(&self, partition: i32, broker: i32) -> Throttled {
         Throttled {
-            leader: lists(&self.throttled_leaders, partition, broker),
-            follower: lists(&self.throttled_followers, partition, broker),
+            leader: list_contains(&self.throttled_leaders, partition, broker),
+            follower: list_contains(&self.throttled_followers, partition, broker),
         }
     }
 }
@@ -43,7 +43,7 @@ impl ReplicaManager {
         if let Some(last) = self.last_settings.as_ref().filter(|last| last.topic == *topic) {
             return last.clone();
         }
-        let dynamic = Dynamic::of_topic(&image.configs, self.node_id, topic);
+        let dynamic = Dynamic::for_topic(&image.configs, self.node_id, topic);
         let settings = Arc::new(TopicSettings {
             topic: topic.clone(),
             log: config.log_config(dynamic),

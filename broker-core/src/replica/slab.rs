@@ -18,9 +18,9 @@ impl<T> Default for Slab<T> {
 impl<T> Slab<T> {
     pub(super) fn insert(&mut self, value: T) -> u32 {
         match self.free.pop() {
-            Some(at) => {
-                self.slots[at as usize] = Some(value);
-                at
+            Some(key) => {
+                self.slots[key as usize] = Some(value);
+                key
             }
             None => {
                 self.slots.push(Some(value));
@@ -29,17 +29,17 @@ impl<T> Slab<T> {
         }
     }
 
-    pub(super) fn get_mut(&mut self, at: u32) -> Option<&mut T> {
-        self.slots.get_mut(at as usize)?.as_mut()
+    pub(super) fn get_mut(&mut self, key: u32) -> Option<&mut T> {
+        self.slots.get_mut(key as usize)?.as_mut()
     }
 
-    pub(super) fn remove(&mut self, at: u32) -> Option<T> {
-        let value = self.slots.get_mut(at as usize)?.take()?;
-        self.free.push(at);
+    pub(super) fn remove(&mut self, key: u32) -> Option<T> {
+        let value = self.slots.get_mut(key as usize)?.take()?;
+        self.free.push(key);
         Some(value)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
-        self.slots.iter().enumerate().filter_map(|(at, v)| Some((at as u32, v.as_ref()?)))
+        self.slots.iter().enumerate().filter_map(|(key, v)| Some((key as u32, v.as_ref()?)))
     }
 }

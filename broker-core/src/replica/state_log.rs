@@ -12,11 +12,11 @@ use smallvec::SmallVec;
 use wire::{ErrorCode, Rope};
 
 use super::ReplicaManager;
-use super::append::{PartitionAnswer, Touched};
+use super::append::{AppendEffect, PartitionResult};
 use super::partition::PartitionIx;
 use super::session::{TopicKey, TopicRef};
 use crate::ctx::Ctx;
-use crate::log::{AppendTerms, Origin, Verification};
+use crate::log::{LeaderAppendParams, Origin, Verification};
 use crate::metadata::MetadataImage;
 
 /// A partition of a coordinator's topic.
@@ -28,30 +28,26 @@ pub struct StatePartition<'a> {
 
 /// A change to a partition of a coordinator topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StateSignal {
+pub struct StatePartitionEvent {
     pub topic: Arc<str>,
     pub partition: i32,
-    pub what: StateChange,
+    pub change: StateChange,
 }
 
 /// Kind of change to a partition of a coordinator topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StateChange {
     /// This broker became the leader in this epoch and may append.
-    Led {
-        epoch: i32,
-    },
+    BecameLeader { epoch: i32 },
     /// This broker is no longer the leader.
-    Lost,
+    LostLeadership,
     /// The high watermark advanced.
-    Committed {
-        high_watermark: i64,
-    },
+    Committed { high_watermark: i64 },
 }
 
 /// Offsets of a coordinator partition's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StateLog {
+pub struct StateLogOffsets {
     pub log_start_offset: i64,
     pub log_end_offset: i64,
     pub high_watermark: i64,
@@ -61,73 +57,73 @@ impl ReplicaManager {
     // --- events for the coordinators
 
     /// Returns the changes to coordinator partitions since the last call, in order.
-    pub fn take_state_signals(&mut self) -> Vec<StateSignal> {
-        core::mem::take(&mut self.state_signals)
+    pub fn take_state_events(&mut self) -> Vec<StatePartitionEvent> {
+        core::mem::take(&mut self.state_events)
     }
 
     /// Returns true if events, markers or verifications are waiting for the group coordinator.
     #[inline]
-    pub fn has_group_news(&self) -> bool {
-        self.has_state_signals() || !self.offsets_markers.is_empty() || !self.offsets_verified.is_empty()
+    pub fn has_group_events(&self) -> bool {
+        self.has_state_events() || !self.offsets_markers.is_empty() || !self.offsets_verifications.is_empty()
     }
 
     /// Returns true if [`ReplicaManager::take_state_events`] would return any events.
     #[inline]
-    pub fn has_state_signals(&self) -> bool {
-        !self.state_signals.is_empty()
+    pub fn has_state_events(&self) -> bool {
+        !self.state_events.is_empty()
     }
 
-    fn signal_state(&mut self, ix: PartitionIx, what: StateChange) {
+    fn push_state_event(&mut self, ix: PartitionIx, change: StateChange) {
         let part = self.table.get(ix);
-        let signal = StateSignal { topic: part.topic.clone(), partition: part.index, what };
-        self.state_signals.push(signal);
+        let event = StatePartitionEvent { topic: part.topic.clone(), partition: part.index, change };
+        self.state_events.push(event);
     }
 
     /// Notifies the coordinator of a new leader epoch as soon as appends are possible.
-    pub(super) fn state_led(&mut self, ix: PartitionIx) {
+    pub(super) fn notify_state_leader(&mut self, ix: PartitionIx) {
         let part = self.table.get(ix);
         if !part.internal {
             return;
         }
         let epoch = part.leader_epoch;
         if part.may_append() {
-            self.signal_state(ix, StateChange::Led { epoch });
+            self.push_state_event(ix, StateChange::BecameLeader { epoch });
         } else {
             self.state_waiting.push(ix);
         }
     }
 
     /// Sends the leadership notifications that were waiting for a sync.
-    pub(super) fn state_durable(&mut self) {
+    pub(super) fn notify_durable_state_leaders(&mut self) {
         for ix in core::mem::take(&mut self.state_waiting) {
             if self.table.try_get(ix).is_some_and(|part| part.is_leader() && part.log.is_some()) {
-                self.state_led(ix);
+                self.notify_state_leader(ix);
             }
         }
     }
 
     /// Notifies the coordinator that leadership or the log was lost.
-    pub(super) fn state_lost(&mut self, ix: PartitionIx) {
+    pub(super) fn notify_state_lost(&mut self, ix: PartitionIx) {
         if self.table.get(ix).internal {
             self.state_waiting.retain(|waiting| *waiting != ix);
-            self.signal_state(ix, StateChange::Lost);
+            self.push_state_event(ix, StateChange::LostLeadership);
         }
     }
 
     /// Notifies the coordinator that the leader's high watermark advanced.
-    pub(super) fn state_moved(&mut self, ix: PartitionIx) {
+    pub(super) fn notify_state_committed(&mut self, ix: PartitionIx) {
         let part = self.table.get(ix);
         if part.internal && part.is_leader() {
             let high_watermark = part.log().high_watermark();
-            self.signal_state(ix, StateChange::Committed { high_watermark });
+            self.push_state_event(ix, StateChange::Committed { high_watermark });
         }
     }
 
     // --- appending and reading
 
     /// Returns the leader epoch if this broker leads the partition and may append to it.
-    pub fn leads_state(&self, of: StatePartition<'_>) -> Option<i32> {
-        let partition = self.table.get(self.state(of)?);
+    pub fn state_leader_epoch(&self, target: StatePartition<'_>) -> Option<i32> {
+        let partition = self.table.get(self.find_state_partition(target)?);
         (partition.is_leader() && partition.log.is_some() && partition.may_append())
             .then_some(partition.leader_epoch)
     }
@@ -138,32 +134,32 @@ impl ReplicaManager {
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        of: StatePartition<'_>,
+        target: StatePartition<'_>,
         leader_epoch: i32,
         batch: &Rope,
         verification: Verification,
     ) -> Result<i64, ErrorCode> {
-        let ix = self.state(of).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
+        let ix = self.find_state_partition(target).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
         let partition = self.table.get(ix);
         if partition.leader_epoch != leader_epoch || !partition.may_append() {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
-        let mut touched: SmallVec<[Touched; 4]> = SmallVec::new();
+        let mut effects: SmallVec<[AppendEffect; 4]> = SmallVec::new();
         let mut part =
-            PartitionAnswer::refused(TopicKey::Id(partition.topic_id), of.partition, ErrorCode::NONE);
-        let terms_of_log = |leader_epoch| AppendTerms {
+            PartitionResult::new(TopicKey::Id(partition.topic_id), target.partition, ErrorCode::NONE);
+        let log_params = |leader_epoch| LeaderAppendParams {
             leader_epoch,
             origin: Origin::Coordinator,
             verification,
             transaction_version: 0,
         };
-        let appended = self.append_to(ctx, -1, ix, batch, terms_of_log, &mut part, &mut touched);
-        for effect in touched {
+        let appended = self.append_to_leader(ctx, -1, ix, batch, log_params, &mut part, &mut effects);
+        for effect in effects {
             if effect.high_watermark_moved {
-                self.complete_produces(ctx, image, effect.at);
+                self.complete_produces(ctx, image, effect.partition_ix);
             }
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
         appended.map(|()| part.required_offset)
     }
 
@@ -171,11 +167,13 @@ impl ReplicaManager {
     /// Returns an error if leadership was lost or the ISR is too small.
     pub fn state_committed(
         &self,
-        of: StatePartition<'_>,
+        target: StatePartition<'_>,
         leader_epoch: i32,
         required_offset: i64,
     ) -> Option<Result<(), ErrorCode>> {
-        let Some(ix) = self.state(of) else { return Some(Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)) };
+        let Some(ix) = self.find_state_partition(target) else {
+            return Some(Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+        };
         let partition = self.table.get(ix);
         let view = partition.view(&self.brokers, self.settings.lag_time_max);
         let Some(view) = view.filter(|_| partition.leader_epoch == leader_epoch) else {
@@ -193,32 +191,32 @@ impl ReplicaManager {
     pub fn read_state(
         &mut self,
         ctx: &mut Ctx<'_>,
-        of: StatePartition<'_>,
+        target: StatePartition<'_>,
         offset: Option<i64>,
     ) -> Result<Rope, ErrorCode> {
-        const AT_ONCE: usize = 5 << 20;
-        let ix = self.state(of).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
+        const MAX_READ_BYTES: usize = 5 << 20;
+        let ix = self.find_state_partition(target).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
         let log = self.table.get(ix).log.as_ref().ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
         let offset = offset.unwrap_or(log.log_start_offset());
-        match log.read(ctx.disk, offset, i64::MAX, AT_ONCE, true) {
+        match log.read(ctx.disk, offset, i64::MAX, MAX_READ_BYTES, true) {
             Ok(data) => Ok(data.records),
-            Err(error) => Err(self.read_failed(ctx, ix, error)),
+            Err(error) => Err(self.on_read_error(ctx, ix, error)),
         }
     }
 
     /// Returns the log's offsets if this broker leads the partition in `epoch`.
-    pub fn state_log(&self, of: StatePartition<'_>, epoch: i32) -> Option<StateLog> {
-        let partition = self.table.get(self.state(of)?);
+    pub fn state_log_offsets(&self, target: StatePartition<'_>, epoch: i32) -> Option<StateLogOffsets> {
+        let partition = self.table.get(self.find_state_partition(target)?);
         let log =
             partition.log.as_ref().filter(|_| partition.is_leader() && partition.leader_epoch == epoch)?;
-        Some(StateLog {
+        Some(StateLogOffsets {
             log_start_offset: log.log_start_offset(),
             log_end_offset: log.log_end_offset(),
             high_watermark: log.high_watermark(),
         })
     }
 
-    fn state(&self, of: StatePartition<'_>) -> Option<PartitionIx> {
-        self.table.find(TopicRef::Name(of.topic), of.partition)
+    fn find_state_partition(&self, target: StatePartition<'_>) -> Option<PartitionIx> {
+        self.table.find(TopicRef::Name(target.topic), target.partition)
     }
 }

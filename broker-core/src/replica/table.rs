@@ -30,7 +30,7 @@ impl Topic {
 
 /// The replicas of this broker.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Table {
+pub(super) struct ReplicaTable {
     /// Boxed, because a replica is large and the vector's spare capacity would be too.
     partitions: Vec<Option<Box<Partition>>>,
     free: Vec<u32>,
@@ -40,10 +40,10 @@ pub(super) struct Table {
     by_name: LookupMap<Arc<str>, u32>,
 }
 
-impl Table {
+impl ReplicaTable {
     #[inline]
     pub(super) fn find(&self, topic: TopicRef<'_>, partition: i32) -> Option<PartitionIx> {
-        let at = match topic {
+        let slot = match topic {
             // Comparing a few ids is faster than hashing one.
             TopicRef::Id(id) if self.topics.len() <= 4 => {
                 return self.topics.iter().flatten().find(|topic| topic.id == id)?.replica(partition);
@@ -51,7 +51,7 @@ impl Table {
             TopicRef::Id(id) => self.by_id.get(&id.0),
             TopicRef::Name(name) => self.by_name.get(name),
         }?;
-        self.topics[*at as usize].as_ref().expect("an indexed topic slot is occupied").replica(partition)
+        self.topics[*slot as usize].as_ref().expect("an indexed topic slot is occupied").replica(partition)
     }
 
     pub(super) fn get(&self, ix: PartitionIx) -> &Partition {
@@ -72,11 +72,14 @@ impl Table {
 
     /// Iterates over all replicas by index.
     pub(super) fn iter(&self) -> impl Iterator<Item = (PartitionIx, &Partition)> {
-        self.partitions.iter().enumerate().filter_map(|(at, p)| Some((PartitionIx(at as u32), p.as_deref()?)))
+        self.partitions
+            .iter()
+            .enumerate()
+            .filter_map(|(slot, p)| Some((PartitionIx(slot as u32), p.as_deref()?)))
     }
 
     /// Returns the indexes of all replicas.
-    pub(super) fn all(&self) -> Vec<PartitionIx> {
+    pub(super) fn indexes(&self) -> Vec<PartitionIx> {
         self.iter().map(|(ix, _)| ix).collect()
     }
 
@@ -85,20 +88,20 @@ impl Table {
         let (name, id, index) = (partition.topic.clone(), partition.topic_id, partition.index);
         let number = usize::try_from(index).expect("the controller numbers partitions from 0");
         let ix = match self.free.pop() {
-            Some(at) => {
-                self.partitions[at as usize] = Some(Box::new(partition));
-                at
+            Some(slot) => {
+                self.partitions[slot as usize] = Some(Box::new(partition));
+                slot
             }
             None => {
                 self.partitions.push(Some(Box::new(partition)));
                 (self.partitions.len() - 1) as u32
             }
         };
-        let topic_at = match self.by_id.get(&id.0) {
-            Some(at) => *at,
+        let topic_slot = match self.by_id.get(&id.0) {
+            Some(slot) => *slot,
             None => self.insert_topic(Topic { name: name.clone(), id, partitions: Vec::new(), replicas: 0 }),
         };
-        let topic = self.topics[topic_at as usize].as_mut().expect("the topic was found or inserted above");
+        let topic = self.topics[topic_slot as usize].as_mut().expect("the topic was found or inserted above");
         if topic.partitions.len() <= number {
             topic.partitions.resize(number + 1, NONE);
         }
@@ -110,35 +113,36 @@ impl Table {
 
     fn insert_topic(&mut self, topic: Topic) -> u32 {
         let (name, id) = (topic.name.clone(), topic.id);
-        let at = match self.free_topics.pop() {
-            Some(at) => {
-                self.topics[at as usize] = Some(topic);
-                at
+        let slot = match self.free_topics.pop() {
+            Some(slot) => {
+                self.topics[slot as usize] = Some(topic);
+                slot
             }
             None => {
                 self.topics.push(Some(topic));
                 (self.topics.len() - 1) as u32
             }
         };
-        self.by_id.insert(id.0, at);
-        self.by_name.insert(name, at);
-        at
+        self.by_id.insert(id.0, slot);
+        self.by_name.insert(name, slot);
+        slot
     }
 
     pub(super) fn remove(&mut self, ix: PartitionIx) -> Partition {
-        let partition = self.partitions[ix.0 as usize].take().expect("the index refers to a replica in the table");
+        let partition =
+            self.partitions[ix.0 as usize].take().expect("the index refers to a replica in the table");
         self.free.push(ix.0);
-        let at = self.by_id[&partition.topic_id.0];
-        let topic = self.topics[at as usize].as_mut().expect("an indexed topic slot is occupied");
+        let slot = self.by_id[&partition.topic_id.0];
+        let topic = self.topics[slot as usize].as_mut().expect("an indexed topic slot is occupied");
         topic.partitions[partition.index as usize] = NONE;
         topic.replicas -= 1;
         if topic.replicas == 0 {
-            let gone = self.topics[at as usize].take().expect("the topic was looked up above");
-            self.free_topics.push(at);
-            self.by_id.remove(&gone.id.0);
+            let removed = self.topics[slot as usize].take().expect("the topic was looked up above");
+            self.free_topics.push(slot);
+            self.by_id.remove(&removed.id.0);
             // A recreated topic may already own the name.
-            if self.by_name.get(&gone.name) == Some(&at) {
-                self.by_name.remove(&gone.name);
+            if self.by_name.get(&removed.name) == Some(&slot) {
+                self.by_name.remove(&removed.name);
             }
         }
         *partition

@@ -10,8 +10,8 @@ use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use wire::{ErrorCode, Message, Reader};
 
 use super::ReplicaManager;
-use super::fetcher::{Asked, FetchCall, Trouble};
-use super::following::State;
+use super::fetcher::{FetchCall, FetchCallKind, FetchError};
+use super::fetcher_state::State;
 use super::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use super::partition::PartitionIx;
 use crate::ctx::Ctx;
@@ -29,57 +29,62 @@ impl ReplicaManager {
         ctx: &mut Ctx<'_>,
         ix: PartitionIx,
         leader: EpochEnd,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), FetchError> {
         let to = truncation_offset(self.table.get(ix).log(), leader);
         self.truncate(ctx, ix, to)
     }
 
     /// Truncates a follower's log.
-    pub(super) fn truncate(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, to: i64) -> Result<(), Trouble> {
+    pub(super) fn truncate(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, to: i64) -> Result<(), FetchError> {
         let log = self.table.get_mut(ix).log_mut();
         let high_watermark = log.high_watermark();
-        let cut = match log.truncate_to(ctx.now, ctx.disk, ctx.codecs, to) {
-            Ok(cut) => cut,
+        let truncation = match log.truncate_to(ctx.now, ctx.disk, ctx.codecs, to) {
+            Ok(truncation) => truncation,
             Err(error) => {
-                self.log_failed(ctx, ix, &error);
-                return Err(Trouble::Failed);
+                self.on_log_error(ctx, ix, &error);
+                return Err(FetchError::Fatal);
             }
         };
-        if cut.from == cut.to {
+        if truncation.from == truncation.to {
             // Empty epochs may still have been removed from the checkpoint.
             self.after_log_change(ix);
         } else {
             let partition = self.table.get(ix);
             ctx.out.event(|| Event::LogTruncated {
                 partition: partition.name(),
-                from: cut.from,
-                to: cut.to,
+                from: truncation.from,
+                to: truncation.to,
                 high_watermark,
             });
-            self.log_truncated(ctx, ix);
+            self.on_log_truncated(ctx, ix);
         }
         Ok(())
     }
 
     /// Deletes a follower's entire log and restarts it at `offset`, because the leader no longer has the
     /// records that follow it.
-    fn start_over(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, at: i64) -> Result<(), Trouble> {
+    fn truncate_fully(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, offset: i64) -> Result<(), FetchError> {
         let log = self.table.get_mut(ix).log_mut();
         let (start, from, high_watermark) =
             (log.log_start_offset(), log.log_end_offset(), log.high_watermark());
-        if let Err(error) = log.truncate_fully_and_start_at(ctx.now, ctx.disk, at) {
-            self.log_failed(ctx, ix, &error);
-            return Err(Trouble::Failed);
+        if let Err(error) = log.truncate_fully_and_start_at(ctx.now, ctx.disk, offset) {
+            self.on_log_error(ctx, ix, &error);
+            return Err(FetchError::Fatal);
         }
         let partition = self.table.get(ix);
-        ctx.out.event(|| Event::LogTruncated { partition: partition.name(), from, to: at, high_watermark });
-        let (from, to, expired) = (start, at, false);
+        ctx.out.event(|| Event::LogTruncated {
+            partition: partition.name(),
+            from,
+            to: offset,
+            high_watermark,
+        });
+        let (from, to, expired) = (start, offset, false);
         ctx.out.event(|| Event::LogStartOffsetAdvanced { partition: partition.name(), from, to, expired });
-        self.log_truncated(ctx, ix);
+        self.on_log_truncated(ctx, ix);
         Ok(())
     }
 
-    fn log_truncated(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
+    fn on_log_truncated(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
         self.after_log_change(ix);
         self.lower_flush_barrier(ix);
         let dir = self.table.get(ix).dir;
@@ -96,7 +101,7 @@ impl ReplicaManager {
         *barrier = end.min(*barrier);
         if durable >= *barrier {
             partition.flush_barrier = None;
-            self.follower_flushed(ix);
+            self.on_follower_flushed(ix);
         }
     }
 
@@ -104,17 +109,19 @@ impl ReplicaManager {
 
     #[cold]
     #[inline(never)]
-    pub(super) fn ask_offset(&mut self, ctx: &mut Ctx<'_>, call: FetchCall) {
-        let (partition, leader_epoch, timestamp) = match call.what {
-            Asked::LatestOffset { partition, leader_epoch } => (partition, leader_epoch, LATEST_TIMESTAMP),
-            Asked::EarliestOffset { partition, leader_epoch } => {
+    pub(super) fn send_list_offsets(&mut self, ctx: &mut Ctx<'_>, call: FetchCall) {
+        let (partition, leader_epoch, timestamp) = match call.kind {
+            FetchCallKind::LatestOffset { partition, leader_epoch } => {
+                (partition, leader_epoch, LATEST_TIMESTAMP)
+            }
+            FetchCallKind::EarliestOffset { partition, leader_epoch } => {
                 (partition, leader_epoch, EARLIEST_TIMESTAMP)
             }
-            Asked::Records => unreachable!("records are requested with Fetch, not ListOffsets"),
+            FetchCallKind::Records => unreachable!("records are requested with Fetch, not ListOffsets"),
         };
-        let fetcher = self.fetchers.of_call(&call).expect("the caller looked up the fetcher");
+        let fetcher = self.fetchers.get_by_call(&call).expect("the caller looked up the fetcher");
         let slot = fetcher.find(partition).expect("the caller looked up the partition");
-        let name = self.table.get(fetcher.get(slot).at).topic.clone();
+        let name = self.table.get(fetcher.get(slot).partition_ix).topic.clone();
         let request = ListOffsetsRequest {
             replica_id: self.node_id,
             topics: alloc::vec![ListOffsetsTopic {
@@ -133,25 +140,30 @@ impl ReplicaManager {
 
     #[cold]
     #[inline(never)]
-    pub(super) fn offset_arrived(&mut self, ctx: &mut Ctx<'_>, call: &FetchCall, outcome: CallOutcome) {
-        let (Asked::LatestOffset { partition: id, leader_epoch }
-        | Asked::EarliestOffset { partition: id, leader_epoch }) = call.what
+    pub(super) fn on_list_offsets_response(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        call: &FetchCall,
+        outcome: CallOutcome,
+    ) {
+        let (FetchCallKind::LatestOffset { partition: id, leader_epoch }
+        | FetchCallKind::EarliestOffset { partition: id, leader_epoch }) = call.kind
         else {
             unreachable!("the caller passes only ListOffsets calls")
         };
         let retry_at = ctx.now.mono + self.settings.fetch_backoff;
-        let fetcher = self.fetchers.of_call(call).expect("the caller looked up the fetcher");
-        fetcher.busy -= 1;
+        let fetcher = self.fetchers.get_by_call(call).expect("the caller looked up the fetcher");
+        fetcher.blocking_ops -= 1;
         // A leadership change in the meantime may have reset the fetch state.
         let Some(slot) = fetcher.find(id) else { return };
         if fetcher.get(slot).state != State::Resetting || fetcher.get(slot).leader_epoch != leader_epoch {
             return;
         }
-        let ix = fetcher.get(slot).at;
-        let leaders = match offset_of(outcome) {
+        let ix = fetcher.get(slot).partition_ix;
+        let leader_offset = match decode_offset(outcome) {
             Ok(offset) => offset,
             Err(error) => {
-                self.fetch_failed(ctx, ix, error);
+                self.emit_fetch_failed(ctx, ix, error);
                 if error == ErrorCode::FENCED_LEADER_EPOCH {
                     self.stop_fetching(ix);
                 } else {
@@ -160,28 +172,30 @@ impl ReplicaManager {
                 return;
             }
         };
-        let own_end = self.table.get(ix).log().log_end_offset();
-        let result = match call.what {
-            Asked::LatestOffset { .. } if leaders < own_end => self.truncate(ctx, ix, leaders),
-            Asked::LatestOffset { .. } => {
-                let fetcher = self.fetchers.of_call(call).expect("the fetcher was looked up above");
-                fetcher.busy += 1;
-                let what = Asked::EarliestOffset { partition: id, leader_epoch };
-                return self.ask_offset(ctx, FetchCall { what, ..*call });
+        let local_end = self.table.get(ix).log().log_end_offset();
+        let result = match call.kind {
+            FetchCallKind::LatestOffset { .. } if leader_offset < local_end => {
+                self.truncate(ctx, ix, leader_offset)
             }
-            _ if leaders > own_end => self.start_over(ctx, ix, leaders),
+            FetchCallKind::LatestOffset { .. } => {
+                let fetcher = self.fetchers.get_by_call(call).expect("the fetcher was looked up above");
+                fetcher.blocking_ops += 1;
+                let kind = FetchCallKind::EarliestOffset { partition: id, leader_epoch };
+                return self.send_list_offsets(ctx, FetchCall { kind, ..*call });
+            }
+            _ if leader_offset > local_end => self.truncate_fully(ctx, ix, leader_offset),
             _ => Ok(()),
         };
         if result.is_err() {
             return;
         }
-        let Some(fetcher) = self.fetchers.of_call(call) else { return };
+        let Some(fetcher) = self.fetchers.get_by_call(call) else { return };
         let Some(slot) = fetcher.find(id) else { return };
         // A follower truncated to the leader's end is in sync. Otherwise the next response determines the
         // lag.
-        fetcher.get(slot).lag = matches!(call.what, Asked::LatestOffset { .. }).then_some(0);
+        fetcher.get(slot).lag = matches!(call.kind, FetchCallKind::LatestOffset { .. }).then_some(0);
         fetcher.resume(slot);
-        self.position_moved(call, slot);
+        self.update_fetch_position(call, slot);
     }
 }
 
@@ -190,25 +204,25 @@ impl ReplicaManager {
 /// the epoch below it.
 fn truncation_offset(log: &Log, leader: EpochEnd) -> i64 {
     let end = log.log_end_offset();
-    let own = log.end_offset_for_epoch(leader.epoch);
-    if own.epoch < 0 || own.offset < 0 {
+    let local = log.end_offset_for_epoch(leader.epoch);
+    if local.epoch < 0 || local.offset < 0 {
         leader.offset.min(end)
-    } else if own.epoch != leader.epoch {
-        own.offset.min(end)
+    } else if local.epoch != leader.epoch {
+        local.offset.min(end)
     } else {
-        own.offset.min(leader.offset).min(end)
+        local.offset.min(leader.offset).min(end)
     }
 }
 
-fn offset_of(outcome: CallOutcome) -> Result<i64, ErrorCode> {
-    let CallOutcome::Answered { body, version } = outcome else { return Err(ErrorCode::NETWORK_EXCEPTION) };
+fn decode_offset(outcome: CallOutcome) -> Result<i64, ErrorCode> {
+    let CallOutcome::Response { body, version } = outcome else { return Err(ErrorCode::NETWORK_EXCEPTION) };
     let mut reader = Reader::new(&body);
     let response =
         ListOffsetsResponse::decode(&mut reader, version).map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
-    let one = response.topics.iter().flat_map(|t| &t.partitions).next();
-    let one = one.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
-    match ErrorCode(one.error_code) {
-        ErrorCode::NONE => Ok(one.offset),
+    let partition = response.topics.iter().flat_map(|t| &t.partitions).next();
+    let partition = partition.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
+    match ErrorCode(partition.error_code) {
+        ErrorCode::NONE => Ok(partition.offset),
         error => Err(error),
     }
 }

@@ -14,20 +14,23 @@ use alloc::vec;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 use wire::batch::{BatchHeader, HEADER_LEN};
-use wire::drive::{Instant, Nanos};
 use wire::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+use wire::sans_io::{Instant, Nanos};
 use wire::{ErrorCode, Message as _, Reader, Rope};
 
 use super::ReplicaManager;
-use super::append::{Incoming, Kept, PartitionAnswer, Terms, keep, kept, key_of};
+use super::append::{
+    AppendParams, OwnedPartitions, PartitionResult, ProducePartition, borrow_partitions, to_owned_partitions,
+    topic_key,
+};
 use super::partition::PartitionIx;
-use super::purgatory::Waiting;
+use super::purgatory::DelayedOp;
 use super::session::TopicRef;
 use crate::config::Dynamic;
 use crate::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use crate::ctx::Ctx;
-use crate::log::{Guard, Verification};
+use crate::log::{Verification, VerificationGuard};
 use crate::metadata::MetadataImage;
 use crate::mutant::Mutant;
 use crate::net::{Call, CallOutcome, Peer};
@@ -37,7 +40,7 @@ const VERSION: i16 = 5;
 /// `add.partitions.to.txn.retry.backoff.ms`: backoff while the previous transaction is completing.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(20);
 /// `add.partitions.to.txn.retry.backoff.max.ms`: after this time the error is returned to the producer.
-const RETRY_FOR: Nanos = Nanos::from_millis(100);
+const RETRY_TIMEOUT: Nanos = Nanos::from_millis(100);
 
 /// Identifies an in-flight verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,17 +48,17 @@ pub struct VerifyCall(u32);
 
 /// Error returned to the producer when verification fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Refusal {
+pub(super) struct VerificationError {
     pub error: ErrorCode,
     pub message: Option<String>,
 }
 
 /// Result of the verification for one partition of a request.
-pub(super) type Verdict = Result<Verification, Refusal>;
+pub(super) type VerificationResult = Result<Verification, VerificationError>;
 
 /// Capabilities of a producer, derived from the request version (Kafka's `TransactionSupportedOperation`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Supports {
+enum SupportedOperation {
     /// Does not understand TRANSACTION_ABORTABLE.
     OldErrors,
     /// Understands TRANSACTION_ABORTABLE.
@@ -70,45 +73,45 @@ struct Transaction {
     id: String,
     producer_id: i64,
     producer_epoch: i16,
-    supports: Supports,
+    operation: SupportedOperation,
 }
 
 /// One partition to be verified.
 #[derive(Clone, Debug)]
-struct Unverified {
+struct PartitionToVerify {
     /// Index of the partition in the request.
     part: usize,
     topic: String,
     index: i32,
     sequence: i32,
-    guard: Guard,
+    guard: VerificationGuard,
 }
 
 /// A request that waits for the verification of its transaction.
 #[derive(Clone, Debug)]
-pub(super) struct Verifying {
+pub(super) struct PendingVerification {
     transaction: Transaction,
-    partitions: Vec<Unverified>,
+    partitions: Vec<PartitionToVerify>,
     since: Instant,
-    waits: Waits,
+    waiter: VerificationWaiter,
 }
 
-impl Verifying {
+impl PendingVerification {
     /// Returns true if the broker should retry while the previous transaction is completing. Offset commits
     /// are not retried here: their producer gets the error and retries.
-    fn worth_another_try(&self, now: Instant) -> bool {
-        self.transaction.supports == Supports::AddPartition
-            && matches!(self.waits, Waits::Produce { .. })
-            && now.since(self.since) < RETRY_FOR
+    fn should_retry(&self, now: Instant) -> bool {
+        self.transaction.operation == SupportedOperation::AddPartition
+            && matches!(self.waiter, VerificationWaiter::Produce { .. })
+            && now.since(self.since) < RETRY_TIMEOUT
     }
 }
 
 #[derive(Clone, Debug)]
-enum Waits {
+enum VerificationWaiter {
     Produce {
-        terms: Terms,
-        parts: Kept,
-        verdicts: Vec<Verdict>,
+        params: AppendParams,
+        parts: OwnedPartitions,
+        results_by_partition: Vec<VerificationResult>,
     },
     /// An offset commit, with the id that the group coordinator assigned to it.
     Offsets(u64),
@@ -118,7 +121,7 @@ enum Waits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetsVerified {
     /// The id that the group coordinator assigned to the verification.
-    pub number: u64,
+    pub id: u64,
     /// The verification to append the offsets with, or the error for the producer.
     pub result: Result<Verification, ErrorCode>,
 }
@@ -129,53 +132,67 @@ impl ReplicaManager {
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: Terms,
-        incoming: &[Incoming<'_>],
+        params: AppendParams,
+        incoming: &[ProducePartition<'_>],
         transactional_id: &str,
     ) {
-        let supports = match terms.token.version {
-            12.. => Supports::AddPartition,
-            11 => Supports::Abortable,
-            _ => Supports::OldErrors,
+        let operation = match params.token.version {
+            12.. => SupportedOperation::AddPartition,
+            11 => SupportedOperation::Abortable,
+            _ => SupportedOperation::OldErrors,
         };
-        if !self.asks_coordinator(ctx, image, supports) {
-            return self.produce(ctx, image, terms, incoming, &[]);
+        if !self.needs_coordinator(ctx, image, operation) {
+            return self.produce(ctx, image, params, incoming, &[]);
         }
         let mut producer = None;
         let mut partitions = Vec::new();
-        for (part, one) in incoming.iter().enumerate() {
-            let Some(header) = one.records.and_then(header_of) else { continue };
+        for (part, entry) in incoming.iter().enumerate() {
+            let Some(header) = entry.records.and_then(parse_first_header) else { continue };
             if !header.has_producer_id() || !header.is_transactional() {
                 continue;
             }
-            let its = (header.producer_id, header.producer_epoch);
-            if *producer.get_or_insert(its) != its {
-                return self.refuse_mixed(ctx, image, &terms, incoming);
+            let producer_id_and_epoch = (header.producer_id, header.producer_epoch);
+            if *producer.get_or_insert(producer_id_and_epoch) != producer_id_and_epoch {
+                return self.reject_mixed_producers(ctx, image, &params, incoming);
             }
-            let Some(ix) = self.table.find(one.topic, one.index) else { continue };
-            let bump = supports == Supports::AddPartition;
-            partitions.extend(self.start_verification(ctx, ix, part, its, header.base_sequence, bump));
+            let Some(ix) = self.table.find(entry.topic, entry.index) else { continue };
+            let bump = operation == SupportedOperation::AddPartition;
+            partitions.extend(self.start_verification(
+                ctx,
+                ix,
+                part,
+                producer_id_and_epoch,
+                header.base_sequence,
+                bump,
+            ));
         }
         if ctx.config.mutants.has(Mutant::PartitionNotAdded) {
-            return self.produce(ctx, image, terms, incoming, &[]);
+            return self.produce(ctx, image, params, incoming, &[]);
         }
-        let verdicts = vec![Ok(self.required(ctx, image)); incoming.len()];
+        let results_by_partition = vec![Ok(self.local_verification(ctx, image)); incoming.len()];
         let (Some((producer_id, producer_epoch)), false) = (producer, partitions.is_empty()) else {
-            return self.produce(ctx, image, terms, incoming, &verdicts);
+            return self.produce(ctx, image, params, incoming, &results_by_partition);
         };
         let transaction =
-            Transaction { id: transactional_id.to_string(), producer_id, producer_epoch, supports };
-        let waits = Waits::Produce { terms, parts: keep(image, incoming), verdicts };
-        let verifying = Verifying { transaction, partitions, since: ctx.now.mono, waits };
-        let op = self.purgatory.verifying.insert(verifying);
-        self.ask_coordinator(ctx, image, op);
+            Transaction { id: transactional_id.to_string(), producer_id, producer_epoch, operation };
+        let waiter = VerificationWaiter::Produce {
+            params,
+            parts: to_owned_partitions(image, incoming),
+            results_by_partition,
+        };
+        let pending = PendingVerification { transaction, partitions, since: ctx.now.mono, waiter };
+        let op = self.purgatory.verifications.insert(pending);
+        self.send_verification(ctx, image, op);
     }
 
     /// Verifies the transaction of an offset commit to a partition of `__consumer_offsets` that this broker
     /// leads. Returns `Some` if the result is known immediately. Otherwise
     /// [`ReplicaManager::take_offsets_verified`] later returns it with `verification_id`. From
     /// TxnOffsetCommit `version` 5 on, the partition is also added to the transaction.
-    #[allow(clippy::too_many_arguments, reason = "identifies a transaction, a partition and the verification")]
+    #[allow(
+        clippy::too_many_arguments,
+        reason = "identifies a transaction, a partition and the verification"
+    )]
     pub fn verify_offsets(
         &mut self,
         ctx: &mut Ctx<'_>,
@@ -184,14 +201,14 @@ impl ReplicaManager {
         transactional_id: &str,
         (producer_id, producer_epoch): (i64, i16),
         version: i16,
-        number: u64,
+        verification_id: u64,
     ) -> Option<Result<Verification, ErrorCode>> {
-        let supports = match version {
-            5.. => Supports::AddPartition,
-            4 => Supports::Abortable,
-            _ => Supports::OldErrors,
+        let operation = match version {
+            5.. => SupportedOperation::AddPartition,
+            4 => SupportedOperation::Abortable,
+            _ => SupportedOperation::OldErrors,
         };
-        if !self.asks_coordinator(ctx, image, supports) {
+        if !self.needs_coordinator(ctx, image, operation) {
             return Some(Ok(Verification::Off));
         }
         let Some(ix) = self.table.find(TopicRef::Name(GROUP_TOPIC), partition) else {
@@ -200,39 +217,39 @@ impl ReplicaManager {
         if !self.table.get(ix).is_leader() || self.table.get(ix).log.is_none() {
             return Some(Err(ErrorCode::NOT_COORDINATOR));
         }
-        let bump = supports == Supports::AddPartition;
-        let its = (producer_id, producer_epoch);
-        let Some(unverified) = self.start_verification(ctx, ix, 0, its, -1, bump) else {
-            return Some(Ok(self.required(ctx, image)));
+        let bump = operation == SupportedOperation::AddPartition;
+        let producer_id_and_epoch = (producer_id, producer_epoch);
+        let Some(unverified) = self.start_verification(ctx, ix, 0, producer_id_and_epoch, -1, bump) else {
+            return Some(Ok(self.local_verification(ctx, image)));
         };
         let transaction =
-            Transaction { id: transactional_id.to_string(), producer_id, producer_epoch, supports };
+            Transaction { id: transactional_id.to_string(), producer_id, producer_epoch, operation };
         let partitions = vec![unverified];
-        let waits = Waits::Offsets(number);
-        let verifying = Verifying { transaction, partitions, since: ctx.now.mono, waits };
-        let op = self.purgatory.verifying.insert(verifying);
-        self.ask_coordinator(ctx, image, op);
+        let waiter = VerificationWaiter::Offsets(verification_id);
+        let pending = PendingVerification { transaction, partitions, since: ctx.now.mono, waiter };
+        let op = self.purgatory.verifications.insert(pending);
+        self.send_verification(ctx, image, op);
         None
     }
 
     /// Returns the offset commit verifications that completed since the last call.
     pub fn take_offsets_verified(&mut self) -> Vec<OffsetsVerified> {
-        core::mem::take(&mut self.offsets_verified)
+        core::mem::take(&mut self.offsets_verifications)
     }
 
     fn verification_enabled(&self, ctx: &Ctx<'_>, image: &MetadataImage) -> bool {
-        let dynamic = Dynamic::of_broker(&image.configs, self.node_id);
+        let dynamic = Dynamic::for_broker(&image.configs, self.node_id);
         ctx.config.node_flag(dynamic, "transaction.partition.verification.enable")
     }
 
     /// Returns true if the coordinator must be contacted. With transaction version 2 this is always the case,
     /// even with verification disabled, because that request adds the partition to the transaction.
-    fn asks_coordinator(&self, ctx: &Ctx<'_>, image: &MetadataImage, supports: Supports) -> bool {
-        supports == Supports::AddPartition || self.verification_enabled(ctx, image)
+    fn needs_coordinator(&self, ctx: &Ctx<'_>, image: &MetadataImage, operation: SupportedOperation) -> bool {
+        operation == SupportedOperation::AddPartition || self.verification_enabled(ctx, image)
     }
 
     /// Returns the verification for an append that needs no request to the coordinator.
-    fn required(&self, ctx: &Ctx<'_>, image: &MetadataImage) -> Verification {
+    fn local_verification(&self, ctx: &Ctx<'_>, image: &MetadataImage) -> Verification {
         if self.verification_enabled(ctx, image) { Verification::Required } else { Verification::Off }
     }
 
@@ -244,7 +261,7 @@ impl ReplicaManager {
         (producer_id, producer_epoch): (i64, i16),
         sequence: i32,
         bump: bool,
-    ) -> Option<Unverified> {
+    ) -> Option<PartitionToVerify> {
         let partition = self.table.get_mut(ix);
         if !partition.is_leader() {
             return None;
@@ -252,40 +269,40 @@ impl ReplicaManager {
         let (topic, index) = (partition.topic.to_string(), partition.index);
         let log = partition.log.as_mut()?;
         let guard = log.start_verification(ctx.now.wall_ms, producer_id, producer_epoch, sequence, bump)?;
-        Some(Unverified { part, topic, index, sequence, guard })
+        Some(PartitionToVerify { part, topic, index, sequence, guard })
     }
 
-    fn refuse_mixed(
+    fn reject_mixed_producers(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
-        terms: &Terms,
-        incoming: &[Incoming<'_>],
+        params: &AppendParams,
+        incoming: &[ProducePartition<'_>],
     ) {
         let error = ErrorCode::INVALID_PRODUCER_ID_MAPPING;
-        let refused =
-            incoming.iter().map(|i| PartitionAnswer::refused(key_of(image, i.topic), i.index, error));
-        let parts = refused.collect();
-        self.answer_produce(ctx, image, terms, parts);
+        let rejected =
+            incoming.iter().map(|i| PartitionResult::new(topic_key(image, i.topic), i.index, error));
+        let parts = rejected.collect();
+        self.respond_to_produce(ctx, image, params, parts);
     }
 
-    fn ask_coordinator(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
-        let verifying = self.purgatory.verifying.get_mut(op).expect("the caller inserted the verification");
-        let transaction = &verifying.transaction;
-        let coordinator = ctx.coordinators.of_transaction(&transaction.id).and_then(|partition| {
+    fn send_verification(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
+        let pending = self.purgatory.verifications.get_mut(op).expect("the caller inserted the verification");
+        let transaction = &pending.transaction;
+        let coordinator = ctx.coordinators.transaction_partition(&transaction.id).and_then(|partition| {
             let leader = image.topics.topic_named(TRANSACTION_TOPIC)?.partitions.get(&partition)?.leader;
             image.broker(leader).filter(|broker| !broker.fenced).map(|_| leader)
         });
         let Some(coordinator) = coordinator else {
-            return self.verified(ctx, image, op, &|_, _| ErrorCode::COORDINATOR_NOT_AVAILABLE);
+            return self.complete_verification(ctx, image, op, &|_, _| ErrorCode::COORDINATOR_NOT_AVAILABLE);
         };
         let mut topics: Vec<AddPartitionsToTxnTopic<'_>> = Vec::new();
-        for one in &verifying.partitions {
-            match topics.iter_mut().find(|topic| *topic.name == *one.topic) {
-                Some(topic) => topic.partitions.push(one.index),
+        for entry in &pending.partitions {
+            match topics.iter_mut().find(|topic| *topic.name == *entry.topic) {
+                Some(topic) => topic.partitions.push(entry.index),
                 None => topics.push(AddPartitionsToTxnTopic {
-                    name: Cow::Borrowed(&one.topic),
-                    partitions: vec![one.index],
+                    name: Cow::Borrowed(&entry.topic),
+                    partitions: vec![entry.index],
                 }),
             }
         }
@@ -294,7 +311,7 @@ impl ReplicaManager {
                 transactional_id: Cow::Borrowed(&transaction.id),
                 producer_id: transaction.producer_id,
                 producer_epoch: transaction.producer_epoch,
-                verify_only: transaction.supports != Supports::AddPartition,
+                verify_only: transaction.operation != SupportedOperation::AddPartition,
                 topics,
             }],
             ..AddPartitionsToTxnRequest::default()
@@ -312,14 +329,14 @@ impl ReplicaManager {
         VerifyCall(op): VerifyCall,
         outcome: CallOutcome,
     ) {
-        let CallOutcome::Answered { body, version } = outcome else {
-            self.verified(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION);
-            return self.finish(ctx, image);
+        let CallOutcome::Response { body, version } = outcome else {
+            self.complete_verification(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION);
+            return self.finish_input(ctx, image);
         };
         match AddPartitionsToTxnResponse::decode(&mut Reader::new(&body), version) {
-            Err(_) => self.verified(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION),
+            Err(_) => self.complete_verification(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION),
             Ok(response) if response.error_code != ErrorCode::NONE.0 => {
-                self.verified(ctx, image, op, &|_, _| ErrorCode(response.error_code));
+                self.complete_verification(ctx, image, op, &|_, _| ErrorCode(response.error_code));
             }
             Ok(response) => {
                 let found = |topic: &str, index: i32| {
@@ -329,46 +346,50 @@ impl ReplicaManager {
                     let partition = partitions.find(|p| p.partition_index == index);
                     partition.map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |p| ErrorCode(p.partition_error_code))
                 };
-                self.verified(ctx, image, op, &found);
+                self.complete_verification(ctx, image, op, &found);
             }
         }
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
     }
 
     /// Resumes the waiting request with the coordinator's results, or schedules a retry.
-    fn verified(
+    fn complete_verification(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
         op: u32,
         result_of: &dyn Fn(&str, i32) -> ErrorCode,
     ) {
-        let verifying = self.purgatory.verifying.get_mut(op).expect("a verification is kept until its single outcome");
-        let supports = verifying.transaction.supports;
-        let results: SmallVec<[ErrorCode; 4]> = (verifying.partitions.iter())
-            .map(|one| for_producer(supports, result_of(&one.topic, one.index)))
+        let pending = self
+            .purgatory
+            .verifications
+            .get_mut(op)
+            .expect("a verification is kept until its single outcome");
+        let operation = pending.transaction.operation;
+        let results: SmallVec<[ErrorCode; 4]> = (pending.partitions.iter())
+            .map(|entry| error_for_producer(operation, result_of(&entry.topic, entry.index)))
             .collect();
-        if results.contains(&ErrorCode::CONCURRENT_TRANSACTIONS) && verifying.worth_another_try(ctx.now.mono)
-        {
-            self.purgatory.timeouts.insert((ctx.now.mono + RETRY_BACKOFF, Waiting::Verify(op)));
+        if results.contains(&ErrorCode::CONCURRENT_TRANSACTIONS) && pending.should_retry(ctx.now.mono) {
+            self.purgatory.timeouts.insert((ctx.now.mono + RETRY_BACKOFF, DelayedOp::Verify(op)));
             return;
         }
-        let verifying = self.purgatory.verifying.remove(op).expect("the verification was looked up above");
+        let pending = self.purgatory.verifications.remove(op).expect("the verification was looked up above");
         let verifies = self.verification_enabled(ctx, image);
         let granted = |guard| if verifies { Verification::Verified(guard) } else { Verification::Off };
-        let outcomes = verifying.partitions.iter().zip(results);
-        match verifying.waits {
-            Waits::Produce { terms, parts, mut verdicts } => {
-                for (one, error) in outcomes {
-                    verdicts[one.part] = verdict(supports, granted(one.guard), error);
+        let outcomes = pending.partitions.iter().zip(results);
+        match pending.waiter {
+            VerificationWaiter::Produce { params, parts, mut results_by_partition } => {
+                for (entry, error) in outcomes {
+                    results_by_partition[entry.part] =
+                        verification_result(operation, granted(entry.guard), error);
                 }
-                self.produce(ctx, image, terms, &kept(&parts), &verdicts);
+                self.produce(ctx, image, params, &borrow_partitions(&parts), &results_by_partition);
             }
-            Waits::Offsets(number) => {
-                for (one, error) in outcomes {
-                    let result =
-                        verdict(supports, granted(one.guard), error).map_err(|refusal| refusal.error);
-                    self.offsets_verified.push(OffsetsVerified { number, result });
+            VerificationWaiter::Offsets(id) => {
+                for (entry, error) in outcomes {
+                    let result = verification_result(operation, granted(entry.guard), error)
+                        .map_err(|failure| failure.error);
+                    self.offsets_verifications.push(OffsetsVerified { id, result });
                 }
             }
         }
@@ -376,25 +397,27 @@ impl ReplicaManager {
 
     /// Retries a verification after its backoff. The previous transaction's marker may have arrived in the
     /// meantime, so new guards are created.
-    pub(super) fn verify_again(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
-        let mut verifying = self.purgatory.verifying.remove(op).expect("a verification is kept until its retry is due");
-        let Transaction { producer_id, producer_epoch, supports, .. } = verifying.transaction;
-        let (its, bump) = ((producer_id, producer_epoch), supports == Supports::AddPartition);
-        let renewed = core::mem::take(&mut verifying.partitions).into_iter().filter_map(|one| {
-            let ix = self.table.find(TopicRef::Name(&one.topic), one.index)?;
-            self.start_verification(ctx, ix, one.part, its, one.sequence, bump)
+    pub(super) fn retry_verification(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, op: u32) {
+        let mut pending =
+            self.purgatory.verifications.remove(op).expect("a verification is kept until its retry is due");
+        let Transaction { producer_id, producer_epoch, operation, .. } = pending.transaction;
+        let (producer_id_and_epoch, bump) =
+            ((producer_id, producer_epoch), operation == SupportedOperation::AddPartition);
+        let renewed = core::mem::take(&mut pending.partitions).into_iter().filter_map(|entry| {
+            let ix = self.table.find(TopicRef::Name(&entry.topic), entry.index)?;
+            self.start_verification(ctx, ix, entry.part, producer_id_and_epoch, entry.sequence, bump)
         });
-        verifying.partitions = renewed.collect();
-        let none_left = verifying.partitions.is_empty();
-        let op = self.purgatory.verifying.insert(verifying);
+        pending.partitions = renewed.collect();
+        let none_left = pending.partitions.is_empty();
+        let op = self.purgatory.verifications.insert(pending);
         if none_left {
-            return self.verified(ctx, image, op, &|_, _| ErrorCode::NONE);
+            return self.complete_verification(ctx, image, op, &|_, _| ErrorCode::NONE);
         }
-        self.ask_coordinator(ctx, image, op);
+        self.send_verification(ctx, image, op);
     }
 }
 
-fn header_of(records: &Rope) -> Option<BatchHeader> {
+fn parse_first_header(records: &Rope) -> Option<BatchHeader> {
     let mut head = [0; HEADER_LEN];
     if records.len() < HEADER_LEN {
         return None;
@@ -404,34 +427,45 @@ fn header_of(records: &Rope) -> Option<BatchHeader> {
 }
 
 /// Maps the coordinator's error to one that the producer understands.
-fn for_producer(supports: Supports, error: ErrorCode) -> ErrorCode {
+fn error_for_producer(operation: SupportedOperation, error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
-        ErrorCode::TRANSACTION_ABORTABLE if supports == Supports::OldErrors => ErrorCode::INVALID_TXN_STATE,
+        ErrorCode::TRANSACTION_ABORTABLE if operation == SupportedOperation::OldErrors => {
+            ErrorCode::INVALID_TXN_STATE
+        }
         error => error,
     }
 }
 
 /// Builds the result for one partition. Errors that older producers would not retry correctly become
 /// NOT_ENOUGH_REPLICAS, which they retry without a metadata refresh.
-fn verdict(supports: Supports, granted: Verification, error: ErrorCode) -> Verdict {
+fn verification_result(
+    operation: SupportedOperation,
+    granted: Verification,
+    error: ErrorCode,
+) -> VerificationResult {
     let message = match error {
         ErrorCode::NONE => return Ok(granted),
         ErrorCode::INVALID_TXN_STATE => "Partition was not added to the transaction".to_string(),
-        ErrorCode::CONCURRENT_TRANSACTIONS if supports == Supports::AddPartition => unable(error),
+        ErrorCode::CONCURRENT_TRANSACTIONS if operation == SupportedOperation::AddPartition => {
+            unable_to_verify_message(error)
+        }
         ErrorCode::NETWORK_EXCEPTION
         | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
         | ErrorCode::COORDINATOR_NOT_AVAILABLE
         | ErrorCode::NOT_COORDINATOR
         | ErrorCode::CONCURRENT_TRANSACTIONS => {
-            return Err(Refusal { error: ErrorCode::NOT_ENOUGH_REPLICAS, message: Some(unable(error)) });
+            return Err(VerificationError {
+                error: ErrorCode::NOT_ENOUGH_REPLICAS,
+                message: Some(unable_to_verify_message(error)),
+            });
         }
-        _ => return Err(Refusal { error, message: None }),
+        _ => return Err(VerificationError { error, message: None }),
     };
-    Err(Refusal { error, message: Some(message) })
+    Err(VerificationError { error, message: Some(message) })
 }
 
-fn unable(error: ErrorCode) -> String {
+fn unable_to_verify_message(error: ErrorCode) -> String {
     alloc::format!(
         "Unable to verify the partition has been added to the transaction. Underlying error: {}",
         error.name()

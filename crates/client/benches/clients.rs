@@ -18,7 +18,6 @@ use codecs::StdCodecs;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng as _;
 use wire::batch::{Batch, BatchBuilder, BatchOptions};
-use wire::drive::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::frame::{RequestHeader, encode_response};
 use wire::messages::InitProducerIdResponse;
 use wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
@@ -29,6 +28,7 @@ use wire::messages::list_offsets_response::*;
 use wire::messages::metadata_response::*;
 use wire::messages::produce_request::ProduceRequest;
 use wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
+use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::{ApiKey, Message, Reader, Rope, Uuid};
 
 const SECONDS: u64 = 60;
@@ -41,7 +41,7 @@ const ROUND_TRIP: Nanos = Nanos::from_micros(800);
 struct Broker {
     offsets: Vec<i64>,
     data: Vec<(i64, Rope)>,
-    answers: VecDeque<(Instant, Input)>,
+    responses: VecDeque<(Instant, Input)>,
     /// The parked fetch: connection, version and correlation id.
     parked: Option<(ConnId, i16, i32)>,
     time: Duration,
@@ -52,13 +52,13 @@ impl Broker {
         Broker {
             offsets: vec![0; PARTITIONS as usize],
             data: Vec::new(),
-            answers: VecDeque::new(),
+            responses: VecDeque::new(),
             parked: None,
             time: Duration::ZERO,
         }
     }
 
-    fn answer<'a, M: Message<'a>>(
+    fn respond<'a, M: Message<'a>>(
         &mut self,
         at: Instant,
         conn: ConnId,
@@ -69,19 +69,19 @@ impl Broker {
     ) {
         let frame = encode_response(key, version, id, m).unwrap();
         let frame = frame.slice(4, frame.len() - 4);
-        self.answers.push_back((at + ROUND_TRIP, Input::Frame { conn, frame }));
+        self.responses.push_back((at + ROUND_TRIP, Input::Frame { conn, frame }));
     }
 
     fn take(&mut self, now: Instant, output: Output) {
-        let began = Clock::now();
+        let started = Clock::now();
         match output {
             Output::Connect { conn, .. } => {
-                self.answers.push_back((now + ROUND_TRIP, Input::Connected { conn }))
+                self.responses.push_back((now + ROUND_TRIP, Input::Connected { conn }))
             }
             Output::Send { conn, frame } => self.request(now, conn, &frame.slice(4, frame.len() - 4)),
             _ => {}
         }
-        self.time += began.elapsed();
+        self.time += started.elapsed();
     }
 
     fn request(&mut self, now: Instant, conn: ConnId, frame: &Rope) {
@@ -99,12 +99,12 @@ impl Broker {
                 };
                 let api_keys = wire::api::APIS.iter().filter_map(range).collect();
                 let response = ApiVersionsResponse { api_keys, ..ApiVersionsResponse::default() };
-                self.answer(now, conn, key, version, id, &response);
+                self.respond(now, conn, key, version, id, &response);
             }
-            ApiKey::Metadata => self.answer(now, conn, key, version, id, &metadata()),
+            ApiKey::Metadata => self.respond(now, conn, key, version, id, &metadata()),
             ApiKey::InitProducerId => {
                 let response = InitProducerIdResponse { producer_id: 0, ..Default::default() };
-                self.answer(now, conn, key, version, id, &response);
+                self.respond(now, conn, key, version, id, &response);
             }
             ApiKey::Produce => self.produce(now, conn, version, id, &mut r),
             ApiKey::ListOffsets => {
@@ -118,7 +118,7 @@ impl Broker {
                     partitions: t.partitions.iter().map(partition).collect(),
                 });
                 let response = ListOffsetsResponse { topics: topics.collect(), ..Default::default() };
-                self.answer(now, conn, key, version, id, &response);
+                self.respond(now, conn, key, version, id, &response);
             }
             ApiKey::Fetch => {
                 FetchRequest::decode(&mut r, version).unwrap();
@@ -147,7 +147,7 @@ impl Broker {
         let topic =
             TopicProduceResponse { name: topic.name.clone(), topic_id: topic.topic_id, partition_responses };
         let response = ProduceResponse { responses: vec![topic], ..ProduceResponse::default() };
-        self.answer(now, conn, ApiKey::Produce, version, id, &response);
+        self.respond(now, conn, ApiKey::Produce, version, id, &response);
     }
 
     /// Responds to a parked fetch of partition 0 as soon as there is data.
@@ -170,7 +170,7 @@ impl Broker {
         let topic =
             FetchableTopicResponse { topic: Cow::Borrowed(""), topic_id: TOPIC_ID, partitions: vec![data] };
         let response = FetchResponse { session_id: 9, responses: vec![topic], ..FetchResponse::default() };
-        self.answer(now, conn, ApiKey::Fetch, version, id, &response);
+        self.respond(now, conn, ApiKey::Fetch, version, id, &response);
     }
 }
 
@@ -213,19 +213,19 @@ fn run(
     while now < end {
         if let Some(input) = next.take() {
             inputs += 1;
-            let began = Clock::now();
+            let started = Clock::now();
             process.handle(
                 Now { mono: now, wall_ms: (now.0 / 1_000_000) as i64 },
                 input,
                 &StdCodecs,
                 &mut out,
             );
-            spent += began.elapsed();
+            spent += started.elapsed();
         }
         for output in out.items.drain(..) {
             broker.take(now, output);
         }
-        let answer = broker.answers.front().map(|(at, _)| *at).unwrap_or(end);
+        let answer = broker.responses.front().map(|(at, _)| *at).unwrap_or(end);
         let timer = process.deadline().unwrap_or(end);
         if fed + feed_every <= answer.min(timer) {
             fed += feed_every;
@@ -234,7 +234,7 @@ fn run(
             continue;
         }
         (now, next) = if answer <= timer {
-            (now.max(answer), broker.answers.pop_front().map(|(_, input)| input))
+            (now.max(answer), broker.responses.pop_front().map(|(_, input)| input))
         } else {
             (now.max(timer), Some(Input::Timer))
         };
@@ -287,7 +287,7 @@ fn batch(first: i64, count: i64) -> Rope {
 /// Measures building the same batches without a client.
 fn bare_batches() -> Duration {
     let value = [b' '; 100];
-    let began = Clock::now();
+    let started = Clock::now();
     for _ in 0..SECONDS * RATE / 10 {
         let mut builder = BatchBuilder::with_capacity(1400);
         for _ in 0..10 {
@@ -295,7 +295,7 @@ fn bare_batches() -> Duration {
         }
         std::hint::black_box(builder.finish(&StdCodecs, &BatchOptions::default()).unwrap());
     }
-    began.elapsed()
+    started.elapsed()
 }
 
 fn main() {

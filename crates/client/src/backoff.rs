@@ -1,7 +1,7 @@
 //! Exponential backoff with jitter, like Kafka's `ExponentialBackoff` (KIP-580).
 
 use rand_core::{Rng as _, SeedableRng as _};
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use crate::Rng;
 
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn doubles_up_to_the_bound_with_a_fifth_of_jitter() {
+    fn backoff_doubles_up_to_max_with_20_percent_jitter() {
         let backoff = Backoff::from_millis(50, 1000);
         let mut rng = Rng::seed_from_u64(1);
         for (attempts, term) in [(0, 50), (1, 100), (2, 200), (3, 400), (4, 800), (5, 1000), (40, 1000)] {

@@ -85,7 +85,7 @@ impl ClientError {
     }
 
     /// Returns the class name without its package.
-    pub fn class_simple(&self) -> &'static str {
+    pub fn simple_class_name(&self) -> &'static str {
         self.class.rsplit('.').next().unwrap_or(self.class)
     }
 }

@@ -10,14 +10,14 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 pub use wire::TopicPartition;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 /// The text of the [`ClientEvent::Warning`] with which a client returns to its bootstrap servers, as Kafka logs it.
 pub const REBOOTSTRAPPING: &str = "Rebootstrapping";
 
 /// A message that was handed to a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Made {
+pub struct SubmittedMessage {
     /// `N` of `NAME-N`; for other producers, the caller's number.
     pub number: u64,
     /// Time of the `send` call; latencies are measured from here.
@@ -63,7 +63,7 @@ pub struct Polled {
 
 /// Outcome of a failed send, as far as the producer can know it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Fate {
+pub enum FailureOutcome {
     /// Definitely not appended, now or later.
     Failed,
     /// Possibly appended: a response is missing, or reported that the records were written but not
@@ -113,28 +113,25 @@ pub enum ClientEvent {
         /// Counted from 1.
         attempt: u32,
         /// The messages, in the order of their records.
-        records: Arc<[Made]>,
+        records: Arc<[SubmittedMessage]>,
     },
     /// An attempt was rejected or lost, and will be retried.
     BatchRetried {
         partition: TopicPartition,
         /// Kafka's name of the error.
         error: &'static str,
-        records: Arc<[Made]>,
+        records: Arc<[SubmittedMessage]>,
     },
     /// A batch was acknowledged: message `i` is at offset `base_offset + i`.
     BatchAcked {
         partition: TopicPartition,
         /// Offset of the first record; -1 if unknown (acks=0).
         base_offset: i64,
-        records: Arc<[Made]>,
+        records: Arc<[SubmittedMessage]>,
     },
     /// An idempotent producer got its id, or bumped its epoch because a partition's sequence numbers could
     /// not continue.
-    ProducerIdentity {
-        producer_id: i64,
-        producer_epoch: i16,
-    },
+    ProducerIdentity { producer_id: i64, producer_epoch: i16 },
     /// Messages failed permanently.
     BatchFailed {
         topic: Arc<str>,
@@ -145,8 +142,8 @@ pub enum ClientEvent {
         /// The exception's message.
         message: String,
         /// Whether the messages may have been appended anyway.
-        fate: Fate,
-        records: Arc<[Made]>,
+        fate: FailureOutcome,
+        records: Arc<[SubmittedMessage]>,
     },
 
     // --- consumers
@@ -174,10 +171,7 @@ pub enum ClientEvent {
         end: i64,
     },
     /// A reader has read a partition to its end.
-    EndReached {
-        partition: TopicPartition,
-        position: i64,
-    },
+    EndReached { partition: TopicPartition, position: i64 },
 
     // --- groups
     /// A consumer joined a generation of its group.
@@ -198,15 +192,9 @@ pub enum ClientEvent {
         outdated: Vec<TopicPartition>,
     },
     /// `onPartitionsRevoked`: the consumer releases these partitions gracefully and may commit first.
-    PartitionsRevoked {
-        group: Arc<str>,
-        partitions: Vec<TopicPartition>,
-    },
+    PartitionsRevoked { group: Arc<str>, partitions: Vec<TopicPartition> },
     /// `onPartitionsLost`: these partitions already belong to other members.
-    PartitionsLost {
-        group: Arc<str>,
-        partitions: Vec<TopicPartition>,
-    },
+    PartitionsLost { group: Arc<str>, partitions: Vec<TopicPartition> },
     /// The coordinator acknowledged committed offsets.
     OffsetsCommitted {
         group: Arc<str>,
@@ -214,10 +202,7 @@ pub enum ClientEvent {
         offsets: Vec<(TopicPartition, i64)>,
     },
     /// A commit got no response; the coordinator may still receive it, even after later commits.
-    CommitUnanswered {
-        group: Arc<str>,
-        offsets: Vec<(TopicPartition, i64)>,
-    },
+    CommitUnanswered { group: Arc<str>, offsets: Vec<(TopicPartition, i64)> },
     /// A commit was rejected or lost, and will not be retried.
     CommitFailed {
         group: Arc<str>,
@@ -263,9 +248,7 @@ pub enum ClientEvent {
         error: &'static str,
     },
     /// A warning or error that Kafka's client would log and that no other event covers.
-    Warning {
-        text: String,
-    },
+    Warning { text: String },
     /// The client closed gracefully.
     ClientClosed,
 }

@@ -17,7 +17,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 
 use bytes::Bytes;
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Now};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
 use wire::{Codecs, Rope};
 
 use crate::command::CommandProcess;
@@ -38,26 +38,18 @@ pub enum Input {
     ConnectFailed {
         /// The id that the `Connect` output carried.
         conn: ConnId,
-        why: ConnError,
+        reason: ConnError,
     },
     /// One complete frame, without its four-byte size prefix.
-    Frame {
-        conn: ConnId,
-        frame: Rope,
-    },
+    Frame { conn: ConnId, frame: Rope },
     /// A connection was closed. The id is no longer valid.
-    Closed {
-        conn: ConnId,
-        why: ConnError,
-    },
+    Closed { conn: ConnId, reason: ConnError },
     /// `Process::deadline` is due.
     Timer,
     /// SIGTERM: close gracefully, then emit [`Output::Exit`].
     Stop,
     /// Bytes of standard input, split at arbitrary points.
-    Stdin {
-        bytes: Bytes,
-    },
+    Stdin { bytes: Bytes },
     /// End of standard input.
     StdinClosed,
 }
@@ -94,7 +86,7 @@ pub enum Output {
 }
 
 /// The outputs of one call, in order, and the driver's counter of connection ids.
-pub type Outputs = wire::drive::Outputs<Output>;
+pub type Outputs = wire::sans_io::Outputs<Output>;
 
 impl From<ClientEvent> for Output {
     fn from(event: ClientEvent) -> Output {
@@ -135,7 +127,7 @@ impl Process {
 
     /// Returns true if the process can accept more standard input now. Otherwise the driver applies
     /// backpressure, like a pipe.
-    pub fn takes_input(&self) -> bool {
+    pub fn accepts_stdin(&self) -> bool {
         match self {
             Process::Command(process) => process.takes_input(),
             _ => true,

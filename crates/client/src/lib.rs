@@ -22,7 +22,10 @@ pub mod producer;
 mod testing;
 pub mod workload;
 
-pub use event::{ClientEvent, Fate, Made, MessageId, Polled, PolledRecord, ResetReason, TopicPartition};
+pub use event::{
+    ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, ResetReason, SubmittedMessage,
+    TopicPartition,
+};
 pub use io::{Input, Output, Outputs, Process};
 pub use net::NO_BOOTSTRAP;
 

@@ -63,13 +63,13 @@ impl Codecs for StdCodecs {
 
 /// Reads a decoder to its end. Fails if it produces more than `limit` bytes.
 #[cfg(any(feature = "gzip", feature = "lz4", feature = "zstd"))]
-fn read_all(decoder: impl std::io::Read, input: usize, limit: usize) -> Result<Vec<u8>, CodecError> {
+fn read_all(decoder: impl std::io::Read, input_len: usize, limit: usize) -> Result<Vec<u8>, CodecError> {
     use std::io::Read;
 
     // Reserve for a typical compression ratio; the buffer grows if needed.
-    let mut out = Vec::with_capacity(input.saturating_mul(4).min(limit));
-    let most = limit as u64 + 1;
-    decoder.take(most).read_to_end(&mut out).map_err(|_| CodecError::Damaged)?;
+    let mut out = Vec::with_capacity(input_len.saturating_mul(4).min(limit));
+    let max_read = limit as u64 + 1;
+    decoder.take(max_read).read_to_end(&mut out).map_err(|_| CodecError::Damaged)?;
     if out.len() > limit {
         return Err(CodecError::TooLarge { limit });
     }

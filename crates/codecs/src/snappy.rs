@@ -9,18 +9,19 @@ use wire::CodecError;
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// The format version, and the minimum compatible version.
 const VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
-const HEADER: usize = MAGIC.len() + VERSIONS.len();
-const BLOCK: usize = 32 * 1024;
+const HEADER_LEN: usize = MAGIC.len() + VERSIONS.len();
+const BLOCK_SIZE: usize = 32 * 1024;
 
 pub fn compress(bytes: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(bytes.len() / 2 + 64);
     out.extend_from_slice(&MAGIC);
     out.extend_from_slice(&VERSIONS);
     let mut encoder = Encoder::new();
-    for block in bytes.chunks(BLOCK) {
+    for block in bytes.chunks(BLOCK_SIZE) {
         let at = out.len();
         out.resize(at + 4 + snap::raw::max_compress_len(block.len()), 0);
-        let size = encoder.compress(block, &mut out[at + 4..]).expect("the buffer was sized with max_compress_len");
+        let size =
+            encoder.compress(block, &mut out[at + 4..]).expect("the buffer was sized with max_compress_len");
         out[at..at + 4].copy_from_slice(&(size as u32).to_be_bytes());
         out.truncate(at + 4 + size);
     }
@@ -35,18 +36,18 @@ pub fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, CodecError> {
         append(&mut decoder, bytes, limit, &mut out)?;
         return Ok(out);
     }
-    let mut left = bytes;
-    while !left.is_empty() {
+    let mut remaining = bytes;
+    while !remaining.is_empty() {
         // Concatenated streams each have their own header.
-        if left.starts_with(&MAGIC) {
-            left = left.get(HEADER..).ok_or(CodecError::Damaged)?;
+        if remaining.starts_with(&MAGIC) {
+            remaining = remaining.get(HEADER_LEN..).ok_or(CodecError::Damaged)?;
             continue;
         }
-        let (size, rest) = left.split_first_chunk::<4>().ok_or(CodecError::Damaged)?;
+        let (size, rest) = remaining.split_first_chunk::<4>().ok_or(CodecError::Damaged)?;
         let (block, rest) =
             rest.split_at_checked(u32::from_be_bytes(*size) as usize).ok_or(CodecError::Damaged)?;
         append(&mut decoder, block, limit, &mut out)?;
-        left = rest;
+        remaining = rest;
     }
     Ok(out)
 }

@@ -20,10 +20,10 @@ fn sample(len: usize) -> Vec<u8> {
 }
 
 #[test]
-fn crc32c_is_castagnolis() {
+fn crc32c_uses_castagnoli_polynomial() {
     assert_eq!(StdCodecs.crc32c(0, b"123456789"), 0xe306_9283);
-    let begun = StdCodecs.crc32c(0, b"1234");
-    assert_eq!(StdCodecs.crc32c(begun, b"56789"), 0xe306_9283);
+    let partial = StdCodecs.crc32c(0, b"1234");
+    assert_eq!(StdCodecs.crc32c(partial, b"56789"), 0xe306_9283);
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn bytes_round_trip() {
 }
 
 #[test]
-fn levels_are_taken_and_clamped() {
+fn levels_are_applied_and_clamped() {
     let bytes = sample(50_000);
     for codec in ALL {
         for level in [-1_000_000, 1, 9, 1_000_000] {
@@ -53,7 +53,7 @@ fn levels_are_taken_and_clamped() {
 }
 
 #[test]
-fn a_bomb_stops_at_the_bound() {
+fn decompression_bomb_stops_at_limit() {
     let zeros = vec![0; 8 << 20];
     for codec in ALL {
         let bomb = StdCodecs.compress(codec, None, &zeros).unwrap();
@@ -67,7 +67,7 @@ fn a_bomb_stops_at_the_bound() {
 }
 
 #[test]
-fn damage_is_an_error_or_other_bytes_but_never_a_panic() {
+fn corrupt_input_never_panics() {
     let bytes = sample(3_000);
     for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
         let packed = StdCodecs.compress(codec, None, &bytes).unwrap();
@@ -103,6 +103,6 @@ fn snappy_reads_what_java_writes() {
     assert_eq!(StdCodecs.decompress(Compression::Snappy, &java.repeat(2), 10).unwrap(), b"hellohello");
     assert_eq!(StdCodecs.decompress(Compression::Snappy, &java[20..], 5).unwrap(), b"hello");
     // A block that declares 2^31 bytes must not cause an allocation.
-    let liar = [0xff, 0xff, 0xff, 0xff, 0x07, 0];
-    assert_eq!(StdCodecs.decompress(Compression::Snappy, &liar, usize::MAX), Err(CodecError::Damaged));
+    let oversized = [0xff, 0xff, 0xff, 0xff, 0x07, 0];
+    assert_eq!(StdCodecs.decompress(Compression::Snappy, &oversized, usize::MAX), Err(CodecError::Damaged));
 }

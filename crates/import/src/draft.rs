@@ -5,10 +5,10 @@ use std::fmt::Write;
 use std::path::Path;
 
 use serde_json::Value;
-use sim::scenario::{self, LoadError, Problem};
+use sim::scenario::{self, Diagnostic, LoadError};
 
-use super::model::{Remark, Remarks, Setting, Stand, Topic};
-use super::{Imported, Place, Refused};
+use super::model::{Remark, Remarks, ServerAlias, Setting, Topic};
+use super::{ImportError, Imported, Location};
 
 /// Maximum width of a comment line, in columns.
 const WIDTH: usize = 110;
@@ -23,7 +23,7 @@ pub struct Node {
     /// Settings specific to this node.
     pub settings: Vec<Setting>,
     /// Names and addresses of the server in the imported files.
-    pub stand: Stand,
+    pub alias: ServerAlias,
 }
 
 /// A scenario before it is rendered.
@@ -54,11 +54,11 @@ enum Item {
 
 /// Rendered lines, each with the item that it came from.
 #[derive(Default)]
-struct Page {
+struct Rendering {
     lines: Vec<(String, Option<Item>)>,
 }
 
-impl Page {
+impl Rendering {
     fn line(&mut self, text: impl Into<String>) {
         self.lines.push((text.into(), None));
     }
@@ -69,10 +69,11 @@ impl Page {
 
     /// Joins the lines, dropping the comma after the last entry of a list or object.
     fn text(&self) -> String {
-        let closes =
-            |at: usize| self.lines.get(at).is_some_and(|(line, _)| line.trim_start().starts_with(['}', ']']));
-        let plain = |(at, (line, _)): (usize, &(String, Option<Item>))| match line.strip_suffix(',') {
-            Some(last) if closes(at + 1) => format!("{last}\n"),
+        let closes = |index: usize| {
+            self.lines.get(index).is_some_and(|(line, _)| line.trim_start().starts_with(['}', ']']))
+        };
+        let plain = |(index, (line, _)): (usize, &(String, Option<Item>))| match line.strip_suffix(',') {
+            Some(last) if closes(index + 1) => format!("{last}\n"),
             _ => format!("{line}\n"),
         };
         self.lines.iter().enumerate().map(plain).collect()
@@ -81,121 +82,133 @@ impl Page {
 
 impl Draft {
     /// Renders the scenario, removing rejected items until it is valid.
-    pub fn finish(mut self) -> Result<Imported, Refused> {
+    pub fn finish(mut self) -> Result<Imported, ImportError> {
         loop {
-            let page = self.page();
-            let text = page.text();
+            let out = self.rendering();
+            let text = out.text();
             match scenario::parse(Path::new("imported.json"), text.clone()) {
                 Ok(_) => {
-                    let nodes = self.nodes.into_iter().map(|node| node.stand).collect();
+                    let nodes = self.nodes.into_iter().map(|node| node.alias).collect();
                     return Ok(Imported { scenario: text, remarks: self.remarks.0, nodes });
                 }
-                Err(LoadError::Refused { problem, .. }) => {
-                    let line = text[..problem.span.start.min(text.len())].matches('\n').count();
-                    match page.lines.get(line).and_then(|(_, item)| *item) {
-                        Some(item) => self.leave_out(item, &problem),
-                        None => return Err(self.refuse(&problem.text)),
+                Err(LoadError::Invalid { diagnostic, .. }) => {
+                    let line = text[..diagnostic.span.start.min(text.len())].matches('\n').count();
+                    match out.lines.get(line).and_then(|(_, item)| *item) {
+                        Some(item) => self.remove_item(item, &diagnostic),
+                        None => return Err(self.import_error(&diagnostic.text)),
                     }
                 }
-                Err(error) => return Err(self.refuse(&error.to_string())),
+                Err(error) => return Err(self.import_error(&error.to_string())),
             }
         }
     }
 
-    fn refuse(&self, why: &str) -> Refused {
+    fn import_error(&self, reason: &str) -> ImportError {
         let help = "change these settings in the file, then import it again";
-        Refused::new(Place::file(&self.files), format!("the cluster cannot be simulated: {why}"), help)
+        ImportError::new(
+            Location::file(&self.files),
+            format!("the cluster cannot be simulated: {reason}"),
+            help,
+        )
     }
 
     /// Removes a rejected item and adds a remark with the reason.
-    fn leave_out(&mut self, item: Item, problem: &Problem) {
+    fn remove_item(&mut self, item: Item, problem: &Diagnostic) {
         let help = problem.help.as_deref().filter(|help| *help != "remove it");
-        let why = format!("{}{}", problem.text, help.map_or(String::new(), |help| format!("; {help}")));
-        let (place, what) = match item {
-            Item::Common(at) => told(self.common.remove(at)),
-            Item::Own(node, at) => told(self.nodes[node].settings.remove(at)),
-            Item::Topic(at) => {
-                let topic = self.topics.remove(at);
-                (topic.place, format!("topic {}", topic.name))
+        let reason = format!("{}{}", problem.text, help.map_or(String::new(), |help| format!("; {help}")));
+        let (location, subject) = match item {
+            Item::Common(index) => describe(self.common.remove(index)),
+            Item::Own(node, index) => describe(self.nodes[node].settings.remove(index)),
+            Item::Topic(index) => {
+                let topic = self.topics.remove(index);
+                (topic.location, format!("topic {}", topic.name))
             }
-            Item::TopicSetting(topic, at) => {
+            Item::TopicSetting(topic, index) => {
                 let topic = &mut self.topics[topic];
-                (topic.place.clone(), format!("{} of topic {}", topic.config.remove(at).0, topic.name))
+                (topic.location.clone(), format!("{} of topic {}", topic.config.remove(index).0, topic.name))
             }
         };
-        self.remarks.add(&place, what, why);
+        self.remarks.add(&location, subject, reason);
     }
 
-    fn page(&self) -> Page {
-        let mut page = Page::default();
-        self.comments(&mut page);
-        page.line("{");
-        page.line(format!("  \"title\": {},", quoted(&format!("The cluster of {}", self.files))));
-        page.line(format!("  \"from\": {},", quoted(&self.files)));
-        page.line("");
-        self.cluster(&mut page);
-        self.topics(&mut page);
-        let first = self.nodes.iter().find(|node| node.broker).expect("a draft without a broker was rejected earlier");
-        let at = format!("--bootstrap-server {}:9092", first.stand.node);
-        page.line("");
-        page.line("  \"steps\": [");
-        page.line(format!("    {{ \"command\": \"kafka-topics {at} --describe\" }},"));
-        page.line(format!("    {{ \"command\": \"kafka-metadata-quorum {at} describe --status\" }},"));
-        page.line("    { \"wait\": \"10s\" }");
-        page.line("  ]");
-        page.line("}");
-        page
+    fn rendering(&self) -> Rendering {
+        let mut rendering = Rendering::default();
+        self.comments(&mut rendering);
+        rendering.line("{");
+        rendering.line(format!("  \"title\": {},", quoted(&format!("The cluster of {}", self.files))));
+        rendering.line(format!("  \"from\": {},", quoted(&self.files)));
+        rendering.line("");
+        self.cluster(&mut rendering);
+        self.topics(&mut rendering);
+        let first = self
+            .nodes
+            .iter()
+            .find(|node| node.broker)
+            .expect("a draft without a broker was rejected earlier");
+        let bootstrap = format!("--bootstrap-server {}:9092", first.alias.node);
+        rendering.line("");
+        rendering.line("  \"steps\": [");
+        rendering.line(format!("    {{ \"command\": \"kafka-topics {bootstrap} --describe\" }},"));
+        rendering
+            .line(format!("    {{ \"command\": \"kafka-metadata-quorum {bootstrap} describe --status\" }},"));
+        rendering.line("    { \"wait\": \"10s\" }");
+        rendering.line("  ]");
+        rendering.line("}");
+        rendering
     }
 
-    fn cluster(&self, page: &mut Page) {
-        page.line("  \"cluster\": {");
+    fn cluster(&self, out: &mut Rendering) {
+        out.line("  \"cluster\": {");
         let combined = self.nodes.iter().all(|node| node.broker && node.controller);
-        self.nodes_of(page, "brokers", |node| node.broker);
+        self.render_nodes(out, "brokers", |node| node.broker);
         if combined {
-            page.line("    \"controllers\": \"combined\",");
+            out.line("    \"controllers\": \"combined\",");
         } else if self.controllers.is_empty() {
-            self.nodes_of(page, "controllers", |node| !node.broker);
+            self.render_nodes(out, "controllers", |node| !node.broker);
         } else if self.nodes.iter().all(|node| node.broker) {
-            page.line(format!("    \"controllers\": {:?},", self.controllers));
+            out.line(format!("    \"controllers\": {:?},", self.controllers));
         } else {
             let own = self.nodes.iter().filter(|node| !node.broker).map(|node| node.id);
             let all: Vec<i32> = own.chain(self.controllers.iter().copied()).collect();
-            page.line(format!("    \"controllers\": {all:?},"));
+            out.line(format!("    \"controllers\": {all:?},"));
         }
-        page.line("    \"config\": {");
-        for (at, setting) in self.common.iter().enumerate() {
-            page.item(Item::Common(at), format!("      {}", entry(&setting.name, &setting.value)));
+        out.line("    \"config\": {");
+        for (index, setting) in self.common.iter().enumerate() {
+            out.item(Item::Common(index), format!("      {}", entry(&setting.name, &setting.value)));
         }
-        page.line("    }");
-        page.line("  },");
+        out.line("    }");
+        out.line("  },");
     }
 
     /// Renders the brokers or the controllers; as a plain list of ids if none has a rack or settings.
-    fn nodes_of(&self, page: &mut Page, list: &str, is_one: impl Fn(&Node) -> bool) {
-        let nodes: Vec<(usize, &Node)> = self.nodes.iter().enumerate().filter(|(_, n)| is_one(n)).collect();
+    fn render_nodes(&self, out: &mut Rendering, list: &str, has_role: impl Fn(&Node) -> bool) {
+        let nodes: Vec<(usize, &Node)> = self.nodes.iter().enumerate().filter(|(_, n)| has_role(n)).collect();
         if nodes.iter().all(|(_, node)| node.settings.is_empty() && node.rack.is_none()) {
             let ids: Vec<i32> = nodes.iter().map(|(_, node)| node.id).collect();
-            return page.line(format!("    \"{list}\": {ids:?},"));
+            return out.line(format!("    \"{list}\": {ids:?},"));
         }
-        page.line(format!("    \"{list}\": {{"));
+        out.line(format!("    \"{list}\": {{"));
         for (number, node) in nodes {
             let rack =
                 node.rack.as_ref().map_or(String::new(), |rack| format!("\"rack\": {}, ", quoted(rack)));
-            page.line(format!("      \"{}\": {{ {rack}\"config\": {{", node.id));
-            for (at, setting) in node.settings.iter().enumerate() {
-                page.item(Item::Own(number, at), format!("        {}", entry(&setting.name, &setting.value)));
+            out.line(format!("      \"{}\": {{ {rack}\"config\": {{", node.id));
+            for (index, setting) in node.settings.iter().enumerate() {
+                out.item(
+                    Item::Own(number, index),
+                    format!("        {}", entry(&setting.name, &setting.value)),
+                );
             }
-            page.line("      } },");
+            out.line("      } },");
         }
-        page.line("    },");
+        out.line("    },");
     }
 
-    fn topics(&self, page: &mut Page) {
+    fn topics(&self, out: &mut Rendering) {
         if self.topics.is_empty() {
             return;
         }
-        page.line("  \"topics\": [");
-        for (at, topic) in self.topics.iter().enumerate() {
+        out.line("  \"topics\": [");
+        for (index, topic) in self.topics.iter().enumerate() {
             let mut text = format!("    {{ \"name\": {}", quoted(&topic.name));
             if let Some(assignment) = &topic.assignment {
                 let _ = write!(text, ", \"assignment\": {assignment:?}");
@@ -207,67 +220,67 @@ impl Draft {
                 }
             }
             if topic.config.is_empty() {
-                page.item(Item::Topic(at), text + " },");
+                out.item(Item::Topic(index), text + " },");
                 continue;
             }
-            page.item(Item::Topic(at), text + ", \"config\": {");
+            out.item(Item::Topic(index), text + ", \"config\": {");
             for (number, (name, value)) in topic.config.iter().enumerate() {
-                page.item(Item::TopicSetting(at, number), format!("      {}", entry(name, value)));
+                out.item(Item::TopicSetting(index, number), format!("      {}", entry(name, value)));
             }
-            page.line("    } },");
+            out.line("    } },");
         }
-        page.line("  ],");
+        out.line("  ],");
     }
 
     /// Renders the header comments: the mapping of servers to nodes, and the remarks.
-    fn comments(&self, page: &mut Page) {
-        comment(page, "", &format!("The cluster of {}, imported by Highwater.", self.files));
-        page.line("//");
+    fn comments(&self, out: &mut Rendering) {
+        comment(out, "", &format!("The cluster of {}, imported by Highwater.", self.files));
+        out.line("//");
         for node in &self.nodes {
-            let Stand { node, names, addresses } = &node.stand;
-            let there = match addresses.is_empty() {
+            let ServerAlias { node, names, addresses } = &node.alias;
+            let address_note = match addresses.is_empty() {
                 true => String::new(),
                 false => format!(", originally at {}", addresses.join(" and ")),
             };
-            comment(page, "  ", &format!("{node} is {}{there}", names.join(", ")));
+            comment(out, "  ", &format!("{node} is {}{address_note}", names.join(", ")));
         }
         if self.remarks.0.is_empty() {
             return;
         }
-        page.line("//");
-        comment(page, "", "Dropped or changed by the import (line numbers in parentheses):");
-        let mut whys: Vec<&Remark> = Vec::new();
+        out.line("//");
+        comment(out, "", "Dropped or changed by the import (line numbers in parentheses):");
+        let mut reasons: Vec<&Remark> = Vec::new();
         for remark in &self.remarks.0 {
-            if !whys.iter().any(|known| known.why == remark.why) {
-                whys.push(remark);
+            if !reasons.iter().any(|known| known.reason == remark.reason) {
+                reasons.push(remark);
             }
         }
         let one_file = self.remarks.0.iter().all(|remark| remark.file == self.files);
-        for Remark { why, .. } in whys {
-            let of_why = self.remarks.0.iter().filter(|remark| remark.why == *why);
-            let whats: Vec<String> = of_why.map(|remark| short(remark, one_file)).collect();
-            comment(page, "  ", &format!("{}: {why}", whats.join(", ")));
+        for Remark { reason, .. } in reasons {
+            let with_reason = self.remarks.0.iter().filter(|remark| remark.reason == *reason);
+            let subjects: Vec<String> = with_reason.map(|remark| remark_subject(remark, one_file)).collect();
+            comment(out, "  ", &format!("{}: {reason}", subjects.join(", ")));
         }
     }
 }
 
-fn told(setting: Setting) -> (Place, String) {
-    (setting.place, format!("{}={}", setting.written, setting.value))
+fn describe(setting: Setting) -> (Location, String) {
+    (setting.location, format!("{}={}", setting.written, setting.value))
 }
 
 /// Formats a remark's subject with its lines: `KAFKA_JMX_PORT (14, 32)`.
-fn short(remark: &Remark, one_file: bool) -> String {
+fn remark_subject(remark: &Remark, one_file: bool) -> String {
     let lines: Vec<String> = remark.lines.iter().map(usize::to_string).collect();
     match (one_file, lines.is_empty()) {
-        (true, true) => remark.what.clone(),
-        (true, false) => format!("{} ({})", remark.what, lines.join(", ")),
-        (false, true) => format!("{} ({})", remark.what, remark.file),
-        (false, false) => format!("{} ({}:{})", remark.what, remark.file, lines.join(",")),
+        (true, true) => remark.subject.clone(),
+        (true, false) => format!("{} ({})", remark.subject, lines.join(", ")),
+        (false, true) => format!("{} ({})", remark.subject, remark.file),
+        (false, false) => format!("{} ({}:{})", remark.subject, remark.file, lines.join(",")),
     }
 }
 
 /// Renders a wrapped comment. Control characters and line separators become spaces.
-fn comment(page: &mut Page, indent: &str, text: &str) {
+fn comment(out: &mut Rendering, indent: &str, text: &str) {
     let plain: String = text
         .chars()
         .map(|c| if c.is_control() || "\u{2028}\u{2029}".contains(c) { ' ' } else { c })
@@ -276,7 +289,7 @@ fn comment(page: &mut Page, indent: &str, text: &str) {
     let options =
         textwrap::Options::new(WIDTH).initial_indent(&first).subsequent_indent(&rest).break_words(false);
     for line in textwrap::wrap(&plain, options) {
-        page.line(line.into_owned());
+        out.line(line.into_owned());
     }
 }
 

@@ -23,7 +23,7 @@ const KAFKA: [&str; 7] = [
 
 impl Image {
     /// Classifies an image reference such as `quay.io/strimzi/kafka:0.45.0-kafka-3.9.0`.
-    pub fn of(name: &str) -> Image {
+    pub fn from_name(name: &str) -> Image {
         let name = name.split('@').next().unwrap_or_default().to_ascii_lowercase();
         let last = name.rsplit('/').next().unwrap_or_default();
         let repository = last.split(':').next().unwrap_or_default();
@@ -43,53 +43,53 @@ pub enum Variable {
     /// A list of topics to create: `orders:3:1,payments:1:1:compact`.
     Topics,
     /// Anything else, with the reason why it is dropped.
-    Without(&'static str),
+    Dropped(&'static str),
 }
 
-const JVM: &str = "configures the JVM, which Highwater does not have";
-const OWN: &str = "configures the image, not Kafka";
-const PLAIN: &str = "connections are plaintext and unauthenticated";
+const JVM_REASON: &str = "configures the JVM, which Highwater does not have";
+const IMAGE_REASON: &str = "configures the image, not Kafka";
+const PLAINTEXT_REASON: &str = "connections are plaintext and unauthenticated";
 
 /// Prefixes of variables that start with `KAFKA_` but are not server settings.
-const WITHOUT: &[(&str, &str)] = &[
-    ("KAFKA_HEAP_OPTS", JVM),
-    ("KAFKA_OPTS", JVM),
-    ("KAFKA_JVM_", JVM),
-    ("KAFKA_JMX_", JVM),
-    ("KAFKA_GC_", JVM),
-    ("KAFKA_LOG4J_", JVM),
-    ("KAFKA_TOOLS_LOG4J_", JVM),
-    ("KAFKA_DEBUG", JVM),
+const DROPPED_PREFIXES: &[(&str, &str)] = &[
+    ("KAFKA_HEAP_OPTS", JVM_REASON),
+    ("KAFKA_OPTS", JVM_REASON),
+    ("KAFKA_JVM_", JVM_REASON),
+    ("KAFKA_JMX_", JVM_REASON),
+    ("KAFKA_GC_", JVM_REASON),
+    ("KAFKA_LOG4J_", JVM_REASON),
+    ("KAFKA_TOOLS_LOG4J_", JVM_REASON),
+    ("KAFKA_DEBUG", JVM_REASON),
     ("KAFKA_CLUSTER_ID", "each cluster gets a generated id"),
     ("KAFKA_KRAFT_CLUSTER_ID", "each cluster gets a generated id"),
     ("KAFKA_ENABLE_KRAFT", "KRaft is always enabled"),
     ("KAFKA_BROKER_ID_COMMAND", "ids are assigned in order"),
     ("KAFKA_VERSION", "Highwater behaves as Kafka 4.3"),
-    ("KAFKA_CLIENT_USER", PLAIN),
-    ("KAFKA_CLIENT_PASSWORD", PLAIN),
-    ("KAFKA_CONTROLLER_USER", PLAIN),
-    ("KAFKA_CONTROLLER_PASSWORD", PLAIN),
-    ("KAFKA_INTER_BROKER_USER", PLAIN),
-    ("KAFKA_INTER_BROKER_PASSWORD", PLAIN),
-    ("KAFKA_CERTIFICATE_", PLAIN),
-    ("KAFKA_TLS_", PLAIN),
+    ("KAFKA_CLIENT_USER", PLAINTEXT_REASON),
+    ("KAFKA_CLIENT_PASSWORD", PLAINTEXT_REASON),
+    ("KAFKA_CONTROLLER_USER", PLAINTEXT_REASON),
+    ("KAFKA_CONTROLLER_PASSWORD", PLAINTEXT_REASON),
+    ("KAFKA_INTER_BROKER_USER", PLAINTEXT_REASON),
+    ("KAFKA_INTER_BROKER_PASSWORD", PLAINTEXT_REASON),
+    ("KAFKA_CERTIFICATE_", PLAINTEXT_REASON),
+    ("KAFKA_TLS_", PLAINTEXT_REASON),
     ("KAFKA_REST_", "the REST proxy is not supported"),
 ];
 
 impl Variable {
     /// Classifies a variable by its name. Images spell `min.insync.replicas` as `KAFKA_MIN_INSYNC_REPLICAS`
     /// (Bitnami with the prefix `KAFKA_CFG_`); `__` encodes `_`, and `___` encodes `-`.
-    pub fn of(name: &str) -> Variable {
+    pub fn from_name(name: &str) -> Variable {
         if name == "KAFKA_CREATE_TOPICS" {
             return Variable::Topics;
         }
-        if let Some((_, why)) = WITHOUT.iter().find(|(known, _)| name.starts_with(known)) {
-            return Variable::Without(why);
+        if let Some((_, reason)) = DROPPED_PREFIXES.iter().find(|(known, _)| name.starts_with(known)) {
+            return Variable::Dropped(reason);
         }
         let Some(rest) = name.strip_prefix("KAFKA_CFG_").or_else(|| name.strip_prefix("KAFKA_")) else {
-            return Variable::Without(match name {
+            return Variable::Dropped(match name {
                 "CLUSTER_ID" => "each cluster gets a generated id",
-                _ => OWN,
+                _ => IMAGE_REASON,
             });
         };
         let rest = rest.to_ascii_lowercase().replace("___", "-").replace("__", "\u{0}").replace('_', ".");
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn images() {
+    fn images_are_classified_by_repository() {
         for name in [
             "apache/kafka:4.1.0",
             "apache/kafka-native",
@@ -112,24 +112,27 @@ mod tests {
             "quay.io/strimzi/kafka:0.45.0-kafka-3.9.0",
             "localhost:5000/wurstmeister/kafka",
         ] {
-            assert_eq!(Image::of(name), Image::Kafka, "{name}");
+            assert_eq!(Image::from_name(name), Image::Kafka, "{name}");
         }
         for name in
             ["provectuslabs/kafka-ui", "confluentinc/cp-kafka-connect:7.6.0", "obsidiandynamics/kafdrop", ""]
         {
-            assert_eq!(Image::of(name), Image::Other, "{name}");
+            assert_eq!(Image::from_name(name), Image::Other, "{name}");
         }
-        assert_eq!(Image::of("confluentinc/cp-zookeeper:7.6.0"), Image::ZooKeeper);
+        assert_eq!(Image::from_name("confluentinc/cp-zookeeper:7.6.0"), Image::ZooKeeper);
     }
 
     #[test]
-    fn variables() {
+    fn variables_map_to_settings() {
         let setting = |name: &str| Variable::Setting(name.to_owned());
-        assert_eq!(Variable::of("KAFKA_MIN_INSYNC_REPLICAS"), setting("min.insync.replicas"));
-        assert_eq!(Variable::of("KAFKA_CFG_NODE_ID"), setting("node.id"));
-        assert_eq!(Variable::of("KAFKA_LISTENER_NAME_A___B_SSL__X"), setting("listener.name.a-b.ssl_x"));
-        assert_eq!(Variable::of("KAFKA_CREATE_TOPICS"), Variable::Topics);
-        assert_eq!(Variable::of("KAFKA_HEAP_OPTS"), Variable::Without(JVM));
-        assert_eq!(Variable::of("ALLOW_PLAINTEXT_LISTENER"), Variable::Without(OWN));
+        assert_eq!(Variable::from_name("KAFKA_MIN_INSYNC_REPLICAS"), setting("min.insync.replicas"));
+        assert_eq!(Variable::from_name("KAFKA_CFG_NODE_ID"), setting("node.id"));
+        assert_eq!(
+            Variable::from_name("KAFKA_LISTENER_NAME_A___B_SSL__X"),
+            setting("listener.name.a-b.ssl_x")
+        );
+        assert_eq!(Variable::from_name("KAFKA_CREATE_TOPICS"), Variable::Topics);
+        assert_eq!(Variable::from_name("KAFKA_HEAP_OPTS"), Variable::Dropped(JVM_REASON));
+        assert_eq!(Variable::from_name("ALLOW_PLAINTEXT_LISTENER"), Variable::Dropped(IMAGE_REASON));
     }
 }

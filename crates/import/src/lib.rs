@@ -22,13 +22,13 @@ mod script;
 mod variables;
 mod yaml;
 
-pub use model::{Place, Remark, Stand};
+pub use model::{Location, Remark, ServerAlias};
 
-use model::Found;
+use model::Inventory;
 use variables::Variables;
 
 /// Maximum size of an input file, in bytes.
-const LARGEST: usize = 1 << 20;
+const MAX_FILE_SIZE: usize = 1 << 20;
 
 /// An input file, with the name to use in messages.
 #[derive(Clone, Copy, Debug)]
@@ -46,30 +46,30 @@ pub struct Imported {
     /// Items that were dropped, or that behave differently than a user might expect.
     pub remarks: Vec<Remark>,
     /// Node of each imported server, in file order.
-    pub nodes: Vec<Stand>,
+    pub nodes: Vec<ServerAlias>,
 }
 
 /// Reason why the files cannot be imported.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("error: {place}: {why}\n  = help: {help}")]
-pub struct Refused {
+#[error("error: {location}: {message}\n  = help: {help}")]
+pub struct ImportError {
     /// The file, with line and column if known.
-    pub place: Place,
+    pub location: Location,
     /// Description of the problem.
-    pub why: String,
+    pub message: String,
     /// Suggested remedy.
     pub help: String,
 }
 
-impl Refused {
-    fn new(place: Place, why: impl Into<String>, help: impl Into<String>) -> Refused {
-        Refused { place, why: why.into(), help: help.into() }
+impl ImportError {
+    fn new(location: Location, message: impl Into<String>, help: impl Into<String>) -> ImportError {
+        ImportError { location, message: message.into(), help: help.into() }
     }
 }
 
 /// Format of an input file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum Format {
     Compose,
     Properties,
     /// Values for the variables of a compose file.
@@ -77,76 +77,77 @@ enum Form {
 }
 
 /// Detects the format from the extension, or else from the first line that is neither blank nor a comment.
-fn form(source: &Source<'_>) -> Form {
+fn detect_format(source: &Source<'_>) -> Format {
     let name = source.name.to_ascii_lowercase();
     let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
     if ends(&[".env"]) {
-        return Form::Environment;
+        return Format::Environment;
     }
     if ends(&[".yml", ".yaml"]) {
-        return Form::Compose;
+        return Format::Compose;
     }
     let assigns = |line: &str| line.split_once('=').is_some_and(|(key, _)| !key.contains([':', ' ']));
     let mut lines = source.text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
     let first = lines.find(|line| !line.is_empty()).unwrap_or_default();
-    if ends(&[".properties"]) || assigns(first) { Form::Properties } else { Form::Compose }
+    if ends(&[".properties"]) || assigns(first) { Format::Properties } else { Format::Compose }
 }
 
 /// Decodes a file for [`Source::text`]. Only a properties file may be ISO-8859-1.
-pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::NoText> {
+pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::DecodeError> {
     let text = wire::properties::decode(bytes)?;
-    match form(&Source { name, text: &text }) {
-        Form::Properties => Ok(text),
-        Form::Compose | Form::Environment => wire::text::decode(bytes.to_vec()),
+    match detect_format(&Source { name, text: &text }) {
+        Format::Properties => Ok(text),
+        Format::Compose | Format::Environment => wire::text::decode(bytes.to_vec()),
     }
 }
 
 /// Returns the files that a compose file refers to, as written in `env_file` and in the `file` of `extends`.
 /// Returns none for an invalid file; [`import`] reports the error.
-pub fn referred(source: &Source<'_>) -> Vec<String> {
-    if form(source) == Form::Compose { compose::referred(source) } else { Vec::new() }
+pub fn referenced_files(source: &Source<'_>) -> Vec<String> {
+    if detect_format(source) == Format::Compose { compose::referenced_files(source) } else { Vec::new() }
 }
 
 /// Builds a scenario from compose files (merged as by `docker compose -f A -f B`), or from the properties
 /// files of all servers. A file ending in `.env` supplies values for the variables of compose files.
 ///
 /// `others` holds the files that a compose file may refer to, under the names that it uses for them.
-pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, Refused> {
-    let mut found = Found::default();
+pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, ImportError> {
+    let mut inventory = Inventory::default();
     let mut variables = Variables::default();
     let (mut composes, mut properties) = (Vec::new(), Vec::new());
     for source in sources {
-        if source.text.len() > LARGEST {
-            let why = format!("this file has {} bytes, expected at most {LARGEST}", source.text.len());
-            return Err(Refused::new(
-                Place::file(source.name),
-                why,
+        if source.text.len() > MAX_FILE_SIZE {
+            let message =
+                format!("this file has {} bytes, expected at most {MAX_FILE_SIZE}", source.text.len());
+            return Err(ImportError::new(
+                Location::file(source.name),
+                message,
                 "pass only compose or properties files",
             ));
         }
-        match form(source) {
-            Form::Compose => composes.push(*source),
-            Form::Properties => properties.push(*source),
-            Form::Environment => variables.read(source.text),
+        match detect_format(source) {
+            Format::Compose => composes.push(*source),
+            Format::Properties => properties.push(*source),
+            Format::Environment => variables.read(source.text),
         }
     }
     if let (Some(_), Some(other)) = (composes.first(), properties.first()) {
-        let why = "cannot import a properties file together with a compose file";
+        let message = "cannot import a properties file together with a compose file";
         let help = "import the compose file alone, or the properties files of all servers";
-        return Err(Refused::new(Place::file(other.name), why, help));
+        return Err(ImportError::new(Location::file(other.name), message, help));
     }
     for source in &properties {
-        properties::servers(source, &mut found)?;
+        properties::servers(source, &mut inventory)?;
     }
     if !composes.is_empty() {
-        compose::services(&composes, others, &variables, &mut found)?;
+        compose::services(&composes, others, &variables, &mut inventory)?;
     }
-    if found.servers.is_empty() {
+    if inventory.servers.is_empty() {
         let name = sources.first().map_or("nothing", |source| source.name);
         let help = "expected a docker-compose.yml with a Kafka image such as apache/kafka, or server.properties files";
-        return Err(Refused::new(Place::file(name), "no Kafka server found", help));
+        return Err(ImportError::new(Location::file(name), "no Kafka server found", help));
     }
     let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
-    let draft = cluster::draft(&names.join(", "), found)?;
+    let draft = cluster::draft(&names.join(", "), inventory)?;
     draft.finish()
 }

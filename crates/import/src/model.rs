@@ -4,7 +4,7 @@ use std::fmt;
 
 /// A location in a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct Location {
     /// Name as given by the user.
     pub file: String,
     /// Counted from 1; 0 means the whole file.
@@ -13,19 +13,19 @@ pub struct Place {
     pub column: usize,
 }
 
-impl Place {
+impl Location {
     /// Refers to a whole file.
-    pub(crate) fn file(name: &str) -> Place {
-        Place { file: name.to_owned(), line: 0, column: 0 }
+    pub(crate) fn file(name: &str) -> Location {
+        Location { file: name.to_owned(), line: 0, column: 0 }
     }
 
     /// Refers to a whole line.
-    pub(crate) fn line(name: &str, line: usize) -> Place {
-        Place { file: name.to_owned(), line, column: 0 }
+    pub(crate) fn line(name: &str, line: usize) -> Location {
+        Location { file: name.to_owned(), line, column: 0 }
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.file)?;
         for number in [self.line, self.column].into_iter().take_while(|n| *n > 0) {
@@ -42,16 +42,16 @@ pub struct Remark {
     /// Lines on which the item occurs; empty if it is not written anywhere.
     pub lines: Vec<usize>,
     /// The item, for example `KAFKA_JMX_PORT`.
-    pub what: String,
+    pub subject: String,
     /// Explanation of how the item was handled.
-    pub why: String,
+    pub reason: String,
 }
 
 impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines: Vec<String> = self.lines.iter().map(usize::to_string).collect();
         let colon = if lines.is_empty() { "" } else { ":" };
-        write!(f, "{}{colon}{}: {}: {}", self.file, lines.join(","), self.what, self.why)
+        write!(f, "{}{colon}{}: {}: {}", self.file, lines.join(","), self.subject, self.reason)
     }
 }
 
@@ -61,18 +61,19 @@ pub struct Remarks(pub Vec<Remark>);
 
 impl Remarks {
     /// Adds a remark, merging it with an equal one on other lines.
-    pub fn add(&mut self, place: &Place, what: impl Into<String>, why: impl Into<String>) {
-        let (what, why) = (what.into(), why.into());
-        let lines = (place.line > 0).then_some(place.line);
-        let same = self.0.iter_mut().find(|r| r.file == place.file && r.what == what && r.why == why);
+    pub fn add(&mut self, location: &Location, subject: impl Into<String>, reason: impl Into<String>) {
+        let (subject, reason) = (subject.into(), reason.into());
+        let lines = (location.line > 0).then_some(location.line);
+        let same =
+            self.0.iter_mut().find(|r| r.file == location.file && r.subject == subject && r.reason == reason);
         match same {
             Some(remark) => {
                 remark.lines.extend(lines.filter(|line| !remark.lines.contains(line)));
                 remark.lines.sort_unstable();
             }
             None => {
-                let (file, lines) = (place.file.clone(), lines.into_iter().collect());
-                self.0.push(Remark { file, lines, what, why });
+                let (file, lines) = (location.file.clone(), lines.into_iter().collect());
+                self.0.push(Remark { file, lines, subject, reason });
             }
         }
     }
@@ -80,7 +81,7 @@ impl Remarks {
 
 /// Maps an imported server, as users know it from the files, to its node in the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stand {
+pub struct ServerAlias {
     /// Name of the node, for example `broker-1`.
     pub node: String,
     /// Service, container and host names, or the name of the properties file.
@@ -97,7 +98,7 @@ pub struct Setting {
     pub value: String,
     /// Name as written in the file, for example `KAFKA_MIN_INSYNC_REPLICAS`.
     pub written: String,
-    pub place: Place,
+    pub location: Location,
 }
 
 /// A Kafka server.
@@ -106,7 +107,7 @@ pub struct Server {
     /// The name of the service or file comes first.
     pub names: Vec<String>,
     /// Start of the server's definition.
-    pub place: Place,
+    pub location: Location,
     /// A later setting overrides an earlier one.
     pub settings: Vec<Setting>,
     /// Published ports, as (host port, container port).
@@ -135,12 +136,12 @@ pub struct Topic {
     pub assignment: Option<Vec<Vec<i32>>>,
     pub config: Vec<(String, String)>,
     /// Location of the command or variable that creates the topic.
-    pub place: Place,
+    pub location: Location,
 }
 
 /// Everything found in the files.
 #[derive(Clone, Debug, Default)]
-pub struct Found {
+pub struct Inventory {
     pub servers: Vec<Server>,
     /// Topics that exist from the start.
     pub topics: Vec<Topic>,

@@ -4,14 +4,14 @@
 //! `&`, variables, and `for NAME in …; do … done`. Constructs that depend on run time (`if`, `$(…)`) are not
 //! evaluated.
 
-use super::Place;
-use super::model::{Found, Topic};
+use super::Location;
+use super::model::{Inventory, Topic};
 use super::variables::Variables;
 
 /// Maximum number of commands to evaluate, counting each loop iteration.
-const MOST: usize = 10_000;
+const MAX_COMMANDS: usize = 10_000;
 /// Maximum nesting of scripts, as in `sh -c "bash -c '…'"`.
-const DEEPEST: usize = 4;
+const MAX_DEPTH: usize = 4;
 
 /// Splits a script into commands and words. A literal `$` is escaped as `$$`.
 fn commands(script: &str) -> Vec<Vec<String>> {
@@ -48,38 +48,45 @@ fn commands(script: &str) -> Vec<Vec<String>> {
 }
 
 /// Words that may precede a command.
-const BEFORE: [&str; 10] = ["do", "then", "else", "elif", "if", "{", "!", "exec", "time", "nohup"];
+const COMMAND_PREFIXES: [&str; 10] = ["do", "then", "else", "elif", "if", "{", "!", "exec", "time", "nohup"];
 
 /// Prefixes of scripts that create no topics: Kafka's own, and those of its images.
-const KNOWN: [&str; 4] = ["kafka-", "zookeeper-", "start-kafka", "wait-for"];
+const KNOWN_SCRIPTS: [&str; 4] = ["kafka-", "zookeeper-", "start-kafka", "wait-for"];
 
 /// Evaluates the command of a container.
 pub struct Reader<'a> {
     /// Variables of the container's shell.
     pub variables: Variables,
     /// Location of the command.
-    pub place: Place,
+    pub location: Location,
     /// Receives topics and remarks.
-    pub found: &'a mut Found,
+    pub inventory: &'a mut Inventory,
     /// `--override` arguments of `kafka-server-start`.
     pub overrides: Vec<(String, String)>,
     /// True if the command runs a separate script file, which is not read.
-    pub unread: bool,
+    pub has_unread_script: bool,
     /// Remaining command budget.
-    left: usize,
+    budget: usize,
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(variables: Variables, place: Place, found: &'a mut Found) -> Reader<'a> {
-        Reader { variables, place, found, overrides: Vec::new(), unread: false, left: MOST }
+    pub fn new(variables: Variables, location: Location, inventory: &'a mut Inventory) -> Reader<'a> {
+        Reader {
+            variables,
+            location,
+            inventory,
+            overrides: Vec::new(),
+            has_unread_script: false,
+            budget: MAX_COMMANDS,
+        }
     }
 
     /// Evaluates a container's command, which may be a shell with a script.
     pub fn words(&mut self, words: &[String], depth: usize) {
         let is_script =
             |word: &String| word.starts_with('-') && !word.starts_with("--") && word.ends_with('c');
-        match words.iter().position(is_script).and_then(|at| words.get(at + 1)) {
-            Some(script) if depth < DEEPEST => self.script(script, depth + 1),
+        match words.iter().position(is_script).and_then(|index| words.get(index + 1)) {
+            Some(script) if depth < MAX_DEPTH => self.script(script, depth + 1),
             _ => self.command(words),
         }
     }
@@ -92,7 +99,7 @@ impl<'a> Reader<'a> {
                 match word {
                     // These loops also end with `done`.
                     "while" | "until" => loops.push((String::new(), vec![String::new()])),
-                    _ if BEFORE.contains(&word) => {}
+                    _ if COMMAND_PREFIXES.contains(&word) => {}
                     _ => break,
                 }
                 words.remove(0);
@@ -101,7 +108,7 @@ impl<'a> Reader<'a> {
                 [] => {}
                 ["for", name, "in", ref values @ ..] => {
                     let values = values.iter().flat_map(|v| {
-                        let filled = self.variables.fill(v).text;
+                        let filled = self.variables.interpolate(v).text;
                         filled.split_whitespace().map(str::to_owned).collect::<Vec<_>>()
                     });
                     loops.push((name.to_owned(), values.collect()));
@@ -109,26 +116,27 @@ impl<'a> Reader<'a> {
                 ["done", ..] => drop(loops.pop()),
                 [only] if is_assignment(only) => {
                     let (name, value) = only.split_once('=').expect("an assignment contains `=`");
-                    let value = self.variables.fill(value).text;
+                    let value = self.variables.interpolate(value).text;
                     self.variables.0.insert(name.to_owned(), value);
                 }
-                _ => self.each(&loops, &words, depth),
+                _ => self.run_in_loops(&loops, &words, depth),
             }
         }
     }
 
     /// Evaluates a command once for each iteration of its enclosing loops.
-    fn each(&mut self, loops: &[(String, Vec<String>)], words: &[String], depth: usize) {
+    fn run_in_loops(&mut self, loops: &[(String, Vec<String>)], words: &[String], depth: usize) {
         let times = loops.iter().map(|(_, values)| values.len()).fold(1, usize::saturating_mul);
         for number in 0..times {
-            let Some(left) = self.left.checked_sub(1) else { return };
-            self.left = left;
+            let Some(budget) = self.budget.checked_sub(1) else { return };
+            self.budget = budget;
             let mut rest = number;
             for (name, values) in loops {
                 self.variables.0.insert(name.clone(), values[rest % values.len()].clone());
                 rest /= values.len();
             }
-            let filled: Vec<String> = words.iter().map(|word| self.variables.fill(word).text).collect();
+            let filled: Vec<String> =
+                words.iter().map(|word| self.variables.interpolate(word).text).collect();
             self.words(&filled, depth);
         }
     }
@@ -139,9 +147,9 @@ impl<'a> Reader<'a> {
             name.strip_suffix(".sh").unwrap_or(name).to_owned()
         };
         // `echo kafka-topics --create …` only prints the command.
-        let does = words.first().is_some_and(|first| first != "echo");
-        for (at, word) in words.iter().enumerate().filter(|_| does) {
-            let arguments = Arguments::of(&words[at + 1..]);
+        let executes = words.first().is_some_and(|first| first != "echo");
+        for (index, word) in words.iter().enumerate().filter(|_| executes) {
+            let arguments = Arguments::parse(&words[index + 1..]);
             match tool(word).as_str() {
                 "kafka-topics" if arguments.has("create") => return self.topic(&arguments),
                 "kafka-server-start" => {
@@ -153,19 +161,22 @@ impl<'a> Reader<'a> {
             }
         }
         let is_shell = |word: &String| word.starts_with('-') || ["bash", "sh"].contains(&tool(word).as_str());
-        let first = words.iter().find(|word| !is_shell(word)).filter(|word| does && word.ends_with(".sh"));
-        if let Some(script) = first.filter(|word| !KNOWN.iter().any(|known| tool(word).starts_with(known))) {
-            self.unread = true;
-            let why = "this script was not read; add the topics that it creates to \"topics\"";
-            self.found.remarks.add(&self.place, script.clone(), why);
+        let first =
+            words.iter().find(|word| !is_shell(word)).filter(|word| executes && word.ends_with(".sh"));
+        if let Some(script) =
+            first.filter(|word| !KNOWN_SCRIPTS.iter().any(|known| tool(word).starts_with(known)))
+        {
+            self.has_unread_script = true;
+            let reason = "this script was not read; add the topics that it creates to \"topics\"";
+            self.inventory.remarks.add(&self.location, script.clone(), reason);
         }
     }
 
     fn topic(&mut self, arguments: &Arguments<'_>) {
         let name = arguments.last("topic").unwrap_or_default().trim();
         if name.is_empty() || name.contains('$') {
-            let why = "the topic name is known only at run time; add it to \"topics\" by hand";
-            return self.found.remarks.add(&self.place, "kafka-topics --create", why);
+            let reason = "the topic name is known only at run time; add it to \"topics\" by hand";
+            return self.inventory.remarks.add(&self.location, "kafka-topics --create", reason);
         }
         let number = |option: &str| arguments.last(option).and_then(|value| value.trim().parse().ok());
         let replicas = |list: &str| list.split(':').map(|id| id.trim().parse().ok()).collect();
@@ -181,10 +192,10 @@ impl<'a> Reader<'a> {
                 .filter_map(|c| c.split_once('='))
                 .map(|(k, v)| (k.to_owned(), v.to_owned()))
                 .collect(),
-            place: self.place.clone(),
+            location: self.location.clone(),
         };
-        if self.found.topics.iter().all(|known| known.name != topic.name) {
-            self.found.topics.push(topic);
+        if self.inventory.topics.iter().all(|known| known.name != topic.name) {
+            self.inventory.topics.push(topic);
         }
     }
 }
@@ -198,7 +209,7 @@ fn is_assignment(word: &str) -> bool {
 struct Arguments<'a>(Vec<(&'a str, Option<&'a str>)>);
 
 impl<'a> Arguments<'a> {
-    fn of(words: &'a [String]) -> Arguments<'a> {
+    fn parse(words: &'a [String]) -> Arguments<'a> {
         let mut all: Vec<(&str, Option<&str>)> = Vec::new();
         for word in words {
             match (word.strip_prefix("--"), all.last_mut()) {
@@ -227,18 +238,18 @@ impl<'a> Arguments<'a> {
 }
 
 /// Parses wurstmeister's `KAFKA_CREATE_TOPICS`: comma-separated `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`.
-pub fn listed(list: &str, place: &Place, found: &mut Found) {
+pub fn parse_topic_list(list: &str, location: &Location, inventory: &mut Inventory) {
     for item in list.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty()) {
         let parts: Vec<&str> = item.split(':').map(str::trim).collect();
-        let number = |at: usize| parts.get(at).and_then(|n| n.parse().ok());
+        let number = |index: usize| parts.get(index).and_then(|n| n.parse().ok());
         let policy = parts.get(3).filter(|policy| !policy.is_empty());
-        found.topics.push(Topic {
+        inventory.topics.push(Topic {
             name: parts[0].to_owned(),
             partitions: number(1),
             replication_factor: number(2),
             assignment: None,
             config: policy.map(|p| ("cleanup.policy".to_owned(), (*p).to_owned())).into_iter().collect(),
-            place: place.clone(),
+            location: location.clone(),
         });
     }
 }
@@ -250,23 +261,23 @@ mod tests {
     use super::*;
 
     fn read(script: &str) -> (Vec<String>, Vec<(String, String)>, usize) {
-        let mut found = Found::default();
+        let mut inventory = Inventory::default();
         let mut variables = Variables::default();
         variables.read("BROKER=kafka:9092");
-        let place = Place::line("c.yml", 7);
-        let mut reader = Reader::new(variables, place, &mut found);
+        let location = Location::line("c.yml", 7);
+        let mut reader = Reader::new(variables, location, &mut inventory);
         reader.words(&["bash".into(), "-ec".into(), script.into()], 0);
         let overrides = reader.overrides;
-        let shown = found.topics.iter().map(|t| {
+        let shown = inventory.topics.iter().map(|t| {
             let number = |n: Option<u32>| n.map_or("-".to_owned(), |n| n.to_string());
             let config: String = t.config.iter().map(|(k, v)| format!(" {k}={v}")).collect();
             format!("{}:{}:{}{config}", t.name, number(t.partitions), number(t.replication_factor))
         });
-        (shown.collect(), overrides, found.remarks.0.len())
+        (shown.collect(), overrides, inventory.remarks.0.len())
     }
 
     #[test]
-    fn topics_of_scripts() {
+    fn topics_are_extracted_from_scripts() {
         let script = r#"
             # blocks until kafka is reachable
             kafka-topics --bootstrap-server $BROKER --list
@@ -290,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_of_a_server() {
+    fn server_overrides_are_extracted() {
         let (_, overrides, _) = read(
             "bin/kafka-server-start.sh config/server.properties --override a.b=c=d --override e=$BROKER",
         );
@@ -299,7 +310,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_script_makes_it_panic(script in "(for |in |do |done|;|a|'|\"|\\$|\\\\|\n|kafka-topics |--create |--topic|=| ){0,30}") {
+        fn script_parser_never_panics(script in "(for |in |do |done|;|a|'|\"|\\$|\\\\|\n|kafka-topics |--create |--topic|=| ){0,30}") {
             let _ = read(&script);
         }
     }

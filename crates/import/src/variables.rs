@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 /// Maximum nesting of defaults.
-const DEEPEST: usize = 16;
+const MAX_DEPTH: usize = 16;
 /// Maximum length of a braced variable with its default; bounds the search for a closing brace.
-const LONGEST: usize = 4_096;
+const MAX_LENGTH: usize = 4_096;
 
 /// Values by name.
 #[derive(Clone, Debug, Default)]
@@ -13,7 +13,7 @@ pub struct Variables(pub BTreeMap<String, String>);
 
 /// Result of interpolating a text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Filled {
+pub struct Interpolated {
     pub text: String,
     /// Variables with neither a value nor a default; they expand to nothing.
     pub missing: Vec<String>,
@@ -34,66 +34,66 @@ impl Variables {
     }
 
     /// Interpolates all variables in a text. `$$` is a literal dollar sign.
-    pub fn fill(&self, text: &str) -> Filled {
-        let mut filled = Filled::default();
-        self.fill_into(text, &mut filled, 0);
-        filled
+    pub fn interpolate(&self, text: &str) -> Interpolated {
+        let mut result = Interpolated::default();
+        self.interpolate_into(text, &mut result, 0);
+        result
     }
 
-    fn fill_into(&self, text: &str, filled: &mut Filled, depth: usize) {
+    fn interpolate_into(&self, text: &str, result: &mut Interpolated, depth: usize) {
         let mut rest = text;
         while let Some(at) = rest.find('$') {
-            filled.text.push_str(&rest[..at]);
+            result.text.push_str(&rest[..at]);
             rest = &rest[at + 1..];
             if let Some(after) = rest.strip_prefix('$') {
-                filled.text.push('$');
+                result.text.push('$');
                 rest = after;
-            } else if let Some((inner, after)) = rest.strip_prefix('{').and_then(braced) {
-                self.braced(inner, filled, depth);
+            } else if let Some((inner, after)) = rest.strip_prefix('{').and_then(split_at_closing_brace) {
+                self.expand_braced(inner, result, depth);
                 rest = after;
             } else {
                 let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
                 match rest[..end].starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') {
-                    true => self.plain(&rest[..end], filled),
-                    false => filled.text.push_str(&format!("${}", &rest[..end])),
+                    true => self.expand_plain(&rest[..end], result),
+                    false => result.text.push_str(&format!("${}", &rest[..end])),
                 }
                 rest = &rest[end..];
             }
         }
-        filled.text.push_str(rest);
+        result.text.push_str(rest);
     }
 
-    fn plain(&self, name: &str, filled: &mut Filled) {
+    fn expand_plain(&self, name: &str, result: &mut Interpolated) {
         match self.0.get(name) {
-            Some(value) => filled.text.push_str(value),
-            None => filled.missing.push(name.to_owned()),
+            Some(value) => result.text.push_str(value),
+            None => result.missing.push(name.to_owned()),
         }
     }
 
     /// Expands the text between `${` and `}`.
-    fn braced(&self, inner: &str, filled: &mut Filled, depth: usize) {
+    fn expand_braced(&self, inner: &str, result: &mut Interpolated, depth: usize) {
         let end = inner.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(inner.len());
         let (name, rest) = inner.split_at(end);
-        let (empty_counts, rest) = match rest.strip_prefix(':') {
+        let (empty_is_set, rest) = match rest.strip_prefix(':') {
             Some(rest) => (false, rest),
             None => (true, rest),
         };
-        let value = self.0.get(name).filter(|value| empty_counts || !value.is_empty());
+        let value = self.0.get(name).filter(|value| empty_is_set || !value.is_empty());
         match (rest.chars().next(), value) {
             (Some('+'), None) => {}
-            (Some('+'), Some(_)) | (Some('-'), None) if depth < DEEPEST => {
-                self.fill_into(&rest[1..], filled, depth + 1);
+            (Some('+'), Some(_)) | (Some('-'), None) if depth < MAX_DEPTH => {
+                self.interpolate_into(&rest[1..], result, depth + 1);
             }
-            (_, Some(value)) => filled.text.push_str(value),
-            (_, None) => filled.missing.push(name.to_owned()),
+            (_, Some(value)) => result.text.push_str(value),
+            (_, None) => result.missing.push(name.to_owned()),
         }
     }
 }
 
 /// Splits a text at the brace that closes an already open one.
-fn braced(text: &str) -> Option<(&str, &str)> {
+fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 1;
-    for (at, c) in text.char_indices().take(LONGEST) {
+    for (at, c) in text.char_indices().take(MAX_LENGTH) {
         match c {
             '{' => depth += 1,
             '}' => depth -= 1,
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_compose_fills_them_in() {
+    fn interpolates_like_compose() {
         let mut all = Variables::default();
         all.read("# a comment\nTAG=7.6.0\nexport HOST = \"a b\" # more\nEMPTY=\nBARE=x # y\n");
         for (text, expected) in [
@@ -124,20 +124,24 @@ mod tests {
             ("${TAG:+set}${NONE:+set}", "set"),
             ("${open 5$ $1", "${open 5$ $1"),
         ] {
-            assert_eq!(all.fill(text), Filled { text: expected.into(), missing: vec![] }, "{text}");
+            assert_eq!(
+                all.interpolate(text),
+                Interpolated { text: expected.into(), missing: vec![] },
+                "{text}"
+            );
         }
-        assert_eq!(all.fill("a${NONE}b${NEVER:?why}").missing, ["NONE", "NEVER"]);
+        assert_eq!(all.interpolate("a${NONE}b${NEVER:?why}").missing, ["NONE", "NEVER"]);
     }
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(text in "[$${}:+?ä A-]{0,40}") {
-            let _ = Variables::default().fill(&text);
+        fn interpolation_never_panics(text in "[$${}:+?ä A-]{0,40}") {
+            let _ = Variables::default().interpolate(&text);
         }
 
         #[test]
-        fn what_has_no_dollar_stays(text in "[^$]{0,40}") {
-            prop_assert_eq!(Variables::default().fill(&text).text, text);
+        fn text_without_dollar_is_unchanged(text in "[^$]{0,40}") {
+            prop_assert_eq!(Variables::default().interpolate(&text).text, text);
         }
     }
 }

@@ -8,12 +8,12 @@ use std::rc::Rc;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};
 
-use super::{Place, Refused, Source};
+use super::{ImportError, Location, Source};
 
 /// Maximum nesting of lists and maps.
-const DEEPEST: usize = 64;
+const MAX_DEPTH: usize = 64;
 /// Maximum number of entries in a file, counting merged ones each time.
-const MOST: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 
 const HELP: &str = "`docker compose config` shows how Docker reads the file";
 
@@ -76,36 +76,36 @@ impl Node {
 }
 
 /// Parses the first document of a file. Also returns the line on which a second document starts, if any.
-pub fn parse(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), Refused> {
+pub fn parse(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
     // Docker's parser accepts a closing bracket in the column of its key, which is common but invalid in YAML
     // 1.2. Indenting such lines does not change their meaning.
-    strict(source).or_else(|refused| {
+    parse_strict(source).or_else(|error| {
         let closes = |line: &str| line.trim_start().starts_with([']', '}']);
-        let moved = |line: &str| {
-            format!("{}{line}\n", if closes(line) { " ".repeat(DEEPEST) } else { String::new() })
+        let indented = |line: &str| {
+            format!("{}{line}\n", if closes(line) { " ".repeat(MAX_DEPTH) } else { String::new() })
         };
-        let text: String = source.text.lines().map(moved).collect();
-        strict(&Source { text: &text, ..*source }).map_err(|_| refused)
+        let text: String = source.text.lines().map(indented).collect();
+        parse_strict(&Source { text: &text, ..*source }).map_err(|_| error)
     })
 }
 
-fn strict(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), Refused> {
+fn parse_strict(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
     let mut tree = Builder { file: source.name, open: Vec::new(), anchors: BTreeMap::new(), count: 0 };
     let mut parser = Parser::new_from_str(source.text);
     let mut root = None;
     while let Some(event) = parser.next_event() {
-        let (event, span) = event.map_err(|error| tree.no_yaml(&error))?;
+        let (event, span) = event.map_err(|error| tree.syntax_error(&error))?;
         if let (Some(root), Event::DocumentStart(_)) = (&root, &event) {
             return Ok((Rc::clone(root), Some(span.start.line())));
         }
-        root = tree.take(event, span.start)?.or(root);
+        root = tree.on_event(event, span.start)?.or(root);
     }
     let empty = || Rc::new(Node { line: 1, value: Value::Null });
     Ok((root.unwrap_or_else(empty), None))
 }
 
 /// A list or map that is still being parsed.
-struct Open {
+struct OpenCollection {
     anchor: usize,
     line: usize,
     value: Value,
@@ -115,73 +115,89 @@ struct Open {
 
 struct Builder<'a> {
     file: &'a str,
-    open: Vec<Open>,
+    open: Vec<OpenCollection>,
     anchors: BTreeMap<usize, Rc<Node>>,
     count: usize,
 }
 
 impl Builder<'_> {
-    fn refuse(&self, at: Marker, why: impl Into<String>) -> Refused {
-        let place = Place { file: self.file.to_owned(), line: at.line(), column: at.col() + 1 };
-        Refused::new(place, why, HELP)
+    fn error_at(&self, marker: Marker, message: impl Into<String>) -> ImportError {
+        let location = Location { file: self.file.to_owned(), line: marker.line(), column: marker.col() + 1 };
+        ImportError::new(location, message, HELP)
     }
 
-    fn no_yaml(&self, error: &ScanError) -> Refused {
-        self.refuse(*error.marker(), format!("invalid YAML: {}", error.info()))
+    fn syntax_error(&self, error: &ScanError) -> ImportError {
+        self.error_at(*error.marker(), format!("invalid YAML: {}", error.info()))
     }
 
     /// Handles a parser event. Returns the document once it is complete.
-    fn take(&mut self, event: Event<'_>, at: Marker) -> Result<Option<Rc<Node>>, Refused> {
+    fn on_event(&mut self, event: Event<'_>, marker: Marker) -> Result<Option<Rc<Node>>, ImportError> {
         let (anchor, value) = match event {
             Event::Alias(anchor) => {
                 let known = self.anchors.get(&anchor).cloned();
-                let node = known.ok_or_else(|| self.refuse(at, "recursive YAML alias"))?;
-                return self.put(node, at);
+                let node = known.ok_or_else(|| self.error_at(marker, "recursive YAML alias"))?;
+                return self.attach(node, marker);
             }
             Event::Scalar(text, style, anchor, _) => {
                 let null =
                     style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
                 (anchor, if null { Value::Null } else { Value::Text(text.into_owned()) })
             }
-            Event::SequenceStart(anchor, _) => return self.begin(anchor, at, Value::List(Vec::new())),
-            Event::MappingStart(anchor, _) => return self.begin(anchor, at, Value::Map(Vec::new())),
+            Event::SequenceStart(anchor, _) => {
+                return self.start_collection(anchor, marker, Value::List(Vec::new()));
+            }
+            Event::MappingStart(anchor, _) => {
+                return self.start_collection(anchor, marker, Value::Map(Vec::new()));
+            }
             Event::SequenceEnd | Event::MappingEnd => {
                 let open = self.open.pop().expect("the parser emits an end event only after its start event");
-                let value = self.merged(open.value, at)?;
-                return self.end(open.anchor, Node { line: open.line, value }, at);
+                let value = self.resolve_merges(open.value, marker)?;
+                return self.finish_node(open.anchor, Node { line: open.line, value }, marker);
             }
             _ => return Ok(None),
         };
-        self.end(anchor, Node { line: at.line(), value }, at)
+        self.finish_node(anchor, Node { line: marker.line(), value }, marker)
     }
 
-    fn begin(&mut self, anchor: usize, at: Marker, value: Value) -> Result<Option<Rc<Node>>, Refused> {
-        if self.open.len() >= DEEPEST {
-            return Err(self.refuse(at, format!("lists and maps are nested more than {DEEPEST} levels deep")));
+    fn start_collection(
+        &mut self,
+        anchor: usize,
+        marker: Marker,
+        value: Value,
+    ) -> Result<Option<Rc<Node>>, ImportError> {
+        if self.open.len() >= MAX_DEPTH {
+            return Err(
+                self.error_at(marker, format!("lists and maps are nested more than {MAX_DEPTH} levels deep"))
+            );
         }
-        self.open.push(Open { anchor, line: at.line(), value, key: None });
+        self.open.push(OpenCollection { anchor, line: marker.line(), value, key: None });
         Ok(None)
     }
 
-    fn end(&mut self, anchor: usize, node: Node, at: Marker) -> Result<Option<Rc<Node>>, Refused> {
+    fn finish_node(
+        &mut self,
+        anchor: usize,
+        node: Node,
+        marker: Marker,
+    ) -> Result<Option<Rc<Node>>, ImportError> {
         let node = Rc::new(node);
         if anchor > 0 {
             self.anchors.insert(anchor, node.clone());
         }
-        self.put(node, at)
+        self.attach(node, marker)
     }
 
-    fn counted(&mut self, more: usize, at: Marker) -> Result<(), Refused> {
+    fn count_entries(&mut self, more: usize, marker: Marker) -> Result<(), ImportError> {
         self.count += more;
-        if self.count > MOST {
-            return Err(self.refuse(at, format!("the file has more than {MOST} entries")));
+        if self.count > MAX_ENTRIES {
+            return Err(self.error_at(marker, format!("the file has more than {MAX_ENTRIES} entries")));
         }
         Ok(())
     }
 
     /// Adds a complete node to its parent, or returns it if it is the root.
-    fn put(&mut self, node: Rc<Node>, at: Marker) -> Result<Option<Rc<Node>>, Refused> {
-        self.counted(1, at)?;
+    fn attach(&mut self, node: Rc<Node>, marker: Marker) -> Result<Option<Rc<Node>>, ImportError> {
+        self.count_entries(1, marker)?;
         let Some(open) = self.open.last_mut() else { return Ok(Some(node)) };
         match (&mut open.value, open.key.take()) {
             (Value::List(items), _) => items.push(node),
@@ -190,12 +206,12 @@ impl Builder<'_> {
                 let key = match &node.value {
                     Value::Text(text) => text.clone(),
                     Value::Null => String::new(),
-                    _ => return Err(self.refuse(at, "expected a key, found a list or a map")),
+                    _ => return Err(self.error_at(marker, "expected a key, found a list or a map")),
                 };
                 if key != "<<" && entries.iter().any(|entry| entry.key == key) {
-                    return Err(self.refuse(at, format!("duplicate key \"{key}\"")));
+                    return Err(self.error_at(marker, format!("duplicate key \"{key}\"")));
                 }
-                open.key = Some((key, at.line()));
+                open.key = Some((key, marker.line()));
             }
             _ => unreachable!("only lists and maps are open"),
         }
@@ -203,7 +219,7 @@ impl Builder<'_> {
     }
 
     /// Resolves the merge keys of a map. Its own keys take precedence, then those of earlier merged maps.
-    fn merged(&mut self, value: Value, at: Marker) -> Result<Value, Refused> {
+    fn resolve_merges(&mut self, value: Value, marker: Marker) -> Result<Value, ImportError> {
         let Value::Map(entries) = value else { return Ok(value) };
         let (merges, mut own): (Vec<Entry>, Vec<Entry>) = entries.into_iter().partition(|e| e.key == "<<");
         for part in merges.iter().flat_map(|entry| match &entry.node.value {
@@ -211,9 +227,9 @@ impl Builder<'_> {
             _ => vec![entry.node.clone()],
         }) {
             if !matches!(part.value, Value::Map(_)) {
-                return Err(self.refuse(at, "the value of `<<` must be a map or a list of maps"));
+                return Err(self.error_at(marker, "the value of `<<` must be a map or a list of maps"));
             }
-            self.counted(part.entries().len() * own.len().max(1) / 16 + 1, at)?;
+            self.count_entries(part.entries().len() * own.len().max(1) / 16 + 1, marker)?;
             for entry in part.entries() {
                 if !own.iter().any(|known| known.key == entry.key) {
                     own.push(entry.clone());
@@ -230,12 +246,12 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str) -> Result<Rc<Node>, Refused> {
+    fn read(text: &str) -> Result<Rc<Node>, ImportError> {
         parse(&Source { name: "a.yml", text }).map(|(root, _)| root)
     }
 
     #[test]
-    fn merges_keep_what_the_map_says_itself() {
+    fn own_keys_override_merged_keys() {
         let text = "x: &x { a: 1, b: 2 }\ny: &y { b: 3, c: 4 }\nz:\n  <<: [*x, *y]\n  a: 9\n";
         let root = read(text).unwrap();
         let z = root.field("z").unwrap();
@@ -244,12 +260,12 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_their_place() {
-        let place = |text: &str| read(text).unwrap_err().place;
-        assert_eq!(place("a: 1\nb: [1, 2\nc: 3\n").line, 3);
-        assert_eq!(place("a: 1\na: 2\n"), Place { file: "a.yml".into(), line: 2, column: 1 });
-        assert_eq!(place("a: &a [*a]\n").line, 1);
-        assert_eq!(place("a:\n  <<: text\n").line, 3);
+    fn errors_have_a_location() {
+        let location = |text: &str| read(text).unwrap_err().location;
+        assert_eq!(location("a: 1\nb: [1, 2\nc: 3\n").line, 3);
+        assert_eq!(location("a: 1\na: 2\n"), Location { file: "a.yml".into(), line: 2, column: 1 });
+        assert_eq!(location("a: &a [*a]\n").line, 1);
+        assert_eq!(location("a:\n  <<: text\n").line, 3);
     }
 
     #[test]
@@ -261,20 +277,20 @@ mod tests {
 
     /// The "billion laughs" attack: nested aliases that multiply by ten at each level.
     #[test]
-    fn a_small_file_stays_small() {
+    fn aliases_are_not_expanded_exponentially() {
         let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
         for n in 1..60 {
             let before = vec![format!("*a{}", n - 1); 10].join(", ");
             text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
         }
         assert_eq!(read(&text).unwrap().entries().len(), 60);
-        assert!(read(&("- ".repeat(100) + "x")).unwrap_err().why.contains("nested more than"));
+        assert!(read(&("- ".repeat(100) + "x")).unwrap_err().message.contains("nested more than"));
         assert!(read(&"[".repeat(5_000)).is_err());
     }
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(text in "[-a-c:#&*<>|?!%@'\"{}\\[\\], \n\t~]{0,60}") {
+        fn parser_never_panics(text in "[-a-c:#&*<>|?!%@'\"{}\\[\\], \n\t~]{0,60}") {
             let _ = read(&text);
         }
     }

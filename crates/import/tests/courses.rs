@@ -7,7 +7,7 @@ use import::{Imported, Source, import};
 use reports::Verdict;
 use sim::runner::{self, RunOptions};
 
-fn read(names: &[&str]) -> (String, Result<Imported, import::Refused>) {
+fn read(names: &[&str]) -> (String, Result<Imported, import::ImportError>) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files");
     let text =
         |name: &&str| std::fs::read_to_string(folder.join(name)).unwrap_or_else(|e| panic!("{name}: {e}"));
@@ -18,13 +18,15 @@ fn read(names: &[&str]) -> (String, Result<Imported, import::Refused>) {
 }
 
 /// Imports the files, runs the scenario and returns its text.
-fn runs(names: &[&str]) -> String {
+fn import_and_run(names: &[&str]) -> String {
     let (texts, imported) = read(names);
     let scenario = imported.unwrap_or_else(|e| panic!("{e}")).scenario;
-    let sheet = sim::scenario::parse(Path::new("imported.json"), scenario.clone()).expect("the imported scenario parses");
-    let sheet = sheet.variant(None).expect("the default variant exists");
-    let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("the imported scenario runs").report;
-    assert_eq!(report.verdict, Verdict::Pass, "{names:?}: {:?}", report.why);
+    let scenario_file = sim::scenario::parse(Path::new("imported.json"), scenario.clone())
+        .expect("the imported scenario parses");
+    let scenario_file = scenario_file.variant(None).expect("the default variant exists");
+    let report =
+        runner::run(&scenario_file, &RunOptions::of_seed(1)).expect("the imported scenario runs").report;
+    assert_eq!(report.verdict, Verdict::Pass, "{names:?}: {:?}", report.reason);
     for word in texts.lines().filter(|line| !line.trim().starts_with('#')).flat_map(|line| {
         line.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| word.starts_with("KAFKA_"))
     }) {
@@ -34,31 +36,31 @@ fn runs(names: &[&str]) -> String {
             .to_lowercase()
             .replace('_', ".");
         let carried = ["node.id", "broker.id", "process.roles", "broker.rack", "create.topics", "tag"];
-        let told =
+        let reported =
             scenario.contains(word) || scenario.contains(&setting) || carried.contains(&setting.as_str());
-        assert!(told, "{names:?}: {word} was dropped in silence:\n{scenario}");
+        assert!(reported, "{names:?}: {word} was dropped in silence:\n{scenario}");
     }
     scenario
 }
 
 #[test]
-fn compose_files_of_all_images() {
-    assert!(runs(&["apache-one.yml"]).contains("\"controllers\": \"combined\""));
+fn compose_files_of_all_images_are_imported() {
+    assert!(import_and_run(&["apache-one.yml"]).contains("\"controllers\": \"combined\""));
     assert!(
-        runs(&["apache-combined.yml"])
+        import_and_run(&["apache-combined.yml"])
             .contains("broker-3 is kafka-3, originally at kafka-3:19092 and localhost:49092")
     );
-    let confluent = runs(&["confluent-zookeeper.yml"]);
+    let confluent = import_and_run(&["confluent-zookeeper.yml"]);
     assert!(
         confluent.contains(r#""name": "my-topic-2", "partitions": 1, "replication_factor": 1, "config""#)
     );
     assert!(!confluent.contains("localhost:9999"), "that is the port of JMX");
-    assert!(runs(&["bitnami.yml"]).contains("\"brokers\": [0, 1]"));
-    assert!(runs(&["wurstmeister.yml"]).contains("\"brokers\": [1001, 1002, 1003]"));
-    assert!(runs(&["strimzi.yml"]).contains("\"num.partitions\": 3"));
-    let separate = runs(&["confluent-controllers.yml"]);
+    assert!(import_and_run(&["bitnami.yml"]).contains("\"brokers\": [0, 1]"));
+    assert!(import_and_run(&["wurstmeister.yml"]).contains("\"brokers\": [1001, 1002, 1003]"));
+    assert!(import_and_run(&["strimzi.yml"]).contains("\"num.partitions\": 3"));
+    let separate = import_and_run(&["confluent-controllers.yml"]);
     assert!(separate.contains("\"controllers\": [1, 2, 3]") && separate.contains("\"5\": { \"rack\": \"b\""));
-    let odd = runs(&["own-build.yml"]);
+    let odd = import_and_run(&["own-build.yml"]);
     assert!(
         odd.contains("did you mean \"num.partitions\"?")
             && odd.contains("it needs 3 brokers, but the cluster has 1")
@@ -67,32 +69,36 @@ fn compose_files_of_all_images() {
 
 /// `docker compose -f base.yml -f brokers.yml -f topics.yml`, as in courses that split a large file.
 #[test]
-fn files_that_are_laid_over_each_other() {
-    let whole = runs(&["course-base.yml", "course-brokers.yml", "course-topics.yml"]);
-    assert!(whole.contains("broker-2 is kafka-broker-2, originally at kafka-broker-2:9092 and localhost:29092"));
+fn multiple_compose_files_are_merged() {
+    let whole = import_and_run(&["course-base.yml", "course-brokers.yml", "course-topics.yml"]);
+    assert!(
+        whole.contains("broker-2 is kafka-broker-2, originally at kafka-broker-2:9092 and localhost:29092")
+    );
     assert!(whole.contains(r#"{ "name": "orders", "partitions": 3, "replication_factor": 3 }"#), "{whole}");
     assert!(whole.contains(r#""name": "bills""#) && whole.contains("./create-topics.sh"), "{whole}");
     assert!(whole.contains("this script was not read"), "{whole}");
     let alone = read(&["course-base.yml"]).1.expect_err("no scenario").to_string();
     assert!(alone.contains("no Kafka server found"), "{alone}");
-    assert!(runs(&["own-image.yml"]).contains(r#""name": "test", "partitions": 1"#));
+    assert!(import_and_run(&["own-image.yml"]).contains(r#""name": "test", "partitions": 1"#));
 }
 
 #[test]
-fn properties_files() {
-    let lab = runs(&["server-0.properties", "server-1.properties", "server-2.properties"]);
+fn properties_files_are_imported() {
+    let lab = import_and_run(&["server-0.properties", "server-1.properties", "server-2.properties"]);
     assert!(lab.contains("\"brokers\": [0, 1, 2]") && lab.contains("originally at localhost:9094"));
     assert!(
-        runs(&["kraft.properties"]).contains("\"controller.quorum.bootstrap.servers\": \"broker-1:9093\"")
+        import_and_run(&["kraft.properties"])
+            .contains("\"controller.quorum.bootstrap.servers\": \"broker-1:9093\"")
     );
     // A copied file whose id was not changed.
-    let scenario = read(&["server-0.properties", "server-0.properties"]).1.expect("the import succeeds").scenario;
+    let scenario =
+        read(&["server-0.properties", "server-0.properties"]).1.expect("the import succeeds").scenario;
     assert!(scenario.contains("another server has the id 0"), "{scenario}");
 }
 
 #[test]
-fn what_cannot_be_imported_is_told_with_its_place() {
-    let refused =
+fn import_errors_have_a_location_and_help() {
+    let import_error =
         |name: &str, text: &str| import(&[Source { name, text }], &[]).expect_err("no scenario").to_string();
     for (name, text, expected) in [
         ("a.yml", "services:\n  a: [1\n  b: 2\n", "error: a.yml:3:"),
@@ -105,30 +111,30 @@ fn what_cannot_be_imported_is_told_with_its_place() {
         ("a.yml", "services:\n  db:\n    image: postgres\n", "error: a.yml: no Kafka server found"),
         ("a.yml", "apiVersion: v1\nkind: Kafka\n", "error: a.yml:2: this file is for Kubernetes"),
         ("a.yml", "", "error: a.yml: no services found"),
+        ("c.properties", "bootstrap.servers=a:1\n", "error: c.properties: no Kafka server settings found"),
         (
             "c.properties",
-            "bootstrap.servers=a:1\n",
-            "error: c.properties: no Kafka server settings found",
+            "node.id=1\nlog.dirs=C:\\users\n",
+            "error: c.properties:2: `\\u` must be followed by",
         ),
-        ("c.properties", "node.id=1\nlog.dirs=C:\\users\n", "error: c.properties:2: `\\u` must be followed by"),
         (
             "c.properties",
             "node.id=1\nprocess.roles=controller\n",
             "error: c.properties: found controllers but no broker",
         ),
     ] {
-        let told = refused(name, text);
-        assert!(told.starts_with(expected) && told.contains("= help: "), "{told}");
+        let reported = import_error(name, text);
+        assert!(reported.starts_with(expected) && reported.contains("= help: "), "{reported}");
     }
 }
 
 /// `env_file`, and a service that extends one of another file.
 #[test]
-fn files_that_a_file_refers_to() {
+fn referenced_files_are_read() {
     let text = "services:\n  k:\n    extends: { file: common.yml, service: kafka }\n    env_file: [a.env, { path: b.env }]\n    \
                 environment:\n      KAFKA_NUM_PARTITIONS: 5\n";
     let whole = Source { name: "a.yml", text };
-    assert_eq!(import::referred(&whole), ["a.env", "b.env", "common.yml"]);
+    assert_eq!(import::referenced_files(&whole), ["a.env", "b.env", "common.yml"]);
     let common = "services:\n  kafka:\n    image: apache/kafka\n    environment: [KAFKA_NODE_ID=7]\n";
     let others = [
         Source { name: "common.yml", text: common },
@@ -149,7 +155,7 @@ fn files_that_a_file_refers_to() {
 
 /// A mirroring lab: two clusters, each with a node 1.
 #[test]
-fn two_clusters_become_one_and_that_is_told() {
+fn two_clusters_are_merged_with_a_remark() {
     let service = |name: &str| {
         format!(
             "  {name}:\n    image: apache/kafka\n    environment:\n      KAFKA_NODE_ID: 1\n      \
@@ -157,7 +163,8 @@ fn two_clusters_become_one_and_that_is_told() {
         )
     };
     let text = format!("services:\n{}{}", service("dc1"), service("dc2"));
-    let scenario = import(&[Source { name: "a.yml", text: &text }], &[]).expect("the import succeeds").scenario;
+    let scenario =
+        import(&[Source { name: "a.yml", text: &text }], &[]).expect("the import succeeds").scenario;
     assert!(scenario.contains("\"brokers\": [1, 2]"), "{scenario}");
     assert!(
         scenario.contains("KAFKA_CONTROLLER_QUORUM_VOTERS (13): these are other controllers"),

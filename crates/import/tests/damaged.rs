@@ -5,14 +5,15 @@ use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use import::{Source, import, referred};
+use import::{Source, import, referenced_files};
 use proptest::prelude::*;
 
 /// The files of `tests/files`, by name.
 static FILES: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files");
-    let entries =
-        fs::read_dir(folder).expect("tests/files exists").map(|entry| entry.expect("tests/files is readable"));
+    let entries = fs::read_dir(folder)
+        .expect("tests/files exists")
+        .map(|entry| entry.expect("tests/files is readable"));
     let read = |entry: fs::DirEntry| {
         let text = fs::read_to_string(entry.path()).expect("test files are UTF-8");
         (entry.file_name().into_string().expect("test file names are UTF-8"), text)
@@ -23,7 +24,7 @@ static FILES: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
 });
 
 /// Tokens that are significant in these file formats, in shells or in scenarios.
-const TELLING: &[&str] = &[
+const SPECIAL_TOKENS: &[&str] = &[
     "\n",
     "  ",
     "\t",
@@ -81,24 +82,25 @@ fn damage() -> impl Strategy<Value = Damage> {
             len,
             to
         }),
-        (any::<usize>(), prop::sample::select(TELLING)).prop_map(|(at, text)| Damage::Insert { at, text }),
+        (any::<usize>(), prop::sample::select(SPECIAL_TOKENS))
+            .prop_map(|(at, text)| Damage::Insert { at, text }),
     ]
 }
 
 fn apply(text: &mut Vec<char>, damage: &Damage) {
-    let place = |at: usize| at % (text.len() + 1);
+    let position = |at: usize| at % (text.len() + 1);
     match *damage {
         Damage::Cut { at, len } => {
-            let at = place(at);
+            let at = position(at);
             text.drain(at..(at + len).min(text.len()));
         }
         Damage::Copy { from, len, to } => {
-            let (from, to) = (place(from), place(to));
+            let (from, to) = (position(from), position(to));
             let part = text[from..(from + len).min(text.len())].to_vec();
             text.splice(to..to, part);
         }
         Damage::Insert { at, text: new } => {
-            let at = place(at);
+            let at = position(at);
             text.splice(at..at, new.chars());
         }
     }
@@ -107,20 +109,20 @@ fn apply(text: &mut Vec<char>, damage: &Damage) {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn it_loads_or_is_refused(which in any::<prop::sample::Index>(), damages in prop::collection::vec(damage(), 1..6)) {
+    fn damaged_file_loads_or_is_rejected(which in any::<prop::sample::Index>(), damages in prop::collection::vec(damage(), 1..6)) {
         let (name, text) = which.get(&FILES);
         let mut text = text.chars().collect();
         damages.iter().for_each(|damage| apply(&mut text, damage));
         let text = String::from_iter(text);
         let others: Vec<_> = FILES.iter().map(|(name, text)| Source { name, text }).collect();
         let source = Source { name, text: &text };
-        referred(&source);
+        referenced_files(&source);
         match import(&[source], &others) {
             Ok(imported) => {
                 let loaded = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone());
                 prop_assert!(loaded.is_ok(), "{text}\n{}\n{:?}", imported.scenario, loaded.err());
             }
-            Err(why) => prop_assert!(!why.why.is_empty() && !why.help.is_empty()),
+            Err(why) => prop_assert!(!why.message.is_empty() && !why.help.is_empty()),
         }
     }
 }

@@ -4,16 +4,16 @@ use std::io;
 use std::sync::Arc;
 
 use client::Rng;
-use client::admin::{Admin, AdminResult, Each, NewPartitions, NewTopic, TopicOptions};
+use client::admin::{Admin, AdminResult, NewPartitions, NewTopic, ResultMap, TopicOptions};
 use client::config::AdminConfig;
 use client::io::{Input, Output, Outputs};
 use rand_core::SeedableRng;
 use server::Clock;
-use server::client::{Machine, Stage};
+use server::client::{ClientDriver, Machine};
 use server::network::Network;
 use sim::scenario::{LAB, Topic, TopicRequest, topic_requests};
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Now};
+use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
 
 /// Settings for requests that are polled, and so should fail quickly.
@@ -53,7 +53,7 @@ impl AdminSession {
         // The client draws its first broker and its backoff.
         let rng = Rng::seed_from_u64(self.clock.mono().0);
         let driver = Driver { admin: Admin::new(config, "highwater-probe", self.bootstrap, rng), on_result };
-        Stage::within(LAB.into(), self.clock, self.network)?.run(driver, false, &mut |_| {})?;
+        ClientDriver::in_network(LAB.into(), self.clock, self.network)?.run(driver, false, &mut |_| {})?;
         Ok(())
     }
 
@@ -85,7 +85,7 @@ impl AdminSession {
     }
 }
 
-fn first_error<T>(topics: Each<String, T>) -> Result<(), AdminError> {
+fn first_error<T>(topics: ResultMap<String, T>) -> Result<(), AdminError> {
     let failed = topics.into_iter().find_map(|(topic, result)| Some((topic, result.err()?)));
     failed.map_or(Ok(()), |(topic, error)| Err(AdminError::Topic { topic, error }))
 }

@@ -1,6 +1,6 @@
 //! The capabilities of real nodes.
 
-use sim::problem::Problem;
+use sim::diagnostic::Diagnostic;
 use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
 use sim::scenario::Scenario;
 
@@ -47,7 +47,7 @@ impl Capabilities for NodeKind {
 }
 
 /// Checks that real nodes support a scenario. The diagnostic points into `text`, the content of the scenario's file.
-pub fn check(scenario: &Scenario, nodes: NodeKind, text: &str) -> Result<(), Problem> {
+pub fn check(scenario: &Scenario, nodes: NodeKind, text: &str) -> Result<(), Diagnostic> {
     let result = capabilities::check(scenario, &nodes);
     result.map_err(|feature| feature.diagnostic(text).help("the simulator supports it: leave out --live"))
 }

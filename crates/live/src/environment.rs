@@ -16,7 +16,7 @@ use sim::runner::environment::{
 };
 use sim::runner::{RunFailure, ScenarioRunner, build};
 use sim::scenario::{self, Direction, Scenario};
-use sim::world::{Happened, Make, ProcId, ProcSpec, SimTime, What};
+use sim::world::{ProcId, ProcSpec, ProcessFactory, SimEvent, SimEventKind, SimTime};
 use wire::sorted::SortedMap;
 
 use crate::admin::AdminSession;
@@ -38,7 +38,7 @@ pub(crate) struct LiveEnvironment {
     pub processes: ProcessTable,
     pub nodes: Arc<dyn Nodes>,
     pub clock: Clock,
-    events: Receiver<Happened>,
+    events: Receiver<SimEvent>,
     pub event_count: u64,
     /// The time up to which events were delivered.
     pub now: SimTime,
@@ -88,22 +88,22 @@ impl LiveEnvironment {
         SimTime(self.clock.mono().0)
     }
 
-    fn deliver(&mut self, runner: &mut ScenarioRunner, mut event: Happened) {
+    fn deliver(&mut self, runner: &mut ScenarioRunner, mut event: SimEvent) {
         // Threads can enqueue events out of the order of their timestamps.
         event.at = event.at.max(self.now);
         self.now = event.at;
         self.event_count += 1;
-        match (event.proc, &event.what) {
-            (Some(proc), What::Proc(change)) => {
+        match (event.proc, &event.kind) {
+            (Some(proc), SimEventKind::Proc(change)) => {
                 self.processes.on_event(proc, change);
                 self.last_activity = self.now;
             }
-            (_, What::Client(ClientEvent::Polled(polled))) if !polled.records.is_empty() => {
+            (_, SimEventKind::Client(ClientEvent::Polled(polled))) if !polled.records.is_empty() => {
                 self.last_activity = self.now
             }
             _ => {}
         }
-        runner.observer.hear_outside(&event);
+        runner.observer.on_live_event(&event);
     }
 
     /// Delivers events until `deadline`, or until the state of a process changes.
@@ -111,7 +111,7 @@ impl LiveEnvironment {
         while let Some(left) = deadline.0.checked_sub(self.real_time().0)
             && let Ok(event) = self.events.recv_timeout(Duration::from_nanos(left))
         {
-            let changes_process = matches!(event.what, What::Proc(_));
+            let changes_process = matches!(event.kind, SimEventKind::Proc(_));
             self.deliver(runner, event);
             if changes_process {
                 return;
@@ -129,7 +129,7 @@ impl LiveEnvironment {
         }
         if let Some(unfenced) = next.unfenced_brokers.as_ref().filter(|_| writes_timeline) {
             for id in self.snapshot.unfenced_brokers.iter().flatten().filter(|id| !unfenced.contains(id)) {
-                observer.tell(self.now, "cluster", format!("broker-{id} fenced"), Tone::Bad);
+                observer.add_entry(self.now, "cluster", format!("broker-{id} fenced"), Tone::Bad);
             }
         }
         let Some(log_starts) = &mut self.log_starts else { return };
@@ -203,7 +203,7 @@ impl Environment for LiveEnvironment {
             self.deliver(runner, event);
         }
         self.now = self.now.max(self.real_time());
-        runner.observer.pass_to(self.now);
+        runner.observer.advance_to(self.now);
     }
 
     fn refresh(&mut self, runner: &mut ScenarioRunner, inputs: &ConditionInputs) {
@@ -220,7 +220,7 @@ impl Environment for LiveEnvironment {
         self.processes.add(spec)
     }
 
-    fn set_factory(&mut self, proc: ProcId, factory: Make) {
+    fn set_factory(&mut self, proc: ProcId, factory: ProcessFactory) {
         self.processes.set_factory(proc, factory);
     }
 

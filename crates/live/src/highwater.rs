@@ -6,11 +6,11 @@ use std::sync::Arc;
 use broker_core::event::Event;
 use broker_core::node::NewCluster;
 use server::network::Network;
-use server::{Cluster, GivenNode, NodeError, NodeFailure, Observer, Phase};
+use server::{Cluster, NodeError, NodeFailure, NodeSpec, Observer, Phase};
 use sim::runner::environment::EnvironmentError;
 use sim::runner::{build, narrator};
 use sim::scenario::Scenario;
-use sim::world::{ProcId, What};
+use sim::world::{ProcId, SimEventKind};
 
 use crate::nodes::{NodeState, Nodes};
 use crate::processes::EventSender;
@@ -25,10 +25,10 @@ impl HighwaterNodes {
         seed: u64,
         events: &EventSender,
     ) -> Result<HighwaterNodes, LiveError> {
-        let (id, voters) = (build::cluster_id(seed).to_text(), build::first_voters(scenario, seed));
+        let (id, voters) = (build::cluster_id(seed).to_text(), build::initial_voters(scenario, seed));
         let mut nodes = Vec::new();
         for node in &scenario.cluster.nodes {
-            nodes.push(GivenNode {
+            nodes.push(NodeSpec {
                 name: node.name.clone(),
                 broker: node.broker,
                 config: build::parsed_config(scenario, node)?,
@@ -36,7 +36,11 @@ impl HighwaterNodes {
             });
         }
         let names = nodes.iter().map(|node| node.name.clone()).collect();
-        Ok(HighwaterNodes(Cluster::of(nodes, events.clock, Some(forward_events(names, events.clone())))?))
+        Ok(HighwaterNodes(Cluster::from_nodes(
+            nodes,
+            events.clock,
+            Some(forward_events(names, events.clone())),
+        )?))
     }
 }
 
@@ -44,10 +48,10 @@ impl HighwaterNodes {
 fn forward_events(names: Vec<String>, events: EventSender) -> Observer {
     Arc::new(move |name: &str, event: &Event| {
         let is_used = narrator::node_event(event).is_some()
-            || narrator::named(event).is_some()
+            || narrator::event_name(event).is_some()
             || narrator::internal_change(event).is_some();
         if let Some(index) = names.iter().position(|known| known == name).filter(|_| is_used) {
-            events.send(ProcId(index as u32), What::Node(event.clone()));
+            events.send(ProcId(index as u32), SimEventKind::Node(event.clone()));
         }
     })
 }
@@ -66,7 +70,7 @@ impl Nodes for HighwaterNodes {
     }
 
     fn start(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.0.begin(name).map_err(process_error)
+        self.0.start_no_wait(name).map_err(process_error)
     }
 
     fn kill(&self, name: &str) -> Result<(), EnvironmentError> {

@@ -19,7 +19,7 @@ use sim::runner::capabilities::{Capabilities, Capability};
 use sim::runner::environment::EnvironmentError;
 use sim::scenario::{NodeDef, Scenario, node_config};
 use tempfile::TempDir;
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 
 use crate::nodes::{NodeState, Nodes};
 use crate::{KafkaError, NodeKind};

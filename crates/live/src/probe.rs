@@ -7,7 +7,7 @@ use client::TopicPartition;
 use client::admin::AdminResult;
 use sim::runner::environment::ClusterProbe;
 use sim::runner::evaluate::View;
-use sim::runner::logs::Content;
+use sim::runner::logs::LogContent;
 use sim::runner::{RunFailure, ScenarioRunner, build};
 use sim::scenario::{Client, ClientKind, NodeDef, Scenario};
 use sim::world::{ProcId, ProcState, SimTime};
@@ -160,7 +160,7 @@ impl ClusterProbe for LiveEnvironment {
         leader(runner, topic, partition).is_some_and(|leader| self.live_broker(leader).is_some())
     }
 
-    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<Content> {
+    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<LogContent> {
         let segments = self.segments(leader(runner, topic, partition)?, topic, partition)?;
         let offsets = self.snapshot.offsets.get(&TopicPartition::new(topic, partition));
         Some(segments.into_content(offsets.map(|offsets| offsets.log_start)))

@@ -7,14 +7,15 @@ use std::thread::JoinHandle;
 
 use client::Input;
 use server::Clock;
-use server::client::{Outside, Stage, Told};
+use server::client::{ClientDriver, ClientHandle, ClientOutput};
 use sim::runner::RunFailure;
 use sim::runner::capabilities::Unsupported;
 use sim::runner::environment::{EnvironmentError, ProcessAction};
 use sim::scenario::{LAB, Scenario};
-use sim::world::chance::{derive, derive_seed};
+use sim::world::rng::{derive, derive_seed};
 use sim::world::{
-    ClientBoot, Happened, Make, ProcEvent, ProcId, ProcSpec, ProcState, SimTime, Unsynced, VerbError, What,
+    ClientBoot, ProcEvent, ProcId, ProcSpec, ProcState, ProcessFactory, SimEvent, SimEventKind, SimTime,
+    Unsynced, VerbError,
 };
 
 use crate::NodeKind;
@@ -27,7 +28,7 @@ const KILLED: i32 = 137;
 #[derive(Clone)]
 pub(crate) struct EventSender {
     pub clock: Clock,
-    pub sender: Sender<Happened>,
+    pub sender: Sender<SimEvent>,
 }
 
 impl EventSender {
@@ -35,9 +36,9 @@ impl EventSender {
         SimTime(self.clock.mono().0)
     }
 
-    pub(crate) fn send(&self, proc: ProcId, what: What) {
+    pub(crate) fn send(&self, proc: ProcId, kind: SimEventKind) {
         // This fails only after the run has ended.
-        self.sender.send(Happened { at: self.now(), proc: Some(proc), frame: None, what }).ok();
+        self.sender.send(SimEvent { at: self.now(), proc: Some(proc), frame: None, kind }).ok();
     }
 }
 
@@ -57,7 +58,7 @@ struct ClientProcess {
     state: ProcState,
     paused: bool,
     exit_code: Option<i32>,
-    thread: Option<(Outside, JoinHandle<()>)>,
+    thread: Option<(ClientHandle, JoinHandle<()>)>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -149,9 +150,9 @@ impl ProcessTable {
         self.clients[self.client_index(proc)?].exit_code
     }
 
-    pub(crate) fn set_factory(&mut self, proc: ProcId, factory: Make) {
+    pub(crate) fn set_factory(&mut self, proc: ProcId, factory: ProcessFactory) {
         let index = self.client_index(proc).expect("only clients have a factory");
-        self.clients[index].spec.make = factory;
+        self.clients[index].spec.factory = factory;
     }
 
     pub(crate) fn control(&mut self, proc: ProcId, action: ProcessAction) -> Result<(), EnvironmentError> {
@@ -206,7 +207,7 @@ impl ProcessTable {
             ProcessAction::Pause => nodes.pause(&node.name).map(|()| ProcEvent::Paused)?,
             ProcessAction::Resume => nodes.resume(&node.name).map(|()| ProcEvent::Resumed)?,
         };
-        self.events.send(proc, What::Proc(event));
+        self.events.send(proc, SimEventKind::Proc(event));
         let handles_signals =
             action == ProcessAction::Resume || action == ProcessAction::Stop && state != ProcState::Paused;
         if handles_signals && std::mem::take(&mut node.stop_pending) {
@@ -246,28 +247,28 @@ impl ProcessTable {
                 if client.paused { ProcEvent::Paused } else { ProcEvent::Resumed }
             }
         };
-        self.events.send(proc, What::Proc(event));
+        self.events.send(proc, SimEventKind::Proc(event));
         Ok(())
     }
 
     /// Starts a client's thread. An invalid configuration is reported as an event, as in the simulator.
     fn start_client(&mut self, proc: ProcId, index: usize) -> Result<(), EnvironmentError> {
         let (client, events, network) = (&mut self.clients[index], self.events.clone(), self.nodes.network());
-        let ProcSpec { name, host, make: Make::Client(factory), .. } = &client.spec else {
+        let ProcSpec { name, host, factory: ProcessFactory::Client(factory), .. } = &client.spec else {
             return Err(Unsupported("only Kafka clients and tools run against real nodes").into());
         };
         let spawn_error =
             |error| EnvironmentError::Process(Box::new(SpawnError { name: name.clone(), error }));
-        let driver =
-            Stage::within(host.as_str().into(), events.clock, network.clone()).map_err(spawn_error)?;
+        let driver = ClientDriver::in_network(host.as_str().into(), events.clock, network.clone())
+            .map_err(spawn_error)?;
         let incarnation = client.incarnation + 1;
-        events.send(proc, What::Proc(ProcEvent::Started { incarnation }));
+        events.send(proc, SimEventKind::Proc(ProcEvent::Started { incarnation }));
         let seed = derive_seed(self.seed, &format!("live/{name}/{incarnation}"));
         let resolves = |host: &str| network.resolves(host);
         client.thread =
             match factory(ClientBoot { seed, incarnation, now: events.clock.now(), resolves: &resolves }) {
                 Ok(process) => {
-                    let (handle, thread) = (driver.outside(), std::thread::Builder::new().name(name.clone()));
+                    let (handle, thread) = (driver.handle(), std::thread::Builder::new().name(name.clone()));
                     Some((
                         handle,
                         thread
@@ -275,8 +276,8 @@ impl ProcessTable {
                             .map_err(spawn_error)?,
                     ))
                 }
-                Err(why) => {
-                    events.send(proc, What::Proc(ProcEvent::OpenFailed { why }));
+                Err(reason) => {
+                    events.send(proc, SimEventKind::Proc(ProcEvent::OpenFailed { reason }));
                     None
                 }
             };
@@ -314,7 +315,7 @@ impl ProcessTable {
             if node.shutdown.as_ref().is_some_and(JoinHandle::is_finished) {
                 node.join_shutdown();
                 if self.nodes.state(&node.name) == NodeState::Down {
-                    self.events.send(ProcId(index as u32), What::Proc(ProcEvent::Exited { code: 0 }));
+                    self.events.send(ProcId(index as u32), SimEventKind::Proc(ProcEvent::Exited { code: 0 }));
                 }
             }
         }
@@ -360,7 +361,7 @@ impl ClientProcess {
     fn send(&self, input: Input) {
         // A thread that has just ended ignores it, and its exit event is already queued.
         if let Some((handle, _)) = &self.thread {
-            handle.tell(input);
+            handle.send(input);
         }
     }
 
@@ -375,19 +376,19 @@ impl ClientProcess {
 }
 
 /// The body of a client's thread.
-fn run_client(driver: Stage, process: client::Process, proc: ProcId, events: &EventSender) {
+fn run_client(driver: ClientDriver, process: client::Process, proc: ProcId, events: &EventSender) {
     let exit = driver.run(process, true, &mut |output| {
         let what = match output {
-            Told::Stdout(text) => What::Stdout(text),
-            Told::Stderr(text) => What::Stderr(text),
-            Told::Event(event) => What::Client(event),
+            ClientOutput::Stdout(text) => SimEventKind::Stdout(text),
+            ClientOutput::Stderr(text) => SimEventKind::Stderr(text),
+            ClientOutput::Event(event) => SimEventKind::Client(event),
         };
         events.send(proc, what);
     });
     let event = match exit {
         Ok(KILLED) => ProcEvent::Killed,
         Ok(code) => ProcEvent::Exited { code },
-        Err(error) => ProcEvent::Halted { why: error.to_string() },
+        Err(error) => ProcEvent::Halted { reason: error.to_string() },
     };
-    events.send(proc, What::Proc(event));
+    events.send(proc, SimEventKind::Proc(event));
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use sim::runner::logs::Content;
+use sim::runner::logs::LogContent;
 use wire::Rope;
 use wire::batch::Batches;
 use wire::sorted::SortedMap;
@@ -45,10 +45,10 @@ impl Segments {
     }
 
     /// Returns the records from `log_start` on, which may be inside the first segment.
-    pub(crate) fn into_content(self, log_start: Option<i64>) -> Content {
+    pub(crate) fn into_content(self, log_start: Option<i64>) -> LogContent {
         let (end, first_open) = self.scan();
         let start = log_start.unwrap_or(0).max(self.base_offset);
-        Content::of(self.bytes.into(), start, end.max(start), first_open)
+        LogContent::parse(self.bytes.into(), start, end.max(start), first_open)
     }
 }
 

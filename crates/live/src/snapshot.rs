@@ -3,13 +3,13 @@
 use broker_core::event::PartitionState;
 use client::TopicPartition;
 use client::admin::{
-    Admin, AdminResult, Each, GroupDescription, OffsetInfo, PartitionDescription, QuorumInfo,
+    Admin, AdminResult, GroupDescription, OffsetInfo, PartitionDescription, QuorumInfo, ResultMap,
 };
 use client::config::Isolation;
 use client::error::ClientError;
 use sim::runner::environment::ConditionInputs;
 use sim::runner::evaluate::QuorumView;
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::admin::AdminSession;
@@ -143,7 +143,7 @@ impl Collector<'_> {
     }
 
     /// Handles the log start offsets first, and the high watermarks second.
-    fn on_offsets(&mut self, offsets: Each<TopicPartition, OffsetInfo>, admin: &mut Admin, now: Now) {
+    fn on_offsets(&mut self, offsets: ResultMap<TopicPartition, OffsetInfo>, admin: &mut Admin, now: Now) {
         let offsets =
             offsets.into_iter().filter_map(|(partition, info)| Some((partition, info.ok()?.offset)));
         if let Some(starts) = self.log_starts.take() {

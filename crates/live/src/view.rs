@@ -6,7 +6,7 @@ use sim::runner::ScenarioRunner;
 use sim::runner::environment::ClusterProbe;
 use sim::runner::evaluate::{GroupState, QuorumView, View};
 use sim::runner::stats::ClientStats;
-use sim::scenario::Who;
+use sim::scenario::Target;
 use sim::world::ProcState;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -76,7 +76,7 @@ impl View for LiveView<'_> {
     }
 
     fn printed(&self, name: &str) -> Option<String> {
-        let names = self.runner.resolve(self.env, &Who::Name(name.to_owned())).ok()?;
+        let names = self.runner.resolve(self.env, &Target::Name(name.to_owned())).ok()?;
         let console = self.runner.observer.consoles.get(&self.env.process(names.last()?)?);
         Some(console.map_or_else(String::new, |console| console.stdout.clone() + &console.stderr))
     }
@@ -111,8 +111,8 @@ impl View for LiveView<'_> {
             partitions.extend(member.assignment.iter().map(ToString::to_string));
             partitions.sort();
         }
-        if let Some(processed) = self.runner.observer.clients.processing.of_group(name) {
-            (group.processed, group.reprocessed) = (processed.records, processed.again);
+        if let Some(processed) = self.runner.observer.clients.processing.group(name) {
+            (group.processed, group.reprocessed) = (processed.records, processed.reprocessed);
         }
         Ok(group)
     }
@@ -127,18 +127,18 @@ impl View for LiveView<'_> {
     }
 
     fn violations(&self) -> SortedSet<String> {
-        self.runner.observer.found_names()
+        self.runner.observer.finding_names()
     }
 
     fn has_violation(&self, name: &str) -> bool {
-        self.runner.observer.judge.findings.iter().any(|finding| finding.is_called(name))
+        self.runner.observer.checkers.findings.iter().any(|finding| finding.matches_name(name))
     }
 
-    fn resolve(&self, target: &Who) -> Result<Vec<i32>, String> {
+    fn resolve(&self, target: &Target) -> Result<Vec<i32>, String> {
         self.runner.resolve_node_ids(self.env, target).map_err(|error| error.to_string())
     }
 
-    fn resolve_names(&self, target: &Who) -> Result<Vec<String>, String> {
+    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, String> {
         self.runner.resolve(self.env, target).map_err(|error| error.to_string())
     }
 }

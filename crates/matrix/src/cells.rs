@@ -57,7 +57,11 @@ impl Axes {
                             }
                             if replicas == 1 {
                                 cell.unclean = false;
-                                cell.acks = *self.acks.iter().max().expect("the loop is iterating over `acks`, so it is not empty");
+                                cell.acks = *self
+                                    .acks
+                                    .iter()
+                                    .max()
+                                    .expect("the loop is iterating over `acks`, so it is not empty");
                             }
                             if cell.min_isr <= replicas && !cells.contains(&cell) {
                                 cells.push(cell);
@@ -94,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn combinations_that_differ() {
+    fn equivalent_combinations_are_merged() {
         let axes = Axes {
             acks: vec![Acks::One, Acks::All],
             min_isr: vec![1, 2, 3],

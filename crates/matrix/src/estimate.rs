@@ -18,15 +18,15 @@ pub struct Estimate {
 /// many messages at once), so a thousand messages do not count as a thousand observations: the effective
 /// sample size is that of a simple random sample with the same variance. If the proportion is 0 or 1, each
 /// run counts as one observation.
-pub fn share(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
-    let runs: Vec<(f64, f64)> = runs.filter(|(_, whole)| *whole > 0.0).collect();
-    let (part, whole) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
+pub fn proportion(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
+    let runs: Vec<(f64, f64)> = runs.filter(|(_, total)| *total > 0.0).collect();
+    let (part, total) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
     if runs.is_empty() {
         return None;
     }
-    let (value, count) = (part / whole, runs.len() as f64);
-    let squares: f64 = runs.iter().map(|(part, whole)| (part - value * whole).powi(2)).sum();
-    let variance = squares / (whole * whole) * count / (count - 1.0).max(1.0);
+    let (value, count) = (part / total, runs.len() as f64);
+    let squares: f64 = runs.iter().map(|(part, total)| (part - value * total).powi(2)).sum();
+    let variance = squares / (total * total) * count / (count - 1.0).max(1.0);
     let observations = if variance > 0.0 { value * (1.0 - value) / variance } else { count };
     Some(wilson(value, observations))
 }
@@ -34,9 +34,14 @@ pub fn share(runs: impl Iterator<Item = (f64, f64)>) -> Option<Estimate> {
 /// Returns the Wilson score interval for a proportion and a sample size.
 fn wilson(value: f64, observations: f64) -> Estimate {
     let z2 = Z * Z / observations;
-    let middle = (value + z2 / 2.0) / (1.0 + z2);
-    let reach = Z * (value * (1.0 - value) / observations + z2 / (4.0 * observations)).sqrt() / (1.0 + z2);
-    Estimate { value, low: (middle - reach).max(0.0).min(value), high: (middle + reach).min(1.0).max(value) }
+    let center = (value + z2 / 2.0) / (1.0 + z2);
+    let half_width =
+        Z * (value * (1.0 - value) / observations + z2 / (4.0 * observations)).sqrt() / (1.0 + z2);
+    Estimate {
+        value,
+        low: (center - half_width).max(0.0).min(value),
+        high: (center + half_width).min(1.0).max(value),
+    }
 }
 
 /// Returns the median with a distribution-free confidence interval, whose ranks follow from the binomial
@@ -45,9 +50,9 @@ pub fn median(mut values: Vec<f64>) -> Option<Estimate> {
     values.sort_by(f64::total_cmp);
     let count = values.len();
     let value = *values.get(count.checked_sub(1)? / 2)?;
-    let reach = Z * (count as f64).sqrt() / 2.0;
-    let low = (count as f64 / 2.0 - reach).floor().max(0.0) as usize;
-    let high = ((count as f64 / 2.0 + reach).ceil() as usize).min(count - 1);
+    let half_width = Z * (count as f64).sqrt() / 2.0;
+    let low = (count as f64 / 2.0 - half_width).floor().max(0.0) as usize;
+    let high = ((count as f64 / 2.0 + half_width).ceil() as usize).min(count - 1);
     Some(Estimate { value, low: values[low], high: values[high] })
 }
 
@@ -55,32 +60,32 @@ pub fn median(mut values: Vec<f64>) -> Option<Estimate> {
 mod tests {
     use super::*;
 
-    fn near(estimate: Estimate, value: f64, low: f64, high: f64) {
+    fn assert_near(estimate: Estimate, value: f64, low: f64, high: f64) {
         let all = [(estimate.value, value), (estimate.low, low), (estimate.high, high)];
         assert!(all.iter().all(|(got, want)| (got - want).abs() < 2e-3), "{estimate:?}");
     }
 
     /// The published intervals of 0, 1 and 10 in 100.
     #[test]
-    fn wilsons_intervals() {
-        let of = |hits: usize| share((0..100).map(|n| (f64::from(u8::from(n < hits)), 1.0))).unwrap();
-        near(of(0), 0.0, 0.0, 0.037);
-        near(of(10), 0.1, 0.055, 0.174);
+    fn wilson_matches_published_intervals() {
+        let of = |hits: usize| proportion((0..100).map(|n| (f64::from(u8::from(n < hits)), 1.0))).unwrap();
+        assert_near(of(0), 0.0, 0.0, 0.037);
+        assert_near(of(10), 0.1, 0.055, 0.174);
         assert_eq!(of(100).high, 1.0);
-        assert_eq!(share(std::iter::empty()), None);
+        assert_eq!(proportion(std::iter::empty()), None);
     }
 
     /// A hundred runs of which one loses everything give a wider interval than 100,000 independent messages.
     #[test]
-    fn messages_of_a_run_hang_together() {
-        let one = share((0..100).map(|n| (if n == 0 { 1000.0 } else { 0.0 }, 1000.0))).unwrap();
-        let even = share((0..100).map(|n| (10.0 + f64::from(n % 2), 1000.0))).unwrap();
+    fn correlated_losses_widen_the_interval() {
+        let one = proportion((0..100).map(|n| (if n == 0 { 1000.0 } else { 0.0 }, 1000.0))).unwrap();
+        let even = proportion((0..100).map(|n| (10.0 + f64::from(n % 2), 1000.0))).unwrap();
         assert!(one.high - one.low > 20.0 * (even.high - even.low), "{one:?} {even:?}");
-        near(one, 0.01, 0.002, 0.054);
+        assert_near(one, 0.01, 0.002, 0.054);
     }
 
     #[test]
-    fn medians() {
+    fn median_has_a_confidence_interval() {
         assert_eq!(median(vec![]), None);
         assert_eq!(median(vec![7.0]), Some(Estimate { value: 7.0, low: 7.0, high: 7.0 }));
         let estimate = median((1..=99).rev().map(f64::from).collect()).unwrap();

@@ -11,14 +11,14 @@ pub mod measure;
 pub mod show;
 
 use cells::Settings;
-use estimate::{Estimate, median, share};
-use measure::Measured;
+use estimate::{Estimate, median, proportion};
+use measure::Measurement;
 
 /// The results of all runs with one combination of settings.
 #[derive(Clone, Debug)]
 pub struct Cell {
     pub settings: Settings,
-    pub runs: Vec<Measured>,
+    pub runs: Vec<Measurement>,
     /// Number of runs that did not finish, and the seed of the first. These runs are excluded from all
     /// figures.
     pub unfinished: Option<(u64, u64)>,
@@ -30,7 +30,7 @@ impl Cell {
     }
 
     /// Adds a run; `None` is a run that did not finish.
-    pub fn add(&mut self, seed: u64, run: Option<Measured>) {
+    pub fn add(&mut self, seed: u64, run: Option<Measurement>) {
         match run {
             Some(run) => self.runs.push(run),
             None => self.unfinished = Some(self.unfinished.map_or((1, seed), |(n, first)| (n + 1, first))),
@@ -39,17 +39,17 @@ impl Cell {
 
     /// The share of acknowledged messages that were lost.
     pub fn lost(&self) -> Option<Estimate> {
-        share(self.runs.iter().map(|run| (run.lost as f64, run.acked as f64)))
+        proportion(self.runs.iter().map(|run| (run.lost as f64, run.acked as f64)))
     }
 
     /// The share of runs that lost at least one message.
     pub fn losing_runs(&self) -> Option<Estimate> {
-        share(self.runs.iter().map(|run| (f64::from(u8::from(run.lost > 0)), 1.0)))
+        proportion(self.runs.iter().map(|run| (f64::from(u8::from(run.lost > 0)), 1.0)))
     }
 
     /// The share of time in which nothing was acknowledged.
     pub fn unwritable(&self) -> Option<Estimate> {
-        share(self.runs.iter().map(|run| (run.unwritable, run.seconds)))
+        proportion(self.runs.iter().map(|run| (run.unwritable_seconds, run.seconds)))
     }
 
     /// The median over all runs of the p99 latency, in milliseconds.
@@ -58,7 +58,7 @@ impl Cell {
     }
 
     /// Returns the run with the lowest seed that lost a message.
-    pub fn example(&self) -> Option<&Measured> {
+    pub fn example(&self) -> Option<&Measurement> {
         self.runs.iter().filter(|run| run.lost > 0).min_by_key(|run| run.seed)
     }
 }

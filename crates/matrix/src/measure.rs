@@ -6,11 +6,11 @@ use sim::scenario::Scenario;
 
 /// A gap between acknowledgements longer than this many seconds counts as an outage. Producers normally send
 /// more often.
-const PAUSE: f64 = 1.0;
+const MIN_OUTAGE_SECONDS: f64 = 1.0;
 
 /// The figures of a run.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Measured {
+pub struct Measurement {
     pub seed: u64,
     pub acked: u64,
     /// Acknowledged messages that were in no log at the end.
@@ -18,7 +18,7 @@ pub struct Measured {
     /// Duration of the workload, in virtual seconds.
     pub seconds: f64,
     /// Seconds of the workload spent in gaps of more than a second without an acknowledgement.
-    pub unwritable: f64,
+    pub unwritable_seconds: f64,
     /// The 99th percentile of the time from send to acknowledgement.
     pub p99_ms: Option<f64>,
 }
@@ -33,7 +33,7 @@ pub enum MeasureError {
 }
 
 /// Runs one seed. Returns `None` if the run did not finish, and an error if the world cannot be built.
-pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measured>, MeasureError> {
+pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<Measurement>, MeasureError> {
     let outcome = match runner::run(scenario, &RunOptions { history: true, ..RunOptions::of_seed(seed) }) {
         Ok(outcome) => outcome,
         Err(RunError::Crash(_)) => return Ok(None),
@@ -49,22 +49,22 @@ pub fn measure(scenario: &Scenario, producer: &str, seed: u64) -> Result<Option<
         return Err(MeasureError::NoProducer(producer.to_owned()));
     };
     let seconds = report.steps.last().map_or(0.0, |step| step.at_seconds);
-    Ok(Some(Measured {
+    Ok(Some(Measurement {
         seed,
         acked: client.acked,
         lost: client.lost,
         seconds,
-        unwritable: silence(&outcome.ack_seconds, seconds),
+        unwritable_seconds: outage_seconds(&outcome.ack_seconds, seconds),
         p99_ms: client.latency_ms.map(|[_, p99, _]| p99),
     }))
 }
 
 /// Returns the total length of the gaps between acknowledgements that exceed `MIN_OUTAGE_SECONDS`, from 0 to
 /// `end`.
-fn silence(acks: &[f64], end: f64) -> f64 {
+fn outage_seconds(acks: &[f64], end: f64) -> f64 {
     let (mut last, mut sum) = (0.0, 0.0);
     for at in acks.iter().copied().filter(|at| *at < end).chain([end]) {
-        if at - last > PAUSE {
+        if at - last > MIN_OUTAGE_SECONDS {
             sum += at - last;
         }
         last = at;
@@ -77,10 +77,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_between_acknowledgements() {
+    fn long_gaps_between_acknowledgements_count_as_outage() {
         let acks = [0.9, 4.9];
-        assert!((silence(&acks, 5.5) - 4.0).abs() < 1e-9);
-        assert!((silence(&acks, 8.0) - 7.1).abs() < 1e-9);
-        assert_eq!(silence(&[], 60.0), 60.0);
+        assert!((outage_seconds(&acks, 5.5) - 4.0).abs() < 1e-9);
+        assert!((outage_seconds(&acks, 8.0) - 7.1).abs() < 1e-9);
+        assert_eq!(outage_seconds(&[], 60.0), 60.0);
     }
 }

@@ -11,17 +11,24 @@ use super::estimate::Estimate;
 /// Formats a percentage and its interval with two significant digits: `0.52 (0.31-0.87)`.
 fn percent(estimate: Option<Estimate>) -> String {
     estimate.map_or("-".to_owned(), |e| {
-        format!("{} ({}-{})", digits(e.value * 100.0), digits(e.low * 100.0), digits(e.high * 100.0))
+        format!(
+            "{} ({}-{})",
+            two_digits(e.value * 100.0),
+            two_digits(e.low * 100.0),
+            two_digits(e.high * 100.0)
+        )
     })
 }
 
 fn seconds(estimate: Option<Estimate>) -> String {
-    let of = |ms: f64| digits(ms / 1e3);
-    estimate.map_or("-".to_owned(), |e| format!("{} ({}-{})", of(e.value), of(e.low), of(e.high)))
+    let format_ms = |ms: f64| two_digits(ms / 1e3);
+    estimate.map_or("-".to_owned(), |e| {
+        format!("{} ({}-{})", format_ms(e.value), format_ms(e.low), format_ms(e.high))
+    })
 }
 
 /// Formats `value` with two significant digits and at most three decimal places.
-fn digits(value: f64) -> String {
+fn two_digits(value: f64) -> String {
     match value {
         v if v >= 9.95 => format!("{v:.0}"),
         v if v >= 0.995 => format!("{v:.1}"),
@@ -36,13 +43,13 @@ fn runs(cells: &[Cell]) -> String {
     let counts = || cells.iter().map(|cell| cell.runs.len());
     match (counts().min().unwrap_or(0), counts().max().unwrap_or(0)) {
         (1, 1) => "1 run per row".to_owned(),
-        (least, most) if least == most => format!("{most} runs per row"),
-        (least, most) => format!("{least} to {most} runs per row"),
+        (min, max) if min == max => format!("{max} runs per row"),
+        (min, max) => format!("{min} to {max} runs per row"),
     }
 }
 
-fn yes(is: bool) -> &'static str {
-    if is { "yes" } else { "no" }
+fn yes_no(value: bool) -> &'static str {
+    if value { "yes" } else { "no" }
 }
 
 /// Returns the table row of a cell. The last column is a seed that lost messages.
@@ -52,8 +59,8 @@ fn columns(cell: &Cell) -> [String; 9] {
         s.acks.to_string(),
         s.min_isr.to_string(),
         s.replicas.to_string(),
-        yes(s.unclean).to_owned(),
-        yes(s.flush).to_owned(),
+        yes_no(s.unclean).to_owned(),
+        yes_no(s.flush).to_owned(),
         percent(cell.lost()),
         percent(cell.unwritable()),
         seconds(cell.p99_ms()),
@@ -75,13 +82,13 @@ pub fn terminal(cells: &[Cell], replay: impl Fn(usize, u64) -> String) -> String
         );
     }
     let _ = writeln!(text, "\n{}. In parentheses: the 95% confidence interval.", runs(cells));
-    let worst = cells.iter().enumerate().filter_map(|(at, cell)| Some((at, cell.example()?)));
-    if let Some((at, run)) = worst.max_by_key(|(_, run)| run.lost) {
+    let worst = cells.iter().enumerate().filter_map(|(index, cell)| Some((index, cell.example()?)));
+    if let Some((index, run)) = worst.max_by_key(|(_, run)| run.lost) {
         let _ = write!(
             text,
             "\nLargest loss among these seeds: {} messages. Reproduce it with:\n\n  {}\n",
             run.lost,
-            replay(at, run.seed)
+            replay(index, run.seed)
         );
     }
     for cell in cells.iter().filter(|cell| cell.unfinished.is_some()) {
@@ -144,7 +151,7 @@ pub fn json(
     cells: &[Cell],
     replay: impl Fn(usize, u64) -> String,
 ) -> Value {
-    let all = cells.iter().enumerate().map(|(at, cell)| {
+    let all = cells.iter().enumerate().map(|(index, cell)| {
         let s = cell.settings;
         CellJson {
             acks: s.acks.to_string(),
@@ -161,7 +168,7 @@ pub fn json(
             unwritable_share: cell.unwritable(),
             p99_ms: cell.p99_ms(),
             loss_seed: cell.example().map(|run| run.seed),
-            reproduce: cell.example().map(|run| replay(at, run.seed)),
+            reproduce: cell.example().map(|run| replay(index, run.seed)),
         }
     });
     let (first_seed, last_seed) = seeds;

@@ -15,17 +15,17 @@ use codecs::StdCodecs;
 use mio::Waker;
 use rand_core::SeedableRng;
 use wire::Codecs;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 
 use crate::clock::Clock;
-use crate::net::{Limits, News};
+use crate::fault_injection::FaultInjectingSockets;
+use crate::net::{Limits, SocketEvent};
 use crate::network::Network;
 use crate::seed;
-use crate::wired::Wired;
 
 /// Output of a running client.
 #[derive(Clone, Debug)]
-pub enum Told {
+pub enum ClientOutput {
     /// Text for standard output.
     Stdout(String),
     /// Text for standard error.
@@ -41,7 +41,7 @@ pub trait Machine {
     /// Returns the time at which the client needs [`Input::Timer`].
     fn deadline(&self) -> Option<Instant>;
     /// Returns true if the client can accept more from [`ClientHandle::feed`] now.
-    fn takes_input(&self) -> bool {
+    fn accepts_stdin(&self) -> bool {
         true
     }
 }
@@ -55,13 +55,13 @@ impl Machine for Process {
         Process::deadline(self)
     }
 
-    fn takes_input(&self) -> bool {
-        Process::takes_input(self)
+    fn accepts_stdin(&self) -> bool {
+        Process::accepts_stdin(self)
     }
 }
 
 /// A message from another thread.
-enum Asked {
+enum ControlMessage {
     Input(Input),
     Kill,
     Pause,
@@ -69,33 +69,33 @@ enum Asked {
 }
 
 /// Maximum number of queued chunks of standard input.
-const FED: usize = 8;
+const STDIN_QUEUE_LEN: usize = 8;
 /// Exit status of a killed client: 128 + SIGKILL.
 const KILLED: i32 = 137;
 
 /// Event loop that runs one client.
-pub struct Stage {
-    net: Wired,
+pub struct ClientDriver {
+    net: FaultInjectingSockets,
     clock: Clock,
-    asked: Receiver<Asked>,
+    control: Receiver<ControlMessage>,
     /// Messages received while the client was paused.
-    later: VecDeque<Asked>,
-    fed: Receiver<Input>,
-    outside: Outside,
+    deferred: VecDeque<ControlMessage>,
+    stdin: Receiver<Input>,
+    handle: ClientHandle,
 }
 
 /// Handle through which other threads send standard input and signals to a client.
 #[derive(Clone)]
-pub struct Outside {
-    asked: Sender<Asked>,
+pub struct ClientHandle {
+    control: Sender<ControlMessage>,
     feed: SyncSender<Input>,
     waker: Arc<Waker>,
 }
 
-impl Outside {
+impl ClientHandle {
     /// Sends an input. Returns false if the client has exited.
-    pub fn tell(&self, input: Input) -> bool {
-        self.ask(Asked::Input(input))
+    pub fn send(&self, input: Input) -> bool {
+        self.send_control(ControlMessage::Input(input))
     }
 
     /// Sends standard input or its end, blocking while the queue is full. Returns false if the client has
@@ -106,39 +106,39 @@ impl Outside {
 
     /// Terminates the client like kill -9.
     pub fn kill(&self) -> bool {
-        self.ask(Asked::Kill)
+        self.send_control(ControlMessage::Kill)
     }
 
     /// Pauses the client like SIGSTOP, or resumes it.
     pub fn pause(&self, paused: bool) -> bool {
-        self.ask(if paused { Asked::Pause } else { Asked::Resume })
+        self.send_control(if paused { ControlMessage::Pause } else { ControlMessage::Resume })
     }
 
-    fn ask(&self, asked: Asked) -> bool {
-        self.asked.send(asked).is_ok() && self.waker.wake().is_ok()
+    fn send_control(&self, message: ControlMessage) -> bool {
+        self.control.send(message).is_ok() && self.waker.wake().is_ok()
     }
 }
 
-impl Stage {
+impl ClientDriver {
     /// Creates a driver for a standalone client.
-    pub fn new() -> io::Result<Stage> {
-        Stage::within("client".into(), Clock::default(), Arc::default())
+    pub fn new() -> io::Result<ClientDriver> {
+        ClientDriver::in_network("client".into(), Clock::default(), Arc::default())
     }
 
     /// Creates a driver for a named client in the network of a cluster.
-    pub fn within(name: Arc<str>, clock: Clock, network: Arc<Network>) -> io::Result<Stage> {
+    pub fn in_network(name: Arc<str>, clock: Clock, network: Arc<Network>) -> io::Result<ClientDriver> {
         // A client accepts responses of any size.
         let limits = Limits { memory: usize::MAX, ..Limits::default() };
-        let net = Wired::new(name, network, clock, limits)?;
-        let (tell, asked) = channel();
-        let (feed, fed) = sync_channel(FED);
-        let outside = Outside { asked: tell, feed, waker: net.sockets.waker() };
-        Ok(Stage { net, clock, asked, later: VecDeque::new(), fed, outside })
+        let net = FaultInjectingSockets::new(name, network, clock, limits)?;
+        let (sender, control) = channel();
+        let (feed, stdin) = sync_channel(STDIN_QUEUE_LEN);
+        let handle = ClientHandle { control: sender, feed, waker: net.sockets.waker() };
+        Ok(ClientDriver { net, clock, control, deferred: VecDeque::new(), stdin, handle })
     }
 
     /// Returns a handle for other threads.
-    pub fn outside(&self) -> Outside {
-        self.outside.clone()
+    pub fn handle(&self) -> ClientHandle {
+        self.handle.clone()
     }
 
     /// Runs a client until it exits, and returns its exit status.
@@ -146,29 +146,29 @@ impl Stage {
         mut self,
         mut client: impl Machine,
         events: bool,
-        tell: &mut dyn FnMut(Told),
+        emit: &mut dyn FnMut(ClientOutput),
     ) -> io::Result<i32> {
         let mut out = Outputs::new(0);
         out.events_wanted = events;
         let mut next = Some(Input::Start);
         loop {
             if next.is_none() {
-                match self.next_asked() {
-                    Some(Asked::Kill) => return Ok(KILLED),
-                    Some(Asked::Input(input)) => next = Some(input),
+                match self.next_control_message() {
+                    Some(ControlMessage::Kill) => return Ok(KILLED),
+                    Some(ControlMessage::Input(input)) => next = Some(input),
                     _ => {}
                 }
             }
             if next.is_none() {
-                next = self.next();
+                next = self.next_socket_input();
             }
             // Handle responses before standard input, since they free buffer space.
-            if next.is_none() && client.takes_input() {
-                next = self.fed.try_recv().ok();
+            if next.is_none() && client.accepts_stdin() {
+                next = self.stdin.try_recv().ok();
             }
             if let Some(input) = next.take() {
                 client.handle(self.clock.now(), input, &StdCodecs, &mut out);
-                if let Some(code) = self.carry_out(&mut out, tell) {
+                if let Some(code) = self.execute_outputs(&mut out, emit) {
                     return Ok(code);
                 }
                 continue;
@@ -184,57 +184,57 @@ impl Stage {
 
     /// Returns the next message from another thread. While the client is paused, blocks until it is killed or
     /// resumed.
-    fn next_asked(&mut self) -> Option<Asked> {
-        if self.later.is_empty() {
-            match self.asked.try_recv().ok()? {
-                Asked::Pause => {}
-                asked => return Some(asked),
+    fn next_control_message(&mut self) -> Option<ControlMessage> {
+        if self.deferred.is_empty() {
+            match self.control.try_recv().ok()? {
+                ControlMessage::Pause => {}
+                message => return Some(message),
             }
             loop {
-                match self.asked.recv().ok()? {
-                    Asked::Pause => {}
-                    Asked::Resume => break,
-                    Asked::Kill => return Some(Asked::Kill),
-                    input => self.later.push_back(input),
+                match self.control.recv().ok()? {
+                    ControlMessage::Pause => {}
+                    ControlMessage::Resume => break,
+                    ControlMessage::Kill => return Some(ControlMessage::Kill),
+                    input => self.deferred.push_back(input),
                 }
             }
         }
-        self.later.pop_front()
+        self.deferred.pop_front()
     }
 
-    fn next(&mut self) -> Option<Input> {
+    fn next_socket_input(&mut self) -> Option<Input> {
         loop {
             return Some(match self.net.next()? {
-                News::Connected(conn) => Input::Connected { conn },
-                News::ConnectFailed(conn, why) => Input::ConnectFailed { conn, why },
-                News::Frame(conn, frame) => Input::Frame { conn, frame },
-                News::Closed(conn, why) => Input::Closed { conn, why },
-                News::Oversized(conn, _) => {
+                SocketEvent::Connected(conn) => Input::Connected { conn },
+                SocketEvent::ConnectFailed(conn, reason) => Input::ConnectFailed { conn, reason },
+                SocketEvent::Frame(conn, frame) => Input::Frame { conn, frame },
+                SocketEvent::Closed(conn, reason) => Input::Closed { conn, reason },
+                SocketEvent::Oversized(conn, _) => {
                     // A peer that sends such a size is not a broker.
                     self.net.close(conn, "it announced an invalid frame size");
-                    Input::Closed { conn, why: wire::drive::ConnError::Reset }
+                    Input::Closed { conn, reason: wire::sans_io::ConnError::Reset }
                 }
-                News::Sent(..) | News::Note(_) | News::Accepted { .. } => continue,
+                SocketEvent::Sent(..) | SocketEvent::Warning(_) | SocketEvent::Accepted { .. } => continue,
             });
         }
     }
 
     /// Executes the client's outputs. Returns the exit status if it has exited.
-    fn carry_out(&mut self, out: &mut Outputs, tell: &mut dyn FnMut(Told)) -> Option<i32> {
-        let mut ended = None;
+    fn execute_outputs(&mut self, out: &mut Outputs, emit: &mut dyn FnMut(ClientOutput)) -> Option<i32> {
+        let mut exit_code = None;
         for output in out.items.drain(..) {
             match output {
                 Output::Send { conn, frame } => self.net.send(conn, frame),
                 Output::Connect { conn, to } => self.net.connect(conn, to),
                 Output::Close { conn } => self.net.close(conn, ""),
-                Output::Stdout(text) => tell(Told::Stdout(text)),
-                Output::Stderr(text) => tell(Told::Stderr(text)),
-                Output::Event(event) => tell(Told::Event(event)),
-                Output::Exit { code } => ended = Some(code),
+                Output::Stdout(text) => emit(ClientOutput::Stdout(text)),
+                Output::Stderr(text) => emit(ClientOutput::Stderr(text)),
+                Output::Event(event) => emit(ClientOutput::Event(event)),
+                Output::Exit { code } => exit_code = Some(code),
             }
         }
         self.net.sockets.flush();
-        ended
+        exit_code
     }
 }
 
@@ -258,25 +258,28 @@ pub fn command(words: Vec<String>) -> Process {
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use wire::drive::Nanos;
+    use wire::sans_io::Nanos;
 
     use super::*;
 
     /// A client that accepts no standard input at first, and later all of it.
-    struct Late {
-        begins_at: Option<Instant>,
+    struct SlowStarter {
+        starts_at: Option<Instant>,
         /// Number of chunks fed so far.
         fed: Arc<AtomicUsize>,
         taken: usize,
     }
 
-    impl Machine for Late {
+    impl Machine for SlowStarter {
         fn handle(&mut self, now: Now, input: Input, _: &dyn Codecs, out: &mut Outputs) {
             match input {
-                Input::Start => self.begins_at = Some(now.mono + Nanos::from_millis(300)),
+                Input::Start => self.starts_at = Some(now.mono + Nanos::from_millis(300)),
                 Input::Timer => {
-                    self.begins_at = None;
-                    assert!(self.fed.load(Ordering::SeqCst) <= FED, "more than that waits in memory");
+                    self.starts_at = None;
+                    assert!(
+                        self.fed.load(Ordering::SeqCst) <= STDIN_QUEUE_LEN,
+                        "more than that waits in memory"
+                    );
                 }
                 Input::Stdin { .. } => self.taken += 1,
                 Input::StdinClosed => out.items.push(Output::Exit { code: self.taken as i32 }),
@@ -285,39 +288,39 @@ mod tests {
         }
 
         fn deadline(&self) -> Option<Instant> {
-            self.begins_at
+            self.starts_at
         }
 
-        fn takes_input(&self) -> bool {
-            self.begins_at.is_none()
+        fn accepts_stdin(&self) -> bool {
+            self.starts_at.is_none()
         }
     }
 
     #[test]
-    fn standard_input_waits_outside_until_there_is_use_for_it() {
-        let stage = Stage::new().unwrap();
-        let (outside, fed) = (stage.outside(), Arc::new(AtomicUsize::new(0)));
-        let client = Late { begins_at: None, fed: fed.clone(), taken: 0 };
+    fn stdin_applies_backpressure() {
+        let driver = ClientDriver::new().unwrap();
+        let (handle, fed) = (driver.handle(), Arc::new(AtomicUsize::new(0)));
+        let client = SlowStarter { starts_at: None, fed: fed.clone(), taken: 0 };
         let feeder = std::thread::spawn(move || {
             for _ in 0..100 {
-                assert!(outside.feed(Input::Stdin { bytes: "a line\n".into() }));
+                assert!(handle.feed(Input::Stdin { bytes: "a line\n".into() }));
                 fed.fetch_add(1, Ordering::SeqCst);
             }
-            outside.feed(Input::StdinClosed)
+            handle.feed(Input::StdinClosed)
         });
-        assert_eq!(stage.run(client, false, &mut |_| {}).unwrap(), 100);
+        assert_eq!(driver.run(client, false, &mut |_| {}).unwrap(), 100);
         assert!(feeder.join().unwrap());
     }
 
     #[test]
-    fn a_console_producer_reads_no_further_than_it_sends() {
+    fn console_producer_does_not_read_ahead_of_sends() {
         let words = ["kafka-console-producer", "--bootstrap-server", "localhost:9092", "--topic", "t"];
         let mut client = command(words.map(str::to_owned).into());
         // Its outputs are not executed, so it never receives the topic's metadata.
         let (now, mut out) = (Clock::default().now(), Outputs::new(0));
         client.handle(now, Input::Start, &StdCodecs, &mut out);
-        assert!(client.takes_input());
+        assert!(client.accepts_stdin());
         client.handle(now, Input::Stdin { bytes: "one\ntwo\n".into() }, &StdCodecs, &mut out);
-        assert!(!client.takes_input(), "the second line waits for the first");
+        assert!(!client.accepts_stdin(), "the second line waits for the first");
     }
 }

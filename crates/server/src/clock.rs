@@ -2,18 +2,18 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 
 /// A monotonic clock that starts at its creation, and the wall clock. All nodes of a process share one, so
 /// that time advances while a node is down.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
-    began: std::time::Instant,
+    origin: std::time::Instant,
 }
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock { began: std::time::Instant::now() }
+        Clock { origin: std::time::Instant::now() }
     }
 }
 
@@ -27,7 +27,7 @@ impl Clock {
 
     /// Reads only the monotonic clock.
     pub fn mono(&self) -> Instant {
-        Instant(u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX))
+        Instant(u64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(u64::MAX))
     }
 
     /// Returns the time left until `at`; zero if it has passed.

@@ -53,7 +53,7 @@ pub enum DirectoryError {
     /// Another process holds the lock of this directory.
     #[error(
         "Failed to acquire lock on file {} in {}. A Kafka instance in another process or thread is using this directory.",
-        crate::lock::NAME, .0.display()
+        crate::lock::LOCK_FILE, .0.display()
     )]
     Locked(PathBuf),
 }

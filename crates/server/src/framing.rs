@@ -4,7 +4,7 @@ use bytes::{Buf, Bytes, BytesMut};
 
 /// Maximum number of bytes reserved ahead for an announced frame, so that a large size prefix alone cannot
 /// cause a large allocation.
-const AHEAD: usize = 64 << 10;
+const MAX_RESERVE: usize = 64 << 10;
 
 /// Takes the next complete frame, without its size, from the received bytes. `Err` holds an announced size
 /// that is negative or above the limit; the rest of the stream is then unreadable.
@@ -12,9 +12,9 @@ pub fn take_frame(received: &mut BytesMut, limit: usize) -> Result<Option<Bytes>
     let Some(size) = received.first_chunk::<4>() else { return Ok(None) };
     let announced = i32::from_be_bytes(*size);
     let size = usize::try_from(announced).ok().filter(|size| *size <= limit).ok_or(announced)?;
-    let whole = 4 + size;
-    if received.len() < whole {
-        received.reserve((whole - received.len()).min(AHEAD));
+    let frame_len = 4 + size;
+    if received.len() < frame_len {
+        received.reserve((frame_len - received.len()).min(MAX_RESERVE));
         return Ok(None);
     }
     received.advance(4);
@@ -57,15 +57,15 @@ mod tests {
 
         /// Arbitrary bytes cause no panic and no disproportionate allocation.
         #[test]
-        fn garbage_costs_nothing(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
+        fn garbage_causes_no_panic_or_large_allocation(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
             let mut received = BytesMut::from(&bytes[..]);
             while let Ok(Some(_)) = take_frame(&mut received, 100 << 20) {}
-            prop_assert!(received.capacity() <= 2 * (AHEAD + 64));
+            prop_assert!(received.capacity() <= 2 * (MAX_RESERVE + 64));
         }
     }
 
     #[test]
-    fn a_size_beyond_the_limit_is_told_as_it_stands() {
+    fn oversized_frame_reports_its_announced_size() {
         for (bytes, announced) in [([0, 0, 0, 11], 11), ([0xff; 4], -1), (*b"GET ", 0x4745_5420)] {
             assert_eq!(take_frame(&mut BytesMut::from(&bytes[..]), 10), Err(announced));
         }

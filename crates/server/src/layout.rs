@@ -9,20 +9,20 @@ use wire::sorted::SortedMap;
 use crate::UpError;
 
 /// Id of the first controller; broker ids are lower.
-const FIRST_CONTROLLER: i32 = 101;
+const FIRST_CONTROLLER_ID: i32 = 101;
 /// Maximum number of brokers, and of controllers, on one machine.
-const MOST: u32 = 100;
+const MAX_NODES_PER_ROLE: u32 = 100;
 
 /// A node to be started.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Planned {
+pub(crate) struct PlannedNode {
     pub id: i32,
     pub broker: bool,
     /// True if its directory is already formatted.
     pub formatted: bool,
 }
 
-impl Planned {
+impl PlannedNode {
     pub(crate) fn name(&self) -> String {
         name(self.broker, self.id)
     }
@@ -31,7 +31,7 @@ impl Planned {
 /// The nodes to be started, brokers first, and the cluster id if one exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Layout {
-    pub nodes: Vec<Planned>,
+    pub nodes: Vec<PlannedNode>,
     pub cluster_id: Option<String>,
 }
 
@@ -41,7 +41,7 @@ fn name(broker: bool, id: i32) -> String {
 
 /// Node directories found in a cluster's directory, with the cluster id of each formatted one.
 #[derive(Default)]
-struct Found {
+struct ExistingNodes {
     brokers: SortedMap<i32, Option<String>>,
     controllers: SortedMap<i32, Option<String>>,
 }
@@ -52,49 +52,49 @@ pub(crate) fn plan(
     brokers: Option<u32>,
     controllers: Option<u32>,
 ) -> Result<Layout, UpError> {
-    for (what, count) in [("brokers", brokers), ("controllers", controllers)] {
-        if count.is_some_and(|count| count == 0 || count > MOST) {
-            return Err(UpError::Count { what, most: MOST });
+    for (role, count) in [("brokers", brokers), ("controllers", controllers)] {
+        if count.is_some_and(|count| count == 0 || count > MAX_NODES_PER_ROLE) {
+            return Err(UpError::Count { role, max: MAX_NODES_PER_ROLE });
         }
     }
     let found = match dir {
-        Some(dir) => find(dir)?,
-        None => Found::default(),
+        Some(dir) => scan(dir)?,
+        None => ExistingNodes::default(),
     };
     let cluster_id = match dir {
-        Some(dir) => one_cluster(dir, &found)?,
+        Some(dir) => common_cluster_id(dir, &found)?,
         None => None,
     };
-    let there = (found.brokers.len() as u32, found.controllers.len() as u32);
+    let existing = (found.brokers.len() as u32, found.controllers.len() as u32);
     if let Some(dir) = dir.filter(|_| cluster_id.is_some()) {
-        let changed = controllers.filter(|count| *count != there.1);
-        let fewer = brokers.filter(|count| *count < there.0);
-        if let Some((what, asked, there)) =
-            changed.map(|n| ("controllers", n, there.1)).or(fewer.map(|n| ("brokers", n, there.0)))
+        let changed = controllers.filter(|count| *count != existing.1);
+        let fewer = brokers.filter(|count| *count < existing.0);
+        if let Some((role, requested, existing)) =
+            changed.map(|n| ("controllers", n, existing.1)).or(fewer.map(|n| ("brokers", n, existing.0)))
         {
-            return Err(UpError::OtherSize { dir: dir.to_owned(), what, asked, there });
+            return Err(UpError::SizeMismatch { dir: dir.to_owned(), role, requested, existing });
         }
     }
-    let brokers = brokers.unwrap_or(if there.0 > 0 { there.0 } else { 3 });
-    let controllers = controllers.unwrap_or(if there.1 > 0 { there.1 } else { 1 });
+    let brokers = brokers.unwrap_or(if existing.0 > 0 { existing.0 } else { 3 });
+    let controllers = controllers.unwrap_or(if existing.1 > 0 { existing.1 } else { 1 });
     let nodes = |broker: bool, first: i32, count: u32, found: &SortedMap<i32, Option<String>>| {
         let formatted = |id: i32| found.get(&id).is_some_and(Option::is_some);
         let ids = first..first + count as i32;
-        ids.map(|id| Planned { id, broker, formatted: formatted(id) }).collect::<Vec<_>>()
+        ids.map(|id| PlannedNode { id, broker, formatted: formatted(id) }).collect::<Vec<_>>()
     };
     let mut all = nodes(true, 1, brokers, &found.brokers);
-    all.extend(nodes(false, FIRST_CONTROLLER, controllers, &found.controllers));
+    all.extend(nodes(false, FIRST_CONTROLLER_ID, controllers, &found.controllers));
     Ok(Layout { nodes: all, cluster_id })
 }
 
-fn find(dir: &Path) -> Result<Found, UpError> {
+fn scan(dir: &Path) -> Result<ExistingNodes, UpError> {
     let unusable = |error| UpError::Dir { dir: dir.to_owned(), error };
     let entries = match fs::read_dir(dir) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Found::default()),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(ExistingNodes::default()),
         entries => entries.map_err(unusable)?,
     };
-    let mut found = Found::default();
-    let mut stranger = None;
+    let mut found = ExistingNodes::default();
+    let mut foreign_file = None;
     for entry in entries {
         let file = entry.map_err(unusable)?.file_name();
         let file = file.to_string_lossy();
@@ -104,13 +104,13 @@ fn find(dir: &Path) -> Result<Found, UpError> {
             (_, Some(id)) => (&mut found.controllers, id),
             _ if file.starts_with('.') => continue,
             _ => {
-                stranger.get_or_insert(file.into_owned());
+                foreign_file.get_or_insert(file.into_owned());
                 continue;
             }
         };
-        nodes.insert(id, cluster_of(&dir.join(&*file)).map_err(unusable)?);
+        nodes.insert(id, read_cluster_id(&dir.join(&*file)).map_err(unusable)?);
     }
-    match stranger {
+    match foreign_file {
         Some(file) if found.brokers.is_empty() && found.controllers.is_empty() => {
             Err(UpError::NoCluster { dir: dir.to_owned(), file })
         }
@@ -119,7 +119,7 @@ fn find(dir: &Path) -> Result<Found, UpError> {
 }
 
 /// Returns the cluster id in a node's `meta.properties`; `None` if the node was never formatted.
-fn cluster_of(node: &Path) -> std::io::Result<Option<String>> {
+fn read_cluster_id(node: &Path) -> std::io::Result<Option<String>> {
     match fs::read(node.join("meta.properties")) {
         Ok(bytes) => {
             let meta =
@@ -131,7 +131,7 @@ fn cluster_of(node: &Path) -> std::io::Result<Option<String>> {
     }
 }
 
-fn one_cluster(dir: &Path, found: &Found) -> Result<Option<String>, UpError> {
+fn common_cluster_id(dir: &Path, found: &ExistingNodes) -> Result<Option<String>, UpError> {
     let brokers = found.brokers.iter().map(|(id, cluster)| (true, *id, cluster));
     let controllers = found.controllers.iter().map(|(id, cluster)| (false, *id, cluster));
     let mut first: Option<(PathBuf, &String)> = None;

@@ -9,13 +9,13 @@
 //! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
 //! independent of their environment.
 
-mod board;
 pub mod client;
 mod clock;
 mod cluster;
 pub mod control;
 mod disk;
 mod error;
+mod fault_injection;
 mod framing;
 mod layout;
 mod lock;
@@ -24,7 +24,7 @@ mod net;
 pub mod network;
 mod node;
 pub mod single;
-mod wired;
+mod status;
 
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
@@ -33,10 +33,10 @@ use std::sync::Arc;
 use broker_core::config::ConfigError;
 use broker_core::event::Event;
 
-pub use board::Phase;
 pub use clock::Clock;
-pub use cluster::{Cluster, ClusterSpec, GivenNode, NodeStatus};
+pub use cluster::{Cluster, ClusterSpec, NodeSpec, NodeStatus};
 pub use error::{DirectoryError, NodeError, NodeFailure, OsError, StorageError, WriteError};
+pub use status::Phase;
 
 /// Callback for node events, called on the node's thread with its name and the event.
 pub type Observer = Arc<dyn Fn(&str, &Event) + Send + Sync>;
@@ -45,37 +45,31 @@ pub type Observer = Arc<dyn Fn(&str, &Event) + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 pub enum UpError {
     /// The number of nodes is zero or too large.
-    #[error("the number of {what} must be between 1 and {most}")]
+    #[error("the number of {role} must be between 1 and {max}")]
     Count {
         /// `brokers` or `controllers`.
-        what: &'static str,
-        most: u32,
+        role: &'static str,
+        max: u32,
     },
-    #[error("port {port} is in use: stop the process that listens on it, or choose another first port with --port")]
-    PortInUse {
-        port: u16,
-    },
+    #[error(
+        "port {port} is in use: stop the process that listens on it, or choose another first port with --port"
+    )]
+    PortInUse { port: u16 },
     /// A port cannot be bound for a reason other than being in use.
     #[error("cannot listen on localhost:{port}: {error}")]
-    Port {
-        port: u16,
-        error: io::Error,
-    },
+    Port { port: u16, error: io::Error },
     /// The last node's port would exceed 65535.
     #[error("the last node would have port {last}, but the highest port is 65535: choose a lower --port")]
-    NoSuchPort {
+    PortOutOfRange {
         /// Port of the last node.
         last: usize,
     },
     /// The directory cannot be read or written.
     #[error("cannot use the directory {}: {error}", dir.display())]
-    Dir {
-        dir: PathBuf,
-        error: io::Error,
-    },
+    Dir { dir: PathBuf, error: io::Error },
     /// The directory's name is not UTF-8.
     #[error("cannot use the directory {}: its name is not UTF-8", .0.display())]
-    NoText(PathBuf),
+    NonUtf8Path(PathBuf),
     /// The directory contains other files and no cluster.
     #[error("{} holds no cluster but contains other files, such as {file}: choose an empty or new directory", dir.display())]
     NoCluster {
@@ -95,20 +89,20 @@ pub enum UpError {
         ids: [String; 2],
     },
     /// The cluster in the directory has a different size than requested.
-    #[error("the cluster in {} has {there} {what}, not {asked}: omit --{what} to start it unchanged", dir.display())]
-    OtherSize {
+    #[error("the cluster in {} has {existing} {role}, not {requested}: omit --{role} to start it unchanged", dir.display())]
+    SizeMismatch {
         dir: PathBuf,
         /// `brokers` or `controllers`.
-        what: &'static str,
-        asked: u32,
-        there: u32,
+        role: &'static str,
+        requested: u32,
+        existing: u32,
     },
     /// Another process is running the cluster.
     #[error("the cluster in {} is already running in another process", .0.display())]
     InUse(PathBuf),
     /// A setting that the cluster manages itself.
     #[error("{0} cannot be set: it is set separately for each node of this cluster")]
-    Decided(&'static str),
+    ManagedSetting(&'static str),
     /// A setting that Kafka would reject.
     #[error(transparent)]
     Config(#[from] ConfigError),

@@ -9,7 +9,7 @@ use rustix::fs::{FlockOperation, fcntl_lock, flock};
 use crate::DirectoryError;
 
 /// Name of the lock file, as in Kafka.
-pub(crate) const NAME: &str = ".lock";
+pub(crate) const LOCK_FILE: &str = ".lock";
 
 /// The maximum number of symbolic links in one path, as on Linux.
 const MAX_LINKS: u32 = 40;
@@ -77,5 +77,5 @@ pub(crate) fn cluster_dir(dir: &Path) -> std::io::Result<Option<File>> {
 
 fn open(dir: &Path) -> std::io::Result<File> {
     fs::create_dir_all(dir)?;
-    OpenOptions::new().write(true).create(true).truncate(false).open(dir.join(NAME))
+    OpenOptions::new().write(true).create(true).truncate(false).open(dir.join(LOCK_FILE))
 }

@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use mio::Waker;
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
-use crate::net::News;
+use crate::net::SocketEvent;
 
 /// Fault of a link in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,9 +37,9 @@ impl fmt::Display for Fault {
 
 /// Name and real address of a listening node.
 #[derive(Clone, Debug)]
-struct Place {
+struct ListenerAddress {
     name: Arc<str>,
-    at: SocketAddr,
+    address: SocketAddr,
 }
 
 type Faults = SortedMap<(String, String), Fault>;
@@ -47,7 +47,7 @@ type Faults = SortedMap<(String, String), Fault>;
 /// The network of a cluster, shared by its nodes and clients.
 #[derive(Debug, Default)]
 pub struct Network {
-    places: SortedMap<Endpoint, Place>,
+    listeners: SortedMap<Endpoint, ListenerAddress>,
     /// True if only the endpoints in `listeners` can be reached.
     closed: bool,
     /// Keyed by sender and receiver.
@@ -59,26 +59,26 @@ pub struct Network {
 
 impl Network {
     /// Creates a network from the advertised endpoint, node name and real address of each listener.
-    pub fn new(places: impl IntoIterator<Item = (Endpoint, Arc<str>, SocketAddr)>) -> Network {
-        let place = |(endpoint, name, at)| (endpoint, Place { name, at });
-        Network { places: places.into_iter().map(place).collect(), ..Network::default() }
+    pub fn new(listeners: impl IntoIterator<Item = (Endpoint, Arc<str>, SocketAddr)>) -> Network {
+        let listener = |(endpoint, name, address)| (endpoint, ListenerAddress { name, address });
+        Network { listeners: listeners.into_iter().map(listener).collect(), ..Network::default() }
     }
 
     /// Like [`Network::new`], for nodes with virtual host names: no other endpoint can be reached.
-    pub fn closed(places: impl IntoIterator<Item = (Endpoint, Arc<str>, SocketAddr)>) -> Network {
-        Network { closed: true, ..Network::new(places) }
+    pub fn closed(listeners: impl IntoIterator<Item = (Endpoint, Arc<str>, SocketAddr)>) -> Network {
+        Network { closed: true, ..Network::new(listeners) }
     }
 
     /// Returns a copy of the network in which the named nodes are not registered.
     pub fn without(&self, names: &[&str]) -> Network {
-        let left = self.places.iter().filter(|(_, place)| !names.contains(&&*place.name));
-        let places = left.map(|(endpoint, place)| (endpoint.clone(), place.clone())).collect();
-        Network { places, closed: self.closed, ..Network::default() }
+        let remaining = self.listeners.iter().filter(|(_, listener)| !names.contains(&&*listener.name));
+        let listeners = remaining.map(|(endpoint, listener)| (endpoint.clone(), listener.clone())).collect();
+        Network { listeners, closed: self.closed, ..Network::default() }
     }
 
     /// Returns true if a host name resolves in this network.
     pub fn resolves(&self, host: &str) -> bool {
-        let known = || host == "localhost" || self.places.keys().any(|endpoint| *endpoint.host == *host);
+        let known = || host == "localhost" || self.listeners.keys().any(|endpoint| *endpoint.host == *host);
         if self.closed { known() } else { crate::net::resolves(host) }
     }
 
@@ -90,17 +90,17 @@ impl Network {
                 change(faults.entry((from.to_owned(), to.to_owned())).or_default());
             }
         }
-        self.settle(faults);
+        self.publish_faults(faults);
     }
 
     /// Changes the fault of every faulty link.
     pub fn set_all(&self, change: impl Fn(&mut Fault)) {
         let mut faults = lock(&self.faults);
         faults.values_mut().for_each(change);
-        self.settle(faults);
+        self.publish_faults(faults);
     }
 
-    fn settle(&self, mut faults: MutexGuard<'_, Faults>) {
+    fn publish_faults(&self, mut faults: MutexGuard<'_, Faults>) {
         faults.retain(|_, fault| *fault != Fault::default());
         self.is_broken.store(!faults.is_empty(), Ordering::Relaxed);
         drop(faults);
@@ -119,7 +119,7 @@ impl Network {
         lock(&self.faults).get(&(from.to_owned(), to.to_owned())).copied().unwrap_or_default()
     }
 
-    fn join(&self, waker: &Arc<Waker>) {
+    fn register_waker(&self, waker: &Arc<Waker>) {
         let mut wakers = lock(&self.wakers);
         wakers.retain(|known| known.strong_count() > 0);
         wakers.push(Arc::downgrade(waker));
@@ -133,18 +133,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Traffic that a fault can hold back.
 #[derive(Debug)]
-pub(crate) enum Passing {
+pub(crate) enum Traffic {
     /// A connection attempt, with the real destination.
     Connect(Endpoint),
     /// An outgoing frame.
     Sent(Rope),
     /// An incoming event.
-    Heard(News),
+    Received(SocketEvent),
 }
 
-impl Passing {
-    fn goes_out(&self) -> bool {
-        !matches!(self, Passing::Heard(_))
+impl Traffic {
+    fn is_outbound(&self) -> bool {
+        !matches!(self, Traffic::Received(_))
     }
 }
 
@@ -153,12 +153,12 @@ struct Held {
     conn: ConnId,
     /// Delivery time, unless the link is cut.
     due: Instant,
-    what: Passing,
+    traffic: Traffic,
 }
 
 /// One process's connections to the nodes of its network.
 #[derive(Debug)]
-pub(crate) struct Wires {
+pub(crate) struct Links {
     network: Arc<Network>,
     name: Arc<str>,
     /// Destination node of each outbound connection.
@@ -167,10 +167,10 @@ pub(crate) struct Wires {
     held: Vec<Held>,
 }
 
-impl Wires {
-    pub(crate) fn new(network: Arc<Network>, name: Arc<str>, waker: &Arc<Waker>) -> Wires {
-        network.join(waker);
-        Wires { network, name, peers: SortedMap::new(), held: Vec::new() }
+impl Links {
+    pub(crate) fn new(network: Arc<Network>, name: Arc<str>, waker: &Arc<Waker>) -> Links {
+        network.register_waker(waker);
+        Links { network, name, peers: SortedMap::new(), held: Vec::new() }
     }
 
     /// Returns the real endpoint to connect to, or `Ok(None)` if the attempt is held back.
@@ -180,7 +180,7 @@ impl Wires {
         conn: ConnId,
         to: Endpoint,
     ) -> Result<Option<Endpoint>, ConnError> {
-        let Some(place) = self.network.places.get(&to) else {
+        let Some(listener) = self.network.listeners.get(&to) else {
             return match self.network.closed {
                 false => Ok(Some(to)),
                 // The host exists, but nothing listens on this port.
@@ -188,38 +188,43 @@ impl Wires {
                 true => Err(ConnError::UnknownHost),
             };
         };
-        let at = Endpoint::new(place.at.ip().to_string(), place.at.port());
-        self.peers.insert(conn, place.name.clone());
-        Ok(match self.pass(now, conn, Passing::Connect(at)) {
-            Some(Passing::Connect(at)) => Some(at),
+        let at = Endpoint::new(listener.address.ip().to_string(), listener.address.port());
+        self.peers.insert(conn, listener.name.clone());
+        Ok(match self.pass(now, conn, Traffic::Connect(at)) {
+            Some(Traffic::Connect(at)) => Some(at),
             _ => None,
         })
     }
 
     /// Passes traffic over a connection. Returns it unless a fault holds it back.
-    pub(crate) fn pass(&mut self, now: Instant, conn: ConnId, what: Passing) -> Option<Passing> {
+    pub(crate) fn pass(&mut self, now: Instant, conn: ConnId, traffic: Traffic) -> Option<Traffic> {
         if self.held.is_empty() && !self.network.is_broken.load(Ordering::Relaxed) {
-            return Some(what);
+            return Some(traffic);
         }
-        let Some(peer) = self.peers.get(&conn) else { return Some(what) };
-        let fault = self.fault(peer, &what);
-        let behind =
-            self.held.iter().any(|held| held.conn == conn && held.what.goes_out() == what.goes_out());
+        let Some(peer) = self.peers.get(&conn) else { return Some(traffic) };
+        let fault = self.fault(peer, &traffic);
+        let behind = self
+            .held
+            .iter()
+            .any(|held| held.conn == conn && held.traffic.is_outbound() == traffic.is_outbound());
         if !behind && fault == Fault::default() {
-            return Some(what);
+            return Some(traffic);
         }
         let due = now + Nanos(u64::try_from(fault.delay.as_nanos()).unwrap_or(u64::MAX));
-        self.held.push(Held { conn, due, what });
+        self.held.push(Held { conn, due, traffic });
         None
     }
 
-    fn fault(&self, peer: &str, what: &Passing) -> Fault {
-        let (there, back) = (self.network.fault(&self.name, peer), self.network.fault(peer, &self.name));
-        match what {
+    fn fault(&self, peer: &str, traffic: &Traffic) -> Fault {
+        let (outbound, inbound) =
+            (self.network.fault(&self.name, peer), self.network.fault(peer, &self.name));
+        match traffic {
             // A handshake needs both directions.
-            Passing::Connect(_) => Fault { cut: there.cut || back.cut, delay: there.delay + back.delay },
-            Passing::Sent(_) => there,
-            Passing::Heard(_) => back,
+            Traffic::Connect(_) => {
+                Fault { cut: outbound.cut || inbound.cut, delay: outbound.delay + inbound.delay }
+            }
+            Traffic::Sent(_) => outbound,
+            Traffic::Received(_) => inbound,
         }
     }
 
@@ -230,10 +235,10 @@ impl Wires {
     }
 
     /// Takes the next held item that can be delivered now.
-    pub(crate) fn next(&mut self, now: Instant) -> Option<(ConnId, Passing)> {
-        let at = self.first(|held| held.due <= now)?;
-        let held = self.held.remove(at);
-        Some((held.conn, held.what))
+    pub(crate) fn next(&mut self, now: Instant) -> Option<(ConnId, Traffic)> {
+        let index = self.first(|held| held.due <= now)?;
+        let held = self.held.remove(index);
+        Some((held.conn, held.traffic))
     }
 
     /// Returns the time at which the next held item is due, assuming that the faults do not change.
@@ -251,12 +256,12 @@ impl Wires {
 
     /// Returns the index of the first held item that satisfies `predicate`, is not cut off, and is first in
     /// its connection and direction.
-    fn first(&self, mut wanted: impl FnMut(&Held) -> bool) -> Option<usize> {
+    fn first(&self, mut predicate: impl FnMut(&Held) -> bool) -> Option<usize> {
         let mut behind = SortedSet::new();
         self.held.iter().position(|held| {
-            let first = behind.insert((held.conn, held.what.goes_out()));
+            let first = behind.insert((held.conn, held.traffic.is_outbound()));
             let peer = self.peers.get(&held.conn);
-            first && peer.is_none_or(|peer| !self.fault(peer, &held.what).cut) && wanted(held)
+            first && peer.is_none_or(|peer| !self.fault(peer, &held.traffic).cut) && predicate(held)
         })
     }
 }
@@ -267,10 +272,10 @@ mod tests {
 
     const MS: u64 = 1_000_000;
 
-    fn wires(network: &Arc<Network>) -> Wires {
+    fn links(network: &Arc<Network>) -> Links {
         let poll = mio::Poll::new().unwrap();
         let waker = Arc::new(Waker::new(poll.registry(), mio::Token(0)).unwrap());
-        Wires::new(network.clone(), "a".into(), &waker)
+        Links::new(network.clone(), "a".into(), &waker)
     }
 
     fn network() -> Arc<Network> {
@@ -278,64 +283,64 @@ mod tests {
         Arc::new(Network::closed([(Endpoint::new("b", 9092), "b".into(), at)]))
     }
 
-    fn sent(n: u8) -> Passing {
-        Passing::Sent(Rope::from(bytes::Bytes::from(vec![n])))
+    fn sent(n: u8) -> Traffic {
+        Traffic::Sent(Rope::from(bytes::Bytes::from(vec![n])))
     }
 
-    fn number(what: &Passing) -> u8 {
-        match what {
-            Passing::Sent(frame) => frame.to_bytes()[0],
+    fn number(traffic: &Traffic) -> u8 {
+        match traffic {
+            Traffic::Sent(frame) => frame.to_bytes()[0],
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn what_is_cut_off_arrives_in_its_order_after_the_cut() {
+    fn held_traffic_arrives_in_order_after_healing() {
         let (network, conn) = (network(), ConnId(1));
-        let mut wires = wires(&network);
+        let mut links = links(&network);
         let to = Endpoint::new("b", 9092);
         assert_eq!(
-            wires.connect(Instant(0), conn, to.clone()),
+            links.connect(Instant(0), conn, to.clone()),
             Ok(Some(Endpoint::new("127.0.0.1", 5))),
             "a whole link holds nothing back"
         );
-        assert!(wires.pass(Instant(0), conn, sent(1)).is_some());
+        assert!(links.pass(Instant(0), conn, sent(1)).is_some());
         network.set(&["a"], &["b"], |fault| fault.cut = true);
-        assert!(wires.pass(Instant(0), conn, sent(2)).is_none());
-        assert_eq!(wires.connect(Instant(0), ConnId(2), to), Ok(None));
-        let heard = Passing::Heard(News::Closed(conn, ConnError::Closed));
-        assert!(wires.pass(Instant(0), conn, heard).is_some(), "only one direction is cut");
-        assert!(wires.next(Instant(9)).is_none());
-        assert_eq!(wires.deadline(), None);
+        assert!(links.pass(Instant(0), conn, sent(2)).is_none());
+        assert_eq!(links.connect(Instant(0), ConnId(2), to), Ok(None));
+        let received = Traffic::Received(SocketEvent::Closed(conn, ConnError::Closed));
+        assert!(links.pass(Instant(0), conn, received).is_some(), "only one direction is cut");
+        assert!(links.next(Instant(9)).is_none());
+        assert_eq!(links.deadline(), None);
         network.set(&["a"], &["b"], |fault| fault.cut = false);
-        assert!(wires.pass(Instant(9), conn, sent(3)).is_none(), "it is behind another");
-        let all: Vec<(ConnId, Passing)> = std::iter::from_fn(|| wires.next(Instant(9))).collect();
+        assert!(links.pass(Instant(9), conn, sent(3)).is_none(), "it is behind another");
+        let all: Vec<(ConnId, Traffic)> = std::iter::from_fn(|| links.next(Instant(9))).collect();
         assert_eq!(number(&all[0].1), 2);
-        assert!(matches!(all[1], (ConnId(2), Passing::Connect(_))));
+        assert!(matches!(all[1], (ConnId(2), Traffic::Connect(_))));
         assert_eq!(number(&all[2].1), 3);
     }
 
     #[test]
     fn a_slow_link_delivers_later_and_in_order() {
         let (network, conn) = (network(), ConnId(1));
-        let mut wires = wires(&network);
-        wires.connect(Instant(0), conn, Endpoint::new("b", 9092)).unwrap();
+        let mut links = links(&network);
+        links.connect(Instant(0), conn, Endpoint::new("b", 9092)).unwrap();
         network.set(&["a"], &["b"], |fault| fault.delay = Duration::from_millis(50));
-        assert!(wires.pass(Instant(0), conn, sent(1)).is_none());
-        assert!(wires.pass(Instant(MS), conn, sent(2)).is_none());
-        assert_eq!(wires.deadline(), Some(Instant(50 * MS)));
-        assert!(wires.next(Instant(49 * MS)).is_none());
-        assert_eq!(number(&wires.next(Instant(50 * MS)).unwrap().1), 1);
-        assert!(wires.next(Instant(50 * MS)).is_none());
+        assert!(links.pass(Instant(0), conn, sent(1)).is_none());
+        assert!(links.pass(Instant(MS), conn, sent(2)).is_none());
+        assert_eq!(links.deadline(), Some(Instant(50 * MS)));
+        assert!(links.next(Instant(49 * MS)).is_none());
+        assert_eq!(number(&links.next(Instant(50 * MS)).unwrap().1), 1);
+        assert!(links.next(Instant(50 * MS)).is_none());
         network.set_all(|fault| *fault = Fault::default());
-        assert_eq!(number(&wires.next(Instant(51 * MS)).unwrap().1), 2);
-        wires.pass(Instant(0), conn, sent(3)).unwrap();
+        assert_eq!(number(&links.next(Instant(51 * MS)).unwrap().1), 2);
+        links.pass(Instant(0), conn, sent(3)).unwrap();
     }
 
     #[test]
-    fn a_closed_network_leads_nowhere_else() {
-        let mut wires = wires(&network());
-        let mut to = |host: &str, port| wires.connect(Instant(0), ConnId(1), Endpoint::new(host, port));
+    fn closed_network_reaches_only_its_own_nodes() {
+        let mut links = links(&network());
+        let mut to = |host: &str, port| links.connect(Instant(0), ConnId(1), Endpoint::new(host, port));
         assert_eq!(to("b", 9093), Err(ConnError::Refused));
         assert_eq!(to("localhost", 9092), Err(ConnError::Refused));
         assert_eq!(to("elsewhere", 9092), Err(ConnError::UnknownHost));

@@ -14,22 +14,22 @@ use broker_core::node::{Node, NodeState, OpenError};
 use codecs::StdCodecs;
 use mio::Waker;
 
-use crate::board::{Board, Phase};
 use crate::clock::Clock;
-use crate::disk::{self, FileDisk, Lasts, Medium};
+use crate::disk::{self, FileDisk, SyncMode, SyncedLengths};
+use crate::fault_injection::FaultInjectingSockets;
 use crate::metrics::{self, Counters, Sample};
-use crate::net::{Bound, Limits, News};
+use crate::net::{BoundPort, Limits, SocketEvent};
 use crate::network::Network;
-use crate::wired::Wired;
+use crate::status::{Phase, StatusTable};
 use crate::{NodeFailure, Observer, lock, seed};
 
 /// Maximum number of socket events handled before timers and syncs are checked again.
-const ROUND: usize = 256;
+const MAX_EVENTS_PER_ROUND: usize = 256;
 
 /// Maximum number of record bytes in a response to a consumer (but at least one batch), regardless of what it
 /// requests. The records are read into memory, which blocks the node, and stay there until the consumer reads
 /// them.
-const ANSWER: i32 = 4 << 20;
+const MAX_FETCH_RESPONSE_BYTES: i32 = 4 << 20;
 
 /// A command from another thread to a node.
 #[derive(Clone, Debug)]
@@ -47,34 +47,34 @@ pub(crate) enum Command {
 }
 
 /// Parameters for starting a node.
-pub(crate) struct Start {
+pub(crate) struct NodeParams {
     /// Index of this node in the status table.
-    pub at: usize,
+    pub index: usize,
     pub name: Arc<str>,
     pub config: NodeConfig,
     /// Directory that the node's paths are relative to.
     pub root: PathBuf,
-    pub lasts: Lasts,
+    pub sync_mode: SyncMode,
     /// Durable length of each file, for simulating a power loss.
-    pub medium: Arc<Medium>,
+    pub synced_lengths: Arc<SyncedLengths>,
     /// Bound ports, in the order of the listeners.
-    pub ports: Vec<(Listener, Bound)>,
+    pub ports: Vec<(Listener, BoundPort)>,
     pub clock: Clock,
     /// Addresses of the other nodes, and link faults.
     pub network: Arc<Network>,
     pub observer: Option<Observer>,
     /// Whether the node collects counters.
-    pub measured: bool,
+    pub collects_metrics: bool,
 }
 
-pub(crate) struct Running {
+pub(crate) struct NodeHandle {
     commands: Sender<Command>,
     waker: Arc<Waker>,
     thread: JoinHandle<()>,
 }
 
-impl Running {
-    pub(crate) fn tell(&self, command: Command) {
+impl NodeHandle {
+    pub(crate) fn send(&self, command: Command) {
         // The send fails if the node has already terminated, which is fine.
         if self.commands.send(command).is_ok() {
             self.waker.wake().ok();
@@ -83,9 +83,9 @@ impl Running {
 
     /// Requests the node's metrics. A paused node does not respond.
     pub(crate) fn measure(&self) -> Receiver<Vec<Sample>> {
-        let (tell, measured) = channel();
-        self.tell(Command::Measure(tell));
-        measured
+        let (sender, receiver) = channel();
+        self.send(Command::Measure(sender));
+        receiver
     }
 
     /// Waits until the node's thread has exited.
@@ -96,23 +96,32 @@ impl Running {
 }
 
 /// Starts a node, which reports its phase in the status table.
-pub(crate) fn start(start: Start, board: Arc<Board>) -> std::io::Result<Running> {
-    let net = Wired::new(start.name.clone(), start.network.clone(), start.clock, limits(&start.config))?;
+pub(crate) fn start(start: NodeParams, status_table: Arc<StatusTable>) -> std::io::Result<NodeHandle> {
+    let net = FaultInjectingSockets::new(
+        start.name.clone(),
+        start.network.clone(),
+        start.clock,
+        limits(&start.config),
+    )?;
     let waker = net.sockets.waker();
-    let (commands, asked) = channel();
+    let (commands, receiver) = channel();
     let name = start.name.to_string();
     let run = move || {
-        let at = start.at;
-        let lived = catch_unwind(AssertUnwindSafe(|| live(start, net, &asked, &board)));
-        board.set(at, lived.unwrap_or_else(|panic| Phase::Failed(NodeFailure::Assertion(text(&*panic)))));
+        let index = start.index;
+        let result = catch_unwind(AssertUnwindSafe(|| run_node(start, net, &receiver, &status_table)));
+        status_table.set(
+            index,
+            result.unwrap_or_else(|panic| Phase::Failed(NodeFailure::Assertion(panic_message(&*panic)))),
+        );
     };
     let thread = std::thread::Builder::new().name(name).spawn(run)?;
-    Ok(Running { commands, waker, thread })
+    Ok(NodeHandle { commands, waker, thread })
 }
 
-fn text(panic: &(dyn std::any::Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().cloned();
-    text.or_else(|| panic.downcast_ref::<&str>().map(|t| (*t).to_owned()))
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
+    let panic_message = panic.downcast_ref::<String>().cloned();
+    panic_message
+        .or_else(|| panic.downcast_ref::<&str>().map(|t| (*t).to_owned()))
         .unwrap_or_else(|| "a panic".to_owned())
 }
 
@@ -128,22 +137,40 @@ fn limits(config: &NodeConfig) -> Limits {
 }
 
 /// Runs a node until it terminates, and returns its final phase. All its resources are released by then.
-fn live(start: Start, mut net: Wired, asked: &Receiver<Command>, board: &Board) -> Phase {
-    let Start { at, name, mut config, root, lasts, medium, ports, clock, observer, measured, .. } = start;
-    config.replica.client_fetch_max_bytes = config.replica.client_fetch_max_bytes.min(ANSWER);
+fn run_node(
+    start: NodeParams,
+    mut net: FaultInjectingSockets,
+    receiver: &Receiver<Command>,
+    status_table: &StatusTable,
+) -> Phase {
+    let NodeParams {
+        index,
+        name,
+        mut config,
+        root,
+        sync_mode,
+        synced_lengths,
+        ports,
+        clock,
+        observer,
+        collects_metrics,
+        ..
+    } = start;
+    config.replica.client_fetch_max_bytes =
+        config.replica.client_fetch_max_bytes.min(MAX_FETCH_RESPONSE_BYTES);
     let waker = net.sockets.waker();
     let wake = Arc::new(move || {
         // Otherwise the node would notice the completed sync only with its next input.
         waker.wake().ok();
     });
     let failed = |error: std::io::Error| Phase::Failed(NodeFailure::Start(error.into()));
-    let mut disk = match FileDisk::new(&root, lasts, medium, wake) {
+    let mut disk = match FileDisk::new(&root, sync_mode, synced_lengths, wake) {
         Ok(disk) => disk,
         Err(error) => return failed(error),
     };
     let (node, _locks) = match open(config, &root, clock, &mut disk) {
         Ok(opened) => opened,
-        Err(why) => return Phase::Failed(why),
+        Err(reason) => return Phase::Failed(reason),
     };
     for (listener, bound) in ports {
         if let Err(error) = net.sockets.listen(bound, listener, node.frame_limit(listener)) {
@@ -151,31 +178,31 @@ fn live(start: Start, mut net: Wired, asked: &Receiver<Command>, board: &Board) 
         }
     }
     let mut out = Outputs::new(0);
-    out.events_wanted = observer.is_some() || measured;
-    let counters = measured.then(Counters::default);
-    let mut life = Life { name, node, disk, net, out, clock, observer, counters, ended: None };
+    out.events_wanted = observer.is_some() || collects_metrics;
+    let counters = collects_metrics.then(Counters::default);
+    let mut driver = NodeDriver { name, node, disk, net, out, clock, observer, counters, ended: None };
     loop {
-        life.wait_and_take();
-        while let (None, Some(command)) = (&life.ended, next_command(asked)) {
+        driver.poll_once();
+        while let (None, Some(command)) = (&driver.ended, next_command(receiver)) {
             match command {
                 Command::Kill => return Phase::Down,
-                Command::Stop => life.take(Input::Shutdown),
+                Command::Stop => driver.handle_input(Input::Shutdown),
                 Command::Resume => {}
-                Command::Measure(tell) => drop(tell.send(life.measure())),
+                Command::Measure(sender) => drop(sender.send(driver.measure())),
                 Command::Pause => {
-                    board.set(at, Phase::Paused);
-                    match paused(asked) {
+                    status_table.set(index, Phase::Paused);
+                    match wait_while_paused(receiver) {
                         Some(false) => {}
-                        Some(true) => life.take(Input::Shutdown),
+                        Some(true) => driver.handle_input(Input::Shutdown),
                         None => return Phase::Down,
                     }
                 }
             }
         }
-        if let Some(end) = life.ended {
+        if let Some(end) = driver.ended {
             return end;
         }
-        board.set(at, phase(&life.node));
+        status_table.set(index, phase(&driver.node));
     }
 }
 
@@ -186,19 +213,20 @@ fn open(
     clock: Clock,
     files: &mut FileDisk,
 ) -> Result<(Node, Vec<File>), NodeFailure> {
-    let told = |error: OpenError| error.with_dirs(|dir| disk::at(root, dir).display().to_string());
+    let describe =
+        |error: OpenError| error.map_dirs(|dir| disk::resolve_path(root, dir).display().to_string());
     // Check first, so that not even a lock file is written into another node's directories.
     lock::check_distinct(root, &config)?;
-    Node::check_directories(&config, files).map_err(told)?;
+    Node::check_directories(&config, files).map_err(describe)?;
     let locks = lock::log_dirs(root, &config)?;
-    let written = Node::assign_directory_ids(&config, seed(), files).map_err(told)?;
+    let written = Node::assign_directory_ids(&config, seed(), files).map_err(describe)?;
     files.wait_for(&written).map_err(|error| NodeFailure::DirectoryId(files.explain(error)))?;
-    let node = Node::open(config, seed(), clock.now(), Arc::new(StdCodecs), files).map_err(told)?;
+    let node = Node::open(config, seed(), clock.now(), Arc::new(StdCodecs), files).map_err(describe)?;
     Ok((node, locks))
 }
 
-fn next_command(asked: &Receiver<Command>) -> Option<Command> {
-    match asked.try_recv() {
+fn next_command(receiver: &Receiver<Command>) -> Option<Command> {
+    match receiver.try_recv() {
         Ok(command) => Some(command),
         Err(TryRecvError::Empty) => None,
         // The handle was dropped, so nothing else could stop the node.
@@ -208,10 +236,10 @@ fn next_command(asked: &Receiver<Command>) -> Option<Command> {
 
 /// Blocks while a node is paused. Returns whether SIGTERM arrived meanwhile, which a stopped process handles
 /// when it resumes; `None` if the node is killed.
-fn paused(asked: &Receiver<Command>) -> Option<bool> {
+fn wait_while_paused(receiver: &Receiver<Command>) -> Option<bool> {
     let mut stop = false;
     loop {
-        match asked.recv() {
+        match receiver.recv() {
             Ok(Command::Stop) => stop = true,
             Ok(Command::Pause | Command::Measure(_)) => {}
             Ok(Command::Resume) => return Some(stop),
@@ -229,11 +257,11 @@ fn phase(node: &Node) -> Phase {
     }
 }
 
-struct Life {
+struct NodeDriver {
     name: Arc<str>,
     node: Node,
     disk: FileDisk,
-    net: Wired,
+    net: FaultInjectingSockets,
     out: Outputs,
     clock: Clock,
     observer: Option<Observer>,
@@ -241,51 +269,53 @@ struct Life {
     ended: Option<Phase>,
 }
 
-impl Life {
+impl NodeDriver {
     /// Waits for events and handles them.
-    fn wait_and_take(&mut self) {
-        let longest = self.node.deadline().map(|at| self.clock.until(at));
-        if let Err(error) = self.net.wait(longest, &mut || self.out.next_conn()) {
+    fn poll_once(&mut self) {
+        let timeout = self.node.deadline().map(|at| self.clock.until(at));
+        if let Err(error) = self.net.wait(timeout, &mut || self.out.next_conn()) {
             self.ended = Some(Phase::Failed(NodeFailure::Poll(error.into())));
         }
         while let Some((ticket, result)) = self.disk.take_synced() {
-            self.take(Input::Synced { ticket, result });
+            self.handle_input(Input::Synced { ticket, result });
         }
         if self.node.deadline().is_some_and(|at| at <= self.clock.mono()) {
-            self.take(Input::Timer);
+            self.handle_input(Input::Timer);
         }
-        for _ in 0..ROUND {
-            let Some(news) = self.net.next() else { break };
-            self.hear(news);
+        for _ in 0..MAX_EVENTS_PER_ROUND {
+            let Some(event) = self.net.next() else { break };
+            self.on_socket_event(event);
         }
     }
 
-    fn hear(&mut self, news: News) {
+    fn on_socket_event(&mut self, event: SocketEvent) {
         if let Some(counters) = &mut self.counters {
-            match &news {
-                News::Accepted { conn, .. } => counters.accepted(*conn),
-                News::Frame(conn, frame) => counters.heard(*conn, frame, self.node.image()),
-                News::Closed(conn, _) => counters.closed(*conn),
+            match &event {
+                SocketEvent::Accepted { conn, .. } => counters.on_accepted(*conn),
+                SocketEvent::Frame(conn, frame) => {
+                    counters.on_frame_received(*conn, frame, self.node.image())
+                }
+                SocketEvent::Closed(conn, _) => counters.on_closed(*conn),
                 _ => {}
             }
         }
-        let input = match news {
-            News::Accepted { conn, listener, peer } => {
+        let input = match event {
+            SocketEvent::Accepted { conn, listener, peer } => {
                 Input::Accepted { conn, listener, peer: peer.to_string() }
             }
-            News::Connected(conn) => Input::Connected { conn },
-            News::ConnectFailed(conn, why) => Input::ConnectFailed { conn, why },
-            News::Frame(conn, frame) => Input::Frame { conn, frame },
-            News::Oversized(conn, announced) => Input::Oversized { conn, announced },
-            News::Sent(conn, bytes_left) => Input::Sent { conn, bytes_left },
-            News::Closed(conn, why) => Input::Closed { conn, why },
-            News::Note(text) => return self.observe(&Event::Warning { text }),
+            SocketEvent::Connected(conn) => Input::Connected { conn },
+            SocketEvent::ConnectFailed(conn, reason) => Input::ConnectFailed { conn, reason },
+            SocketEvent::Frame(conn, frame) => Input::Frame { conn, frame },
+            SocketEvent::Oversized(conn, announced) => Input::Oversized { conn, announced },
+            SocketEvent::Sent(conn, bytes_left) => Input::Sent { conn, bytes_left },
+            SocketEvent::Closed(conn, reason) => Input::Closed { conn, reason },
+            SocketEvent::Warning(text) => return self.observe(&Event::Warning { text }),
         };
-        self.take(input);
+        self.handle_input(input);
     }
 
     /// Passes one input to the node and executes its outputs.
-    fn take(&mut self, input: Input) {
+    fn handle_input(&mut self, input: Input) {
         if self.ended.is_some() {
             return;
         }
@@ -295,18 +325,18 @@ impl Life {
             match output {
                 Output::Send { conn, frame } => {
                     if let Some(counters) = &mut self.counters {
-                        counters.sent(conn, &frame, self.node.image());
+                        counters.on_frame_sent(conn, &frame, self.node.image());
                     }
                     self.net.send(conn, frame);
                 }
                 Output::Connect { conn, to } => self.net.connect(conn, to),
                 Output::Pause { conn } => self.net.sockets.pause(conn, true),
                 Output::Resume { conn } => self.net.sockets.pause(conn, false),
-                Output::Close { conn, why } => {
+                Output::Close { conn, reason } => {
                     if let Some(counters) = &mut self.counters {
-                        counters.closed(conn);
+                        counters.on_closed(conn);
                     }
-                    self.net.close(conn, &why);
+                    self.net.close(conn, &reason);
                 }
                 Output::Event(event) => {
                     if let Some(counters) = &mut self.counters {
@@ -314,13 +344,13 @@ impl Life {
                     }
                     self.observe(&event);
                 }
-                Output::Halt { why } => self.ended = Some(Phase::Failed(NodeFailure::Halted(why))),
+                Output::Halt { reason } => self.ended = Some(Phase::Failed(NodeFailure::Halted(reason))),
                 Output::Stopped => self.ended = Some(Phase::Down),
             }
         }
         self.out.items = items;
         self.net.sockets.flush();
-        for text in self.disk.take_complaints() {
+        for text in self.disk.take_error_messages() {
             self.observe(&Event::Warning { text });
         }
         let node = &self.node;
@@ -329,7 +359,7 @@ impl Life {
 
     /// Returns the node's counters and current gauges.
     fn measure(&self) -> Vec<Sample> {
-        let mut samples = metrics::of_node(&self.node);
+        let mut samples = metrics::node_gauges(&self.node);
         samples.extend(self.counters.iter().flat_map(Counters::samples));
         samples
     }

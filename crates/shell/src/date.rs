@@ -3,24 +3,24 @@
 use std::fmt::Write;
 
 /// Formats a wall-clock time in Unix milliseconds with a `date` format string.
-pub fn moment(ms: i64, format: &str) -> String {
+pub fn format_time(ms: i64, format: &str) -> String {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let (days, second) = (ms.div_euclid(86_400_000), ms.div_euclid(1_000).rem_euclid(86_400));
     // Converts days to a Gregorian date, counting in 400-year eras that start in March.
     let shifted = days + 719_468;
-    let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let part = (5 * of_year + 2) / 153;
-    let (day, month) = (of_year - (153 * part + 2) / 5 + 1, if part < 10 { part + 3 } else { part - 9 });
+    let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
+    let year = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
+    let part = (5 * day_of_year + 2) / 153;
+    let (day, month) = (day_of_year - (153 * part + 2) / 5 + 1, if part < 10 { part + 3 } else { part - 9 });
     let year = year + era * 400 + i64::from(month <= 2);
     let time = format!("{:02}:{:02}:{:02}", second / 3_600, second / 60 % 60, second % 60);
     let mut text = String::new();
-    let mut letters = format.chars();
-    while let Some(c) = letters.next() {
-        let _ = match if c == '%' { letters.next() } else { None } {
+    let mut chars = format.chars();
+    while let Some(c) = chars.next() {
+        let _ = match if c == '%' { chars.next() } else { None } {
             None => write!(text, "{c}"),
             Some('a') => write!(text, "{}", DAYS[days.rem_euclid(7) as usize]),
             Some('b') => write!(text, "{}", MONTHS[month as usize - 1]),
@@ -46,8 +46,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_has_its_date() {
-        assert_eq!(moment(0, "%a %F %T"), "Thu 1970-01-01 00:00:00");
-        assert_eq!(moment(1_709_210_096_789, "%F %T %s"), "2024-02-29 12:34:56 1709210096");
+    fn format_time_prints_calendar_dates() {
+        assert_eq!(format_time(0, "%a %F %T"), "Thu 1970-01-01 00:00:00");
+        assert_eq!(format_time(1_709_210_096_789, "%F %T %s"), "2024-02-29 12:34:56 1709210096");
     }
 }

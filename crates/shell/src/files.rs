@@ -8,10 +8,10 @@ use wire::sorted::{SortedMap, SortedSet};
 pub const HOME: &str = "/opt/kafka";
 
 /// Size limits for one file and for all files together, in bytes.
-const LARGEST: usize = 4 << 20;
-const ALL: usize = 32 << 20;
+const MAX_FILE_BYTES: usize = 4 << 20;
+const MAX_TOTAL_BYTES: usize = 32 << 20;
 
-const SETTINGS: [(&str, &str); 5] = [
+const CONFIG_FILES: [(&str, &str); 5] = [
     ("broker.properties", include_str!("../config/broker.properties")),
     ("consumer.properties", include_str!("../config/consumer.properties")),
     ("controller.properties", include_str!("../config/controller.properties")),
@@ -22,22 +22,22 @@ const SETTINGS: [(&str, &str); 5] = [
 /// Files and folders by their absolute paths.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
-    texts: SortedMap<String, Arc<str>>,
-    folders: SortedSet<String>,
+    contents: SortedMap<String, Arc<str>>,
+    dirs: SortedSet<String>,
 }
 
 impl Default for Files {
     fn default() -> Files {
-        let mut files = Files { texts: SortedMap::new(), folders: SortedSet::from(["/".to_owned()]) };
-        for folder in [HOME, "/tmp", "/opt/kafka/bin", "/opt/kafka/config", "/opt/kafka/logs"] {
-            files.make_folder(folder);
+        let mut files = Files { contents: SortedMap::new(), dirs: SortedSet::from(["/".to_owned()]) };
+        for dir in [HOME, "/tmp", "/opt/kafka/bin", "/opt/kafka/config", "/opt/kafka/logs"] {
+            files.create_dir_all(dir);
         }
-        for (name, text) in SETTINGS {
-            files.texts.insert(format!("{HOME}/config/{name}"), text.into());
+        for (name, text) in CONFIG_FILES {
+            files.contents.insert(format!("{HOME}/config/{name}"), text.into());
         }
         for tool in sim::scenario::tools() {
             let text = format!("# {tool} comes with this shell: type its name\n");
-            files.texts.insert(format!("{HOME}/bin/{tool}.sh"), text.into());
+            files.contents.insert(format!("{HOME}/bin/{tool}.sh"), text.into());
         }
         files
     }
@@ -64,80 +64,81 @@ pub fn absolute(cwd: &str, path: &str) -> String {
 impl Files {
     /// Returns the contents of the file at an absolute path.
     pub fn text(&self, path: &str) -> Option<&Arc<str>> {
-        self.texts.get(path)
+        self.contents.get(path)
     }
 
-    pub fn is_folder(&self, path: &str) -> bool {
-        self.folders.contains(path)
+    pub fn is_dir(&self, path: &str) -> bool {
+        self.dirs.contains(path)
     }
 
     /// Creates a directory and its parents.
-    pub fn make_folder(&mut self, path: &str) {
+    pub fn create_dir_all(&mut self, path: &str) {
         let mut at = String::new();
         for part in path.split('/').filter(|part| !part.is_empty()) {
             at = format!("{at}/{part}");
-            self.folders.insert(at.clone());
+            self.dirs.insert(at.clone());
         }
     }
 
     /// Writes or appends to a file. The error is the `strerror` text that a shell would print.
     pub fn write(&mut self, path: &str, text: &str, append: bool) -> Result<(), String> {
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
-        if self.is_folder(path) {
+        if self.is_dir(path) {
             return Err("Is a directory".to_owned());
         }
-        if !parent.is_empty() && !self.is_folder(parent) {
+        if !parent.is_empty() && !self.is_dir(parent) {
             return Err("No such file or directory".to_owned());
         }
-        let before = self.texts.get(path).filter(|_| append).map_or("", |text| text);
-        let all: usize = self.texts.values().map(|text| text.len()).sum();
-        if before.len() + text.len() > LARGEST || all + text.len() > ALL {
+        let before = self.contents.get(path).filter(|_| append).map_or("", |text| text);
+        let all: usize = self.contents.values().map(|text| text.len()).sum();
+        if before.len() + text.len() > MAX_FILE_BYTES || all + text.len() > MAX_TOTAL_BYTES {
             return Err("No space left on device".to_owned());
         }
         let text = format!("{before}{text}");
-        self.texts.insert(path.to_owned(), text.into());
+        self.contents.insert(path.to_owned(), text.into());
         Ok(())
     }
 
     /// Removes a file, or a directory recursively. Returns false if it did not exist.
     pub fn remove(&mut self, path: &str) -> bool {
-        let before = (self.texts.len(), self.folders.len());
-        let inside = format!("{path}/");
-        self.texts.retain(|known, _| known != path && !known.starts_with(&inside));
-        self.folders.retain(|known| known == "/" || (known != path && !known.starts_with(&inside)));
-        before != (self.texts.len(), self.folders.len())
+        let before = (self.contents.len(), self.dirs.len());
+        let prefix = format!("{path}/");
+        self.contents.retain(|known, _| known != path && !known.starts_with(&prefix));
+        self.dirs.retain(|known| known == "/" || (known != path && !known.starts_with(&prefix)));
+        before != (self.contents.len(), self.dirs.len())
     }
 
     /// Lists a directory. Subdirectories have a trailing slash.
-    pub fn names(&self, folder: &str) -> Vec<String> {
-        let inside = if folder == "/" { "/".to_owned() } else { format!("{folder}/") };
+    pub fn list(&self, dir: &str) -> Vec<String> {
+        let prefix = if dir == "/" { "/".to_owned() } else { format!("{dir}/") };
         let direct = |path: &String| {
-            path.strip_prefix(&inside)
+            path.strip_prefix(&prefix)
                 .filter(|rest| !rest.is_empty() && !rest.contains('/'))
                 .map(str::to_owned)
         };
-        let folders = self.folders.iter().filter_map(direct).map(|name| format!("{name}/"));
-        let mut names: Vec<String> = folders.chain(self.texts.keys().filter_map(direct)).collect();
-        names.sort();
-        names
+        let dirs = self.dirs.iter().filter_map(direct).map(|name| format!("{name}/"));
+        let mut list: Vec<String> = dirs.chain(self.contents.keys().filter_map(direct)).collect();
+        list.sort();
+        list
     }
 
     /// Expands `*` and `?` in the last component of `pattern`. The results keep the pattern's directory
     /// prefix.
-    pub fn matching(&self, cwd: &str, pattern: &str) -> Vec<String> {
-        let (folder, last) = pattern.rsplit_once('/').map_or(("", pattern), |(folder, last)| (folder, last));
-        let names = self
-            .names(&absolute(cwd, if pattern.starts_with('/') && folder.is_empty() { "/" } else { folder }));
+    pub fn glob(&self, cwd: &str, pattern: &str) -> Vec<String> {
+        let (dir, last) = pattern.rsplit_once('/').map_or(("", pattern), |(dir, last)| (dir, last));
+        let names =
+            self.list(&absolute(cwd, if pattern.starts_with('/') && dir.is_empty() { "/" } else { dir }));
         let names = names.iter().map(|name| name.trim_end_matches('/'));
-        let found = names.filter(|name| !name.starts_with('.') && matches(last.as_bytes(), name.as_bytes()));
+        let found =
+            names.filter(|name| !name.starts_with('.') && glob_matches(last.as_bytes(), name.as_bytes()));
         found
-            .map(|name| if pattern.contains('/') { format!("{folder}/{name}") } else { name.to_owned() })
+            .map(|name| if pattern.contains('/') { format!("{dir}/{name}") } else { name.to_owned() })
             .collect()
     }
 }
 
 /// True if `name` matches the glob `pattern`. On a mismatch, backtracks to the last `*`.
-pub fn matches(pattern: &[u8], name: &[u8]) -> bool {
+pub fn glob_matches(pattern: &[u8], name: &[u8]) -> bool {
     let (mut p, mut n) = (0, 0);
     let mut star: Option<(usize, usize)> = None;
     while n < name.len() {
@@ -166,28 +167,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_and_patterns() {
+    fn resolves_paths_and_globs() {
         assert_eq!(absolute("/opt/kafka", "config/../logs/./a"), "/opt/kafka/logs/a");
         assert_eq!(absolute("/opt", "../../.."), "/");
         assert_eq!(absolute("/tmp", "~/config"), "/opt/kafka/config");
         let files = Files::default();
-        assert!(
-            files.matching(HOME, "config/*er.properties").contains(&"config/server.properties".to_owned())
-        );
-        assert_eq!(files.matching(HOME, "config/s?rver*"), ["config/server.properties"]);
-        assert!(files.matching(HOME, "nothing*").is_empty());
-        assert!(files.names("/").contains(&"opt/".to_owned()));
+        assert!(files.glob(HOME, "config/*er.properties").contains(&"config/server.properties".to_owned()));
+        assert_eq!(files.glob(HOME, "config/s?rver*"), ["config/server.properties"]);
+        assert!(files.glob(HOME, "nothing*").is_empty());
+        assert!(files.list("/").contains(&"opt/".to_owned()));
     }
 
     #[test]
-    fn what_cannot_be_written_is_refused() {
+    fn invalid_writes_fail() {
         let mut files = Files::default();
         assert_eq!(files.write("/none/x", "a", false).unwrap_err(), "No such file or directory");
         assert_eq!(files.write("/tmp", "a", false).unwrap_err(), "Is a directory");
         files.write("/tmp/x", "a", false).unwrap();
         files.write("/tmp/x", "b", true).unwrap();
         assert_eq!(files.text("/tmp/x").unwrap().as_ref(), "ab");
-        let large = "x".repeat(LARGEST);
+        let large = "x".repeat(MAX_FILE_BYTES);
         assert_eq!(files.write("/tmp/x", &large, true).unwrap_err(), "No space left on device");
         assert!(files.remove("/tmp/x") && !files.remove("/tmp/x"));
     }

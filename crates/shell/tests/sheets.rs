@@ -8,7 +8,7 @@ use std::path::Path;
 use shell::{Alias, Shell};
 
 /// True if `line` matches a pattern in which `…` is a wildcard.
-fn fits(pattern: &str, line: &str) -> bool {
+fn matches_pattern(pattern: &str, line: &str) -> bool {
     let parts: Vec<&str> = pattern.split('…').collect();
     let [first, middle @ .., last] = parts.as_slice() else { return pattern == line };
     let Some(mut rest) = line.strip_prefix(first) else { return false };
@@ -20,7 +20,7 @@ fn fits(pattern: &str, line: &str) -> bool {
 }
 
 /// Types a lab sheet and returns the shell in its final state.
-fn types(name: &str) -> Shell {
+fn run_sheet(name: &str) -> Shell {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/sheets/{name}.txt"));
     let sheet = std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let mut shell = Shell::new(None, 7).with_sheet();
@@ -30,11 +30,11 @@ fn types(name: &str) -> Shell {
         let pattern = line.get(2..).unwrap_or_default().replace('⇥', "\t");
         match line.get(..2) {
             Some("= ") => {
-                let found = printed.lines().skip(at).position(|line| fits(&pattern, line));
+                let found = printed.lines().skip(at).position(|line| matches_pattern(&pattern, line));
                 at += found.unwrap_or_else(|| panic!("{}{printed}", shown())) + 1;
             }
             Some("~ ") => {
-                assert!(printed.lines().any(|line| fits(&pattern, line)), "{}{printed}", shown());
+                assert!(printed.lines().any(|line| matches_pattern(&pattern, line)), "{}{printed}", shown());
             }
             Some("! ") => assert!(!printed.contains(&pattern), "{}{printed}", shown()),
             _ => {
@@ -53,101 +53,101 @@ fn types(name: &str) -> Shell {
 
 #[test]
 fn scaling_a_cluster() {
-    types("scaling");
+    run_sheet("scaling");
 }
 
 #[test]
 fn servers_on_one_host() {
-    types("one-host");
+    run_sheet("one-host");
 }
 
 #[test]
 fn a_producer_warns_of_each_retry() {
-    types("retries");
+    run_sheet("retries");
 }
 
 #[test]
 fn brokers_by_name() {
-    types("by-name");
+    run_sheet("by-name");
 }
 
 #[test]
 fn getting_started() {
-    types("getting-started");
+    run_sheet("getting-started");
 }
 
 #[test]
 fn kafka_on_linux() {
-    types("linux");
+    run_sheet("linux");
 }
 
 #[test]
 fn a_course_on_the_command_line() {
-    types("command-line");
+    run_sheet("command-line");
 }
 
 #[test]
 fn an_old_sheet_for_windows() {
-    types("windows");
+    run_sheet("windows");
 }
 
 #[test]
 fn a_university_with_prompts_and_sample_output() {
-    types("university");
+    run_sheet("university");
 }
 
 #[test]
 fn several_brokers_with_zookeeper() {
-    types("several-brokers");
+    run_sheet("several-brokers");
 }
 
 #[test]
 fn a_sheet_for_powershell() {
-    types("powershell");
+    run_sheet("powershell");
 }
 
 #[test]
 fn functions_loops_and_kcat() {
-    types("functions");
+    run_sheet("functions");
 }
 
 #[test]
 fn pipelines_with_connect_and_a_schema_registry() {
-    types("pipelines");
+    run_sheet("pipelines");
 }
 
 #[test]
 fn offsets_and_settings() {
-    types("groups");
+    run_sheet("groups");
 }
 
 #[test]
 fn a_rate_over_time() {
-    types("rates");
+    run_sheet("rates");
 }
 
 /// Returns the digest that `save` reports and the digest of a run of the saved file.
 fn digests(shell: &mut Shell) -> (String, String) {
     let reply = shell.line("save lab.json");
-    let told = reply.text.trim().rsplit(' ').next().unwrap_or_default().to_owned();
+    let output = reply.text.trim().rsplit(' ').next().unwrap_or_default().to_owned();
     let (name, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{}", reply.text));
     let sheet = sim::scenario::parse(Path::new(&name), text).unwrap_or_else(|e| panic!("{e}"));
     let options = sim::runner::RunOptions::of_seed(7);
     let outcome = sim::runner::run(&sheet.variant(None).unwrap(), &options).unwrap();
-    assert_eq!(outcome.report.verdict, reports::Verdict::Pass, "{:?}", outcome.report.why);
-    (told, outcome.trail.end)
+    assert_eq!(outcome.report.verdict, reports::Verdict::Pass, "{:?}", outcome.report.reason);
+    (output, outcome.trail.end)
 }
 
 #[test]
 fn a_saved_session_replays_to_the_same_digest() {
     for name in ["scaling", "one-host", "linux", "groups", "functions", "several-brokers"] {
-        let (told, run) = digests(&mut types(name));
-        assert_eq!(told, run, "{name}");
+        let (output, run) = digests(&mut run_sheet(name));
+        assert_eq!(output, run, "{name}");
     }
 }
 
 #[test]
-fn another_choice_after_going_back_is_another_session() {
+fn different_command_after_back_changes_the_session() {
     let mut shell = Shell::new(None, 7);
     shell.line("kafka-topics --bootstrap-server localhost:9092 --create --topic t --replication-factor 3");
     shell.line("kafka-console-consumer --bootstrap-server localhost:9093 --topic t");
@@ -162,8 +162,8 @@ fn another_choice_after_going_back_is_another_session() {
     shell.line("docker stop broker-2");
     let status = shell.line("status").text;
     assert!(status.contains("broker-1 up  broker-2 down"), "{status}");
-    let (told, run) = digests(&mut shell);
-    assert_eq!(told, run);
+    let (output, run) = digests(&mut shell);
+    assert_eq!(output, run);
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn a_session_goes_back_to_a_command_by_its_number() {
 
 /// A long wait stores snapshots, so going back a little does not repeat all of it.
 #[test]
-fn the_way_back_into_a_long_wait_is_short() {
+fn back_into_a_long_wait_uses_a_snapshot() {
     let mut shell = Shell::new(None, 7);
     shell.line("docker compose up -d\nkafka-topics --bootstrap-server localhost:9092 --create --topic t");
     shell.line("wait 20m");
@@ -199,14 +199,14 @@ fn the_way_back_into_a_long_wait_is_short() {
     assert_eq!(shell.prompt(), prompt);
     shell.line("back 19m");
     assert!(shell.prompt().starts_with("60."), "{}", shell.prompt());
-    let (told, run) = digests(&mut shell);
-    assert_eq!(told, run);
+    let (output, run) = digests(&mut shell);
+    assert_eq!(output, run);
     shell.line("back");
     assert!(shell.prompt().starts_with("0."), "{}", shell.prompt());
 }
 
 #[test]
-fn time_runs_like_a_clock_while_somebody_types() {
+fn pace_advances_time_at_the_prompt() {
     let mut shell = Shell::new(None, 7);
     shell.line("docker compose up -d");
     assert_eq!(shell.tick(5_000_000_000), shell::Reply::default(), "nobody has asked for it");
@@ -223,12 +223,12 @@ fn time_runs_like_a_clock_while_somebody_types() {
     shell.tick(3_000_000_000);
     assert!(shell.prompt().starts_with("6.0s"), "{}", shell.prompt());
     assert!(shell.line("pace fast").text.contains("pace expects a speed"));
-    let (told, run) = digests(&mut shell);
-    assert_eq!(told, run);
+    let (output, run) = digests(&mut shell);
+    assert_eq!(output, run);
 }
 
 #[test]
-fn a_file_says_who_the_nodes_are() {
+fn aliases_resolve_container_names_and_ports() {
     let alias = |node: &str, names: &[&str], addresses: &[&str]| Alias {
         node: node.to_owned(),
         names: names.iter().map(ToString::to_string).collect(),
@@ -264,7 +264,7 @@ fn a_file_says_who_the_nodes_are() {
 }
 
 #[test]
-fn no_line_ends_a_session_but_exit() {
+fn only_exit_ends_a_session() {
     let mut shell = Shell::new(None, 7);
     for (line, status) in [
         ("kafka-topcis --list", 127),
@@ -285,10 +285,10 @@ fn no_line_ends_a_session_but_exit() {
         ("echo done", 0),
     ] {
         let reply = shell.line(line);
-        assert!(!reply.left, "{line}");
+        assert!(!reply.exited, "{line}");
         assert_eq!(shell.status(), status, "{line}: {}", reply.text);
     }
-    assert!(shell.line("exit 5").left);
+    assert!(shell.line("exit 5").exited);
     assert_eq!(shell.status(), 5);
 }
 

@@ -59,9 +59,7 @@ pub enum CodecError {
     Damaged,
     /// The output would exceed the caller's limit.
     #[error("the decompressed bytes exceed the limit of {limit} bytes")]
-    TooLarge {
-        limit: usize,
-    },
+    TooLarge { limit: usize },
     /// The codec's feature is disabled in this build.
     #[error("this build does not have the codec {}", .0.name())]
     Absent(Compression),

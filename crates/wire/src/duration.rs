@@ -1,6 +1,6 @@
 //! Durations as users write them: a number and a unit.
 
-use crate::drive::Nanos;
+use crate::sans_io::Nanos;
 
 /// Units and their nanoseconds. `s` comes after the units that end in it.
 const UNITS: [(&str, f64); 6] =

@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_know_what_to_do() {
+    fn retry_behaviour_matches_java() {
         assert!(ErrorCode::NOT_LEADER_OR_FOLLOWER.refreshes_metadata());
         assert!(
             ErrorCode::REQUEST_TIMED_OUT.retriable() && !ErrorCode::REQUEST_TIMED_OUT.refreshes_metadata()

@@ -10,7 +10,7 @@ use crate::messages::{AnyRequest, AnyResponse};
 use crate::rope::Rope;
 
 /// Initial buffer size, enough for most messages.
-const FIRST_CAPACITY: usize = 240;
+const INITIAL_CAPACITY: usize = 240;
 
 /// The header of a request (versions 1 and 2).
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -65,7 +65,7 @@ impl ResponseHeader {
 }
 
 fn begin_request(key: ApiKey, version: i16, correlation_id: i32, client_id: Option<&str>) -> Writer {
-    let mut w = Writer::with_capacity(FIRST_CAPACITY);
+    let mut w = Writer::with_capacity(INITIAL_CAPACITY);
     w.begin_frame();
     w.i16(key as i16);
     w.i16(version);
@@ -78,7 +78,7 @@ fn begin_request(key: ApiKey, version: i16, correlation_id: i32, client_id: Opti
 }
 
 fn begin_response(key: ApiKey, version: i16, correlation_id: i32) -> Writer {
-    let mut w = Writer::with_capacity(FIRST_CAPACITY);
+    let mut w = Writer::with_capacity(INITIAL_CAPACITY);
     w.begin_frame();
     w.i32(correlation_id);
     if key.response_header_version(version) > 0 {

@@ -27,8 +27,8 @@ impl MetadataRecord {
         if frame != FRAME_VERSION {
             return Err(r.error(DecodeReason::Value(frame.into())));
         }
-        let key = small(&mut r)?;
-        let version = small(&mut r)?;
+        let key = read_uvarint_i16(&mut r)?;
+        let version = read_uvarint_i16(&mut r)?;
         let record = MetadataRecord::decode_fields(key, &mut r, version)?;
         r.finish()?;
         Ok((record, version))
@@ -72,7 +72,7 @@ impl MetadataRecord {
 }
 
 /// Reads a key or version that is encoded as an unsigned varint.
-fn small(r: &mut Reader<'_>) -> Result<i16, DecodeError> {
+fn read_uvarint_i16(r: &mut Reader<'_>) -> Result<i16, DecodeError> {
     let value = r.uvarint()?;
     i16::try_from(value).map_err(|_| r.error(DecodeReason::Value(value.into())))
 }

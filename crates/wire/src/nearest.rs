@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 ///
 /// Ignores case. Ties go to the first word.
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let word = letters(word);
+    let word = lowercase_chars(word);
     let near = |candidate: &'a str| {
-        let other = letters(candidate);
+        let other = lowercase_chars(candidate);
         let limit = (word.len().max(other.len()) / 3).max(1);
         let distance =
             if word.len().abs_diff(other.len()) > limit { usize::MAX } else { distance(&word, &other) };
@@ -18,27 +18,27 @@ pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     known.into_iter().filter_map(near).min_by_key(|&(distance, _)| distance).map(|(_, candidate)| candidate)
 }
 
-fn letters(word: &str) -> Vec<char> {
+fn lowercase_chars(word: &str) -> Vec<char> {
     word.chars().flat_map(char::to_lowercase).collect()
 }
 
 /// Returns the optimal string alignment distance: the number of insertions, deletions, substitutions and
 /// adjacent transpositions, with no character edited twice.
 fn distance(a: &[char], b: &[char]) -> usize {
-    let mut before: Vec<usize> = Vec::new();
+    let mut two_above: Vec<usize> = Vec::new();
     let mut above: Vec<usize> = (0..=b.len()).collect();
     for i in 0..a.len() {
         let mut row: Vec<usize> = Vec::with_capacity(b.len() + 1);
         row.push(i + 1);
         for j in 0..b.len() {
             let replaced = above[j] + usize::from(a[i] != b[j]);
-            let mut least = replaced.min(above[j + 1] + 1).min(row[j] + 1);
+            let mut cost = replaced.min(above[j + 1] + 1).min(row[j] + 1);
             if i > 0 && j > 0 && a[i] == b[j - 1] && a[i - 1] == b[j] {
-                least = least.min(before[j - 1] + 1);
+                cost = cost.min(two_above[j - 1] + 1);
             }
-            row.push(least);
+            row.push(cost);
         }
-        before = core::mem::replace(&mut above, row);
+        two_above = core::mem::replace(&mut above, row);
     }
     above[b.len()]
 }
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn near_and_far() {
+    fn suggests_only_close_words() {
         for (word, known, expected) in [
             ("kil", &["kill", "stop"][..], Some("kill")),
             ("broker1", &["broker-1", "broker-2"], Some("broker-1")),
@@ -67,8 +67,8 @@ mod tests {
     }
 
     #[test]
-    fn a_swap_counts_once() {
-        let d = |a: &str, b: &str| distance(&letters(a), &letters(b));
+    fn transposition_counts_as_one_edit() {
+        let d = |a: &str, b: &str| distance(&lowercase_chars(a), &lowercase_chars(b));
         assert_eq!(d("", "abc"), 3);
         assert_eq!(d("abc", ""), 3);
         assert_eq!(d("kitten", "sitting"), 3);

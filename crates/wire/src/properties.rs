@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::sorted::SortedMap;
-use crate::text::{self, MARK, NoText};
+use crate::text::{self, BOM, DecodeError};
 
 /// The characters that Java treats as white space within a line.
 const BLANK: [char; 3] = [' ', '\t', '\u{c}'];
@@ -36,7 +36,7 @@ pub struct MalformedEscape {
 pub enum LoadError {
     /// The file is binary, or damaged Unicode.
     #[error("{0}")]
-    Encoding(NoText),
+    Encoding(DecodeError),
     /// An escape is malformed.
     #[error(transparent)]
     Escape(#[from] MalformedEscape),
@@ -54,8 +54,8 @@ pub fn load(bytes: &[u8]) -> Result<SortedMap<String, String>, LoadError> {
 
 /// Decodes a file as [`text::decode`] does, or else as ISO-8859-1. There is no such fallback for a file with a byte-order
 /// mark or a zero byte: that is damaged Unicode or binary data.
-pub fn decode(bytes: &[u8]) -> Result<String, NoText> {
-    let is_latin1 = || !text::is_utf16(bytes) && !bytes.starts_with(MARK.as_bytes()) && !bytes.contains(&0);
+pub fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
+    let is_latin1 = || !text::is_utf16(bytes) && !bytes.starts_with(BOM.as_bytes()) && !bytes.contains(&0);
     match text::decode(bytes.to_vec()) {
         Err(_) if is_latin1() => Ok(bytes.iter().copied().map(char::from).collect()),
         decoded => decoded,

@@ -28,12 +28,12 @@ enum Pieces {
         all: Vec<Bytes>,
         /// Number of leading pieces that are consumed and empty. They are removed in bulk, since each removal
         /// shifts the rest.
-        gone: usize,
+        consumed: usize,
     },
 }
 
 /// Enough for a head, two partitions' records with the fields between them, and a tail.
-const FIRST_CAPACITY: usize = 5;
+const INITIAL_CAPACITY: usize = 5;
 
 impl Rope {
     #[inline]
@@ -43,11 +43,11 @@ impl Rope {
 
     /// Creates a rope from non-empty pieces whose lengths sum to `len`.
     #[inline]
-    pub(crate) fn of(all: Vec<Bytes>, len: usize) -> Rope {
+    pub(crate) fn from_pieces(all: Vec<Bytes>, len: usize) -> Rope {
         debug_assert!(
             all.iter().all(|piece| !piece.is_empty()) && all.iter().map(Bytes::len).sum::<usize>() == len
         );
-        Rope { pieces: Pieces::Many { all, gone: 0 }, len }
+        Rope { pieces: Pieces::Many { all, consumed: 0 }, len }
     }
 
     /// Appends a piece; an empty one is dropped.
@@ -59,20 +59,20 @@ impl Rope {
         self.len += piece.len();
         match self.pieces {
             Pieces::None => self.pieces = Pieces::One(piece),
-            _ => self.push_behind(piece),
+            _ => self.push_to_many(piece),
         }
     }
 
-    fn push_behind(&mut self, piece: Bytes) {
+    fn push_to_many(&mut self, piece: Bytes) {
         if let Pieces::Many { all, .. } = &mut self.pieces {
             return all.push(piece);
         }
-        let mut all = Vec::with_capacity(FIRST_CAPACITY);
+        let mut all = Vec::with_capacity(INITIAL_CAPACITY);
         if let Pieces::One(first) = core::mem::take(&mut self.pieces) {
             all.push(first);
         }
         all.push(piece);
-        self.pieces = Pieces::Many { all, gone: 0 };
+        self.pieces = Pieces::Many { all, consumed: 0 };
     }
 
     /// Appends the pieces of another rope.
@@ -90,7 +90,7 @@ impl Rope {
         match self.pieces {
             Pieces::None => {}
             Pieces::One(piece) => list.push(piece),
-            Pieces::Many { mut all, gone } => list.extend(all.drain(gone..)),
+            Pieces::Many { mut all, consumed } => list.extend(all.drain(consumed..)),
         }
     }
 
@@ -108,7 +108,7 @@ impl Rope {
         match &self.pieces {
             Pieces::None => &[],
             Pieces::One(piece) => core::slice::from_ref(piece),
-            Pieces::Many { all, gone } => &all[*gone..],
+            Pieces::Many { all, consumed } => &all[*consumed..],
         }
     }
 
@@ -118,18 +118,18 @@ impl Rope {
         match &self.pieces {
             Pieces::None => &[],
             Pieces::One(piece) => piece,
-            Pieces::Many { all, gone } => all.get(*gone).map_or(&[], |piece| piece),
+            Pieces::Many { all, consumed } => all.get(*consumed).map_or(&[], |piece| piece),
         }
     }
 
     /// Converts into the pieces, in order. None is empty.
     pub fn into_pieces(self) -> impl Iterator<Item = Bytes> {
-        let (one, many, gone) = match self.pieces {
+        let (one, many, consumed) = match self.pieces {
             Pieces::None => (None, Vec::new(), 0),
             Pieces::One(piece) => (Some(piece), Vec::new(), 0),
-            Pieces::Many { all, gone } => (None, all, gone),
+            Pieces::Many { all, consumed } => (None, all, consumed),
         };
-        one.into_iter().chain(many.into_iter().skip(gone))
+        one.into_iter().chain(many.into_iter().skip(consumed))
     }
 
     /// Returns `len` bytes from `start`, sharing the pieces. Panics if out of bounds.
@@ -164,7 +164,7 @@ impl Rope {
         let first = match &mut self.pieces {
             Pieces::None => None,
             Pieces::One(piece) => Some(piece),
-            Pieces::Many { all, gone } => all.get_mut(*gone),
+            Pieces::Many { all, consumed } => all.get_mut(*consumed),
         };
         match first {
             Some(first) if len < first.len() => {
@@ -178,17 +178,17 @@ impl Rope {
     fn advance_across(&mut self, mut len: usize) {
         assert!(len <= self.len, "advance {len} in a rope of {}", self.len);
         self.len -= len;
-        let (Pieces::Many { all, gone }, 1..) = (&mut self.pieces, self.len) else {
+        let (Pieces::Many { all, consumed }, 1..) = (&mut self.pieces, self.len) else {
             self.pieces = Pieces::None;
             return;
         };
-        while len >= all[*gone].len() {
-            len -= core::mem::take(&mut all[*gone]).len();
-            *gone += 1;
+        while len >= all[*consumed].len() {
+            len -= core::mem::take(&mut all[*consumed]).len();
+            *consumed += 1;
         }
-        all[*gone].advance(len);
-        if *gone * 2 >= all.len() {
-            all.drain(..core::mem::take(gone));
+        all[*consumed].advance(len);
+        if *consumed * 2 >= all.len() {
+            all.drain(..core::mem::take(consumed));
         }
     }
 
@@ -198,7 +198,9 @@ impl Rope {
         if len != self.len || !matches!(self.pieces, Pieces::One(_)) {
             return self.split_part(len);
         }
-        let Pieces::One(only) = core::mem::take(self).pieces else { unreachable!("the rope was checked to have exactly one piece") };
+        let Pieces::One(only) = core::mem::take(self).pieces else {
+            unreachable!("the rope was checked to have exactly one piece")
+        };
         Some(only)
     }
 
@@ -308,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_piece_by_piece_stays_what_it_was() {
+    fn advancing_piece_by_piece_preserves_content() {
         let all: alloc::vec::Vec<u8> = (0..100).collect();
         let mut rope = Rope::new();
         all.chunks(3).for_each(|piece| rope.push(Bytes::copy_from_slice(piece)));

@@ -42,14 +42,14 @@ mod tests {
     use super::same_name;
 
     #[test]
-    fn every_byte_of_a_name_counts() {
+    fn same_name_compares_every_byte() {
         let name = [b'a'; 40];
         for len in 0..name.len() {
             assert!(same_name(&name[..len], &name[..len]) && !same_name(&name[..len], &name[..=len]));
-            for place in 0..len {
+            for index in 0..len {
                 let mut other = name;
-                other[place] = b'b';
-                assert!(!same_name(&name[..len], &other[..len]), "byte {place} of {len}");
+                other[index] = b'b';
+                assert!(!same_name(&name[..len], &other[..len]), "byte {index} of {len}");
             }
         }
     }

@@ -65,7 +65,7 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn text_form_is_kafkas() {
+    fn text_form_matches_kafka() {
         assert_eq!(Uuid::METADATA_TOPIC.to_string(), "AAAAAAAAAAAAAAAAAAAAAQ");
         assert_eq!(Uuid::ZERO.to_string(), "AAAAAAAAAAAAAAAAAAAAAA");
         for text in ["Y-zRuohvTGaURLT-jvhfjg", "vq4XAys8R_-R3ouk3RglnA"] {

@@ -81,12 +81,12 @@ fn known_batches_are_written() {
         let record = records.iter().next().unwrap().unwrap();
         let marker = EndTxnMarker { coordinator_epoch: 2 };
         let want = if commit { ControlRecord::Commit(marker) } else { ControlRecord::Abort(marker) };
-        assert_eq!(ControlRecord::of(&record).unwrap(), want);
+        assert_eq!(ControlRecord::from_record(&record).unwrap(), want);
     }
 }
 
 #[test]
-fn a_leader_stamps_without_touching_the_crc() {
+fn stamp_preserves_crc() {
     let batch = hex(CAPTURED);
     let stamped = stamp(&batch, 42, 7);
     let header = Batch::parse(&stamped).unwrap().header;
@@ -97,7 +97,7 @@ fn a_leader_stamps_without_touching_the_crc() {
 }
 
 #[test]
-fn a_producers_stamp_changes_without_its_records() {
+fn restamp_producer_preserves_records() {
     let batch = hex(TWO_RECORDS);
     let stamped = restamp_producer(&batch, 4_000, 3, 17, &StdCodecs).unwrap();
     let parsed = Batch::parse(&stamped).unwrap();
@@ -175,7 +175,7 @@ fn sequences_wrap() {
 }
 
 #[test]
-fn a_rope_of_batches_is_walked() {
+fn batches_iterates_over_a_rope() {
     let one = batch_of(3, &BatchOptions::default());
     let two = batch_of(2, &BatchOptions { base_offset: 3, ..BatchOptions::default() });
     let all: Vec<u8> = [&one[..], &two[..], &two[..40]].concat();
@@ -198,7 +198,7 @@ fn a_rope_of_batches_is_walked() {
 }
 
 #[test]
-fn old_formats_are_refused_by_name() {
+fn old_formats_are_rejected_with_their_magic() {
     let mut bytes = hex(CAPTURED).to_bytes().to_vec();
     for (magic, error) in
         [(0, BatchError::OldMagic(0)), (1, BatchError::OldMagic(1)), (3, BatchError::UnknownMagic(3))]
@@ -219,7 +219,7 @@ fn old_formats_are_refused_by_name() {
 
 /// The CRC detects any flipped bit within the range that it covers.
 #[test]
-fn changed_bits_are_found() {
+fn crc_detects_flipped_bits() {
     let good = hex(TWO_RECORDS).to_bytes().to_vec();
     for at in 17..good.len() {
         let mut bad = good.clone();
@@ -277,7 +277,7 @@ fn log(bytes: &'static [u8]) -> Vec<Batch> {
 }
 
 /// Visits each record with its batch, after checking that their offsets are consistent.
-fn each_record(batches: &[Batch], mut look: impl FnMut(&Batch, &Record<'_>)) -> usize {
+fn each_record(batches: &[Batch], mut visit: impl FnMut(&Batch, &Record<'_>)) -> usize {
     let mut count = 0;
     for batch in batches {
         let records = batch.records(&StdCodecs, 1 << 24).unwrap();
@@ -286,7 +286,7 @@ fn each_record(batches: &[Batch], mut look: impl FnMut(&Batch, &Record<'_>)) -> 
             let record = record.unwrap();
             assert!(record.offset > last && record.offset <= batch.header.last_offset());
             last = record.offset;
-            look(batch, &record);
+            visit(batch, &record);
             count += 1;
         }
     }
@@ -320,7 +320,7 @@ fn rebuild(batch: &Batch) -> Bytes {
 }
 
 #[test]
-fn kafkas_logs_are_read_and_rebuilt() {
+fn kafka_logs_round_trip() {
     let logs: [(&[u8], usize); 6] = [
         (include_bytes!("data/kafka-4.3.1/purchases-2.log"), 100),
         (include_bytes!("data/kafka-4.3.1/cluster_metadata.log"), 300),
@@ -341,7 +341,7 @@ fn kafkas_logs_are_read_and_rebuilt() {
 }
 
 #[test]
-fn kafkas_metadata_records_come_back() {
+fn kafka_metadata_records_round_trip() {
     let mut kinds = std::collections::BTreeSet::new();
     let mut control = 0;
     for bytes in [
@@ -351,7 +351,7 @@ fn kafkas_metadata_records_come_back() {
         each_record(&log(bytes), |batch, record| {
             let value = record.value.unwrap();
             if batch.header.is_control() {
-                let decoded = ControlRecord::of(record).unwrap();
+                let decoded = ControlRecord::from_record(record).unwrap();
                 assert!(!matches!(decoded, ControlRecord::Unknown(_)));
                 assert_eq!(decoded.encode_value().unwrap(), value);
                 assert_eq!(decoded.kind().key(), record.key.unwrap());
@@ -370,7 +370,7 @@ fn kafkas_metadata_records_come_back() {
 }
 
 #[test]
-fn kafkas_coordinator_records_come_back() {
+fn kafka_coordinator_records_round_trip() {
     let mut kinds = std::collections::BTreeSet::new();
     for bytes in [
         &include_bytes!("data/kafka-4.3.1/consumer_offsets-0.log")[..],
@@ -406,7 +406,7 @@ fn kafkas_coordinator_records_come_back() {
 }
 
 #[test]
-fn the_port_is_an_object() {
+fn codecs_trait_is_object_safe() {
     let codecs: &dyn Codecs = &StdCodecs;
     assert_eq!(codecs.crc32c(0, b"123456789"), 0xe306_9283);
 }

@@ -55,7 +55,7 @@ fn small_records_are_copied_into_one_piece() {
 }
 
 #[test]
-fn what_a_version_lacks_is_an_error() {
+fn field_missing_from_version_is_an_error() {
     let mut request = FetchRequest::default();
     request.replica_state.replica_id = 1;
     let field = "FetchRequest.ReplicaState";
@@ -82,7 +82,7 @@ fn what_a_version_lacks_is_an_error() {
 
 /// A tagged field of more than 127 bytes needs a two-byte size, which the writer inserts, also when nested.
 #[test]
-fn long_tagged_fields_come_back() {
+fn long_tagged_fields_round_trip() {
     use produce_response::*;
     let node = |i| NodeEndpoint { node_id: i, host: "h".repeat(i as usize).into(), port: 9092, rack: None };
     for nodes in [0, 1, 10, 100, 200] {
@@ -97,7 +97,7 @@ fn long_tagged_fields_come_back() {
 
 /// A reader skips unknown tags, as KIP-482 requires, but rejects a tag with a wrong size.
 #[test]
-fn unknown_tags_are_skipped_and_wrong_sizes_refused() {
+fn unknown_tags_are_skipped_and_wrong_sizes_rejected() {
     let good = Rope::from(Bytes::from_static(&[0, 0, 0, 1, 0, 2, 1, 77, 2, 8, 8]));
     let mut r = Reader::new(&good);
     let response = HeartbeatResponse::decode(&mut r, 4).unwrap();
@@ -114,22 +114,22 @@ fn unknown_tags_are_skipped_and_wrong_sizes_refused() {
     bytes.push(0);
     let rope = Rope::from(Bytes::from(bytes));
     let error = FetchRequest::decode(&mut Reader::new(&rope), 15).unwrap_err();
-    assert!(matches!(error.why, DecodeReason::TagSize { .. }), "{error}");
+    assert!(matches!(error.reason, DecodeReason::TagSize { .. }), "{error}");
 }
 
 #[test]
-fn errors_say_what_where_and_why() {
+fn decode_errors_have_context_position_and_reason() {
     let rope = Rope::from(Bytes::from_static(&[0, 3, b'a', 0xff, b'c', 0, 0, 0, 0, 0, 0]));
     let error = HeartbeatRequest::decode(&mut Reader::new(&rope), 0).unwrap_err();
     assert_eq!(error.to_string(), "HeartbeatRequest at byte 5: a string is not UTF-8");
     let error = HeartbeatRequest::decode(&mut Reader::from_slice(&[0, 5, b'a']), 0).unwrap_err();
     assert_eq!(error.to_string(), "HeartbeatRequest at byte 2: 5 bytes are needed and 1 are left");
     let error = HeartbeatRequest::decode(&mut Reader::from_slice(&[0xff, 0xff]), 0).unwrap_err();
-    assert_eq!(error.why, DecodeReason::Null);
+    assert_eq!(error.reason, DecodeReason::Null);
 }
 
 #[test]
-fn headers_come_back() {
+fn headers_round_trip() {
     for (version, client_id) in [(0, Some("client")), (4, Some("client")), (4, None)] {
         let frame = encode_request(version, -7, client_id, &HeartbeatRequest::default()).unwrap();
         let body = without_size(&frame);
@@ -154,14 +154,14 @@ fn headers_come_back() {
 /// A client that requests an unknown version of ApiVersions gets a version 0 response, with a header that it
 /// can read.
 #[test]
-fn an_unsupported_api_versions_request_is_answered_at_version_0() {
+fn unsupported_api_versions_request_gets_version_0_response() {
     let response = ApiVersionsResponse { error_code: 35, ..Default::default() };
     let frame = encode_response_at(ApiKey::ApiVersions, 99, 0, 3, &response).unwrap();
     assert_eq!(frame.to_bytes()[..], [0, 0, 0, 10, 0, 0, 0, 3, 0, 35, 0, 0, 0, 0]);
 }
 
 #[test]
-fn metadata_records_have_kafkas_framing() {
+fn metadata_record_framing_matches_kafka() {
     let record = MetadataRecord::from(TopicRecord { name: "t".into(), topic_id: Uuid([1; 16]) });
     let value = record.encode_value();
     assert_eq!(value[..5], [1, 2, 0, 2, b't']);
@@ -171,13 +171,13 @@ fn metadata_records_have_kafkas_framing() {
     let value = MetadataRecord::from(change.clone()).encode_value();
     assert_eq!(value.len(), 3 + 4 + 16 + 1 + 2 + 4);
     assert_eq!(MetadataRecord::decode_value(&value), Ok(change.into()));
-    for (bytes, why) in [
+    for (bytes, reason) in [
         (&[2, 2, 0][..], DecodeReason::Value(2)),
         (&[1, 6, 0], DecodeReason::Key(6)),
         (&[1, 2, 9], DecodeReason::Version(9)),
         (&[1, 24, 0, 0, 0], DecodeReason::Trailing(1)),
     ] {
-        assert_eq!(MetadataRecord::decode_value(bytes).unwrap_err().why, why);
+        assert_eq!(MetadataRecord::decode_value(bytes).unwrap_err().reason, reason);
     }
 }
 

@@ -40,7 +40,7 @@ fn captured() -> Vec<Frame> {
 }
 
 #[test]
-fn captured_requests_come_back_byte_for_byte() {
+fn captured_requests_round_trip() {
     for frame in captured() {
         let mut r = Reader::new(&frame.request);
         let header = RequestHeader::decode(&mut r).unwrap();
@@ -57,7 +57,7 @@ fn captured_requests_come_back_byte_for_byte() {
 }
 
 #[test]
-fn captured_responses_come_back_byte_for_byte() {
+fn captured_responses_round_trip() {
     let mut seen = 0;
     for frame in captured() {
         let Some(bytes) = &frame.response else { continue };
@@ -77,7 +77,7 @@ fn captured_responses_come_back_byte_for_byte() {
 
 /// The table matches what Kafka 4.3.1 advertises, except for the client telemetry APIs, which Kafka omits.
 #[test]
-fn advertised_versions_are_kafkas() {
+fn advertised_versions_match_kafka() {
     let mut seen = [false; 2];
     for frame in captured().iter().filter(|f| f.key == ApiKey::ApiVersions && f.version == 4) {
         let bytes = frame.response.as_ref().expect("a response");
@@ -108,7 +108,7 @@ fn advertised_versions_are_kafkas() {
 
 /// Every message and record round-trips at every version that the tables describe.
 #[test]
-fn generated_messages_come_back_byte_for_byte() {
+fn generated_messages_round_trip() {
     for schema in SCHEMAS {
         for version in schema.versions.min..=schema.versions.max {
             for seed in 0..40 {
@@ -124,7 +124,7 @@ fn generated_messages_come_back_byte_for_byte() {
 
 /// Decoding does not depend on how a frame is split into pieces.
 #[test]
-fn pieces_do_not_matter() {
+fn decoding_is_independent_of_piece_boundaries() {
     let mut rng = Rng::new(7);
     for schema in SCHEMAS {
         for version in schema.versions.min..=schema.versions.max {
@@ -144,7 +144,7 @@ fn pieces_do_not_matter() {
 
 /// A truncated message is an error, and so is one with trailing bytes.
 #[test]
-fn cut_and_trailing_bytes_are_refused() {
+fn truncated_and_trailing_bytes_are_rejected() {
     let mut rng = Rng::new(11);
     for schema in SCHEMAS {
         let version = schema.versions.max;
@@ -164,7 +164,7 @@ fn cut_and_trailing_bytes_are_refused() {
 
 /// Malicious input causes no panic, and memory use stays proportional to the frame.
 #[test]
-fn hostile_bytes_reserve_little() {
+fn hostile_input_allocates_little() {
     let mut rng = Rng::new(13);
     let hostile: [&[u8]; 5] = [
         &[0x7f, 0xff, 0xff, 0xff],
@@ -191,7 +191,7 @@ fn hostile_bytes_reserve_little() {
 }
 
 #[test]
-fn four_bytes_reserve_nothing() {
+fn huge_declared_length_does_not_allocate() {
     for schema in SCHEMAS {
         for bytes in [&[0x7f, 0xff, 0xff, 0xff][..], &[0xfe, 0xff, 0xff, 0xff, 0x0f], &[0x7f; 96]] {
             for version in schema.versions.min..=schema.versions.max {
@@ -204,12 +204,12 @@ fn four_bytes_reserve_nothing() {
 }
 
 #[test]
-fn versions_out_of_range_are_refused() {
+fn versions_out_of_range_are_rejected() {
     for info in APIS {
         for version in [info.versions.min - 1, info.versions.max + 1] {
             let error = AnyRequest::decode(info.key, version, &mut Reader::from_slice(&[0; 64])).unwrap_err();
-            assert_eq!(error.why, DecodeReason::Version(version));
-            assert_eq!(error.what, format!("{}Request", info.name));
+            assert_eq!(error.reason, DecodeReason::Version(version));
+            assert_eq!(error.context, format!("{}Request", info.name));
         }
     }
 }

@@ -14,11 +14,11 @@ fn pair(key: &str, value: &str) -> (String, String) {
 
 /// Examples from the documentation of `java.util.Properties.load`.
 #[test]
-fn as_java_reads_them() {
-    let truth = pair("Truth", "Beauty");
+fn parses_like_java() {
+    let expected = pair("Truth", "Beauty");
     assert_eq!(
         pairs("Truth = Beauty\n Truth:Beauty\nTruth\t\t\t:Beauty"),
-        [truth.clone(), truth.clone(), truth]
+        [expected.clone(), expected.clone(), expected]
     );
     let text = "fruits    apple, banana, pear, \\\n          cantaloupe, watermelon, \\\r\n  kiwi, mango";
     assert_eq!(pairs(text), [pair("fruits", "apple, banana, pear, cantaloupe, watermelon, kiwi, mango")]);
@@ -80,14 +80,14 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
 
     #[test]
-    fn what_java_stores_comes_back(all in proptest::collection::vec(("\\PC{1,8}[ \t\n=:#!\\\\]?", "[ -~\t\r\näé漢😀\\\\]{0,20}"), 0..6)) {
+    fn java_store_output_round_trips(all in proptest::collection::vec(("\\PC{1,8}[ \t\n=:#!\\\\]?", "[ -~\t\r\näé漢😀\\\\]{0,20}"), 0..6)) {
         let text: String =
             all.iter().map(|(k, v)| format!("{}={}\n", stored(k, true), stored(v, false))).collect();
         prop_assert_eq!(pairs(&text), all);
     }
 
     #[test]
-    fn no_text_makes_it_panic(text in "[a:=# \\\\u0f\n\r\t😀]{0,60}") {
+    fn parser_never_panics(text in "[a:=# \\\\u0f\n\r\t😀]{0,60}") {
         for property in parse(&text).unwrap_or_default() {
             prop_assert!(property.line <= text.split(['\r', '\n']).count());
         }

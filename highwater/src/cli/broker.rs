@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker_core::event::Event;
 use server::Phase;
-use server::single::{self, FirstVoters, Properties, Single};
+use server::single::{self, InitialVoters, Properties, SingleNode};
 
 use super::{out, up};
 
@@ -54,8 +54,8 @@ pub enum StorageCommand {
     RandomUuid,
 }
 
-fn failed(why: &dyn std::fmt::Display) -> u8 {
-    out::tell(&format!("error: {why}"));
+fn fail(message: &dyn std::fmt::Display) -> u8 {
+    out::eprintln(&format!("error: {message}"));
     FAILED
 }
 
@@ -63,71 +63,71 @@ fn failed(why: &dyn std::fmt::Display) -> u8 {
 pub fn broker(args: &BrokerArgs) -> u8 {
     let properties = match Properties::read(&args.config) {
         Ok(properties) => properties,
-        Err(why) => return failed(&why),
+        Err(message) => return fail(&message),
     };
-    properties.warnings.iter().for_each(|text| out::tell(&format!("warning: {text}")));
+    properties.warnings.iter().for_each(|text| out::eprintln(&format!("warning: {text}")));
     let metrics_port = match up::metrics_port(args.metrics) {
         Ok(port) => port,
-        Err(why) => return failed(&why),
+        Err(message) => return fail(&message),
     };
-    let observer = Some(Arc::new(tell) as _);
-    let node = match Single::start(properties, args.insecure_listen, observer, args.metrics.is_some()) {
+    let observer = Some(Arc::new(log_event) as _);
+    let node = match SingleNode::start(properties, args.insecure_listen, observer, args.metrics.is_some()) {
         Ok(node) => Arc::new(node),
-        Err(why) => return failed(&why),
+        Err(message) => return fail(&message),
     };
-    let _metrics = match up::metrics(metrics_port, node.clone()) {
+    let _metrics = match up::serve_metrics(metrics_port, node.clone()) {
         Ok(metrics) => metrics,
-        Err(why) => return failed(&why),
+        Err(message) => return fail(&message),
     };
-    let asked = node.clone();
-    if let Err(error) = ctrlc::set_handler(move || asked.stop()) {
-        out::tell(&format!("warning: ^C will not shut the node down gracefully: {error}"));
+    let signal_node = node.clone();
+    if let Err(error) = ctrlc::set_handler(move || signal_node.stop()) {
+        out::eprintln(&format!("warning: ^C will not shut the node down gracefully: {error}"));
     }
     if node.wait_ready() == Phase::Running {
         out::print("ready; ^C stops it\n");
     }
     match node.wait_ended() {
-        Phase::Failed(why) => failed(&why),
+        Phase::Failed(message) => fail(&message),
         _ => 0,
     }
 }
 
 /// Logs an event to standard error.
-fn tell(_: &str, event: &Event) {
-    if let Some(text) = up::words(event) {
-        out::tell(&reports::plain::line(&text));
+fn log_event(_: &str, event: &Event) {
+    if let Some(text) = up::describe_event(event) {
+        out::eprintln(&reports::plain::sanitize_line(&text));
     }
 }
 
 /// Runs a `storage` subcommand.
 pub fn storage(command: &StorageCommand) -> u8 {
-    let done = match command {
+    let result = match command {
         StorageCommand::Info { config } => match Properties::read(config) {
             Ok(properties) => {
-                let (text, is_right) = single::info(&properties);
+                let (text, is_valid) = single::info(&properties);
                 out::plain(&text);
-                return if is_right { 0 } else { FAILED };
+                return if is_valid { 0 } else { FAILED };
             }
-            Err(why) => return failed(&why),
+            Err(error) => return fail(&error),
         },
         StorageCommand::RandomUuid => Ok(single::random_id() + "\n"),
         StorageCommand::Format { config, cluster_id, standalone, no_initial_controllers } => {
             let first = match (standalone, no_initial_controllers) {
-                (true, _) => FirstVoters::Standalone,
-                (_, true) => FirstVoters::Join,
-                _ => FirstVoters::Unsaid,
+                (true, _) => InitialVoters::Standalone,
+                (_, true) => InitialVoters::Join,
+                _ => InitialVoters::Unspecified,
             };
             match Properties::read(config) {
                 Ok(properties) => single::format(&properties, cluster_id, first),
-                Err(why) => return failed(&why),
+                Err(error) => return fail(&error),
             }
         }
     };
-    match done {
+    match result {
         Ok(text) => {
             out::plain(&text);
             0
         }
-        Err(why) => failed(&why),
+        Err(error) => fail(&error),
     }
 }

@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::json;
-use super::refuse;
-use sim::checkers::jepsen::{self, Case, Found, History, Key, Options, SubVia, Verdict};
+use super::usage_error;
+use sim::checkers::jepsen::{self, Case, FoundAnomaly, History, Key, Options, SubVia, Verdict};
 use sim::scenario::nearest::nearest;
 use sim::text;
 
 /// Exit code for an anomaly that is not allowed.
-const FOUND: u8 = 3;
+const ANOMALY_FOUND: u8 = 3;
 /// Number of cases shown per anomaly without `--all`.
-const SHOWN: usize = 3;
+const SHOWN_CASES: usize = 3;
 /// Maximum number of characters shown of an operation.
-const WIDE: usize = 160;
+const MAX_OPERATION_CHARS: usize = 160;
 
 /// Options of `highwater check`.
 #[derive(Args, Debug)]
@@ -56,38 +56,39 @@ pub enum Via {
 pub fn check(args: &CheckArgs) -> u8 {
     let options = match options(args) {
         Ok(options) => options,
-        Err(why) => return refuse(&why),
+        Err(error) => return usage_error(&error),
     };
     let path = args.file.display().to_string();
     let text = match read(&args.file) {
         Ok(text) => text,
-        Err(why) => return refuse(&why),
+        Err(error) => return usage_error(&error),
     };
     let history = match History::parse(&text) {
         Ok(history) => history,
         Err(problem) => {
             let color = std::io::stderr().is_terminal();
-            return refuse(&problem.render(&path, &text, color));
+            return usage_error(&problem.render(&path, &text, color));
         }
     };
     if history.ops.is_empty() {
-        return refuse(&format!(
+        return usage_error(&format!(
             "error: {path}: the file contains no client operations\n  = help: an operation looks like {{:process 0, :type :invoke, :f :poll, :value [[:poll]]}}"
         ));
     }
-    let verdict = jepsen::judge(&history, &options);
-    let page = Page { path: &path, text: &text, history: &history, lines: Lines::of(&text) };
+    let verdict = jepsen::check(&history, &options);
+    let renderer = Renderer { path: &path, text: &text, history: &history, lines: LineIndex::new(&text) };
     if args.json {
-        let document =
-            json::to_line(&json::Check::new(&page.path, page.history, &verdict, |at| page.lines.number(at)));
+        let document = json::to_line(&json::Check::new(&renderer.path, renderer.history, &verdict, |at| {
+            renderer.lines.number(at)
+        }));
         super::out::json(&(document + "\n"));
     } else {
-        super::out::plain(&page.tell(&verdict, args.all));
+        super::out::plain(&renderer.render(&verdict, args.all));
     }
     match (verdict.is_valid(), verdict.unknown.first()) {
-        (false, _) => FOUND,
+        (false, _) => ANOMALY_FOUND,
         (true, None) => 0,
-        (true, Some(first)) => refuse(&page.unknown(*first)),
+        (true, Some(first)) => usage_error(&renderer.unknown(*first)),
     }
 }
 
@@ -96,7 +97,7 @@ fn options(args: &CheckArgs) -> Result<Options, String> {
         let known = || jepsen::NAMES.iter().map(|(name, _)| *name);
         if !known().any(|known| known == name) {
             let help = match nearest(name, known()) {
-                Some(near) => format!("did you mean {near}?"),
+                Some(suggestion) => format!("did you mean {suggestion}?"),
                 None => format!("one of {}", known().collect::<Vec<_>>().join(", ")),
             };
             return Err(format!("error: --allow {name}: there is no such anomaly\n  = help: {help}"));
@@ -116,60 +117,60 @@ fn options(args: &CheckArgs) -> Result<Options, String> {
 fn read(path: &Path) -> Result<String, String> {
     text::read(path).map_err(|e| {
         let help = "a history is an EDN text file in UTF-8 or UTF-16";
-        format!("error: {}{}: {e}\n  = help: {help}", path.display(), e.place())
+        format!("error: {}{}: {e}\n  = help: {help}", path.display(), e.position_suffix())
     })
 }
 
 /// The byte offsets at which the lines of a text start.
-struct Lines(Vec<usize>);
+struct LineIndex(Vec<usize>);
 
-impl Lines {
-    fn of(text: &str) -> Lines {
+impl LineIndex {
+    fn new(text: &str) -> LineIndex {
         let ends = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
-        Lines(std::iter::once(0).chain(ends.map(|(at, _)| at + 1)).collect())
+        LineIndex(std::iter::once(0).chain(ends.map(|(at, _)| at + 1)).collect())
     }
 
     /// Returns the one-based line number of a byte offset.
     fn number(&self, at: usize) -> usize {
-        self.0.partition_point(|begin| *begin <= at)
+        self.0.partition_point(|start| *start <= at)
     }
 }
 
 /// Renders the result of checking a history.
-struct Page<'a> {
+struct Renderer<'a> {
     path: &'a str,
     text: &'a str,
     history: &'a History,
-    lines: Lines,
+    lines: LineIndex,
 }
 
-impl Page<'_> {
-    fn tell(&self, verdict: &Verdict, all: bool) -> String {
-        let mut page = format!("{}: {}\n", self.path, self.summary());
-        let (allowed, bad): (Vec<&Found>, Vec<&Found>) =
+impl Renderer<'_> {
+    fn render(&self, verdict: &Verdict, all: bool) -> String {
+        let mut text = format!("{}: {}\n", self.path, self.summary());
+        let (allowed, disallowed): (Vec<&FoundAnomaly>, Vec<&FoundAnomaly>) =
             verdict.found.iter().partition(|f| f.allowed.is_some());
-        let shown = if all { usize::MAX } else { SHOWN };
-        for found in &bad {
-            page.push_str(&self.found(found, shown));
+        let shown = if all { usize::MAX } else { SHOWN_CASES };
+        for found in &disallowed {
+            text.push_str(&self.found(found, shown));
         }
         if !allowed.is_empty() {
-            page.push_str("\nFound and allowed:\n");
+            text.push_str("\nFound and allowed:\n");
         }
         for found in allowed {
-            let why = found.allowed.unwrap_or_default();
-            page.push_str(&format!("  {} ({}): {why}\n", found.name, found.cases.len()));
+            let reason = found.allowed.unwrap_or_default();
+            text.push_str(&format!("  {} ({}): {reason}\n", found.name, found.cases.len()));
             if all {
-                found.cases.iter().for_each(|case| page.push_str(&self.case(case)));
+                found.cases.iter().for_each(|case| text.push_str(&self.case(case)));
             }
         }
-        page.push_str(&match bad.as_slice() {
+        text.push_str(&match disallowed.as_slice() {
             [] => "\nNo disallowed anomalies were found.\n".to_owned(),
-            bad => {
-                let names: Vec<&str> = bad.iter().map(|found| found.name).collect();
+            disallowed => {
+                let names: Vec<&str> = disallowed.iter().map(|found| found.name).collect();
                 format!("\nNot allowed: {}\n", names.join(", "))
             }
         });
-        page
+        text
     }
 
     fn summary(&self) -> String {
@@ -190,14 +191,17 @@ impl Page<'_> {
 
     /// Returns the comments at the top of the file that name the keys.
     fn key_names(&self) -> Vec<&str> {
-        const MOST: usize = 16;
+        const MAX_KEY_NAMES: usize = 16;
         let comments = self.text.lines().map_while(|line| line.trim_start().strip_prefix(';'));
-        comments.map(str::trim).filter(|line| line.starts_with("key ")).take(MOST).collect()
+        comments.map(str::trim).filter(|line| line.starts_with("key ")).take(MAX_KEY_NAMES).collect()
     }
 
-    fn found(&self, found: &Found, shown: usize) -> String {
-        let what = jepsen::NAMES.iter().find(|(name, _)| *name == found.name).map_or("", |(_, what)| what);
-        let mut text = format!("\n{} ({}): {what}\n", found.name, found.cases.len());
+    fn found(&self, found: &FoundAnomaly, shown: usize) -> String {
+        let description = jepsen::NAMES
+            .iter()
+            .find(|(name, _)| *name == found.name)
+            .map_or("", |(_, description)| description);
+        let mut text = format!("\n{} ({}): {description}\n", found.name, found.cases.len());
         found.cases.iter().take(shown).for_each(|case| text.push_str(&self.case(case)));
         if found.cases.len() > shown {
             text.push_str(&format!("  … and {} more; --all shows them\n", found.cases.len() - shown));
@@ -223,9 +227,9 @@ impl Page<'_> {
             if !line.is_empty() {
                 line.push(' ');
             }
-            line.extend(word.chars().take(WIDE + 1));
-            if line.chars().count() > WIDE {
-                line = line.chars().take(WIDE).collect();
+            line.extend(word.chars().take(MAX_OPERATION_CHARS + 1));
+            if line.chars().count() > MAX_OPERATION_CHARS {
+                line = line.chars().take(MAX_OPERATION_CHARS).collect();
                 line.push('…');
                 break;
             }
@@ -243,10 +247,10 @@ impl Page<'_> {
     }
 }
 
-fn count(number: usize, what: &str) -> String {
-    let plural = match what {
+fn count(number: usize, noun: &str) -> String {
+    let plural = match noun {
         "process" => "processes",
         _ => "operations",
     };
-    format!("{number} {}", if number == 1 { what } else { plural })
+    format!("{number} {}", if number == 1 { noun } else { plural })
 }

@@ -29,13 +29,13 @@ impl CiArgs {
     }
 
     /// Reports why nothing was run, on standard error and in the CI output. Returns the exit code.
-    pub fn refuse(&self, scenario: &Path, why: &str, json_on_stdout: bool) -> u8 {
-        let code = super::refuse(why);
+    pub fn report_error(&self, scenario: &Path, message: &str, json_on_stdout: bool) -> u8 {
+        let code = super::usage_error(message);
         // Never overwrite the scenario file, even if it is invalid.
         let writes = [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())];
         if self.any() && files::check(&[scenario], &writes).is_ok() {
-            let text = anstream::adapter::strip_str(why).to_string();
-            let suite = reports::ci::of_refusal(&scenario.display().to_string(), &text);
+            let text = anstream::adapter::strip_str(message).to_string();
+            let suite = reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text);
             // If this fails too, the original error is the one to fix.
             let _ = self.write(&suite, json_on_stdout);
         }
@@ -49,7 +49,10 @@ impl CiArgs {
         }
         if let Some(path) = &self.sarif {
             let document = reports::sarif::document(suite, env!("CARGO_PKG_VERSION"));
-            write(path, &(serde_json::to_string_pretty(&document).expect("a JSON value always serializes") + "\n"))?;
+            write(
+                path,
+                &(serde_json::to_string_pretty(&document).expect("a JSON value always serializes") + "\n"),
+            )?;
         }
         if self.github {
             let lines = reports::github::annotations(suite);

@@ -9,29 +9,29 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use reports::{Verdict, terminal::WIDTH};
 
-use super::shrink::shrink_drawn;
-use super::sweep::{Seeds, budget, seeds};
-use super::{INTERRUPTED, json, refuse};
+use super::shrink::shrink_generated;
+use super::sweep::{Seeds, parse_budget, parse_seeds};
+use super::{INTERRUPTED, json, usage_error};
 use sim::explore::findings::{self, Finding, Findings, Run};
 use sim::explore::name;
 use sim::explore::size::LARGE;
 use sim::runner;
 use sim::shrink::{Limits, Progress};
-use sim::sweep::fold::severity;
-use sim::sweep::pool::{self, Ended};
-use sim::text::file_word;
+use sim::sweep::pool::{self, StopReason};
+use sim::sweep::totals::severity;
+use sim::text::shell_quote_path;
 
 /// Options of `highwater explore`.
 #[derive(Args, Debug)]
 pub struct ExploreArgs {
     /// Range of seeds, inclusive: 1..1000 generates a thousand scenarios
-    #[arg(long, value_name = "A..B", value_parser = seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
     /// Start no new run after this much real time, such as 30s, 10m or 2h
-    #[arg(long, value_name = "TIME", value_parser = budget)]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
     /// Write one line of JSON per run, in seed order
     #[arg(long, value_name = "FILE")]
@@ -40,7 +40,7 @@ pub struct ExploreArgs {
     #[arg(long, value_name = "DIR")]
     pub write: Option<PathBuf>,
     /// Total real time for shrinking findings; the results go to the --write directory or the current one
-    #[arg(long, value_name = "TIME", value_parser = budget, default_value = "60s")]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, default_value = "60s")]
     pub shrink_budget: f64,
     /// Do not shrink findings
     #[arg(long, conflicts_with = "shrink_budget")]
@@ -49,11 +49,11 @@ pub struct ExploreArgs {
 
 /// Running totals of an exploration.
 #[derive(Default)]
-struct Sum {
+struct Totals {
     runs: u64,
     verdicts: wire::sorted::SortedMap<Verdict, u64>,
     /// Runs without a finding in which some client made no progress, which is not guaranteed.
-    silent: u64,
+    stalled: u64,
     virtual_seconds: f64,
     findings: Findings,
     /// Runs with more than [`LARGE`] replicas on some broker.
@@ -66,21 +66,21 @@ struct Sum {
 
 /// Generates and runs scenarios. On ^C, reports the results so far.
 pub fn explore(args: &ExploreArgs) -> u8 {
-    let mut out = match Files::open(args) {
+    let mut out = match Outputs::open(args) {
         Ok(out) => out,
-        Err(why) => return refuse(&why),
+        Err(why) => return usage_error(&why),
     };
-    let (first, last) = args.seeds.ends();
-    let (count, taken) = ((last - first).saturating_add(1), runner::stopwatch());
-    let (mut sum, mut failed) = (Sum::default(), None);
+    let (first, last) = args.seeds.bounds();
+    let (count, elapsed) = ((last - first).saturating_add(1), runner::stopwatch());
+    let (mut totals, mut failed) = (Totals::default(), None);
     let ended = pool::run(
         count,
         move |number| findings::run(first + number),
         args.jobs,
         args.budget,
         |run| {
-            sum.add(&run);
-            match out.take(&run) {
+            totals.add(&run);
+            match out.write_run(&run) {
                 Ok(()) => ControlFlow::Continue(()),
                 Err(why) => {
                     failed = Some(why);
@@ -90,29 +90,33 @@ pub fn explore(args: &ExploreArgs) -> u8 {
         },
     );
     let ended = match (ended.map_err(|error| error.to_string()), failed) {
-        (_, Some(why)) | (Err(why), None) => return refuse(&why),
+        (_, Some(error)) | (Err(error), None) => return usage_error(&error),
         (Ok(ended), None) => ended,
     };
-    let (summary, findings) = (sum.summary(count, ended, taken()), sum.findings.all());
+    let (summary, findings) = (totals.summary(count, ended, elapsed()), totals.findings.all());
     for (cause, found) in &findings {
-        super::print(&format!("{}{}\n", told(cause, found), shrunk(args, found, findings.len())));
+        super::print(&format!(
+            "{}{}\n",
+            describe_finding(cause, found),
+            shrink_finding(args, found, findings.len())
+        ));
     }
     super::print(&summary);
     match ended {
-        Ended::Interrupted => INTERRUPTED,
-        _ => sum.worst().exit_code(),
+        StopReason::Interrupted => INTERRUPTED,
+        _ => totals.worst().exit_code(),
     }
 }
 
 /// Describes a finding, with the command that reproduces it.
-fn told(cause: &str, found: &Finding) -> String {
+fn describe_finding(cause: &str, found: &Finding) -> String {
     let mut page = String::new();
     let more = match found.seeds.len() {
         1 => String::new(),
         n => format!(", and {} more", n - 1),
     };
-    let _ = writeln!(page, "seed {}{more}: {}", found.first.seed, found.first.verdict.word());
-    for text in [cause, &found.first.why] {
+    let _ = writeln!(page, "seed {}{more}: {}", found.first.seed, found.first.verdict.name());
+    for text in [cause, &found.first.reason] {
         for line in textwrap::wrap(text, WIDTH - 2) {
             let _ = writeln!(page, "  {line}");
         }
@@ -123,33 +127,33 @@ fn told(cause: &str, found: &Finding) -> String {
 
 /// Shrinks a finding within its share of the budget and describes the result. `findings` is their total
 /// number.
-fn shrunk(args: &ExploreArgs, found: &Finding, findings: usize) -> String {
+fn shrink_finding(args: &ExploreArgs, found: &Finding, findings: usize) -> String {
     if args.no_shrink || pool::interrupted() {
         return String::new();
     }
     let seed = found.first.seed;
     let path = args.write.clone().unwrap_or_default().join(name(seed) + "-shrunk.json");
     let limits = Limits { seconds: args.shrink_budget / findings as f64, jobs: args.jobs };
-    match shrink_drawn(seed, &found.text, &path, limits) {
+    match shrink_generated(seed, &found.text, &path, limits) {
         Ok(Progress { steps, nodes, clients, .. }) => format!(
             "  shrunk (steps: {steps}, nodes: {nodes}, clients: {clients}):\n  highwater run {} --seed {seed}\n",
-            file_word(&path)
+            shell_quote_path(&path)
         ),
-        Err(why) => format!(
+        Err(error) => format!(
             "  not shrunk: {}\n",
-            why.lines().next().unwrap_or_default().trim_start_matches("error: ")
+            error.lines().next().unwrap_or_default().trim_start_matches("error: ")
         ),
     }
 }
 
-impl Sum {
+impl Totals {
     fn add(&mut self, run: &Run) {
         self.runs += 1;
-        let silent = run.cause.is_none() && run.line.verdict != Verdict::Pass;
-        self.silent += u64::from(silent);
-        let verdict = if silent { Verdict::Pass } else { run.line.verdict };
+        let stalled = run.cause.is_none() && run.summary.verdict != Verdict::Pass;
+        self.stalled += u64::from(stalled);
+        let verdict = if stalled { Verdict::Pass } else { run.summary.verdict };
         *self.verdicts.entry(verdict).or_default() += 1;
-        self.virtual_seconds += run.line.virtual_seconds;
+        self.virtual_seconds += run.summary.virtual_seconds;
         self.findings.add(run);
         self.large += u64::from(run.partitions_per_broker > LARGE as usize);
         self.exempted += u64::from(!run.exempt_findings.is_empty() || !run.waived_expectations.is_empty());
@@ -180,21 +184,21 @@ impl Sum {
         self.verdicts.keys().copied().max_by_key(|verdict| severity(*verdict)).unwrap_or(Verdict::Pass)
     }
 
-    fn summary(&self, planned: u64, ended: Ended, wall: f64) -> String {
+    fn summary(&self, planned: u64, ended: StopReason, wall: f64) -> String {
         let mut page = self.shares();
         let verdicts: Vec<String> =
-            self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.word())).collect();
-        let silent = match self.silent {
+            self.verdicts.iter().map(|(v, count)| format!("{count} {}", v.name())).collect();
+        let stalled = match self.stalled {
             0 => String::new(),
             count => format!("; in {count} of them some client made no progress"),
         };
-        let _ = writeln!(page, "{}{silent}", verdicts.join(", "));
+        let _ = writeln!(page, "{}{stalled}", verdicts.join(", "));
         let (seconds, rate) = (self.virtual_seconds, self.virtual_seconds / wall.max(1e-9));
         let done =
             if self.runs < planned { format!("{} of {planned}", self.runs) } else { planned.to_string() };
         let noun = if planned == 1 { "scenario" } else { "scenarios" };
         let _ = writeln!(page, "{done} {noun}, {seconds:.0} virtual seconds in {wall:.1} s ({rate:.0}x)");
-        if ended == Ended::OutOfTime {
+        if ended == StopReason::OutOfTime {
             let _ = writeln!(page, "stopped early: the time budget (--budget) ran out");
         }
         page
@@ -202,13 +206,13 @@ impl Sum {
 }
 
 /// The destinations of `--jsonl` and `--write`.
-struct Files {
+struct Outputs {
     lines: Option<(PathBuf, BufWriter<File>)>,
     dir: Option<PathBuf>,
 }
 
-impl Files {
-    fn open(args: &ExploreArgs) -> Result<Files, String> {
+impl Outputs {
+    fn open(args: &ExploreArgs) -> Result<Outputs, String> {
         if let Some(dir) = &args.write {
             std::fs::create_dir_all(dir).map_err(|e| cannot_write(dir, &e))?;
         }
@@ -218,11 +222,11 @@ impl Files {
             }
             None => None,
         };
-        Ok(Files { lines, dir: args.write.clone() })
+        Ok(Outputs { lines, dir: args.write.clone() })
     }
 
-    fn take(&mut self, run: &Run) -> Result<(), String> {
-        let seed = run.line.seed;
+    fn write_run(&mut self, run: &Run) -> Result<(), String> {
+        let seed = run.summary.seed;
         if let Some(dir) = &self.dir {
             let path = dir.join(name(seed) + ".json");
             std::fs::write(&path, &run.text).map_err(|e| cannot_write(&path, &e))?;
@@ -234,19 +238,22 @@ impl Files {
 }
 
 fn cannot_write(path: &Path, e: &std::io::Error) -> String {
-    format!("error: {} cannot be written: {e}\n  = help: choose a path in an existing directory", path.display())
+    format!(
+        "error: {} cannot be written: {e}\n  = help: choose a path in an existing directory",
+        path.display()
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
     use sim::shrink::reduce::attempt;
-    use sim::sweep::line::Line;
+    use sim::sweep::summary::RunSummary;
 
     use super::*;
 
     #[test]
-    fn a_finding_is_shrunk_into_a_file_that_fails_in_the_same_way() {
+    fn a_shrunk_finding_fails_in_the_same_way() {
         let document = json!({
             "title": "Drawn", "cluster": { "brokers": 3 },
             "topics": [{ "name": "a", "replication_factor": 3 }],
@@ -254,11 +261,15 @@ mod tests {
             "steps": [{ "wait": "1s" }, { "kill": "broker-3" }, { "wait": "12s" }, { "expect": { "topic": "a", "isr_size": 3 } }],
         });
         let report = attempt(&document, 7, None).unwrap().report;
-        let found = Finding { first: Line::of(0, &report), text: document.to_string(), seeds: vec![7] };
+        let found = Finding {
+            first: RunSummary::from_report(0, &report),
+            text: document.to_string(),
+            seeds: vec![7],
+        };
         let dir = tempfile::tempdir().unwrap();
-        let (seeds, write) = (seeds("7..7").unwrap(), Some(dir.path().to_owned()));
+        let (seeds, write) = (parse_seeds("7..7").unwrap(), Some(dir.path().to_owned()));
         let args = ExploreArgs {
-            seeds,
+            parse_seeds,
             jobs: 1,
             budget: None,
             jsonl: None,
@@ -266,11 +277,14 @@ mod tests {
             shrink_budget: 600.0,
             no_shrink: false,
         };
-        let said = shrunk(&args, &found, 1);
-        assert!(said.contains("clients: 0") && said.contains("explore-7-shrunk.json --seed 7"), "{said}");
+        let output = shrink_finding(&args, &found, 1);
+        assert!(
+            output.contains("clients: 0") && output.contains("explore-7-shrunk.json --seed 7"),
+            "{output}"
+        );
         let small = std::fs::read(dir.path().join("explore-7-shrunk.json")).unwrap();
         let again = attempt(&serde_json::from_slice(&small).unwrap(), 7, None).unwrap().report;
         assert!(again.verdict == report.verdict && again.verdict != Verdict::Pass);
-        assert_eq!(shrunk(&ExploreArgs { no_shrink: true, ..args }, &found, 1), "");
+        assert_eq!(shrink_finding(&ExploreArgs { no_shrink: true, ..args }, &found, 1), "");
     }
 }

@@ -6,48 +6,50 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Name of the file in a node's directory that identifies the run that wrote the disk.
-const MARK: &str = ".highwater-run";
+const RUN_MARKER: &str = ".highwater-run";
 
 /// Checks the output paths, each given with the option that names it.
 pub fn check(reads: &[&Path], writes: &[(&str, Option<&PathBuf>)]) -> Result<(), String> {
-    let mut taken: Vec<(PathBuf, String)> =
-        reads.iter().filter_map(|path| Some((place(path)?, "is an input of this command".to_owned()))).collect();
+    let mut used: Vec<(PathBuf, String)> = reads
+        .iter()
+        .filter_map(|path| Some((resolve(path)?, "is an input of this command".to_owned())))
+        .collect();
     for (option, path) in writes {
         let Some(path) = path.filter(|path| *path != Path::new("-")) else { continue };
-        let refuse = |why: &str, help: &str| {
-            Err(format!("error: {option} {}: {why}\n  = help: {help}", path.display()))
+        let refuse = |problem: &str, help: &str| {
+            Err(format!("error: {option} {}: {problem}\n  = help: {help}", path.display()))
         };
         if path.is_dir() {
             return refuse("this is a directory, expected a file", "choose a file inside it");
         }
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        if folder.is_some_and(|folder| !folder.is_dir()) {
+        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+        if dir.is_some_and(|dir| !dir.is_dir()) {
             return refuse(
                 "its directory does not exist",
                 "create the directory first, or choose an existing one",
             );
         }
-        let Some(place) = place(path) else { continue };
+        let Some(place) = resolve(path) else { continue };
         // A file may have several names: hard links, or different case on a case-insensitive file system.
         let is_same =
             |other: &Path| other == place || same_file::is_same_file(other, &place).unwrap_or(false);
-        if let Some((_, what)) = taken.iter().find(|(other, _)| is_same(other)) {
-            return refuse(&format!("this file {what} and would be overwritten"), "choose another file");
+        if let Some((_, role)) = used.iter().find(|(other, _)| is_same(other)) {
+            return refuse(&format!("this file {role} and would be overwritten"), "choose another file");
         }
-        taken.push((place, format!("is also the output of {option}")));
+        used.push((place, format!("is also the output of {option}")));
     }
     Ok(())
 }
 
 /// Returns the canonical path of a file that may not exist yet. Returns `None` for devices and pipes, which
 /// may be shared.
-fn place(path: &Path) -> Option<PathBuf> {
+fn resolve(path: &Path) -> Option<PathBuf> {
     match std::fs::canonicalize(path) {
-        Ok(place) => place.is_file().then_some(place),
+        Ok(resolve) => resolve.is_file().then_some(resolve),
         Err(_) => {
-            let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-            let folder = std::fs::canonicalize(folder.unwrap_or(Path::new("."))).ok()?;
-            Some(folder.join(path.file_name()?))
+            let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+            let dir = std::fs::canonicalize(dir.unwrap_or(Path::new("."))).ok()?;
+            Some(dir.join(path.file_name()?))
         }
     }
 }
@@ -60,23 +62,27 @@ pub fn run_mark(text: &str, overrides: &[String], variant: Option<&str>, seed: u
 
 /// Checks that disks can be written to `dir`: it must be new, empty, or hold the disks of the same run.
 pub fn check_disks(dir: &Path, mark: &str) -> Result<(), String> {
-    let refuse =
-        |why: &str| Err(format!("error: --keep-disks {}: {why}\n  = help: choose a new directory", dir.display()));
+    let refuse = |problem: &str| {
+        Err(format!("error: --keep-disks {}: {problem}\n  = help: choose a new directory", dir.display()))
+    };
     if dir.exists() && !dir.is_dir() {
         return refuse("this is a file, expected a directory");
     }
-    let ours = |node: PathBuf| std::fs::read_to_string(node.join(MARK)).is_ok_and(|there| there == mark);
+    let ours =
+        |node: PathBuf| std::fs::read_to_string(node.join(RUN_MARKER)).is_ok_and(|content| content == mark);
     if std::fs::read_dir(dir).map_or(true, |nodes| nodes.flatten().all(|node| ours(node.path()))) {
         return Ok(());
     }
-    refuse("the directory contains other files, perhaps another run's disks, which would be mixed with this run's")
+    refuse(
+        "the directory contains other files, perhaps another run's disks, which would be mixed with this run's",
+    )
 }
 
 /// Writes the run's marker to each node's directory.
 pub fn mark_disks(dir: &Path, mark: &str) -> Result<(), String> {
-    let told = |e: std::io::Error| format!("error: {} cannot be written: {e}", dir.display());
-    for node in std::fs::read_dir(dir).map_err(told)? {
-        std::fs::write(node.map_err(told)?.path().join(MARK), mark).map_err(told)?;
+    let write_error = |e: std::io::Error| format!("error: {} cannot be written: {e}", dir.display());
+    for node in std::fs::read_dir(dir).map_err(write_error)? {
+        std::fs::write(node.map_err(write_error)?.path().join(RUN_MARKER), mark).map_err(write_error)?;
     }
     Ok(())
 }

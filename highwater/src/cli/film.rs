@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use sim::film::document::About;
+use sim::film::document::FilmMetadata;
 use sim::runner::Outcome;
 use sim::scenario::Scenario;
 use wire::{Codecs, Compression};
@@ -20,14 +20,14 @@ pub fn write(
 ) -> Result<(), String> {
     let Some(film) = &outcome.film else { return Ok(()) };
     if let Some(path) = &args.pcap {
-        let fail = |why: String| format!("error: --pcap {}: {why}", path.display());
-        let file = std::fs::File::create(path).map_err(|why| fail(why.to_string()))?;
+        let fail = |error: String| format!("error: --pcap {}: {error}", path.display());
+        let file = std::fs::File::create(path).map_err(|error| fail(error.to_string()))?;
         render::pcap::write(film, std::io::BufWriter::new(file)).map_err(fail)?;
     }
     if let Some(path) = &args.svg {
         let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
         let picture = render::svg::draw(film, &drawn, &outcome.report, args.svg_of.as_ref(), args.svg_at);
-        save(path, picture.map_err(|why| format!("error: --svg {}: {why}", path.display()))?.as_bytes())?;
+        save(path, picture.map_err(|error| format!("error: --svg {}: {error}", path.display()))?.as_bytes())?;
     }
     if args.film.is_none() && args.html.is_none() {
         return Ok(());
@@ -39,8 +39,8 @@ pub fn write(
     let Some(path) = &args.film else { return Ok(()) };
     let mut bytes = text.into_bytes();
     if path.extension().is_some_and(|extension| extension == "gz") {
-        let packed = codecs::StdCodecs.compress(Compression::Gzip, None, &bytes);
-        bytes = packed.map_err(|why| format!("error: --film {}: {why}", path.display()))?;
+        let compressed = codecs::StdCodecs.compress(Compression::Gzip, None, &bytes);
+        bytes = compressed.map_err(|error| format!("error: --film {}: {error}", path.display()))?;
     }
     save(path, &bytes)
 }
@@ -49,11 +49,13 @@ pub fn write(
 pub fn text(scenario: &Scenario, text: &str, set: &[String], outcome: &Outcome) -> Result<String, String> {
     let film = outcome.film.as_ref().ok_or("error: the run was not filmed")?;
     let drawn = scenario.drawn(outcome.report.seed).map_err(|problem| format!("error: {problem}"))?;
-    let about = About { program: &record::build(), scenario: &drawn, text, set, report: &outcome.report };
+    let about =
+        FilmMetadata { program: &record::build(), scenario: &drawn, text, set, report: &outcome.report };
     Ok(film.to_json(&about))
 }
 
 /// Writes an output file.
 pub fn save(path: &Path, bytes: &[u8]) -> Result<(), String> {
-    std::fs::write(path, bytes).map_err(|why| format!("error: {} cannot be written: {why}", path.display()))
+    std::fs::write(path, bytes)
+        .map_err(|error| format!("error: {} cannot be written: {error}", path.display()))
 }

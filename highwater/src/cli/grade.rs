@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use sim::scenario::Scenario;
 
-use super::{load, out, refuse};
+use super::{load, out, usage_error};
 use crate::builtin;
 
 /// Exercises whose scenarios are outside the `course` directory.
-const ELSEWHERE: [(u32, &str); 2] = [(2, "keys-and-order"), (4, "kill-broker-1")];
+const EXERCISES_IN_OTHER_DIRS: [(u32, &str); 2] = [(2, "keys-and-order"), (4, "kill-broker-1")];
 
 /// Options of `highwater grade`.
 #[derive(Args, Debug)]
@@ -27,43 +27,43 @@ pub struct GradeArgs {
 
 /// Prints which goals were reached. Returns 0 if all were, and 1 otherwise.
 pub fn grade(args: &GradeArgs) -> u8 {
-    match marked(args) {
+    match load_and_grade(args) {
         Ok((name, grade)) => {
-            out::plain(&page(&name, &grade));
+            out::plain(&render(&name, &grade));
             u8::from(!grade.is_solved())
         }
-        Err(why) => refuse(&why),
+        Err(error) => usage_error(&error),
     }
 }
 
-fn marked(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
-    let asked = exercise(&args.exercise)?;
-    let (exercise, _) = read(&asked)?;
+fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
+    let exercise_path = resolve_exercise(&args.exercise)?;
+    let (exercise, _) = read(&exercise_path)?;
     let (session, seed) = read(&args.session)?;
     let seed = args.seed.or(seed).ok_or_else(|| {
         let file = args.session.display();
         format!("error: {file} does not record its seed\n  = help: add --seed with the seed that the shell printed")
     })?;
-    let grade = shell::grade(&exercise, &session, seed).map_err(|why| format!("error: {why}"))?;
-    Ok((asked.file_stem().unwrap_or_default().to_string_lossy().into_owned(), grade))
+    let grade = shell::grade(&exercise, &session, seed).map_err(|error| format!("error: {error}"))?;
+    Ok((exercise_path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), grade))
 }
 
 /// Loads a scenario and, if it is a saved session, the seed that it was recorded with.
 fn read(path: &Path) -> Result<(Scenario, Option<u64>), String> {
-    let sheet = load(path)?;
-    let document = sheet.document(None, &[]).map_err(|why| why.to_string())?;
+    let scenario_file = load(path)?;
+    let document = scenario_file.document(None, &[]).map_err(|error| error.to_string())?;
     let from = document["from"].as_str().unwrap_or_default();
     let seed = from.strip_prefix("highwater shell --seed ").and_then(|seed| seed.parse().ok());
-    Ok((sheet.variant(None).map_err(|why| why.to_string())?, seed))
+    Ok((scenario_file.variant(None).map_err(|error| error.to_string())?, seed))
 }
 
 /// Resolves `exercise-7` to its scenario. Any other argument is already a name or a file.
-fn exercise(asked: &Path) -> Result<PathBuf, String> {
-    let text = asked.to_string_lossy();
+fn resolve_exercise(argument: &Path) -> Result<PathBuf, String> {
+    let text = argument.to_string_lossy();
     let Some(number) = text.strip_prefix("exercise-").and_then(|number| number.parse::<u32>().ok()) else {
-        return Ok(asked.to_owned());
+        return Ok(argument.to_owned());
     };
-    if let Some((_, name)) = ELSEWHERE.iter().find(|(known, _)| *known == number) {
+    if let Some((_, name)) = EXERCISES_IN_OTHER_DIRS.iter().find(|(known, _)| *known == number) {
         return Ok(PathBuf::from(name));
     }
     let from = format!("\"from\": \"Course, exercise {number}\"");
@@ -73,30 +73,30 @@ fn exercise(asked: &Path) -> Result<PathBuf, String> {
     })
 }
 
-fn page(name: &str, grade: &shell::Grade) -> String {
-    let reached = grade.marks.iter().filter(|mark| mark.at.is_some()).count();
-    let mut page = String::new();
+fn render(name: &str, grade: &shell::Grade) -> String {
+    let reached = grade.results.iter().filter(|result| result.at.is_some()).count();
+    let mut render = String::new();
     let mut is_next = true;
-    for mark in &grade.marks {
-        let _ = match mark.at {
-            Some(at) => writeln!(page, "reached     {at:>7.1}s  {}", mark.text),
-            None => writeln!(page, "not reached           {}", mark.text),
+    for result in &grade.results {
+        let _ = match result.at {
+            Some(at) => writeln!(render, "reached     {at:>7.1}s  {}", result.text),
+            None => writeln!(render, "not reached           {}", result.text),
         };
         // Goals after the first missed one were never checked.
-        if mark.at.is_none() && std::mem::take(&mut is_next) {
-            if !mark.found.is_empty() {
-                let _ = writeln!(page, "{:22}found: {}", "", mark.found);
+        if result.at.is_none() && std::mem::take(&mut is_next) {
+            if !result.found.is_empty() {
+                let _ = writeln!(render, "{:22}found: {}", "", result.found);
             }
-            if let Some(note) = &mark.note {
-                let _ = writeln!(page, "{:22}{note}", "");
+            if let Some(note) = &result.note {
+                let _ = writeln!(render, "{:22}{note}", "");
             }
         }
     }
-    if let Some(why) = &grade.failed {
-        let _ = writeln!(page, "\nThe session failed: {why}");
+    if let Some(error) = &grade.failed {
+        let _ = writeln!(render, "\nThe session failed: {error}");
     }
-    let all = grade.marks.len();
+    let all = grade.results.len();
     let verdict = if grade.is_solved() { "solved" } else { "not solved yet" };
-    let _ = writeln!(page, "\n{name}: {verdict}, {reached} of {all} reached");
-    page
+    let _ = writeln!(render, "\n{name}: {verdict}, {reached} of {all} reached");
+    render
 }

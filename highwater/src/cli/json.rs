@@ -111,7 +111,7 @@ struct ExploreViolation<'a> {
 
 impl<'a> ExploreRun<'a> {
     pub fn new(run: &'a Run) -> Self {
-        let summary = &run.line;
+        let summary = &run.summary;
         let violations = summary.violations.iter().map(|violation| ExploreViolation {
             name: &violation.name,
             guaranteed: violation.promised,
@@ -119,9 +119,9 @@ impl<'a> ExploreRun<'a> {
         });
         ExploreRun {
             seed: summary.seed,
-            verdict: summary.verdict.word(),
+            verdict: summary.verdict.name(),
             cause: run.cause.as_deref(),
-            reason: &summary.why,
+            reason: &summary.reason,
             digest: &summary.digest,
             virtual_seconds: summary.virtual_seconds,
             violations: violations.collect(),

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io::{IsTerminal, Read};
 use std::path::Path;
 
-use server::client::{self, Input, Outside, Stage, Told};
+use server::client::{self, ClientDriver, ClientHandle, ClientOutput, Input};
 
 use super::out;
 
@@ -17,8 +17,8 @@ const READS_STDIN: &str = "kafka-console-producer";
 /// link, that name is inserted as the subcommand.
 pub fn arguments() -> Vec<OsString> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
-    let called = arguments.first().and_then(|path| Path::new(path).file_stem()).map(OsString::from);
-    if let Some(name) = called.filter(|name| name.to_str().is_some_and(is_command)) {
+    let invoked_as = arguments.first().and_then(|path| Path::new(path).file_stem()).map(OsString::from);
+    if let Some(name) = invoked_as.filter(|name| name.to_str().is_some_and(is_command)) {
         arguments.insert(1, name);
     }
     arguments
@@ -29,7 +29,7 @@ fn is_command(name: &str) -> bool {
 }
 
 /// Returns the command line if it is a `kafka-*` command that needs a cluster.
-pub fn asked_for(arguments: &[OsString]) -> Option<Vec<String>> {
+pub fn cluster_command(arguments: &[OsString]) -> Option<Vec<String>> {
     let name = arguments.get(1)?.to_str()?;
     let words = || arguments[1..].iter().map(|word| word.to_string_lossy().into_owned()).collect();
     (is_command(name) && name != DUMP_LOG).then(words)
@@ -41,48 +41,48 @@ pub fn asked_for(arguments: &[OsString]) -> Option<Vec<String>> {
     reason = "a real client is not simulated, and reading standard input blocks"
 )]
 pub fn run(words: Vec<String>) -> u8 {
-    let stage = match Stage::new() {
-        Ok(stage) => stage,
-        Err(error) => return super::refuse(&format!("error: cannot set up sockets: {error}")),
+    let runtime = match ClientDriver::new() {
+        Ok(runtime) => runtime,
+        Err(error) => return super::usage_error(&format!("error: cannot set up sockets: {error}")),
     };
-    let outside = stage.outside();
+    let handle = runtime.handle();
     if words[0] == READS_STDIN {
-        let outside = outside.clone();
-        std::thread::spawn(move || read_stdin(&outside));
+        let handle = handle.clone();
+        std::thread::spawn(move || read_stdin(&handle));
     }
-    let stop = outside.clone();
+    let stop = handle.clone();
     // Without a handler, ^C would kill the process immediately.
-    let heard = move || {
-        stop.tell(Input::Stop);
+    let on_interrupt = move || {
+        stop.send(Input::Stop);
     };
-    ctrlc::set_handler(heard).ok();
+    ctrlc::set_handler(on_interrupt).ok();
     let terminal = std::io::stdout().is_terminal();
-    let mut tell = |told: Told| {
-        match told {
+    let mut on_output = |output: ClientOutput| {
+        match output {
             // Kafka's tools print record contents verbatim, and a terminal would interpret any escape
             // sequences.
-            Told::Stdout(text) if terminal => out::plain(&text),
-            Told::Stdout(text) => out::print(&text),
-            Told::Stderr(text) => out::complain(&text),
-            Told::Event(_) => {}
+            ClientOutput::Stdout(text) if terminal => out::plain(&text),
+            ClientOutput::Stdout(text) => out::print(&text),
+            ClientOutput::Stderr(text) => out::eprint(&text),
+            ClientOutput::Event(_) => {}
         }
         if out::closed() {
-            outside.tell(Input::Stop);
+            handle.send(Input::Stop);
         }
     };
-    match stage.run(client::command(words), false, &mut tell) {
+    match runtime.run(client::command(words), false, &mut on_output) {
         Ok(code) => code as u8,
-        Err(error) => super::refuse(&format!("error: {error}")),
+        Err(error) => super::usage_error(&format!("error: {error}")),
     }
 }
 
-fn read_stdin(outside: &Outside) {
+fn read_stdin(handle: &ClientHandle) {
     let mut buffer = [0; 16 << 10];
     let mut stdin = std::io::stdin().lock();
     while let Ok(read @ 1..) = stdin.read(&mut buffer) {
-        if !outside.feed(Input::Stdin { bytes: buffer[..read].to_vec().into() }) {
+        if !handle.feed(Input::Stdin { bytes: buffer[..read].to_vec().into() }) {
             return;
         }
     }
-    outside.feed(Input::StdinClosed);
+    handle.feed(Input::StdinClosed);
 }

@@ -32,7 +32,7 @@ All titles:      highwater scenarios --all
 pub fn show(name: &str) -> u8 {
     match source::by_name(name) {
         Some((_, text)) => super::print(&text),
-        None => super::refuse(&super::unknown(Path::new(name))),
+        None => super::usage_error(&super::unknown_scenario(Path::new(name))),
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use live::NodeKind;
 use reports::RunReport;
 use sim::runner::handle::Handle;
-use sim::scenario::{Scenario, Sheet};
+use sim::scenario::{Scenario, ScenarioFile};
 
 use super::run::RunArgs;
 use super::wait;
@@ -27,11 +27,11 @@ pub struct LiveArgs {
 }
 
 /// Checks that real nodes support everything that the scenario uses.
-pub fn check(args: &LiveArgs, scenario: &Scenario, sheet: &Sheet) -> Result<(), String> {
+pub fn check(args: &LiveArgs, scenario: &Scenario, file: &ScenarioFile) -> Result<(), String> {
     let nodes = if args.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
-    let checked = live::check(scenario, nodes, &sheet.text);
-    let path = sheet.path.display().to_string();
-    checked.map_err(|problem| problem.render(&path, &sheet.text, std::io::stderr().is_terminal()))
+    let checked = live::check(scenario, nodes, &file.text);
+    let path = file.path.display().to_string();
+    checked.map_err(|problem| problem.render(&path, &file.text, std::io::stderr().is_terminal()))
 }
 
 /// Runs a scenario on real nodes.

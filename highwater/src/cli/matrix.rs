@@ -7,15 +7,15 @@ use std::sync::Arc;
 use ::matrix::cells::{Acks, Axes};
 use ::matrix::{Cell, measure, show};
 use clap::{Args, ValueEnum};
-use sim::scenario::{ClientKind, Sheet};
+use sim::scenario::{ClientKind, ScenarioFile};
 use sim::sweep::plan::{self, Plan};
-use sim::sweep::pool::{self, Ended};
+use sim::sweep::pool::{self, StopReason};
 
-use super::sweep::{Seeds, budget, seeds};
-use super::{INTERRUPTED, UNFINISHED, apply, load, out, refuse};
+use super::sweep::{Seeds, parse_budget, parse_seeds};
+use super::{INTERRUPTED, UNFINISHED, apply, load, out, usage_error};
 
 /// Help for a scenario that lacks the keys that the settings override.
-const FITS: &str = "\n  = help: its first topic needs \"replication_factor\" and \"config\", its producer \"config\"; start from this example: highwater scenarios durability > my-own.json";
+const MISSING_KEYS_HELP: &str = "\n  = help: its first topic needs \"replication_factor\" and \"config\", its producer \"config\"; start from this example: highwater scenarios durability > my-own.json";
 
 /// Options of `highwater matrix`.
 #[derive(Args, Debug)]
@@ -24,7 +24,7 @@ pub struct MatrixArgs {
     #[arg(default_value = "durability")]
     pub scenario: PathBuf,
     /// Range of seeds for every combination, inclusive
-    #[arg(long, value_name = "A..B", value_parser = seeds, default_value = "1..100")]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "1..100")]
     pub seeds: Seeds,
     /// Values of acks
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["1", "all"])]
@@ -45,7 +45,7 @@ pub struct MatrixArgs {
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     pub jobs: usize,
     /// Start no new run after this much real time, such as 30s, 10m or 2h
-    #[arg(long, value_name = "TIME", value_parser = budget)]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
     /// Print only a JSON document
     #[arg(long, conflicts_with = "markdown")]
@@ -78,43 +78,51 @@ pub enum YesNo {
 pub fn matrix(args: &MatrixArgs) -> u8 {
     match plan(args).and_then(|(plan, cells, producer)| run(args, plan, cells, producer)) {
         Ok(code) => code,
-        Err(why) => refuse(&why),
+        Err(error) => usage_error(&error),
     }
 }
 
 /// Returns the runs, the cells that they belong to, and the name of the producer.
 fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
-    let sheet = load(&args.scenario)?;
-    let producer = producer(&sheet)?;
-    let yes = |values: &[YesNo]| values.iter().map(|value| *value == YesNo::Yes).collect();
+    let file = load(&args.scenario)?;
+    let producer = producer(&file)?;
+    let to_bools = |values: &[YesNo]| values.iter().map(|value| *value == YesNo::Yes).collect();
     let acks = |value: &AcksValue| if *value == AcksValue::One { Acks::One } else { Acks::All };
     let axes = Axes {
         acks: args.acks.iter().map(acks).collect(),
         min_isr: args.min_isr.clone(),
         replicas: args.replicas.clone(),
-        unclean: yes(&args.unclean),
-        flush: yes(&args.flush),
+        unclean: to_bools(&args.unclean),
+        flush: to_bools(&args.flush),
     };
     let (mut cases, mut cells) = (Vec::new(), Vec::new());
     for settings in axes.cells() {
         let overrides = settings.overrides(&producer);
-        let apply = |variant: Option<&str>, set: &[String]| apply(&sheet, variant, set, &[]).map(|(s, _)| s);
-        cases.extend(plan::cases(&[None], &overrides, &[], "", apply).map_err(|why| format!("{why}{FITS}"))?);
+        let apply = |variant: Option<&str>, set: &[String]| apply(&file, variant, set, &[]).map(|(s, _)| s);
+        cases.extend(
+            plan::cases(&[None], &overrides, &[], "", apply)
+                .map_err(|error| format!("{error}{MISSING_KEYS_HELP}"))?,
+        );
         cells.push(Cell::new(settings));
     }
     if cells.is_empty() {
-        let why =
-            "error: no combination allows writes: every --min-isr is greater than every --replicas";
-        return Err(format!("{why}\n  = help: use a lower --min-isr or a higher --replicas"));
+        let error = "error: no combination allows writes: every --min-isr is greater than every --replicas";
+        return Err(format!("{error}\n  = help: use a lower --min-isr or a higher --replicas"));
     }
     let scenario = args.scenario.display().to_string();
-    let plan = Plan { scenario, seeds: args.seeds.ends(), cases, shard: (1, 1), of: sheet.mark(&[]) };
+    let plan = Plan {
+        scenario,
+        seeds: args.seeds.bounds(),
+        cases,
+        shard: (1, 1),
+        fingerprint: file.fingerprint(&[]),
+    };
     Ok((plan, cells, producer))
 }
 
 /// Returns the name of the only producer that writes to the first topic.
-fn producer(sheet: &Sheet) -> Result<String, String> {
-    let scenario = sheet.variant(None).map_err(|e| e.to_string())?;
+fn producer(file: &ScenarioFile) -> Result<String, String> {
+    let scenario = file.variant(None).map_err(|e| e.to_string())?;
     let first = scenario.topics.first().map(|topic| topic.name.as_str());
     let writes = |kind: &ClientKind| matches!(kind, ClientKind::Producer { topic, .. } if Some(topic.as_str()) == first);
     let mut all = scenario.clients.iter().filter(|client| writes(&client.kind));
@@ -122,7 +130,7 @@ fn producer(sheet: &Sheet) -> Result<String, String> {
         (Some(one), None) => Ok(one.name.clone()),
         _ => Err(format!(
             "error: {}: expected exactly one producer that writes to the first topic\n  = help: start from this example: highwater scenarios durability > my-own.json",
-            sheet.path.display()
+            file.path.display()
         )),
     }
 }
@@ -130,11 +138,11 @@ fn producer(sheet: &Sheet) -> Result<String, String> {
 fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) -> Result<u8, String> {
     let plan = Arc::new(plan);
     let work = plan.clone();
-    let make = move |number: u64| {
-        let (seed, case) = work.at(number);
+    let run_one = move |number: u64| {
+        let (seed, case) = work.seed_and_case(number);
         measure::measure(&work.cases[case].scenario, &producer, seed).map(|run| (case, seed, run))
     };
-    let ended = pool::run(plan.len(), make, args.jobs, args.budget, |(case, seed, run)| {
+    let ended = pool::run(plan.len(), run_one, args.jobs, args.budget, |(case, seed, run)| {
         cells[case].add(seed, run);
         if out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })
@@ -148,8 +156,8 @@ fn run(args: &MatrixArgs, plan: Plan, mut cells: Vec<Cell>, producer: String) ->
         out::plain(&show::terminal(&cells, replay));
     }
     Ok(match ended {
-        Ended::Done | Ended::Enough | Ended::Unread => 0,
-        Ended::OutOfTime => UNFINISHED,
-        Ended::Interrupted => INTERRUPTED,
+        StopReason::Done | StopReason::Stopped | StopReason::OutputClosed => 0,
+        StopReason::OutOfTime => UNFINISHED,
+        StopReason::Interrupted => INTERRUPTED,
     })
 }

@@ -39,7 +39,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use sim::scenario::{self, LoadError, Scenario, Sheet};
+use sim::scenario::{self, LoadError, Scenario, ScenarioFile};
 
 use crate::source;
 
@@ -150,15 +150,15 @@ Then:
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = kafka::arguments();
-    if let Some(words) = kafka::asked_for(&arguments) {
-        return ExitCode::from(out::end(kafka::run(words)));
+    if let Some(words) = kafka::cluster_command(&arguments) {
+        return ExitCode::from(out::finish(kafka::run(words)));
     }
     let cli = match Cli::try_parse_from(arguments) {
         Ok(cli) => cli,
         Err(e) if e.use_stderr() => e.exit(),
         Err(help) => {
-            out::page(&help.render().ansi().to_string());
-            return ExitCode::from(out::end(0));
+            out::styled(&help.render().ansi().to_string());
+            return ExitCode::from(out::finish(0));
         }
     };
     let code = match cli.command {
@@ -188,9 +188,11 @@ pub fn main() -> ExitCode {
         }
         Some(Command::Man) => print(&String::from_utf8_lossy(&manual::page(Cli::command()))),
         Some(Command::Schema { markdown: true }) => print(&scenario::reference::markdown()),
-        Some(Command::Schema { markdown: false }) => {
-            print(&(serde_json::to_string_pretty(&scenario::format::schema()).expect("a JSON value always serializes") + "\n"))
-        }
+        Some(Command::Schema { markdown: false }) => print(
+            &(serde_json::to_string_pretty(&scenario::format::schema())
+                .expect("a JSON value always serializes")
+                + "\n"),
+        ),
         Some(Command::KafkaDumpLog { args }) => {
             let (printed, code) = sim::tools::dump_log(&args);
             // Kafka's tool prints record contents verbatim, and a terminal would interpret any escape
@@ -203,7 +205,7 @@ pub fn main() -> ExitCode {
             code
         }
     };
-    ExitCode::from(out::end(code))
+    ExitCode::from(out::finish(code))
 }
 
 /// Prints trusted text without sanitizing it, and returns exit code 0.
@@ -213,30 +215,30 @@ fn print(text: &str) -> u8 {
 }
 
 /// Prints why nothing was run to standard error, and returns the usage exit code.
-fn refuse(why: &str) -> u8 {
-    out::tell(why);
+fn usage_error(message: &str) -> u8 {
+    out::eprintln(message);
     USAGE
 }
 
 /// Loads a scenario from a file or by its built-in name.
-fn load(path: &Path) -> Result<Sheet, String> {
+fn load(path: &Path) -> Result<ScenarioFile, String> {
     let result = match scenario::load(path) {
         Err(LoadError::Unreadable { .. }) if !path.exists() => match source::by_name(&path.to_string_lossy())
         {
             Some((path, text)) => scenario::parse(&PathBuf::from(path), text),
-            None => return Err(unknown(path)),
+            None => return Err(unknown_scenario(path)),
         },
         other => other,
     };
     result.map_err(|e| match e {
-        LoadError::Refused { colored, .. } if std::io::stderr().is_terminal() => colored,
+        LoadError::Invalid { colored, .. } if std::io::stderr().is_terminal() => colored,
         other => other.to_string(),
     })
 }
 
 /// Calls [`source::apply`] and formats its error.
 fn apply(
-    file: &Sheet,
+    file: &ScenarioFile,
     variant: Option<&str>,
     overrides: &[String],
     mutants: &[String],
@@ -244,7 +246,7 @@ fn apply(
     source::apply(file, variant, overrides, mutants).map_err(|error| error.to_string())
 }
 
-fn unknown(path: &Path) -> String {
+fn unknown_scenario(path: &Path) -> String {
     format!(
         "error: {}: there is no such file or built-in scenario\n  = help: {}",
         path.display(),

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{out, refuse};
-use sim::text::file_word;
+use super::{out, usage_error};
+use sim::text::shell_quote_path;
 
 /// Options of `highwater new`.
 #[derive(Args, Debug)]
@@ -54,15 +54,15 @@ impl Fault {
 
 /// Writes the scenario. An existing file is not overwritten.
 pub fn new(args: &NewArgs) -> u8 {
-    let (brokers, controllers, fault) = match answers(args) {
+    let (brokers, controllers, fault) = match choices(args) {
         Ok(answers) => answers,
-        Err(why) => return refuse(&why),
+        Err(problem) => return usage_error(&problem),
     };
     let text = scenario(brokers, controllers, fault);
     let written = OpenOptions::new().write(true).create_new(true).open(&args.file);
     match written.and_then(|mut file| file.write_all(text.as_bytes())) {
         Ok(()) => {
-            let file = file_word(&args.file);
+            let file = shell_quote_path(&args.file);
             out::plain(&format!(
                 "Wrote {}. Run it, edit it and run it again:\n\n  highwater run {file} --seed 1\n",
                 args.file.display()
@@ -70,20 +70,21 @@ pub fn new(args: &NewArgs) -> u8 {
             0
         }
         Err(e) => {
-            let (why, help) = match e.kind() {
+            let (problem, help) = match e.kind() {
                 ErrorKind::AlreadyExists => ("this file already exists".to_owned(), "choose another file"),
                 _ => (format!("it cannot be written: {e}"), "choose a file in an existing directory"),
             };
-            refuse(&format!("error: {}: {why}\n  = help: {help}", args.file.display()))
+            usage_error(&format!("error: {}: {problem}\n  = help: {help}", args.file.display()))
         }
     }
 }
 
 /// Returns the number of brokers, the number of controllers, and the fault.
-fn answers(args: &NewArgs) -> Result<(u8, u8, Fault), String> {
-    let brokers = answer("How many brokers? [3] ", args.brokers, 3, |text| within(text, 2, 20))?;
-    let controllers = answer("How many controllers? [1] ", args.controllers, 1, |text| within(text, 1, 5))?;
-    let fault = answer(
+fn choices(args: &NewArgs) -> Result<(u8, u8, Fault), String> {
+    let brokers = prompt("How many brokers? [3] ", args.brokers, 3, |text| parse_in_range(text, 2, 20))?;
+    let controllers =
+        prompt("How many controllers? [1] ", args.controllers, 1, |text| parse_in_range(text, 1, 5))?;
+    let fault = prompt(
         "What happens to the leader: kill, stop, power-off or pause? [kill] ",
         args.fault,
         Fault::Kill,
@@ -92,33 +93,35 @@ fn answers(args: &NewArgs) -> Result<(u8, u8, Fault), String> {
     Ok((brokers, controllers, fault))
 }
 
-fn within(text: &str, least: u8, most: u8) -> Result<u8, String> {
-    let number = text.parse().ok().filter(|n| (least..=most).contains(n));
-    number.ok_or_else(|| format!("expected a number from {least} to {most}"))
+fn parse_in_range(text: &str, min: u8, max: u8) -> Result<u8, String> {
+    let number = text.parse().ok().filter(|n| (min..=max).contains(n));
+    number.ok_or_else(|| format!("expected a number from {min} to {max}"))
 }
 
 /// Returns the value from the command line. Without one, prompts on a terminal and otherwise uses the
 /// default.
-fn answer<T>(
+fn prompt<T>(
     question: &str,
     given: Option<T>,
-    usual: T,
-    read: impl Fn(&str) -> Result<T, String>,
+    default: T,
+    parse: impl Fn(&str) -> Result<T, String>,
 ) -> Result<T, String> {
-    let asks = io::stdin().is_terminal() && io::stderr().is_terminal();
-    if given.is_some() || !asks {
-        return Ok(given.unwrap_or(usual));
+    let interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
+    if given.is_some() || !interactive {
+        return Ok(given.unwrap_or(default));
     }
     loop {
         let _ = io::stderr().write_all(question.as_bytes());
         let mut line = String::new();
         let read_bytes = io::stdin().lock().read_line(&mut line).map_err(|e| format!("error: {e}"))?;
         match line.trim() {
-            "" if read_bytes == 0 => return Err("error: input ended before an answer; nothing was written".to_owned()),
-            "" => return Ok(usual),
-            text => match read(text) {
-                Ok(answer) => return Ok(answer),
-                Err(expected) => out::tell(&expected),
+            "" if read_bytes == 0 => {
+                return Err("error: input ended before an answer; nothing was written".to_owned());
+            }
+            "" => return Ok(default),
+            text => match parse(text) {
+                Ok(prompt) => return Ok(prompt),
+                Err(expected) => out::eprintln(&expected),
             },
         }
     }
@@ -126,14 +129,14 @@ fn answer<T>(
 
 /// Returns the text of the scenario file.
 fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
-    let (does, undoes, said) = fault.words();
+    let (inject, heal, phrase) = fault.words();
     let replicas = brokers.min(3);
     let in_sync = replicas - 1;
     let mut text = String::new();
     let _ = write!(
         text,
         r#"{{
-  "title": "The leader of orders-0 {said}",
+  "title": "The leader of orders-0 {phrase}",
   "about": "Which broker takes over, how long does it take, and is any message lost?",
 
   "cluster": {{ "brokers": {brokers}, "controllers": {controllers} }},
@@ -147,9 +150,9 @@ fn scenario(brokers: u8, controllers: u8, fault: Fault) -> String {
 
   "steps": [
     {{ "wait": "5s" }},
-    {{ "{does}": {{ "leader_of": "orders-0" }}, "as": "victim" }},
+    {{ "{inject}": {{ "leader_of": "orders-0" }}, "as": "victim" }},
     {{ "expect": {{ "partition": "orders-0", "leader": {{ "not": "victim" }}, "isr_size": {in_sync} }}, "within": "60s" }},
-    {{ "{undoes}": "victim" }},
+    {{ "{heal}": "victim" }},
     {{ "expect": {{ "partition": "orders-0", "isr_size": {replicas} }}, "within": "60s" }},
     {{ "stop": "shop" }},
     {{ "expect": {{ "group": "billing", "lag": 0 }}, "within": "60s" }}
@@ -172,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_passes() {
+    fn every_generated_scenario_passes() {
         for (brokers, controllers) in [(2, 1), (3, 1), (5, 3)] {
             for fault in Fault::value_variants() {
                 let text = scenario(brokers, controllers, *fault);
@@ -180,7 +183,12 @@ mod tests {
                     sim::scenario::parse(Path::new("my.json"), text).unwrap_or_else(|e| panic!("{e}"));
                 let sheet = sheet.variant(None).expect("the base variant is valid");
                 let report = runner::run(&sheet, &RunOptions::of_seed(1)).expect("the scenario runs").report;
-                assert_eq!(report.verdict, reports::Verdict::Pass, "{brokers} {fault:?}: {:?}", report.why);
+                assert_eq!(
+                    report.verdict,
+                    reports::Verdict::Pass,
+                    "{brokers} {fault:?}: {:?}",
+                    report.reason
+                );
             }
         }
     }

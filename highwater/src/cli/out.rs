@@ -7,16 +7,16 @@ use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use reports::plain::{shown, unheard};
+use reports::plain::{escape_workflow_commands, sanitize};
 
 use super::USAGE;
 
-static GONE: AtomicBool = AtomicBool::new(false);
-static FAILED: OnceLock<String> = OnceLock::new();
+static PIPE_CLOSED: AtomicBool = AtomicBool::new(false);
+static WRITE_ERROR: OnceLock<String> = OnceLock::new();
 
 /// True once standard output can no longer be written.
 pub fn closed() -> bool {
-    GONE.load(Ordering::Relaxed) || FAILED.get().is_some()
+    PIPE_CLOSED.load(Ordering::Relaxed) || WRITE_ERROR.get().is_some()
 }
 
 /// Returns the terminal's width in columns, clamped to a readable range.
@@ -29,8 +29,8 @@ fn write(out: &mut dyn Write, text: &str) {
     // Flush now: a failure to write buffered data at exit would go unnoticed.
     if let Err(e) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         match e.kind() {
-            ErrorKind::BrokenPipe => GONE.store(true, Ordering::Relaxed),
-            _ => drop(FAILED.set(e.to_string())),
+            ErrorKind::BrokenPipe => PIPE_CLOSED.store(true, Ordering::Relaxed),
+            _ => drop(WRITE_ERROR.set(e.to_string())),
         }
     }
 }
@@ -46,33 +46,33 @@ pub fn json(text: &str) {
 }
 
 /// Prints styled text. The styles are stripped if standard output does not support them.
-pub fn page(text: &str) {
-    write(&mut anstream::stdout(), &unheard(text));
+pub fn styled(text: &str) {
+    write(&mut anstream::stdout(), &escape_workflow_commands(text));
 }
 
 /// Prints untrusted text, making control characters visible.
 pub fn plain(text: &str) {
-    page(&shown(text));
+    styled(&sanitize(text));
 }
 
 /// Prints a line to standard error.
-pub fn tell(text: &str) {
-    complain(&format!("{}\n", text.trim_end()));
+pub fn eprintln(text: &str) {
+    eprint(&format!("{}\n", text.trim_end()));
 }
 
 /// Prints text to standard error with its whitespace unchanged. Write errors are ignored, since they cannot
 /// be reported.
-pub fn complain(text: &str) {
-    let _ = anstream::stderr().write_all(unheard(text).as_bytes());
+pub fn eprint(text: &str) {
+    let _ = anstream::stderr().write_all(escape_workflow_commands(text).as_bytes());
 }
 
 /// Returns the final exit code, after reporting any failure to write standard output.
-pub fn end(code: u8) -> u8 {
-    match FAILED.get() {
+pub fn finish(code: u8) -> u8 {
+    match WRITE_ERROR.get() {
         None => code,
-        Some(why) => {
-            tell(&format!(
-                "error: standard output cannot be written: {why}\n  = help: the result is lost; run it again"
+        Some(error) => {
+            eprintln(&format!(
+                "error: standard output cannot be written: {error}\n  = help: the result is lost; run it again"
             ));
             if code == 0 { USAGE } else { code }
         }

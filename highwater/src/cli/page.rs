@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::{files, film, load, out, refuse};
+use super::{files, film, load, out, usage_error};
 use sim::explain;
 use sim::runner::{self, RunOptions};
 
@@ -41,7 +41,7 @@ pub struct PageArgs {
 
 /// Runs the scenarios and writes the page.
 pub fn page(args: &PageArgs) -> u8 {
-    match made(args).and_then(|page| film::save(&args.out, page.as_bytes()).map(|()| page.len())) {
+    match build_page(args).and_then(|page| film::save(&args.out, page.as_bytes()).map(|()| page.len())) {
         Ok(bytes) => {
             out::plain(&format!("{}: {} kB. Open it in a browser.\n", args.out.display(), bytes / 1000));
             if !args.films_only && args.simulator.is_none() && ::page::SIMULATOR.is_none() {
@@ -52,36 +52,37 @@ pub fn page(args: &PageArgs) -> u8 {
             }
             0
         }
-        Err(why) => refuse(&why),
+        Err(error) => usage_error(&error),
     }
 }
 
-fn made(args: &PageArgs) -> Result<String, String> {
+fn build_page(args: &PageArgs) -> Result<String, String> {
     let labs = LABS.map(PathBuf::from);
     let scenarios = if args.scenarios.is_empty() { &labs[..] } else { &args.scenarios };
     let reads = scenarios.iter().chain(&args.simulator).map(PathBuf::as_path).collect::<Vec<_>>();
     files::check(&reads, &[("--out", Some(&args.out))])?;
     let module = args.simulator.as_ref().map(|path| {
         let bytes = std::fs::read(path);
-        bytes.map_err(|why| {
-            format!("error: --simulator {}: {why}\n  = help: build it with page/build-wasm", path.display())
+        bytes.map_err(|error| {
+            format!("error: --simulator {}: {error}\n  = help: build it with page/build-wasm", path.display())
         })
     });
     let module = module.transpose()?;
     let simulator = module.as_deref().or(::page::SIMULATOR).filter(|_| !args.films_only);
-    let films = scenarios.iter().map(|path| filmed(path, args.seed)).collect::<Result<Vec<_>, _>>()?;
+    let films = scenarios.iter().map(|path| record_film(path, args.seed)).collect::<Result<Vec<_>, _>>()?;
     let films: Vec<&str> = films.iter().map(String::as_str).collect();
     Ok(::page::page(&films, simulator))
 }
 
 /// Runs a scenario and returns its film, including explanations of any violations.
-fn filmed(path: &Path, seed: u64) -> Result<String, String> {
-    let sheet = load(path)?;
-    let scenario = sheet.variant(None).map_err(|why| why.to_string())?;
-    let reproduce = format!("highwater run {} --seed {seed}", sim::text::file_word(path));
+fn record_film(path: &Path, seed: u64) -> Result<String, String> {
+    let file = load(path)?;
+    let scenario = file.variant(None).map_err(|error| error.to_string())?;
+    let reproduce = format!("highwater run {} --seed {seed}", sim::text::shell_quote_path(path));
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
-    let told = |why: runner::RunError| format!("error: {}: {why}", path.display());
-    let mut outcome = runner::run(&scenario, &options).map_err(told)?;
-    explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false).map_err(told)?;
-    film::text(&scenario, &sheet.text, &[], &outcome)
+    let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
+    let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;
+    explain::explain(&scenario, &options, &outcome.findings, &mut outcome.report, false)
+        .map_err(run_error)?;
+    film::text(&scenario, &file.text, &[], &outcome)
 }

@@ -6,17 +6,17 @@ use reports::ci::{Outcome, Suite};
 use serde_json::{Value, json};
 use sim::explain;
 use sim::runner::{self, RunError, RunOptions};
-use sim::scenario::Sheet;
-use sim::sweep::fold::Fold;
-use sim::sweep::line::Line;
+use sim::scenario::ScenarioFile;
 use sim::sweep::plan::Plan;
+use sim::sweep::summary::RunSummary;
+use sim::sweep::totals::SweepTotals;
 use wire::sorted::SortedSet;
 
 use super::{apply, film};
 
 /// Size above which a page omits its frames. Pages are attached to mails and issues, and CI systems keep them
 /// for months.
-const MOST_BYTES: usize = 1_000_000;
+const MAX_PAGE_BYTES: usize = 1_000_000;
 
 /// A failed run and its page.
 pub struct Page {
@@ -29,45 +29,48 @@ pub struct Page {
 }
 
 /// Creates the directory for the pages, even if it stays empty: CI systems upload it unconditionally.
-pub fn prepare(folder: &Path) -> Result<(), String> {
-    std::fs::create_dir_all(folder).map_err(|why| {
+pub fn prepare(dir: &Path) -> Result<(), String> {
+    std::fs::create_dir_all(dir).map_err(|error| {
         format!(
-            "error: --html {}: {why}\n  = help: choose a new directory, or one that is used for these pages",
-            folder.display()
+            "error: --html {}: {error}\n  = help: choose a new directory, or one that is used for these pages",
+            dir.display()
         )
     })
 }
 
 /// Writes pages for at most `limit` failed runs, starting with the lowest seed.
 pub fn write(
-    folder: &Path,
-    most: usize,
-    (sheet, mutants, overrides): (&Sheet, &[String], &[String]),
+    dir: &Path,
+    limit: usize,
+    (scenario_file, mutants, overrides): (&ScenarioFile, &[String], &[String]),
     plan: &Plan,
-    fold: &Fold,
+    totals: &SweepTotals,
 ) -> Result<Vec<Page>, String> {
     let mut names = SortedSet::new();
-    let failing = fold.failing.values().take(most);
-    let page = |line: &Line| {
+    let failing = totals.failing.values().take(limit);
+    let page = |line: &RunSummary| {
         let name = name(plan, line, &mut names);
         let case = &plan.cases[line.case];
         let cell = case.matrix.iter().map(|(pointer, value)| {
             format!("{pointer}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned))
         });
         let set: Vec<String> = overrides.iter().cloned().chain(cell).collect();
-        let (scenario, set) = apply(sheet, case.variant.as_deref(), &set, mutants)?;
+        let (scenario, set) = apply(scenario_file, case.variant.as_deref(), &set, mutants)?;
         let reproduce = plan.reproduce(line.seed, line.case);
         let options =
             RunOptions { film: true, reproduce: reproduce.clone(), ..RunOptions::of_seed(line.seed) };
-        let told = |why: RunError| format!("error: seed {}: {why}", line.seed);
+        let run_error = |error: RunError| format!("error: seed {}: {error}", line.seed);
         let file = match runner::run(&scenario, &options) {
             Err(RunError::Crash(_)) => Err("a run that stops on an assertion has no film".to_owned()),
-            Err(why) => return Err(told(why)),
+            Err(error) => return Err(run_error(error)),
             Ok(mut outcome) => {
                 let (findings, report) = (&outcome.findings, &mut outcome.report);
-                explain::explain(&scenario, &options, findings, report, false).map_err(told)?;
-                let path = folder.join(name);
-                film::save(&path, small(&scenario, &sheet.text, &set, &mut outcome)?.as_bytes())?;
+                explain::explain(&scenario, &options, findings, report, false).map_err(run_error)?;
+                let path = dir.join(name);
+                film::save(
+                    &path,
+                    render_page(&scenario, &scenario_file.text, &set, &mut outcome)?.as_bytes(),
+                )?;
                 Ok(path)
             }
         };
@@ -77,14 +80,14 @@ pub fn write(
 }
 
 /// Renders the page of a run. If it is too large, the frames, which make up half of a film, are omitted.
-fn small(
+fn render_page(
     scenario: &sim::scenario::Scenario,
     text: &str,
     set: &[String],
     outcome: &mut runner::Outcome,
 ) -> Result<String, String> {
     let page = ::page::page(&[&film::text(scenario, text, set, outcome)?], None);
-    if page.len() <= MOST_BYTES {
+    if page.len() <= MAX_PAGE_BYTES {
         return Ok(page);
     }
     if let Some(film) = &mut outcome.film {
@@ -95,11 +98,11 @@ fn small(
 }
 
 /// Returns a file name such as `orders-seed-17.html`, with the name of the case if the sweep has several.
-fn name(plan: &Plan, line: &Line, taken: &mut SortedSet<String>) -> String {
+fn name(plan: &Plan, line: &RunSummary, taken: &mut SortedSet<String>) -> String {
     let case = &plan.cases[line.case];
     let plain = |text: &str| {
-        let letters = text.chars().map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' });
-        letters.collect::<String>().split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
+        let chars = text.chars().map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' });
+        chars.collect::<String>().split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
     };
     let mut name = format!("{}-seed-{}", plain(&case.scenario.name), line.seed);
     if plan.cases.len() > 1 {
@@ -114,8 +117,8 @@ fn name(plan: &Plan, line: &Line, taken: &mut SortedSet<String>) -> String {
 }
 
 impl Page {
-    fn told(&self) -> String {
-        self.file.as_ref().map_or_else(|why| format!("no page: {why}"), |file| file.display().to_string())
+    fn describe(&self) -> String {
+        self.file.as_ref().map_or_else(|error| format!("no page: {error}"), |file| file.display().to_string())
     }
 
     /// Returns the page's entry in the JSON document.
@@ -131,12 +134,13 @@ pub fn list(pages: &[Page]) -> String {
     if pages.is_empty() {
         return String::new();
     }
-    let rows: String = pages.iter().map(|page| format!("  seed {}: {}\n", page.seed, page.told())).collect();
+    let rows: String =
+        pages.iter().map(|page| format!("  seed {}: {}\n", page.seed, page.describe())).collect();
     format!("\npages for a browser\n{rows}")
 }
 
 /// Adds the path of each page to the corresponding failure in the CI report.
-pub fn mention(pages: &[Page], suite: &mut Suite) {
+pub fn link_from_failures(pages: &[Page], suite: &mut Suite) {
     for case in &mut suite.cases {
         let Outcome::Failed(failures) = &mut case.outcome else { continue };
         for failure in failures {

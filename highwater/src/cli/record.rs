@@ -58,19 +58,19 @@ impl Record {
     pub fn parse(text: &str) -> Result<Record, String> {
         let mut lines = Vec::new();
         // An editor may have appended blank lines.
-        let (text, behind) = text.split_at(text.trim_end().len());
+        let (text, trailing) = text.split_at(text.trim_end().len());
         for (i, line) in text.lines().enumerate() {
             let number = i + 1;
             let damaged = || format!("line {number} is damaged: its checksum does not match");
-            let (sum, json) = line.split_once(' ').ok_or_else(damaged)?;
-            if sum != format!("{:08x}", crc(json)) {
+            let (checksum, json) = line.split_once(' ').ok_or_else(damaged)?;
+            if checksum != format!("{:08x}", crc(json)) {
                 return Err(damaged());
             }
             lines.push(
                 serde_json::from_str::<Value>(json).map_err(|e| format!("line {number} is not JSON: {e}"))?,
             );
         }
-        if !behind.contains('\n') {
+        if !trailing.contains('\n') {
             return Err(format!("line {} is incomplete: the record is truncated", lines.len()));
         }
         let [head, scenario, checkpoints @ .., end] = lines.as_slice() else {
@@ -79,19 +79,19 @@ impl Record {
         if head["highwater_record"] != FORMAT {
             return Err(format!("line 1: expected a record of format {FORMAT}"));
         }
-        let text = |value: &Value, what: &str| {
-            value.as_str().map(str::to_owned).ok_or_else(|| format!("the record lacks {what}"))
+        let text = |value: &Value, field: &str| {
+            value.as_str().map(str::to_owned).ok_or_else(|| format!("the record lacks {field}"))
         };
         let number =
-            |value: &Value, what: &str| value.as_u64().ok_or_else(|| format!("the record lacks {what}"));
+            |value: &Value, field: &str| value.as_u64().ok_or_else(|| format!("the record lacks {field}"));
         let mut trail = DigestTrail { checkpoints: Vec::new(), end: text(&end["digest"], "digest")? };
         for (i, line) in checkpoints.iter().enumerate() {
-            let what = format!("a checkpoint on line {}", i + 3);
-            let value = text(&line[2], &what)?;
+            let field = format!("a checkpoint on line {}", i + 3);
+            let value = text(&line[2], &field)?;
             trail.checkpoints.push(Checkpoint {
-                frames: number(&line[0], &what)?,
-                at: SimTime(number(&line[1], &what)?),
-                value: u128::from_str_radix(&value, 16).map_err(|e| format!("{what}: {e}"))?,
+                frames: number(&line[0], &field)?,
+                at: SimTime(number(&line[1], &field)?),
+                value: u128::from_str_radix(&value, 16).map_err(|e| format!("{field}: {e}"))?,
             });
         }
         Ok(Record {
@@ -133,12 +133,12 @@ mod tests {
     }
 
     #[test]
-    fn a_record_reads_back() {
+    fn a_record_round_trips() {
         assert_eq!(Record::parse(&record().to_text()), Ok(record()));
     }
 
     #[test]
-    fn a_record_reads_back_however_it_was_saved() {
+    fn a_record_survives_other_encodings_and_line_endings() {
         let text = record().to_text();
         let utf16: Vec<u8> = "\u{feff}"
             .chars()
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn every_changed_byte_is_found() {
+    fn every_changed_byte_is_detected() {
         let text = record().to_text();
         for i in 0..text.len() {
             let mut bytes = text.clone().into_bytes();

@@ -17,7 +17,7 @@ use sim::explain;
 use sim::runner::handle::Handle;
 use sim::runner::{self, Outcome, RunError, RunOptions};
 use sim::scenario::Scenario;
-use sim::text::file_word;
+use sim::text::shell_quote_path;
 
 /// Options of `highwater run`.
 #[derive(Args, Debug)]
@@ -55,10 +55,10 @@ pub struct RunArgs {
     pub svg: Option<PathBuf>,
     /// What the picture shows: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
     /// a group's assignments [default: the most informative]
-    #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::of)]
-    pub svg_of: Option<svg::Of>,
+    #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection)]
+    pub svg_of: Option<svg::Selection>,
     /// The time that the picture shows, such as 19.3s [default: the turning point of the run]
-    #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::moment)]
+    #[arg(long, value_name = "TIME", requires = "svg", value_parser = svg::parse_time)]
     pub svg_at: Option<i64>,
     /// Write Kafka's requests and responses as a capture for Wireshark (pcapng)
     #[arg(long, value_name = "FILE")]
@@ -77,25 +77,25 @@ pub struct RunArgs {
 
 /// Runs a scenario once.
 pub fn run(args: &RunArgs) -> u8 {
-    let refuse = |why: &str| args.ci.refuse(&args.scenario, why, args.json);
-    let sheet = match load(&args.scenario) {
-        Ok(sheet) => sheet,
-        Err(why) => return refuse(&why),
+    let refuse = |error: &str| args.ci.report_error(&args.scenario, error, args.json);
+    let file = match load(&args.scenario) {
+        Ok(file) => file,
+        Err(error) => return refuse(&error),
     };
-    let applied = apply(&sheet, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
+    let applied = apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
     let (scenario, overrides) = match applied {
         Ok(applied) => applied,
-        Err(why) => return refuse(&why),
+        Err(error) => return refuse(&error),
     };
     let seed = args.seed.unwrap_or_else(source::random_seed);
-    let mark = files::run_mark(&sheet.text, &overrides, args.variant.as_deref(), seed, &record::build());
-    if let Err(why) = places(args, &mark) {
-        return refuse(&why);
+    let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &record::build());
+    if let Err(error) = check_output_paths(args, &mark) {
+        return refuse(&error);
     }
     if args.live.live
-        && let Err(why) = live::check(&args.live, &scenario, &sheet)
+        && let Err(error) = live::check(&args.live, &scenario, &file)
     {
-        return refuse(&why);
+        return refuse(&error);
     }
     if !args.json {
         match scenario.drawn(seed) {
@@ -106,8 +106,8 @@ pub fn run(args: &RunArgs) -> u8 {
     let handle = Arc::new(Handle::default());
     if args.live.live {
         return match live::run(args, &scenario, seed, reproduce(args, seed), &handle) {
-            Ok(report) => told(args, &sheet.path, &report),
-            Err(why) => refuse(&format!("error: {why}")),
+            Ok(report) => publish_report(args, &file.path, &report),
+            Err(error) => refuse(&format!("error: {error}")),
         };
     }
     let options = RunOptions {
@@ -121,32 +121,32 @@ pub fn run(args: &RunArgs) -> u8 {
         history: args.edn.is_some(),
         ..RunOptions::default()
     };
-    let outcome = match wait::for_run(&handle, args.json, || explained(args, &scenario, &options)) {
+    let outcome = match wait::for_run(&handle, args.json, || run_and_explain(args, &scenario, &options)) {
         Ok(outcome) => outcome,
-        Err(why) => return refuse(&format!("error: {why}")),
+        Err(error) => return refuse(&format!("error: {error}")),
     };
     let marked = args.keep_disks.as_ref().map_or(Ok(()), |dir| files::mark_disks(dir, &mark));
-    let filmed = marked.and_then(|()| film::write(args, &scenario, &sheet.text, &overrides, &outcome));
-    if let Err(why) = filmed.and_then(|()| write_files(args, &sheet.text, overrides, &outcome)) {
-        return refuse(&why);
+    let written = marked.and_then(|()| film::write(args, &scenario, &file.text, &overrides, &outcome));
+    if let Err(error) = written.and_then(|()| write_files(args, &file.text, overrides, &outcome)) {
+        return refuse(&error);
     }
-    told(args, &sheet.path, &outcome.report)
+    publish_report(args, &file.path, &outcome.report)
 }
 
 /// Prints the report, writes the CI output, and returns the exit code.
-fn told(args: &RunArgs, path: &Path, report: &RunReport) -> u8 {
+fn publish_report(args: &RunArgs, path: &Path, report: &RunReport) -> u8 {
     show(report, args.json);
     if args.ci.any() {
-        let suite = reports::ci::of_run(report, path.display().to_string());
-        if let Err(why) = args.ci.write(&suite, args.json) {
-            return args.ci.refuse(&args.scenario, &why, args.json);
+        let suite = reports::ci::run_suite(report, path.display().to_string());
+        if let Err(error) = args.ci.write(&suite, args.json) {
+            return args.ci.report_error(&args.scenario, &error, args.json);
         }
     }
     report.verdict.exit_code()
 }
 
 /// Runs the scenario and adds explanations of any violations to the report.
-fn explained(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
+fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
     let mut outcome = runner::run(scenario, options)?;
     if outcome.report.verdict != Verdict::Interrupted {
         let (findings, report) = (&outcome.findings, &mut outcome.report);
@@ -156,7 +156,7 @@ fn explained(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Resul
 }
 
 /// Validates the output paths before the run starts.
-fn places(args: &RunArgs, mark: &str) -> Result<(), String> {
+fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
     let writes = [
         ("--record", args.record.as_ref()),
         ("--edn", args.edn.as_ref()),
@@ -174,13 +174,13 @@ fn places(args: &RunArgs, mark: &str) -> Result<(), String> {
 
 /// Returns the command that reproduces a run.
 fn reproduce(args: &RunArgs, seed: u64) -> String {
-    let mut line = format!("highwater run {} --seed {seed}", file_word(&args.scenario));
+    let mut line = format!("highwater run {} --seed {seed}", shell_quote_path(&args.scenario));
     line += &source::arguments(args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
     if args.live.live {
         line.push_str(" --live");
     }
     if let Some(home) = &args.live.kafka_home {
-        let _ = write!(line, " --kafka-home {}", file_word(home));
+        let _ = write!(line, " --kafka-home {}", shell_quote_path(home));
     }
     line
 }
@@ -225,9 +225,10 @@ fn write_files(args: &RunArgs, text: &str, overrides: Vec<String>, outcome: &Out
 /// Prints a report as JSON or for the terminal.
 pub fn show(report: &RunReport, json: bool) {
     if json {
-        let text = serde_json::to_string(&reports::json::document(report)).expect("a JSON value always serializes");
+        let text =
+            serde_json::to_string(&reports::json::document(report)).expect("a JSON value always serializes");
         out::json(&(text + "\n"));
     } else {
-        out::page(&reports::terminal::render_in(report, out::width()));
+        out::styled(&reports::terminal::render_with_width(report, out::width()));
     }
 }

@@ -13,16 +13,16 @@ use serde_json::{Value, json};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
-use super::{INTERRUPTED, UNFINISHED, apply, files, load, out, refuse};
+use super::{INTERRUPTED, UNFINISHED, apply, files, load, out, usage_error};
 use sim::runner;
-use sim::scenario::{Sheet, units};
-use sim::sweep::fold::Fold;
-use sim::sweep::line::Line;
+use sim::scenario::{ScenarioFile, units};
 use sim::sweep::merge::{self, Merged};
 use sim::sweep::plan::{self, Plan};
-use sim::sweep::pool::{self, Ended};
-use sim::sweep::show::{self, About};
-use sim::text::word;
+use sim::sweep::pool::{self, StopReason};
+use sim::sweep::show::{self, SweepInfo};
+use sim::sweep::summary::RunSummary;
+use sim::sweep::totals::SweepTotals;
+use sim::text::shell_quote;
 
 /// Options of `highwater sweep`.
 #[derive(Args, Debug)]
@@ -30,7 +30,7 @@ pub struct SweepArgs {
     /// A scenario file or the name of a built-in scenario
     pub scenario: PathBuf,
     /// Range of seeds, inclusive: 1..1000 is a thousand seeds
-    #[arg(long, value_name = "A..B", value_parser = seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub seeds: Seeds,
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, default_value_t = 0, hide_default_value = true)]
@@ -41,17 +41,17 @@ pub struct SweepArgs {
     #[command(flatten)]
     pub changes: Changes,
     /// Run with each of several values for a key; if repeated, with every combination
-    #[arg(long, value_name = "POINTER=V1,V2", value_parser = plan::axis)]
+    #[arg(long, value_name = "POINTER=V1,V2", value_parser = plan::parse_axis)]
     pub matrix: Vec<(String, Vec<String>)>,
     /// Run only every Nth seed: 2/5 is the second of five shards
-    #[arg(long, value_name = "I/N", value_parser = shard)]
+    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
     pub shard: Option<(u64, u64)>,
     /// Stop at the first run that does not pass
     #[arg(long)]
     pub until_violation: bool,
     /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain,
     /// except with --until-violation)
-    #[arg(long, value_name = "TIME", value_parser = budget)]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
     pub budget: Option<f64>,
     /// Write one line of JSON per run, in seed order; `-` is standard output
     #[arg(long, value_name = "FILE")]
@@ -78,13 +78,13 @@ pub struct Seeds(u64, u64);
 
 impl Seeds {
     /// Returns the first and the last seed.
-    pub fn ends(self) -> (u64, u64) {
+    pub fn bounds(self) -> (u64, u64) {
         (self.0, self.1)
     }
 }
 
 /// Parses a range of seeds such as `1..1000`.
-pub fn seeds(text: &str) -> Result<Seeds, String> {
+pub fn parse_seeds(text: &str) -> Result<Seeds, String> {
     let expected = "expected the first and the last seed, such as 1..1000";
     let (a, b) = text.split_once("..").ok_or(expected)?;
     let b = b.strip_prefix('=').unwrap_or(b);
@@ -92,7 +92,7 @@ pub fn seeds(text: &str) -> Result<Seeds, String> {
     if a > b { Err(format!("the first seed {a} is greater than the last, {b}")) } else { Ok(Seeds(a, b)) }
 }
 
-fn shard(text: &str) -> Result<(u64, u64), String> {
+fn parse_shard(text: &str) -> Result<(u64, u64), String> {
     let expected = "expected a shard number and the number of shards, such as 2/5";
     let (i, n) = text.split_once('/').ok_or(expected)?;
     let (i, n): (u64, u64) = (i.parse().map_err(|_| expected)?, n.parse().map_err(|_| expected)?);
@@ -100,54 +100,60 @@ fn shard(text: &str) -> Result<(u64, u64), String> {
 }
 
 /// Parses a duration of real time into seconds.
-pub fn budget(text: &str) -> Result<f64, String> {
+pub fn parse_budget(text: &str) -> Result<f64, String> {
     let time = units::duration(text).map(units::Duration::as_secs_f64);
     time.filter(|s| *s > 0.0).ok_or_else(|| "expected a duration such as 30s, 10m or 2h".to_owned())
 }
 
 /// Runs all seeds of all cases, or merges the results of shards. On ^C, reports the results so far.
 pub fn sweep(args: &SweepArgs) -> u8 {
-    let refuse = |why: &str| args.ci.refuse(&args.scenario, why, json_on_stdout(args));
-    if let Err(why) = args.html.as_ref().map_or(Ok(()), |folder| pages::prepare(folder)) {
-        return refuse(&why);
+    let refuse = |error: &str| args.ci.report_error(&args.scenario, error, json_on_stdout(args));
+    if let Err(error) = args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir)) {
+        return refuse(&error);
     }
-    let sheet = match load(&args.scenario) {
-        Ok(sheet) => sheet,
-        Err(why) => return refuse(&why),
+    let scenario_file = match load(&args.scenario) {
+        Ok(scenario_file) => scenario_file,
+        Err(error) => return refuse(&error),
     };
-    let plan = match plan_of(args, &sheet) {
+    let plan = match build_plan(args, &scenario_file) {
         Ok(plan) => Arc::new(plan),
-        Err(why) => return refuse(&why),
+        Err(error) => return refuse(&error),
     };
     let jsonl = args.jsonl.as_ref();
     let writes =
         [("--jsonl", jsonl), ("--junit", args.ci.junit.as_ref()), ("--sarif", args.ci.sarif.as_ref())];
     let reads: Vec<&Path> =
         std::iter::once(&args.scenario).chain(&args.merge).map(PathBuf::as_path).collect();
-    if let Err(why) = files::check(&reads, &writes) {
-        return refuse(&why);
+    if let Err(error) = files::check(&reads, &writes) {
+        return refuse(&error);
     }
-    let file = sheet.path.display().to_string();
-    if args.merge.is_empty() { run(args, &sheet, &plan, file) } else { merge(args, &sheet, &plan, file) }
+    let file = scenario_file.path.display().to_string();
+    if args.merge.is_empty() {
+        run(args, &scenario_file, &plan, file)
+    } else {
+        merge(args, &scenario_file, &plan, file)
+    }
 }
 
-fn plan_of(args: &SweepArgs, sheet: &Sheet) -> Result<Plan, String> {
-    let mutants: String = args.changes.mutants.iter().map(|m| format!(" --mutant {}", word(m))).collect();
+fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, String> {
+    let mutants: String =
+        args.changes.mutants.iter().map(|m| format!(" --mutant {}", shell_quote(m))).collect();
     let apply = |variant: Option<&str>, set: &[String]| {
-        apply(sheet, variant, set, &args.changes.mutants).map(|(scenario, _)| scenario)
+        apply(scenario_file, variant, set, &args.changes.mutants).map(|(scenario, _)| scenario)
     };
     let plan = Plan {
         scenario: args.scenario.display().to_string(),
         seeds: (args.seeds.0, args.seeds.1),
         cases: plan::cases(
-            &plan::variants(sheet, args.variant.as_deref()),
+            &plan::variants(scenario_file, args.variant.as_deref()),
             &args.changes.overrides,
             &args.matrix,
             &mutants,
             apply,
         )?,
         shard: args.shard.unwrap_or((1, 1)),
-        of: sheet.mark(&[args.changes.overrides.as_slice(), &args.changes.mutants].concat()),
+        fingerprint: scenario_file
+            .fingerprint(&[args.changes.overrides.as_slice(), &args.changes.mutants].concat()),
     };
     let mut names: Vec<String> = plan.cases.iter().map(plan::Case::name).collect();
     names.sort_unstable();
@@ -157,13 +163,13 @@ fn plan_of(args: &SweepArgs, sheet: &Sheet) -> Result<Plan, String> {
     }
 }
 
-fn run(args: &SweepArgs, sheet: &Sheet, plan: &Arc<Plan>, file: String) -> u8 {
-    let mut lines = match Lines::open(args, plan) {
+fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: String) -> u8 {
+    let mut lines = match RunWriter::open(args, plan) {
         Ok(lines) => lines,
-        Err(why) => return refuse(&why),
+        Err(why) => return usage_error(&why),
     };
-    let (bar, taken) = (bar(args, plan.len()), runner::stopwatch());
-    let (mut fold, mut failed) = (Fold::default(), None);
+    let (bar, elapsed) = (bar(args, plan.len()), runner::stopwatch());
+    let (mut totals, mut failed) = (SweepTotals::default(), None);
     let work = plan.clone();
     let ended = pool::run(
         plan.len(),
@@ -172,87 +178,96 @@ fn run(args: &SweepArgs, sheet: &Sheet, plan: &Arc<Plan>, file: String) -> u8 {
         args.budget,
         |line| {
             bar.inc(1);
-            fold.add(plan, &line);
+            totals.add(plan, &line);
             if let Err(why) = lines.write(plan, &line) {
                 failed = Some(why);
                 return ControlFlow::Break(());
             }
-            let enough = args.until_violation && line.verdict != Verdict::Pass;
-            if enough || out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            let should_stop = args.until_violation && line.verdict != Verdict::Pass;
+            if should_stop || out::closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         },
     );
     bar.finish_and_clear();
     let ended = match ended.map_err(|error| error.to_string()) {
-        Ok(Ended::Enough) if out::closed() => Ended::Unread,
+        Ok(StopReason::Stopped) if out::closed() => StopReason::OutputClosed,
         Ok(ended) => ended,
-        Err(why) if fold.runs == 0 => return refuse(&why),
-        Err(why) => {
-            failed = Some(why);
-            Ended::Enough
+        Err(error) if totals.runs == 0 => return usage_error(&error),
+        Err(error) => {
+            failed = Some(error);
+            StopReason::Stopped
         }
     };
-    let about = About { planned: plan.len(), ended, search: args.until_violation, wall_seconds: taken() };
-    let (pages, unseen) = pages_of(args, sheet, plan, &fold, &about);
-    failed = failed.or(unseen);
-    lines.end(tail(args, plan, &fold, &about, &pages));
-    if let Err(why) = report(args, plan, &fold, &about, &pages, file) {
-        return refuse(&why);
+    let info =
+        SweepInfo { planned: plan.len(), ended, search: args.until_violation, wall_seconds: elapsed() };
+    let (pages, page_error) = write_pages(args, scenario_file, plan, &totals, &info);
+    failed = failed.or(page_error);
+    lines.end(tail(args, plan, &totals, &info, &pages));
+    if let Err(error) = report(args, plan, &totals, &info, &pages, file) {
+        return usage_error(&error);
     }
     match failed {
-        Some(why) => refuse(&why),
-        None if ended == Ended::Interrupted => INTERRUPTED,
-        None if fold.worst() == Verdict::Pass && about.lacks_runs(&fold) => UNFINISHED,
-        None => fold.worst().exit_code(),
+        Some(error) => usage_error(&error),
+        None if ended == StopReason::Interrupted => INTERRUPTED,
+        None if totals.worst() == Verdict::Pass && info.lacks_runs(&totals) => UNFINISHED,
+        None => totals.worst().exit_code(),
     }
 }
 
-fn merge(args: &SweepArgs, sheet: &Sheet, plan: &Plan, file: String) -> u8 {
-    let taken = runner::stopwatch();
-    let Merged { fold, missing, repeated, builds } = match merge::merge(plan, &args.merge) {
+fn merge(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Plan, file: String) -> u8 {
+    let elapsed = runner::stopwatch();
+    let Merged { totals, missing, repeated, builds } = match merge::merge(plan, &args.merge) {
         Ok(merged) => merged,
-        Err(error) => return refuse(&error.to_string()),
+        Err(error) => return usage_error(&error.to_string()),
     };
-    let about = About { planned: plan.whole(), ended: Ended::Done, search: false, wall_seconds: taken() };
-    let (pages, unseen) = pages_of(args, sheet, plan, &fold, &about);
+    let info = SweepInfo {
+        planned: plan.total_runs(),
+        ended: StopReason::Done,
+        search: false,
+        wall_seconds: elapsed(),
+    };
+    let (pages, page_error) = write_pages(args, scenario_file, plan, &totals, &info);
     if args.json {
-        let mut document = head(plan, &about);
-        document.extend(tail(args, plan, &fold, &about, &pages));
+        let mut document = head(plan, &info);
+        document.extend(tail(args, plan, &totals, &info, &pages));
         out::json(&(Value::Object(document).to_string() + "\n"));
     }
-    let reported = report(args, plan, &fold, &about, &pages, file);
-    if let Err(why) = reported.and_then(|()| unseen.map_or(Ok(()), Err)) {
-        return refuse(&why);
+    let reported = report(args, plan, &totals, &info, &pages, file);
+    if let Err(error) = reported.and_then(|()| page_error.map_or(Ok(()), Err)) {
+        return usage_error(&error);
     }
     if builds.len() > 1 {
-        out::tell(&format!("warning: the shards were run by different builds:\n  {}", builds.join("\n  ")));
+        out::eprintln(&format!(
+            "warning: the shards were run by different builds:\n  {}",
+            builds.join("\n  ")
+        ));
     }
     if repeated > 0 {
-        out::tell(&format!("{repeated} runs appear in more than one file and are counted once"));
+        out::eprintln(&format!("{repeated} runs appear in more than one file and are counted once"));
     }
     match missing {
-        Some((count, seed)) if fold.worst() != Verdict::Nondeterministic => refuse(&format!(
+        Some((count, seed)) if totals.worst() != Verdict::Nondeterministic => usage_error(&format!(
             "error: {count} of {} runs are missing from these files; the first is seed {seed}\n  = help: run the shard that contains it (--shard) and merge again",
-            plan.whole()
+            plan.total_runs()
         )),
-        _ => fold.worst().exit_code(),
+        _ => totals.worst().exit_code(),
     }
 }
 
 /// Writes the pages for `--html`, unless the sweep was interrupted. Also returns the error if that fails.
-fn pages_of(
+fn write_pages(
     args: &SweepArgs,
-    sheet: &Sheet,
+    scenario_file: &ScenarioFile,
     plan: &Plan,
-    fold: &Fold,
-    about: &About,
+    totals: &SweepTotals,
+    info: &SweepInfo,
 ) -> (Vec<Page>, Option<String>) {
-    let Some(folder) = args.html.as_ref().filter(|_| about.ended != Ended::Interrupted) else {
+    let Some(dir) = args.html.as_ref().filter(|_| info.ended != StopReason::Interrupted) else {
         return (Vec::new(), None);
     };
-    let made_from = (sheet, args.changes.mutants.as_slice(), args.changes.overrides.as_slice());
-    match pages::write(folder, args.html_runs.into(), made_from, plan, fold) {
+    let made_from = (scenario_file, args.changes.mutants.as_slice(), args.changes.overrides.as_slice());
+    match pages::write(dir, args.html_runs.into(), made_from, plan, totals) {
         Ok(pages) => (pages, None),
-        Err(why) => (Vec::new(), Some(why)),
+        Err(error) => (Vec::new(), Some(error)),
     }
 }
 
@@ -260,11 +275,11 @@ fn pages_of(
 fn tail(
     args: &SweepArgs,
     plan: &Plan,
-    fold: &Fold,
-    about: &About,
+    totals: &SweepTotals,
+    info: &SweepInfo,
     pages: &[Page],
 ) -> serde_json::Map<String, Value> {
-    let mut tail = sim::sweep::json::tail(plan, fold, about);
+    let mut tail = sim::sweep::json::tail(plan, totals, info);
     if args.html.is_some() {
         tail.insert("pages".to_owned(), pages.iter().map(|page| page.to_json(plan)).collect());
     }
@@ -278,7 +293,8 @@ fn bar(args: &SweepArgs, len: u64) -> ProgressBar {
         ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden())
     };
     bar.set_style(
-        ProgressStyle::with_template("{wide_bar} {pos}/{len} {per_sec} {eta}").expect("the progress template is valid"),
+        ProgressStyle::with_template("{wide_bar} {pos}/{len} {per_sec} {eta}")
+            .expect("the progress template is valid"),
     );
     bar
 }
@@ -292,28 +308,28 @@ fn json_on_stdout(args: &SweepArgs) -> bool {
 fn report(
     args: &SweepArgs,
     plan: &Plan,
-    fold: &Fold,
-    about: &About,
+    totals: &SweepTotals,
+    info: &SweepInfo,
     pages: &[Page],
     file: String,
 ) -> Result<(), String> {
-    let page = show::page(plan, fold, about) + &pages::list(pages);
+    let page = show::page(plan, totals, info) + &pages::list(pages);
     if args.jsonl.as_deref() == Some(Path::new("-")) {
-        out::tell(&reports::plain::shown(&page));
+        out::eprintln(&reports::plain::sanitize(&page));
     } else if !args.json {
         out::plain(&page);
     }
     if args.ci.any() {
-        let mut suite = show::suite(plan, fold, about, file);
-        pages::mention(pages, &mut suite);
+        let mut suite = show::suite(plan, totals, info, file);
+        pages::link_from_failures(pages, &mut suite);
         args.ci.write(&suite, json_on_stdout(args))?;
     }
     Ok(())
 }
 
 /// Returns the opening fields of the JSON document.
-fn head(plan: &Plan, about: &About) -> serde_json::Map<String, Value> {
-    let head = json!({ "scenario": plan.scenario, "planned": about.planned, "seeds": [plan.seeds.0, plan.seeds.1], "shard": [plan.shard.0, plan.shard.1] });
+fn head(plan: &Plan, info: &SweepInfo) -> serde_json::Map<String, Value> {
+    let head = json!({ "scenario": plan.scenario, "planned": info.planned, "seeds": [plan.seeds.0, plan.seeds.1], "shard": [plan.shard.0, plan.shard.1] });
     match head {
         Value::Object(head) => head,
         _ => unreachable!("the value is built as a JSON object"),
@@ -322,44 +338,45 @@ fn head(plan: &Plan, about: &About) -> serde_json::Map<String, Value> {
 
 /// Streams the result of each run to the `--jsonl` file or standard output, and to the `runs` array of the
 /// JSON document.
-struct Lines {
+struct RunWriter {
     file: Option<(PathBuf, BufWriter<std::fs::File>)>,
-    printed: bool,
+    to_stdout: bool,
     document: bool,
-    any: bool,
+    has_runs: bool,
 }
 
-impl Lines {
-    fn open(args: &SweepArgs, plan: &Plan) -> Result<Lines, String> {
-        let printed = args.jsonl.as_deref() == Some(Path::new("-"));
-        if printed && args.json {
+impl RunWriter {
+    fn open(args: &SweepArgs, plan: &Plan) -> Result<RunWriter, String> {
+        let to_stdout = args.jsonl.as_deref() == Some(Path::new("-"));
+        if to_stdout && args.json {
             return Err(
                 "error: --json and --jsonl - both write to standard output\n  = help: pass a file name to --jsonl"
                     .to_owned(),
             );
         }
         let file = match &args.jsonl {
-            Some(path) if !printed => {
+            Some(path) if !to_stdout => {
                 let file = std::fs::File::create(path).map_err(|e| cannot_write(path, &e))?;
                 Some((path.clone(), BufWriter::new(file)))
             }
             _ => None,
         };
         if args.json {
-            let about = About { planned: plan.len(), ended: Ended::Done, search: false, wall_seconds: 0.0 };
-            let head = Value::Object(head(plan, &about)).to_string();
+            let info =
+                SweepInfo { planned: plan.len(), ended: StopReason::Done, search: false, wall_seconds: 0.0 };
+            let head = Value::Object(head(plan, &info)).to_string();
             out::json(&format!("{},\"runs\":[", head.trim_end_matches('}')));
         }
-        Ok(Lines { file, printed, document: args.json, any: false })
+        Ok(RunWriter { file, to_stdout, document: args.json, has_runs: false })
     }
 
-    fn write(&mut self, plan: &Plan, line: &Line) -> Result<(), String> {
-        if self.file.is_none() && !self.printed && !self.document {
+    fn write(&mut self, plan: &Plan, line: &RunSummary) -> Result<(), String> {
+        if self.file.is_none() && !self.to_stdout && !self.document {
             return Ok(());
         }
         let mut value = line.to_json(plan);
         value["build"] = super::record::build().into();
-        if self.printed {
+        if self.to_stdout {
             out::json(&format!("{value}\n"));
         }
         if let Some((path, file)) = &mut self.file {
@@ -369,8 +386,8 @@ impl Lines {
             written.map_err(|e| cannot_write(path, &e))?;
         }
         if self.document {
-            out::json(&format!("{}{value}", if self.any { "," } else { "" }));
-            self.any = true;
+            out::json(&format!("{}{value}", if self.has_runs { "," } else { "" }));
+            self.has_runs = true;
         }
         Ok(())
     }
@@ -392,19 +409,19 @@ fn cannot_write(path: &Path, e: &std::io::Error) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{budget, seeds, shard};
+    use super::{parse_budget, parse_seeds, parse_shard};
 
     #[test]
-    fn ranges_and_shards() {
-        assert_eq!(seeds("1..1000").map(|s| (s.0, s.1)), Ok((1, 1000)));
-        assert_eq!(seeds("1..=5").map(|s| (s.0, s.1)), Ok((1, 5)));
-        assert!(seeds("5..1").is_err());
-        assert!(seeds("7").is_err());
-        assert_eq!(shard("2/5"), Ok((2, 5)));
-        assert!(shard("0/5").is_err());
-        assert!(shard("6/5").is_err());
-        assert_eq!(budget("10m"), Ok(600.0));
-        assert!(budget("10").is_err());
-        assert!(budget("0s").is_err());
+    fn seed_ranges_and_shards_are_parsed() {
+        assert_eq!(parse_seeds("1..1000").map(|s| (s.0, s.1)), Ok((1, 1000)));
+        assert_eq!(parse_seeds("1..=5").map(|s| (s.0, s.1)), Ok((1, 5)));
+        assert!(parse_seeds("5..1").is_err());
+        assert!(parse_seeds("7").is_err());
+        assert_eq!(parse_shard("2/5"), Ok((2, 5)));
+        assert!(parse_shard("0/5").is_err());
+        assert!(parse_shard("6/5").is_err());
+        assert_eq!(parse_budget("10m"), Ok(600.0));
+        assert!(parse_budget("10").is_err());
+        assert!(parse_budget("0s").is_err());
     }
 }

@@ -18,7 +18,7 @@ use super::out;
 const FAILED: u8 = 1;
 /// Maximum number of lines waiting to be printed. Further ones are dropped, so that a blocked terminal cannot
 /// stall the cluster.
-const WAITING: usize = 10_000;
+const MAX_QUEUED_LINES: usize = 10_000;
 
 /// Options of `highwater up`.
 #[derive(clap::Args, Debug)]
@@ -62,7 +62,7 @@ pub struct CtlArgs {
 }
 
 /// A message to the thread that prints.
-enum Told {
+enum PrinterMessage {
     Line(String),
     /// A signal has requested a shutdown.
     Stop,
@@ -72,56 +72,56 @@ enum Told {
 /// Runs a cluster until it receives a termination signal.
 pub fn up(args: &UpArgs) -> u8 {
     let clock = Clock::default();
-    let (tell, told) = sync_channel(WAITING);
+    let (sender, receiver) = sync_channel(MAX_QUEUED_LINES);
     let ready = Arc::new(AtomicBool::new(false));
     let mut spec = ClusterSpec {
         brokers: args.brokers,
         controllers: args.controllers,
         dir: args.dir.clone(),
         port: args.port,
-        observer: (!args.quiet).then(|| observer(clock, ready.clone(), tell.clone())),
-        measured: args.metrics.is_some(),
+        observer: (!args.quiet).then(|| observer(clock, ready.clone(), sender.clone())),
+        collects_metrics: args.metrics.is_some(),
         ..ClusterSpec::default()
     };
     for setting in &args.settings {
         let Some((name, value)) = setting.split_once('=') else {
-            out::tell(&format!("error: --set {setting}: expected NAME=VALUE, such as num.partitions=3"));
+            out::eprintln(&format!("error: --set {setting}: expected NAME=VALUE, such as num.partitions=3"));
             return super::USAGE;
         };
         spec.settings.insert(name.trim().to_owned(), value.trim().to_owned());
     }
-    let metrics_port = match metrics_port(args.metrics) {
+    let metrics_listener = match metrics_port(args.metrics) {
         Ok(port) => port,
-        Err(why) => return failed(&why),
+        Err(error) => return fail(&error),
     };
     let cluster = match Cluster::up(spec) {
         Ok(cluster) => Arc::new(cluster),
-        Err(why) => return failed(&why),
+        Err(error) => return fail(&error),
     };
-    let metrics = match metrics(metrics_port, cluster.clone()) {
-        Ok(metrics) => metrics,
-        Err(why) => return failed(&why),
+    let metrics = match serve_metrics(metrics_listener, cluster.clone()) {
+        Ok(metrics) => serve_metrics,
+        Err(error) => return fail(&error),
     };
-    listen_to_signals(&cluster, tell.clone());
-    if let Err(why) = cluster.wait_ready() {
-        return failed(&why);
+    install_signal_handler(&cluster, sender.clone());
+    if let Err(error) = cluster.wait_ready() {
+        return fail(&error);
     }
     // The cluster works without the control socket.
-    let control =
-        Control::listen(cluster.clone()).map_err(|e| out::tell(&format!("warning: `highwater ctl` is unavailable: {e}")));
+    let control = Control::listen(cluster.clone())
+        .map_err(|e| out::eprintln(&format!("warning: `highwater ctl` is unavailable: {e}")));
     out::print(&control::status(&cluster));
-    if let Some(metrics) = &metrics {
+    if let Some(metrics) = &serve_metrics {
         out::print(&format!("metrics  http://localhost:{}/metrics\n", metrics.port));
     }
-    let kept = if args.dir.is_some() { "" } else { " (removed on exit)" };
+    let dir_note = if args.dir.is_some() { "" } else { " (removed on exit)" };
     let seconds = clock.mono().0 as f64 / 1e9;
     out::plain(&format!(
-        "ready in {seconds:.2} s; files in {}{kept}; ^C stops it\n",
+        "ready in {seconds:.2} s; files in {}{dir_note}; ^C stops it\n",
         cluster.dir().display()
     ));
     ready.store(true, Ordering::Relaxed);
-    print_until_stopped(&cluster, &tell, &told);
-    drop((control, metrics));
+    print_until_stopped(&cluster, &sender, &receiver);
+    drop((control, serve_metrics));
     0
 }
 
@@ -134,30 +134,32 @@ pub fn metrics_port(port: Option<u16>) -> Result<Option<TcpListener>, String> {
 }
 
 /// Serves metrics on the bound port.
-pub fn metrics(port: Option<TcpListener>, source: Arc<dyn Source>) -> Result<Option<Metrics>, String> {
-    port.map(|port| Metrics::listen(port, source)).transpose().map_err(|e| format!("cannot serve metrics: {e}"))
+pub fn serve_metrics(port: Option<TcpListener>, source: Arc<dyn Source>) -> Result<Option<Metrics>, String> {
+    port.map(|port| Metrics::listen(port, source))
+        .transpose()
+        .map_err(|e| format!("cannot serve metrics: {e}"))
 }
 
-fn failed(why: &dyn std::fmt::Display) -> u8 {
-    out::tell(&format!("error: {why}"));
+fn fail(message: &dyn std::fmt::Display) -> u8 {
+    out::eprintln(&format!("error: {message}"));
     FAILED
 }
 
 /// Returns an observer that prints events as a run's timeline would, starting when the cluster is ready.
-fn observer(clock: Clock, ready: Arc<AtomicBool>, tell: SyncSender<Told>) -> Observer {
+fn observer(clock: Clock, ready: Arc<AtomicBool>, sender: SyncSender<PrinterMessage>) -> Observer {
     Arc::new(move |node: &str, event: &Event| {
         if !ready.load(Ordering::Relaxed) && !matches!(event, Event::Warning { .. }) {
             return;
         }
-        let Some(text) = words(event) else { return };
+        let Some(text) = describe_event(event) else { return };
         let seconds = clock.mono().0 as f64 / 1e9;
         // Drop the line if the queue is full.
-        tell.try_send(Told::Line(format!("{seconds:>9.3} s  {node:<14}  {text}\n"))).ok();
+        sender.try_send(PrinterMessage::Line(format!("{seconds:>9.3} s  {node:<14}  {text}\n"))).ok();
     })
 }
 
 /// Describes an event as the timeline does. Returns `None` for events that are not shown.
-pub fn words(event: &Event) -> Option<String> {
+pub fn describe_event(event: &Event) -> Option<String> {
     match event {
         Event::Warning { text } => Some(text.clone()),
         _ => narrator::node_event(event).map(|(text, _)| text),
@@ -165,17 +167,17 @@ pub fn words(event: &Event) -> Option<String> {
 }
 
 /// The first signal shuts the cluster down gracefully, and a second one stops it immediately.
-fn listen_to_signals(cluster: &Arc<Cluster>, tell: SyncSender<Told>) {
+fn install_signal_handler(cluster: &Arc<Cluster>, sender: SyncSender<PrinterMessage>) {
     let cluster = Arc::downgrade(cluster);
-    let heard = AtomicU32::new(0);
-    let handler = move || match (heard.fetch_add(1, Ordering::Relaxed), cluster.upgrade()) {
+    let signal_count = AtomicU32::new(0);
+    let handler = move || match (signal_count.fetch_add(1, Ordering::Relaxed), cluster.upgrade()) {
         // This may block until the printing thread has drained the queue.
-        (0, _) => drop(tell.send(Told::Stop)),
-        (_, Some(cluster)) => cluster.hurry(),
+        (0, _) => drop(sender.send(PrinterMessage::Stop)),
+        (_, Some(cluster)) => cluster.force_stop(),
         (_, None) => {}
     };
     if let Err(error) = ctrlc::set_handler(handler) {
-        out::tell(&format!("warning: ^C will not shut the cluster down gracefully: {error}"));
+        out::eprintln(&format!("warning: ^C will not shut the cluster down gracefully: {error}"));
     }
 }
 
@@ -183,19 +185,23 @@ fn listen_to_signals(cluster: &Arc<Cluster>, tell: SyncSender<Told>) {
     clippy::disallowed_methods,
     reason = "a real cluster is not simulated, and its events are printed while it stops"
 )]
-fn print_until_stopped(cluster: &Arc<Cluster>, tell: &SyncSender<Told>, told: &Receiver<Told>) {
-    while let Ok(told) = told.recv() {
-        match told {
-            Told::Line(line) => out::plain(&line),
-            Told::Stop => {
-                let (cluster, tell) = (cluster.clone(), tell.clone());
+fn print_until_stopped(
+    cluster: &Arc<Cluster>,
+    sender: &SyncSender<PrinterMessage>,
+    messages: &Receiver<PrinterMessage>,
+) {
+    while let Ok(messages) = messages.recv() {
+        match messages {
+            PrinterMessage::Line(line) => out::plain(&line),
+            PrinterMessage::Stop => {
+                let (cluster, sender) = (cluster.clone(), sender.clone());
                 std::thread::spawn(move || {
                     cluster.stop_all();
                     drop(cluster);
-                    tell.send(Told::Stopped)
+                    sender.send(PrinterMessage::Stopped)
                 });
             }
-            Told::Stopped => return,
+            PrinterMessage::Stopped => return,
         }
     }
 }
@@ -203,11 +209,11 @@ fn print_until_stopped(cluster: &Arc<Cluster>, tell: &SyncSender<Told>, told: &R
 /// Sends a command to a running cluster.
 pub fn ctl(args: &CtlArgs) -> u8 {
     let words: Vec<String> = std::iter::once(&args.verb).chain(&args.nodes).cloned().collect();
-    match control::ask(args.port, &words) {
+    match control::send_request(args.port, &describe_event) {
         Ok(text) => {
             out::plain(&text);
             0
         }
-        Err(why) => failed(&why),
+        Err(error) => fail(&error),
     }
 }

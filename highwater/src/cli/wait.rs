@@ -10,36 +10,40 @@ use sim::runner::{handle::Handle, stopwatch};
 use sim::sweep::pool;
 
 /// Interval at which ^C is checked.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Progress is shown after this many seconds.
-const PATIENCE: f64 = 1.0;
+const PROGRESS_DELAY_SECONDS: f64 = 1.0;
 
 /// Executes a run on another thread and returns its result.
-pub fn for_run<T: Send>(handle: &Arc<Handle>, quiet: bool, make: impl FnOnce() -> T + Send) -> T {
-    pool::listen();
-    let shown = std::io::stderr().is_terminal() && !quiet;
-    let target = if shown { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
-    let (bar, taken) = (ProgressBar::with_draw_target(None, target), stopwatch());
-    let (send, done) = mpsc::channel();
+pub fn for_run<T: Send>(handle: &Arc<Handle>, quiet: bool, run: impl FnOnce() -> T + Send) -> T {
+    pool::install_interrupt_handler();
+    let show_progress = std::io::stderr().is_terminal() && !quiet;
+    let target = if show_progress { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
+    let (bar, elapsed) = (ProgressBar::with_draw_target(None, target), stopwatch());
+    let (sender, receiver) = mpsc::channel();
     std::thread::scope(|scope| {
         scope.spawn(move || {
             // The receiver lives until the result has arrived.
-            let _ = send.send(make());
+            let _ = sender.send(run());
         });
         loop {
-            match done.recv_timeout(LOOK) {
+            match receiver.recv_timeout(POLL_INTERVAL) {
                 Ok(outcome) => {
                     bar.finish_and_clear();
                     return outcome;
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => unreachable!("the run's thread always sends a result, since crashes are returned as errors"),
+                Err(RecvTimeoutError::Disconnected) => unreachable!(
+                    "the run's thread always sends a result, since crashes are returned as errors"
+                ),
             }
             if pool::interrupted() {
                 handle.stop();
             }
-            if taken() > PATIENCE {
-                bar.set_style(indicatif::ProgressStyle::with_template("{msg}").expect("the progress template is valid"));
+            if elapsed() > PROGRESS_DELAY_SECONDS {
+                bar.set_style(
+                    indicatif::ProgressStyle::with_template("{msg}").expect("the progress template is valid"),
+                );
                 bar.set_message(format!(
                     "{:.0} virtual seconds so far; ^C stops the run and prints the results so far",
                     handle.seconds()

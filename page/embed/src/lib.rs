@@ -26,7 +26,7 @@ const fn simulator() -> Option<&'static [u8]> {
 }
 
 /// The marker in the page that is replaced by the films and the simulator.
-const PLACE: &str = "<!--highwater:films-->";
+const PLACEHOLDER: &str = "<!--highwater:films-->";
 
 /// Returns the page with the given films, each as written by `highwater run --film`. The page opens on the
 /// first one.
@@ -35,23 +35,23 @@ const PLACE: &str = "<!--highwater:films-->";
 pub fn page(films: &[&str], simulator: Option<&[u8]>) -> String {
     let mut data: Vec<String> = films.iter().map(|film| element("film", film.as_bytes())).collect();
     data.extend(simulator.map(|module| element("module", module)));
-    PAGE.replacen(PLACE, &data.join("\n"), 1)
+    PAGE.replacen(PLACEHOLDER, &data.join("\n"), 1)
 }
 
 /// Magic bytes of an xz file, as produced by `page/build-wasm`.
-const XZ: &[u8] = b"\xfd7zXZ\0";
+const XZ_MAGIC: &[u8] = b"\xfd7zXZ\0";
 
 /// Wraps data in a script element with a type that browsers do not execute.
 fn element(kind: &str, bytes: &[u8]) -> String {
-    let packed = if bytes.starts_with(XZ) { bytes.to_vec() } else { deflated(bytes) };
-    format!("<script type=\"application/x-highwater-{kind}\">{}</script>", STANDARD.encode(packed))
+    let compressed = if bytes.starts_with(XZ_MAGIC) { bytes.to_vec() } else { gzip(bytes) };
+    format!("<script type=\"application/x-highwater-{kind}\">{}</script>", STANDARD.encode(compressed))
 }
 
-fn deflated(bytes: &[u8]) -> Vec<u8> {
+fn gzip(bytes: &[u8]) -> Vec<u8> {
     // The highest level takes three times as long and saves only 3%.
-    let mut packed = GzEncoder::new(Vec::new(), Compression::new(7));
-    packed.write_all(bytes).expect("writing to a Vec cannot fail");
-    packed.finish().expect("writing to a Vec cannot fail")
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::new(7));
+    compressed.write_all(bytes).expect("writing to a Vec cannot fail");
+    compressed.finish().expect("writing to a Vec cannot fail")
 }
 
 #[cfg(test)]
@@ -64,34 +64,36 @@ mod tests {
     fn unpacked(page: &str, kind: &str) -> Vec<Vec<u8>> {
         let head = format!("<script type=\"application/x-highwater-{kind}\">");
         let texts = page.split(&head).skip(1).filter_map(|rest| rest.split("</script>").next());
-        let packed = texts.map(|text| STANDARD.decode(text).expect("the element holds base64"));
-        let unpack = |packed: Vec<u8>| {
+        let compressed = texts.map(|text| STANDARD.decode(text).expect("the element holds base64"));
+        let unpack = |compressed: Vec<u8>| {
             let mut bytes = Vec::new();
-            flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut bytes).expect("the element holds gzip data");
+            flate2::read::GzDecoder::new(&compressed[..])
+                .read_to_end(&mut bytes)
+                .expect("the element holds gzip data");
             bytes
         };
-        packed.map(unpack).collect()
+        compressed.map(unpack).collect()
     }
 
     #[test]
-    fn films_and_the_simulator_come_out_as_they_went_in() {
+    fn films_and_the_simulator_round_trip() {
         let film = r#"{"title":"</script><img src=x onerror=alert(1)>"}"#;
         let page = page(&[film, "{}"], Some(b"\0asm"));
         assert_eq!(unpacked(&page, "film"), [film.as_bytes(), b"{}"]);
         assert_eq!(unpacked(&page, "module"), [b"\0asm"]);
-        assert!(!page.contains("<img") && !page.contains(PLACE));
+        assert!(!page.contains("<img") && !page.contains(PLACEHOLDER));
     }
 
     #[test]
-    fn a_simulator_that_is_compressed_already_stays_as_it_is() {
-        let packed = [XZ, b"the rest"].concat();
-        let page = page(&["{}"], Some(&packed));
-        assert!(page.contains(&format!("-module\">{}</script>", STANDARD.encode(&packed))));
+    fn a_compressed_simulator_is_embedded_unchanged() {
+        let compressed = [XZ_MAGIC, b"the rest"].concat();
+        let page = page(&["{}"], Some(&compressed));
+        assert!(page.contains(&format!("-module\">{}</script>", STANDARD.encode(&compressed))));
     }
 
     #[test]
-    fn the_page_has_one_place_for_films_and_asks_no_network() {
-        assert_eq!(PAGE.matches(PLACE).count(), 1);
+    fn the_page_has_one_placeholder_and_no_network_requests() {
+        assert_eq!(PAGE.matches(PLACEHOLDER).count(), 1);
         assert!(PAGE.contains("default-src 'none'"));
     }
 }

@@ -7,34 +7,40 @@ use std::path::Path;
 
 use sim::scenario::{ClientKind, Scenario, Step, Verb};
 
-use crate::request::Refusal;
+use crate::request::RequestError;
 
 /// The unsupported codecs: name, Kafka's numeric ID, and the reason.
-const ABSENT: [(&str, &str, &str); 2] = [
+const UNSUPPORTED: [(&str, &str, &str); 2] = [
     ("zstd", "4", "Zstandard is not available in the browser"),
-    ("lz4", "3", "LZ4 produces different bytes in the browser than in the native program, so the digests would differ"),
+    (
+        "lz4",
+        "3",
+        "LZ4 produces different bytes in the browser than in the native program, so the digests would differ",
+    ),
 ];
 
 /// Rejects a scenario that uses an unsupported codec. `text` is the source of the scenario file.
-pub fn check(scenario: &Scenario, text: &str, path: &Path) -> Result<(), Refusal> {
-    let Some((name, _, why)) = ABSENT.iter().find(|(name, number, _)| asks(scenario, name, number)) else {
+pub fn check(scenario: &Scenario, text: &str, path: &Path) -> Result<(), RequestError> {
+    let Some((name, _, reason)) =
+        UNSUPPORTED.iter().find(|(name, number, _)| uses_codec(scenario, name, number))
+    else {
         return Ok(());
     };
     let help = "use gzip or snappy here, or run the scenario with the `highwater` command";
     // The title may mention the codec too, so prefer an occurrence as a JSON value.
     let value = text.find(&format!("\"{name}\"")).map(|at| at + 1);
-    let place = value.or_else(|| text.find(name)).map(|at| at..at + name.len());
-    let shown = match &place {
-        Some(place) => {
-            let problem = sim::problem::Problem::new(place.clone(), *why).help(help);
+    let span = value.or_else(|| text.find(name)).map(|at| at..at + name.len());
+    let rendered = match &span {
+        Some(span) => {
+            let problem = sim::diagnostic::Diagnostic::new(span.clone(), *reason).help(help);
             problem.render(&path.display().to_string(), text, false)
         }
-        None => format!("error: {name}: {why}\n  = help: {help}"),
+        None => format!("error: {name}: {reason}\n  = help: {help}"),
     };
-    Err(Refusal::Scenario { text: (*why).to_owned(), help: Some(help.to_owned()), place, shown })
+    Err(RequestError::Scenario { text: (*reason).to_owned(), help: Some(help.to_owned()), span, rendered })
 }
 
-fn asks(scenario: &Scenario, name: &str, number: &str) -> bool {
+fn uses_codec(scenario: &Scenario, name: &str, number: &str) -> bool {
     let cluster = &scenario.cluster;
     let settings = std::iter::once(&cluster.config)
         .chain(cluster.nodes.iter().map(|node| &node.config))
@@ -72,21 +78,24 @@ mod tests {
   "steps": [{ "wait": "1s" }]
 }"#;
 
-    fn checked(text: &str) -> Result<(), Refusal> {
+    fn checked(text: &str) -> Result<(), RequestError> {
         let path = Path::new("lab.json");
-        let sheet = sim::scenario::parse(path, text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
-        check(&sheet.variant(None).unwrap(), text, path)
+        let file = sim::scenario::parse(path, text.to_owned()).unwrap_or_else(|e| panic!("{e}"));
+        check(&file.variant(None).unwrap(), text, path)
     }
 
     #[test]
-    fn what_a_page_cannot_compress_is_refused_at_its_place() {
+    fn unsupported_codecs_are_rejected_with_a_location() {
         for name in ["lz4", "zstd"] {
             let text = LAB.replace("lz4", name);
-            let Err(Refusal::Scenario { place: Some(place), shown, .. }) = checked(&text) else {
+            let Err(RequestError::Scenario { span: Some(span), rendered, .. }) = checked(&text) else {
                 panic!("{name} runs")
             };
-            assert_eq!(&text[place.start - 1..=place.end], format!("\"{name}\""));
-            assert!(shown.contains("lab.json:5:") && shown.contains("use gzip or snappy"), "{shown}");
+            assert_eq!(&text[span.start - 1..=span.end], format!("\"{name}\""));
+            assert!(
+                rendered.contains("lab.json:5:") && rendered.contains("use gzip or snappy"),
+                "{rendered}"
+            );
         }
         for name in ["gzip", "snappy", "none"] {
             assert!(checked(&LAB.replace("lz4", name)).is_ok(), "{name}");

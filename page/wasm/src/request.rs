@@ -7,10 +7,10 @@ use std::path::PathBuf;
 
 use include_dir::{Dir, include_dir};
 use serde_json::{Value, json};
-use sim::film::document::About;
+use sim::film::document::FilmMetadata;
 use sim::runner::{self, RunError, RunOptions};
 use sim::scenario::{self, LoadError, Scenario};
-use sim::text::word;
+use sim::text::shell_quote;
 
 use crate::codec;
 
@@ -32,44 +32,50 @@ struct Request {
 }
 
 /// The reason why a request produced no film.
-pub enum Refusal {
+pub enum RequestError {
     /// The scenario cannot be run. `rendered` is the full diagnostic as a terminal would show it.
     Scenario {
         text: String,
         help: Option<String>,
         /// The byte range of the error in the scenario's source.
-        place: Option<Range<usize>>,
-        shown: String,
+        span: Option<Range<usize>>,
+        rendered: String,
     },
     /// The simulator itself stopped on an assertion.
     Crash(String),
 }
 
-impl Refusal {
-    fn plain(text: String) -> Refusal {
-        Refusal::Scenario { shown: format!("error: {text}"), text, help: None, place: None }
+impl RequestError {
+    fn plain(text: String) -> RequestError {
+        RequestError::Scenario { rendered: format!("error: {text}"), text, help: None, span: None }
     }
 }
 
-impl From<LoadError> for Refusal {
-    fn from(error: LoadError) -> Refusal {
-        let shown = error.to_string();
+impl From<LoadError> for RequestError {
+    fn from(error: LoadError) -> RequestError {
+        let rendered = error.to_string();
         match error {
-            LoadError::Refused { problem, .. } => {
-                Refusal::Scenario { text: problem.text, help: problem.help, place: Some(problem.span), shown }
-            }
-            LoadError::Unreadable { path, why, help } => {
-                Refusal::Scenario { text: format!("{path}: {why}"), help: Some(help), place: None, shown }
-            }
+            LoadError::Invalid { diagnostic, .. } => RequestError::Scenario {
+                text: diagnostic.text,
+                help: diagnostic.help,
+                span: Some(diagnostic.span),
+                rendered,
+            },
+            LoadError::Unreadable { path, why: message, help } => RequestError::Scenario {
+                text: format!("{path}: {message}"),
+                help: Some(help),
+                span: None,
+                rendered,
+            },
         }
     }
 }
 
-impl From<RunError> for Refusal {
-    fn from(error: RunError) -> Refusal {
+impl From<RunError> for RequestError {
+    fn from(error: RunError) -> RequestError {
         match error {
-            RunError::Crash(crash) => Refusal::Crash(crash.to_string()),
-            other => Refusal::plain(other.to_string()),
+            RunError::Crash(crash) => RequestError::Crash(crash.to_string()),
+            other => RequestError::plain(other.to_string()),
         }
     }
 }
@@ -78,25 +84,26 @@ impl From<RunError> for Refusal {
 pub fn run(bytes: &[u8]) -> String {
     let request = match parse(bytes) {
         Ok(request) => request,
-        Err(why) => {
-            return json!({ "refused": { "text": why, "shown": format!("error: {why}") } }).to_string();
+        Err(message) => {
+            return json!({ "refused": { "text": message, "shown": format!("error: {message}") } })
+                .to_string();
         }
     };
-    let filmed = catch_unwind(|| film(&request));
-    let refusal = match filmed {
+    let result = catch_unwind(|| film(&request));
+    let error = match result {
         Ok(Ok(film)) => return film,
-        Ok(Err(refusal)) => refusal,
+        Ok(Err(error)) => error,
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);
             let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-            Refusal::Crash(format!("the simulator stopped on an assertion: {text}"))
+            RequestError::Crash(format!("the simulator stopped on an assertion: {text}"))
         }
     };
-    match refusal {
-        Refusal::Crash(text) => json!({ "crash": text }).to_string(),
-        Refusal::Scenario { text, help, place, shown } => {
-            let mut refused = json!({ "text": text, "help": help, "shown": shown });
-            if let Some((line, column)) = place.map(|place| line_and_column(&request.text, place.start)) {
+    match error {
+        RequestError::Crash(text) => json!({ "crash": text }).to_string(),
+        RequestError::Scenario { text, help, span, rendered } => {
+            let mut refused = json!({ "text": text, "help": help, "shown": rendered });
+            if let Some((line, column)) = span.map(|span| line_and_column(&request.text, span.start)) {
                 refused["line"] = line.into();
                 refused["column"] = column.into();
             }
@@ -124,13 +131,13 @@ fn parse(bytes: &[u8]) -> Result<Request, String> {
     })
 }
 
-fn film(request: &Request) -> Result<String, Refusal> {
-    let sheet = scenario::parse(&PathBuf::from(format!("{}.json", request.name)), request.text.clone())?;
-    let scenario = sheet.with_overrides(request.variant.as_deref(), &request.set)?;
+fn film(request: &Request) -> Result<String, RequestError> {
+    let file = scenario::parse(&PathBuf::from(format!("{}.json", request.name)), request.text.clone())?;
+    let scenario = file.with_overrides(request.variant.as_deref(), &request.set)?;
     let options =
         RunOptions { film: true, reproduce: reproduce(request), ..RunOptions::of_seed(request.seed) };
     let drawn = runner::drawn(&scenario, &options)?;
-    codec::check(&drawn, &request.text, &sheet.path)?;
+    codec::check(&drawn, &request.text, &file.path)?;
     let mut outcome = runner::run(&drawn, &options)?;
     if request.explain {
         let (findings, report) = (&outcome.findings, &mut outcome.report);
@@ -140,9 +147,13 @@ fn film(request: &Request) -> Result<String, Refusal> {
     Ok(film.to_json(&about(request, &drawn, &outcome.report)))
 }
 
-fn about<'a>(request: &'a Request, scenario: &'a Scenario, report: &'a reports::RunReport) -> About<'a> {
+fn about<'a>(
+    request: &'a Request,
+    scenario: &'a Scenario,
+    report: &'a reports::RunReport,
+) -> FilmMetadata<'a> {
     let program = concat!("highwater ", env!("CARGO_PKG_VERSION"), " (build ", env!("HIGHWATER_BUILD"), ")");
-    About { program, scenario, text: &request.text, set: &request.set, report }
+    FilmMetadata { program, scenario, text: &request.text, set: &request.set, report }
 }
 
 /// Returns the command that repeats the run natively. An edited scenario must be saved to a file first.
@@ -150,12 +161,12 @@ fn reproduce(request: &Request) -> String {
     let file = format!("{}.json", request.name);
     let known = [&LABS, &ANOMALIES].into_iter().filter_map(|dir| dir.get_file(&file)?.contents_utf8());
     let scenario = if known.into_iter().any(|text| text == request.text) { &request.name } else { &file };
-    let mut line = format!("highwater run {} --seed {}", word(scenario), request.seed);
+    let mut line = format!("highwater run {} --seed {}", shell_quote(scenario), request.seed);
     if let Some(variant) = &request.variant {
-        let _ = write!(line, " --variant {}", word(variant));
+        let _ = write!(line, " --variant {}", shell_quote(variant));
     }
     for change in &request.set {
-        let _ = write!(line, " --set {}", word(change));
+        let _ = write!(line, " --set {}", shell_quote(change));
     }
     line
 }
@@ -169,13 +180,13 @@ fn line_and_column(text: &str, at: usize) -> (usize, usize) {
 
 /// Returns the embedded scenarios as JSON.
 pub fn scenarios() -> String {
-    let of = |folder: &'static str, dir: &'static Dir<'static>| {
+    let entries = |folder: &'static str, dir: &'static Dir<'static>| {
         let files = dir.files().filter(|file| file.path().extension().is_some_and(|e| e == "json"));
         files.map(move |file| {
             let name = file.path().file_stem().unwrap_or_default().to_string_lossy();
             json!({ "folder": folder, "name": name, "text": file.contents_utf8() })
         })
     };
-    let all: Vec<Value> = of("labs", &LABS).chain(of("anomalies", &ANOMALIES)).collect();
+    let all: Vec<Value> = entries("labs", &LABS).chain(entries("anomalies", &ANOMALIES)).collect();
     Value::from(all).to_string()
 }

@@ -87,7 +87,7 @@ pub fn select<'a, T>(
 /// names matter, whatever their state.
 pub(crate) fn named(report: &RunReport) -> BTreeSet<&str> {
     let findings = findings(&report.violations).shown.into_iter().map(|finding| &finding.subject);
-    let texts = report.steps.iter().map(|step| &step.text).chain(findings).chain(&report.why);
+    let texts = report.steps.iter().map(|step| &step.text).chain(findings).chain(&report.reason);
     texts.flat_map(|text| words(text)).collect()
 }
 
@@ -164,9 +164,9 @@ pub(crate) fn findings(all: &[ViolationReport]) -> Findings<'_> {
     let mut shown = Vec::new();
     let mut kinds: BTreeMap<_, (usize, Vec<&ViolationReport>)> = BTreeMap::new();
     for finding in all {
-        let (seen, omitted) = kinds.entry((!finding.promised, &finding.name, &finding.reason)).or_default();
+        let (seen, omitted) = kinds.entry((!finding.guaranteed, &finding.name, &finding.reason)).or_default();
         *seen += 1;
-        if *seen <= SHOWN_FINDINGS || finding.story.is_some() {
+        if *seen <= SHOWN_FINDINGS || finding.analysis.is_some() {
             shown.push(finding);
         } else {
             omitted.push(finding);
@@ -225,7 +225,7 @@ mod tests {
     fn a_broken_guarantee_is_shown_among_many_exempt_findings() {
         let finding = |number: usize| ViolationReport {
             name: "lost-write".into(),
-            promised: number == 99,
+            guaranteed: number == 99,
             subject: format!("t-{number}"),
             ..Default::default()
         };
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_list_counts_its_rest() {
+    fn a_long_list_counts_the_omitted_items() {
         assert_eq!(list(0..3, ", "), "0, 1, 2");
         assert_eq!(list(0..100, ", "), "0, 1, 2, 3, 4, 5, and 94 more");
     }

@@ -111,7 +111,7 @@ impl Names<'_> {
     /// Returns the entry's words without names and numbers, or `None` if it is about a named partition.
     fn kind(&self, entry: &TimelineEntry) -> Option<String> {
         let mut kind = String::with_capacity(entry.text.len());
-        for word in words(&entry.who).chain(words(&entry.text)) {
+        for word in words(&entry.actor).chain(words(&entry.text)) {
             // A partition is `topic-7`, and an instance of a client `client.2`.
             let stem = word.trim_end_matches(|c: char| c.is_ascii_digit());
             let has_known_stem =
@@ -145,7 +145,7 @@ mod tests {
     const TOPICS: [&str; 6] = ["orders", "payments", "refunds", "stock", "users", "visits"];
 
     fn entry(at_seconds: f64, who: &str, text: &str, tone: Tone) -> TimelineEntry {
-        TimelineEntry { at_seconds, who: who.to_owned(), text: text.to_owned(), tone }
+        TimelineEntry { at_seconds, actor: who.to_owned(), text: text.to_owned(), tone }
     }
 
     /// One entry for each topic, 100 ms apart and each from another broker.

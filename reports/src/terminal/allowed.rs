@@ -21,7 +21,11 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
     for (name, one, many) in kinds {
         for (reason, findings) in by_reason(named(name)) {
             let count: u64 = findings.iter().map(|v| v.count).sum();
-            sentences.push(format!("{count} {}. {}", if count == 1 { one } else { many }, why(reason)));
+            sentences.push(format!(
+                "{count} {}. {}",
+                if count == 1 { one } else { many },
+                justification(reason)
+            ));
         }
     }
     // With a loss or a duplicate, the other findings are nearly always the same event as other checkers see it.
@@ -30,7 +34,7 @@ pub(super) fn sentences(report: &RunReport) -> Vec<String> {
             let mut names: Vec<&str> = findings.iter().map(|v| v.name.as_str()).collect();
             names.sort_unstable();
             names.dedup();
-            sentences.push(format!("The checkers found {}. {}", names.join(", "), why(reason)));
+            sentences.push(format!("The checkers found {}. {}", names.join(", "), justification(reason)));
         }
     }
     sentences
@@ -51,7 +55,7 @@ fn by_reason<'a>(
     groups
 }
 
-fn why(reason: Option<&str>) -> String {
+fn justification(reason: Option<&str>) -> String {
     match reason {
         Some(reason) => format!("Kafka allows this: {reason}."),
         None => "This breaks a guarantee, and the scenario's \"finally\" allows it.".to_owned(),

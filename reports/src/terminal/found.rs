@@ -3,10 +3,10 @@
 
 use std::fmt::Write;
 
-use super::{BAD, BOLD, DIM, GOOD, Page, Style, lines, wrapped};
+use super::{BAD, BOLD, DIM, GOOD, Page, Style, wrap_lines, wrapped};
 use crate::condense;
-use crate::plain::{self, shown};
-use crate::{RemedyReport, StoryRow, ViolationReport};
+use crate::plain::{self, sanitize};
+use crate::{KeyEventRow, RemedyReport, ViolationReport};
 
 pub(super) fn violations(page: &mut Page, violations: &[ViolationReport]) {
     if violations.is_empty() {
@@ -16,40 +16,47 @@ pub(super) fn violations(page: &mut Page, violations: &[ViolationReport]) {
     let findings = condense::findings(violations);
     for (i, v) in findings.shown.iter().enumerate() {
         let above = &findings.shown[..i];
-        let promised = guarantee(v);
+        let qualifier = guarantee(v);
         let times = if v.count > 1 { format!(" ({} times)", v.count) } else { String::new() };
-        let title = format!("{} on {}{times}, {promised}", v.name, v.subject);
-        wrapped(page, "", "  ", &title, if v.promised { BAD.bold() } else { BOLD });
+        let title = format!("{} on {}{times}, {qualifier}", v.name, v.subject);
+        wrapped(page, "", "  ", &title, if v.guaranteed { BAD.bold() } else { BOLD });
         wrapped(page, "  ", "  ", &new_sentences(v, above), Style::new());
         if let Some(evidence) = &v.evidence {
             let first = above.iter().find(|other| other.evidence == v.evidence);
-            let evidence = first.map_or_else(|| evidence.clone(), |first| as_for(first));
+            let evidence = first.map_or_else(|| evidence.clone(), |first| reference_to(first));
             wrapped(page, "  ", "  ", &format!("Why this is allowed: {evidence}"), Style::new());
         }
-        let Some(story) = &v.story else { continue };
-        let mut stories = above.iter().filter_map(|v| v.story.as_ref());
-        if !stories.any(|told| tells_all(&told.rows, &story.rows)) {
-            decisive(page, &story.rows);
+        let Some(analysis) = &v.analysis else { continue };
+        let mut explanations = above.iter().filter_map(|v| v.analysis.as_ref());
+        if !explanations.any(|printed| contains_all(&printed.rows, &analysis.rows)) {
+            key_events(page, &analysis.rows);
         }
-        let Some(remedy) = &story.remedy else { continue };
-        match above.iter().find(|v| v.story.as_ref().is_some_and(|other| other.remedy == story.remedy)) {
+        let Some(remedy) = &analysis.remedy else { continue };
+        match above.iter().find(|v| v.analysis.as_ref().is_some_and(|other| other.remedy == analysis.remedy))
+        {
             Some(first) => {
-                wrapped(page, "  ", "  ", &format!("What would have prevented it: {}", as_for(first)), GOOD);
+                wrapped(
+                    page,
+                    "  ",
+                    "  ",
+                    &format!("What would have prevented it: {}", reference_to(first)),
+                    GOOD,
+                );
             }
-            None => prevented(page, remedy),
+            None => render_remedy(page, remedy),
         }
     }
-    for alike in &findings.omitted {
-        let (first, times) = (alike[0], alike.iter().map(|v| v.count).sum::<u64>());
-        let title = format!("{} on {} more ({times} times), {}", first.name, alike.len(), guarantee(first));
-        wrapped(page, "", "  ", &title, if first.promised { BAD.bold() } else { BOLD });
-        let subjects = condense::list(alike.iter().map(|v| &v.subject), ", ");
+    for similar in &findings.omitted {
+        let (first, times) = (similar[0], similar.iter().map(|v| v.count).sum::<u64>());
+        let title = format!("{} on {} more ({times} times), {}", first.name, similar.len(), guarantee(first));
+        wrapped(page, "", "  ", &title, if first.guaranteed { BAD.bold() } else { BOLD });
+        let subjects = condense::list(similar.iter().map(|v| &v.subject), ", ");
         wrapped(page, "  ", "  ", &format!("{subjects} (--json describes each)"), Style::new());
     }
 }
 
 fn guarantee(violation: &ViolationReport) -> String {
-    match (&violation.reason, violation.promised) {
+    match (&violation.reason, violation.guaranteed) {
         (_, true) => "guarantee broken".to_owned(),
         (Some(reason), false) => format!("not promised: {reason}"),
         (None, false) => "not promised".to_owned(),
@@ -57,14 +64,14 @@ fn guarantee(violation: &ViolationReport) -> String {
 }
 
 /// Refers to an earlier finding by name, since several different ones may be above.
-fn as_for(first: &ViolationReport) -> String {
+fn reference_to(first: &ViolationReport) -> String {
     format!("as for {} on {}.", first.name, first.subject)
 }
 
 /// Returns the explanation without the sentences that were printed for an earlier finding.
 fn new_sentences(violation: &ViolationReport, above: &[&ViolationReport]) -> String {
-    let told: Vec<&str> = above.iter().copied().flat_map(sentences).collect();
-    let new: Vec<&str> = sentences(violation).filter(|sentence| !told.contains(sentence)).collect();
+    let printed: Vec<&str> = above.iter().copied().flat_map(sentences).collect();
+    let new: Vec<&str> = sentences(violation).filter(|sentence| !printed.contains(sentence)).collect();
     if new.is_empty() { "As above.".to_owned() } else { new.join(" ") }
 }
 
@@ -73,28 +80,30 @@ fn sentences(violation: &ViolationReport) -> impl Iterator<Item = &str> {
 }
 
 /// True if all of `rows` have already been printed. Rows that only record the detection are ignored.
-fn tells_all(told: &[StoryRow], rows: &[StoryRow]) -> bool {
-    rows.iter().all(|row| row.who == crate::CHECKER || told.contains(row))
+fn contains_all(printed: &[KeyEventRow], rows: &[KeyEventRow]) -> bool {
+    rows.iter().all(|row| row.actor == crate::CHECKER || printed.contains(row))
 }
 
 /// Renders the key events of a violation as a table.
-fn decisive(page: &mut Page, rows: &[StoryRow]) {
+fn key_events(page: &mut Page, rows: &[KeyEventRow]) {
     if rows.is_empty() {
         return;
     }
-    let widest = |of: fn(&StoryRow) -> &String| rows.iter().map(|row| of(row).chars().count()).max();
-    let (who, offsets) = (widest(|r| &r.who).unwrap_or(0).max(4), widest(|r| &r.offsets).unwrap_or(0).max(7));
-    let event = page.width.saturating_sub(2 + 9 + 2 + who + 2 + 2 + offsets).max(8);
-    let _ = writeln!(page, "{DIM}    seconds  {:<who$}  {:<event$}  offsets{DIM:#}", "node", "event");
+    let widest = |field: fn(&KeyEventRow) -> &String| rows.iter().map(|row| field(row).chars().count()).max();
+    let (actor_width, offsets) =
+        (widest(|r| &r.actor).unwrap_or(0).max(4), widest(|r| &r.offsets).unwrap_or(0).max(7));
+    let event = page.width.saturating_sub(2 + 9 + 2 + actor_width + 2 + 2 + offsets).max(8);
+    let _ = writeln!(page, "{DIM}    seconds  {:<actor_width$}  {:<event$}  offsets{DIM:#}", "node", "event");
     for row in rows {
-        let text = shown(&row.event);
-        for (i, line) in lines(&text, event).iter().enumerate() {
+        let text = sanitize(&row.event);
+        for (i, line) in wrap_lines(&text, event).iter().enumerate() {
             let text = match i {
                 0 => {
-                    let (at, name, offsets) = (row.at_seconds, plain::line(&row.who), &row.offsets);
-                    format!("  {at:>9.3}  {name:<who$}  {line:<event$}  {offsets}")
+                    let (at, name, offsets) =
+                        (row.at_seconds, plain::sanitize_line(&row.actor), &row.offsets);
+                    format!("  {at:>9.3}  {name:<actor_width$}  {line:<event$}  {offsets}")
                 }
-                _ => format!("  {:>9}  {:<who$}  {line}", "", ""),
+                _ => format!("  {:>9}  {:<actor_width$}  {line}", "", ""),
             };
             let _ = writeln!(page, "{}", text.trim_end());
         }
@@ -102,7 +111,7 @@ fn decisive(page: &mut Page, rows: &[StoryRow]) {
 }
 
 /// Renders the remedy for a violation.
-fn prevented(page: &mut Page, remedy: &RemedyReport) {
+fn render_remedy(page: &mut Page, remedy: &RemedyReport) {
     let tried = match remedy.helps {
         Some(true) => ". Tried with this seed: the violation is gone.",
         Some(false) => ". Tried with this seed: the violation is still there.",
@@ -120,23 +129,27 @@ fn prevented(page: &mut Page, remedy: &RemedyReport) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::StoryReport;
+    use crate::ExplanationReport;
 
     fn found(name: &str, explanation: &str, events: &[&str]) -> ViolationReport {
-        let row =
-            |event: &&str| StoryRow { who: "broker-1".into(), event: (*event).into(), ..Default::default() };
-        let by = StoryRow { who: "checker".into(), event: format!("finds {name}"), ..Default::default() };
+        let row = |event: &&str| KeyEventRow {
+            actor: "broker-1".into(),
+            event: (*event).into(),
+            ..Default::default()
+        };
+        let by =
+            KeyEventRow { actor: "checker".into(), event: format!("finds {name}"), ..Default::default() };
         let remedy = RemedyReport { text: "with two".into(), helps: Some(true), ..Default::default() };
         ViolationReport {
             name: name.into(),
-            promised: true,
+            guaranteed: true,
             reason: None,
             evidence: None,
             at_seconds: 1.5,
             subject: "purchases-0".into(),
             explanation: explanation.into(),
             count: 1,
-            story: Some(StoryReport {
+            analysis: Some(ExplanationReport {
                 rows: events.iter().map(row).chain([by]).collect(),
                 remedy: Some(remedy),
             }),
@@ -150,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn one_loss_found_twice_is_told_once() {
+    fn one_loss_found_twice_is_explained_once() {
         let lost = "Offset 7 is gone. broker-1 was killed at 3.0 s.";
         let moved = "Offset 7 has another message. broker-1 was killed at 3.0 s.";
         let page = page(&[found("lost-write", lost, &["appends", "dies"]), found("moved", moved, &["dies"])]);
@@ -164,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn another_event_is_told() {
+    fn different_key_events_are_printed() {
         let one = found("lost-write", "Offset 7 is gone.", &["appends"]);
         let other = found("moved", "Offset 7 is gone.", &["appends", "truncates"]);
         let page = page(&[one, other]);

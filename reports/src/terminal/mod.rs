@@ -12,7 +12,7 @@ use anstyle::{AnsiColor, Style};
 
 use crate::chart;
 use crate::condense::{self, Line};
-use crate::plain::{self, shown};
+use crate::plain::{self, sanitize};
 use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
 
 mod allowed;
@@ -43,24 +43,24 @@ impl Write for Page {
 
 /// Renders the report at 80 columns, with ANSI styles.
 pub fn render(report: &RunReport) -> String {
-    render_in(report, WIDTH)
+    render_with_width(report, WIDTH)
 }
 
 /// Renders the report for a terminal of `width` columns.
-pub fn render_in(report: &RunReport, width: usize) -> String {
+pub fn render_with_width(report: &RunReport, width: usize) -> String {
     let mut page = Page { text: String::new(), width };
-    head(&mut page, report);
+    header(&mut page, report);
     let named = condense::named(report);
     timeline(&mut page, report, &named);
     partitions(&mut page, &report.partitions, &named);
     clients(&mut page, report, &named);
     groups(&mut page, report, &named);
     found::violations(&mut page, &report.violations);
-    foot(&mut page, report);
-    plain::unheard(&page.text).into_owned()
+    footer(&mut page, report);
+    plain::escape_workflow_commands(&page.text).into_owned()
 }
 
-fn head(page: &mut Page, report: &RunReport) {
+fn header(page: &mut Page, report: &RunReport) {
     wrapped(page, "", "", &report.title, BOLD);
     if let Some(about) = &report.about {
         wrapped(page, "", "", about, DIM);
@@ -78,12 +78,12 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
             Line::Entry(entry) => entry,
             Line::More { count, first, until_seconds } => {
                 // Over a period, one partition may have several of the omitted lines.
-                let alike = match until_seconds {
+                let description = match until_seconds {
                     Some(until) => format!("more like this until {until:.3}"),
-                    None if is_of_partition(&first.text) => "more partitions".to_owned(),
+                    None if starts_with_partition(&first.text) => "more partitions".to_owned(),
                     None => "more like this".to_owned(),
                 };
-                let _ = writeln!(page, "{:27}{DIM}... {count} {alike}{DIM:#}", "");
+                let _ = writeln!(page, "{:27}{DIM}... {count} {description}{DIM:#}", "");
                 continue;
             }
         };
@@ -104,7 +104,8 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
                 wrapped(page, "", "", &entry.text, style);
             }
             _ => {
-                let first = format!("{:>9.3}  {:<14}  ", entry.at_seconds, plain::line(&entry.who));
+                let first =
+                    format!("{:>9.3}  {:<14}  ", entry.at_seconds, plain::sanitize_line(&entry.actor));
                 wrapped(page, &first, &rest, &entry.text, style);
             }
         }
@@ -113,7 +114,7 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
 }
 
 /// True if the line starts with a partition, as in `purchases-0: `.
-fn is_of_partition(text: &str) -> bool {
+fn starts_with_partition(text: &str) -> bool {
     let name = text.split_once(": ").and_then(|(name, _)| name.rsplit_once('-'));
     name.is_some_and(|(_, number)| number.parse::<u32>().is_ok())
 }
@@ -148,10 +149,11 @@ fn clients(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     let (writers, readers): (Vec<_>, Vec<_>) =
         report.clients.iter().partition(|(_, c)| c.sent > 0 || c.received == 0);
     if !writers.is_empty() {
-        let heads = ["client", "sent", "acked", "failed", "indefinite", "lost", "p50 ms", "p99 ms", "max ms"];
-        let mut rows = vec![heads.map(str::to_owned)];
+        let headings =
+            ["client", "sent", "acked", "failed", "indefinite", "lost", "p50 ms", "p99 ms", "max ms"];
+        let mut rows = vec![headings.map(str::to_owned)];
         let selection = condense::clients(&writers, named);
-        rows.extend(selection.shown.iter().map(|(name, c)| writer(name, c)));
+        rows.extend(selection.shown.iter().map(|(name, c)| producer_row(name, c)));
         table(page, &rows, &[false, true, true, true, true, true, true, true, true], selection.omitted);
         rates(page, &selection.shown);
     }
@@ -172,10 +174,10 @@ fn rates(page: &mut Page, writers: &[&(&String, &ClientReport)]) {
     let Some(name) = changed.iter().map(|(name, _)| name.chars().count()).max() else { return };
     let _ = writeln!(page, "{DIM}acknowledged messages per second, from the first step to the last{DIM:#}");
     for (client, report) in changed {
-        let most = report.acked_each_second.iter().max().unwrap_or(&0).to_string();
-        let columns = page.width.saturating_sub(name + 2 + 9 + most.len()).max(1);
-        let line = chart::line(&report.acked_each_second, columns);
-        let _ = writeln!(page, "{:<name$}  {line}  0 to {most}", plain::line(client));
+        let max = report.acked_each_second.iter().max().unwrap_or(&0).to_string();
+        let columns = page.width.saturating_sub(name + 2 + 9 + max.len()).max(1);
+        let line = chart::sparkline(&report.acked_each_second, columns);
+        let _ = writeln!(page, "{:<name$}  {line}  0 to {max}", plain::sanitize_line(client));
     }
     let _ = writeln!(page);
 }
@@ -184,8 +186,8 @@ fn groups(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     if report.groups.is_empty() {
         return;
     }
-    let heads = ["group", "state", "members", "rebalances", "lag", "processed", "again", "missed"];
-    let mut rows = vec![heads.map(str::to_owned)];
+    let headings = ["group", "state", "members", "rebalances", "lag", "processed", "again", "missed"];
+    let mut rows = vec![headings.map(str::to_owned)];
     let groups: Vec<_> = report.groups.iter().collect();
     let selection = condense::groups(&groups, named);
     rows.extend(selection.shown.iter().map(|(name, g)| {
@@ -203,7 +205,7 @@ fn groups(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     table(page, &rows, &[false, false, true, true, true, true, true, true], selection.omitted);
 }
 
-fn writer(name: &str, client: &ClientReport) -> [String; 9] {
+fn producer_row(name: &str, client: &ClientReport) -> [String; 9] {
     let latency = |i: usize| client.latency_ms.map_or("-".to_owned(), |l| format!("{:.1}", l[i]));
     [
         name.to_owned(),
@@ -218,7 +220,7 @@ fn writer(name: &str, client: &ClientReport) -> [String; 9] {
     ]
 }
 
-fn foot(page: &mut Page, report: &RunReport) {
+fn footer(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page);
     let (style, word) = match report.verdict {
         Verdict::Pass if report.violations.is_empty() => (GOOD.bold(), "PASS"),
@@ -241,8 +243,8 @@ fn foot(page: &mut Page, report: &RunReport) {
             report.frames
         ),
     };
-    if let Some(why) = &report.why {
-        wrapped(page, "  ", "  ", why, Style::new());
+    if let Some(reason) = &report.reason {
+        wrapped(page, "  ", "  ", reason, Style::new());
     }
     if report.verdict == Verdict::Pass {
         allowed::sentences(report).iter().for_each(|sentence| wrapped(page, "  ", "  ", sentence, CAUTION));
@@ -250,22 +252,22 @@ fn foot(page: &mut Page, report: &RunReport) {
     if !report.is_live() {
         let _ = writeln!(page, "{DIM}digest {}{DIM:#}", report.digest);
     }
-    let _ = writeln!(page, "{}", plain::line(&report.reproduce));
+    let _ = writeln!(page, "{}", plain::sanitize_line(&report.reproduce));
 }
 
 /// Wraps `text` to `columns`. Breaks only at spaces, so that commands and names can be copied intact.
-fn lines(text: &str, columns: usize) -> Vec<Cow<'_, str>> {
-    let whole = textwrap::Options::new(columns)
+fn wrap_lines(text: &str, columns: usize) -> Vec<Cow<'_, str>> {
+    let options = textwrap::Options::new(columns)
         .word_separator(textwrap::WordSeparator::AsciiSpace)
         .word_splitter(textwrap::WordSplitter::NoHyphenation);
-    textwrap::wrap(text, whole)
+    textwrap::wrap(text, options)
 }
 
 /// Writes `text` wrapped to the page, with `first` before its first line and `rest` before the others. Only
 /// the text is styled.
 fn wrapped(page: &mut Page, first: &str, rest: &str, text: &str, style: Style) {
     let columns = page.width.saturating_sub(rest.len()).max(1);
-    for (i, line) in shown(text).lines().flat_map(|l| lines(l, columns)).enumerate() {
+    for (i, line) in sanitize(text).lines().flat_map(|l| wrap_lines(l, columns)).enumerate() {
         let indent = if i == 0 { first } else { rest };
         let _ = writeln!(page, "{indent}{style}{line}{style:#}");
     }
@@ -276,7 +278,7 @@ fn wrapped(page: &mut Page, first: &str, rest: &str, text: &str, style: Style) {
 fn table<const N: usize>(page: &mut Page, rows: &[[String; N]], right: &[bool; N], omitted: Option<String>) {
     let mut widths = [0; N];
     let rows: Vec<[String; N]> =
-        rows.iter().map(|row| row.each_ref().map(|cell| plain::line(cell).into_owned())).collect();
+        rows.iter().map(|row| row.each_ref().map(|cell| plain::sanitize_line(cell).into_owned())).collect();
     for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = (*width).max(cell.chars().count());
@@ -308,7 +310,7 @@ fn join(ids: &[i32]) -> String {
 mod tests {
     use super::*;
     use crate::{
-        CommandOutput, GroupReport, RemedyReport, StepReport, StoryReport, StoryRow, TimelineEntry,
+        CommandOutput, ExplanationReport, GroupReport, KeyEventRow, RemedyReport, StepReport, TimelineEntry,
         ViolationReport,
     };
 
@@ -322,7 +324,7 @@ mod tests {
             seed: 7,
             digest: format!("b3{}", "0".repeat(32)),
             verdict: Verdict::Violation,
-            why: Some(long.into()),
+            reason: Some(long.into()),
             virtual_seconds: 61.2,
             wall_seconds: 0.11,
             events: 1,
@@ -335,17 +337,17 @@ mod tests {
             }],
             violations: vec![ViolationReport {
                 name: "lost-write".into(),
-                promised: true,
+                guaranteed: true,
                 reason: None,
                 evidence: None,
                 at_seconds: 31.0,
                 subject: "purchases-0".into(),
                 explanation: long.into(),
                 count: 2,
-                story: Some(StoryReport {
-                    rows: vec![StoryRow {
+                analysis: Some(ExplanationReport {
+                    rows: vec![KeyEventRow {
                         at_seconds: 1234.5678,
-                        who: "controller-101".into(),
+                        actor: "controller-101".into(),
                         event: long.into(),
                         offsets: "1234567-1234567".into(),
                     }],
@@ -390,7 +392,7 @@ mod tests {
             ]
             .map(|tone| TimelineEntry {
                 at_seconds: 1234.5678,
-                who: "controller-101".into(),
+                actor: "controller-101".into(),
                 text: long.into(),
                 tone,
             })
@@ -414,7 +416,7 @@ mod tests {
     #[test]
     fn no_line_is_wider_than_the_page() {
         for width in [60, 200] {
-            let page = anstream::adapter::strip_str(&render_in(&report(), width)).to_string();
+            let page = anstream::adapter::strip_str(&render_with_width(&report(), width)).to_string();
             let widest = page.lines().map(|line| line.chars().count()).max();
             assert!(widest <= Some(width), "{widest:?} of {width} columns: {page}");
         }
@@ -424,12 +426,12 @@ mod tests {
     }
 
     #[test]
-    fn text_is_shown_and_not_obeyed() {
+    fn untrusted_text_is_sanitized() {
         let text = "low \u{1b}[2J stock\n::warning::of\tpens\n##[error]x";
         let mut report =
             RunReport { title: text.into(), reproduce: "highwater run 'a\u{1b}b'".into(), ..report() };
         report.clients = [("sh\u{7}op\n".to_owned(), ClientReport::default())].into();
-        report.timeline[0].who = "::x\u{1b}c".into();
+        report.timeline[0].actor = "::x\u{1b}c".into();
         let raw = render(&report);
         let page = anstream::adapter::strip_str(&raw).to_string();
         for shown in [
@@ -446,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn the_document_has_the_words_of_the_format() {
+    fn json_document_has_the_documented_keys() {
         let document = crate::json::document(&report());
         let keys: Vec<&str> = document.as_object().unwrap().keys().map(String::as_str).collect();
         for key in [

@@ -12,16 +12,16 @@ use std::sync::Arc;
 
 use broker_core::event::TopicPartition;
 
-use super::{Checker, Seen};
+use super::{Checker, Observation};
 
 /// Maximum number of ranges kept for a partition. A consumer that rewinds does not go back far.
-const KEPT: usize = 1_000;
+const MAX_RANGES: usize = 1_000;
 
 /// The offsets that were consumed in committed transactions.
 #[derive(Clone, Debug, Default)]
 pub struct ExactlyOnce {
     /// For each group and partition: disjoint ranges, as a map from start to end.
-    done: BTreeMap<(Arc<str>, TopicPartition), BTreeMap<i64, i64>>,
+    consumed: BTreeMap<(Arc<str>, TopicPartition), BTreeMap<i64, i64>>,
     /// For each group and partition: the end of the consumed offsets at the time the committed offset
     /// expired.
     expired: BTreeMap<(Arc<str>, TopicPartition), i64>,
@@ -35,11 +35,11 @@ impl ExactlyOnce {
         &mut self,
         group: &Arc<str>,
         offsets: &[(TopicPartition, i64)],
-    ) -> Option<(TopicPartition, Seen, bool)> {
-        let mut broken = None;
+    ) -> Option<(TopicPartition, Observation, bool)> {
+        let mut violation = None;
         for (partition, next) in offsets {
-            let known = self.done.entry((group.clone(), partition.clone())).or_default();
-            if add(known, next - 1) || broken.is_some() {
+            let ranges = self.consumed.entry((group.clone(), partition.clone())).or_default();
+            if add(ranges, next - 1) || violation.is_some() {
                 continue;
             }
             let text = format!(
@@ -48,20 +48,20 @@ impl ExactlyOnce {
             );
             let expired =
                 self.expired.get(&(group.clone(), partition.clone())).is_some_and(|end| next <= end);
-            broken = Some((partition.clone(), Checker::ExactlyOnce.saw_at(next - 1, text), expired));
+            violation = Some((partition.clone(), Checker::ExactlyOnce.observed_at(next - 1, text), expired));
         }
-        broken
+        violation
     }
 
     /// Forgets the ranges of a deleted topic.
     pub fn topic_deleted(&mut self, topic: &str) {
-        self.done.retain(|(_, partition), _| *partition.topic != *topic);
+        self.consumed.retain(|(_, partition), _| *partition.topic != *topic);
     }
 
     /// Records that a group's committed offset for a partition has expired.
     pub fn expired(&mut self, group: &Arc<str>, partition: &TopicPartition) {
         let key = (group.clone(), partition.clone());
-        if let Some((_, end)) = self.done.get(&key).and_then(BTreeMap::last_key_value) {
+        if let Some((_, end)) = self.consumed.get(&key).and_then(BTreeMap::last_key_value) {
             self.expired.insert(key, *end);
         }
     }
@@ -69,9 +69,9 @@ impl ExactlyOnce {
     /// Forgets the ranges of a group, or of all groups if `None`, because their offsets may be reset
     /// arbitrarily.
     pub fn forget(&mut self, group: Option<&Arc<str>>) {
-        let stays = |of: &Arc<str>| group.is_some_and(|group| group != of);
-        self.done.retain(|(of, _), _| stays(of));
-        self.expired.retain(|(of, _), _| stays(of));
+        let keep = |other: &Arc<str>| group.is_some_and(|group| group != other);
+        self.consumed.retain(|(other, _), _| keep(other));
+        self.expired.retain(|(other, _), _| keep(other));
     }
 }
 
@@ -84,7 +84,7 @@ fn add(ranges: &mut BTreeMap<i64, i64>, offset: i64) -> bool {
     let to = ranges.remove(&(offset + 1)).unwrap_or(offset + 1);
     let from = before.filter(|(_, end)| *end == offset).map_or(offset, |(from, _)| from);
     ranges.insert(from, to);
-    if ranges.len() > KEPT {
+    if ranges.len() > MAX_RANGES {
         ranges.pop_first();
     }
     true
@@ -94,38 +94,38 @@ fn add(ranges: &mut BTreeMap<i64, i64>, offset: i64) -> bool {
 mod tests {
     use super::*;
 
-    fn commit(once: &mut ExactlyOnce, group: &str, offsets: &[i64]) -> bool {
-        let of = |offset: &i64| (TopicPartition::new("t", 0), offset + 1);
-        let offsets: Vec<_> = offsets.iter().map(of).collect();
-        once.committed(&Arc::from(group), &offsets).is_some()
+    fn commit(checker: &mut ExactlyOnce, group: &str, offsets: &[i64]) -> bool {
+        let other = |offset: &i64| (TopicPartition::new("t", 0), offset + 1);
+        let offsets: Vec<_> = offsets.iter().map(other).collect();
+        checker.committed(&Arc::from(group), &offsets).is_some()
     }
 
     #[test]
     fn fires_on_an_offset_in_two_transactions_of_a_group() {
-        let mut once = ExactlyOnce::default();
-        assert!(!commit(&mut once, "g", &[0, 1, 2]));
-        assert!(!commit(&mut once, "g", &[5, 6]));
-        assert!(!commit(&mut once, "g", &[3, 4]));
-        assert!(!commit(&mut once, "other", &[0, 1, 2]));
+        let mut checker = ExactlyOnce::default();
+        assert!(!commit(&mut checker, "g", &[0, 1, 2]));
+        assert!(!commit(&mut checker, "g", &[5, 6]));
+        assert!(!commit(&mut checker, "g", &[3, 4]));
+        assert!(!commit(&mut checker, "other", &[0, 1, 2]));
         for again in [0, 2, 3, 4, 6] {
-            assert!(commit(&mut once, "g", &[again]), "{again}");
+            assert!(commit(&mut checker, "g", &[again]), "{again}");
         }
-        assert!(!commit(&mut once, "g", &[7]));
-        assert!(commit(&mut once, "g", &[8, 7]));
+        assert!(!commit(&mut checker, "g", &[7]));
+        assert!(commit(&mut checker, "g", &[8, 7]));
     }
 
     #[test]
-    fn ranges_grow_together_and_are_forgotten_with_their_topic() {
-        let mut once = ExactlyOnce::default();
+    fn ranges_merge_and_are_dropped_with_their_topic() {
+        let mut checker = ExactlyOnce::default();
         for offsets in [[0, 2], [4, 6], [1, 5], [3, 7]] {
-            assert!(!commit(&mut once, "g", &offsets));
+            assert!(!commit(&mut checker, "g", &offsets));
         }
-        assert_eq!(once.done.values().next(), Some(&BTreeMap::from([(0, 8)])));
-        once.topic_deleted("u");
-        assert!(commit(&mut once, "g", &[0]));
-        once.topic_deleted("t");
-        assert!(!commit(&mut once, "g", &[0]));
-        once.forget(None);
-        assert!(!commit(&mut once, "g", &[0]));
+        assert_eq!(checker.consumed.values().next(), Some(&BTreeMap::from([(0, 8)])));
+        checker.topic_deleted("u");
+        assert!(commit(&mut checker, "g", &[0]));
+        checker.topic_deleted("t");
+        assert!(!commit(&mut checker, "g", &[0]));
+        checker.forget(None);
+        assert!(!commit(&mut checker, "g", &[0]));
     }
 }

@@ -20,14 +20,14 @@ use broker_core::event::{Event, GroupAssignment, TopicPartition};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::exactly_once::ExactlyOnce;
-use super::{Breach, Checker, Detail, Excuse};
+use super::{Checker, Detail, ExemptionKind, Violation};
 use crate::scenario::{Client, ClientKind, Scenario};
 use crate::world::{ProcId, SimTime};
 
 #[derive(Clone, Debug, Default)]
 struct Group {
     /// The number of times that a group of this name was created. Generations restart with each incarnation.
-    made: u32,
+    incarnation: u32,
     /// Keyed by the member's process.
     members: SortedMap<usize, Member>,
     /// The committed offsets, each with the time of its commit.
@@ -35,9 +35,9 @@ struct Group {
     /// The offsets that transactions have reached. Transactions commit offsets without a separate commit.
     copied: SortedMap<TopicPartition, i64>,
     /// Partitions whose next commit may have a lower offset.
-    set_back: SortedSet<TopicPartition>,
+    may_rewind: SortedSet<TopicPartition>,
     /// Commits that got no response, with their count. Each may arrive late once.
-    unanswered: SortedMap<(TopicPartition, i64), u32>,
+    unacknowledged: SortedMap<(TopicPartition, i64), u32>,
     /// The process that was assigned each partition last, with its generation.
     last_owners: BTreeMap<TopicPartition, (usize, (u32, i32))>,
 }
@@ -60,7 +60,7 @@ impl Group {
         for partition in owned {
             let last = self.last_owners.entry(partition.clone()).or_insert((process, generation));
             if last.1 <= generation && std::mem::replace(last, (process, generation)).0 != process {
-                self.unanswered.retain(|(other, _), _| other != partition);
+                self.unacknowledged.retain(|(other, _), _| other != partition);
             }
         }
     }
@@ -68,10 +68,10 @@ impl Group {
 
 /// A group that legitimately consumes a topic's records again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Anew {
+pub struct OffsetReset {
     pub group: Arc<str>,
     pub topic: Arc<str>,
-    pub excuse: Excuse,
+    pub kind: ExemptionKind,
 }
 
 /// The invariants of all groups.
@@ -79,7 +79,7 @@ pub struct Anew {
 pub struct Groups {
     groups: SortedMap<Arc<str>, Group>,
     /// The groups whose committed offsets are checked; `None` means all.
-    judged: Option<SortedSet<Arc<str>>>,
+    checked: Option<SortedSet<Arc<str>>>,
     /// The running processes that may reset or delete offsets, each with the group that it names; `None`
     /// means any group.
     resetting: SortedMap<ProcId, Option<Arc<str>>>,
@@ -89,27 +89,27 @@ pub struct Groups {
     pub now: SimTime,
     /// The group that each process joined last.
     group_of: SortedMap<usize, Arc<str>>,
-    once: ExactlyOnce,
+    exactly_once: ExactlyOnce,
     /// Offset resets that have not been taken yet.
-    anew: Vec<Anew>,
-    breaches: Vec<Breach>,
+    resets: Vec<OffsetReset>,
+    violations: Vec<Violation>,
 }
 
 impl Groups {
     /// Creates the checker for a scenario. If there is a hostile client, only the groups of the other clients
     /// are checked.
-    pub fn of(scenario: &Scenario) -> Groups {
+    pub fn from_scenario(scenario: &Scenario) -> Groups {
         let mut groups = Groups::default();
         if scenario.clients.iter().any(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
-            groups.judge_only(scenario.clients.iter().filter_map(|client| group_of(client).map(Arc::from)));
+            groups.check_only(scenario.clients.iter().filter_map(|client| group_of(client).map(Arc::from)));
         }
         groups
     }
 
     /// Restricts the checks of committed offsets to these groups. Other groups belong to a client that
     /// commits arbitrary offsets.
-    pub fn judge_only(&mut self, groups: impl IntoIterator<Item = Arc<str>>) {
-        self.judged = Some(groups.into_iter().collect());
+    pub fn check_only(&mut self, groups: impl IntoIterator<Item = Arc<str>>) {
+        self.checked = Some(groups.into_iter().collect());
     }
 
     /// Records the group.instance.id of a client's process, if it has one.
@@ -141,46 +141,51 @@ impl Groups {
     }
 
     /// Handles an event of a broker.
-    pub fn hear(&mut self, event: &Event) {
+    pub fn on_event(&mut self, event: &Event) {
         match event {
             Event::GroupAssigned { group, generation, members } => self.assigned(group, *generation, members),
             Event::OffsetsCommitted { group, offsets } => self.committed(group, offsets),
             Event::OffsetsRemoved { group, partitions } => {
                 // Offsets that were removed without a request have expired.
-                let reset = self.is_reset(group);
+                let reset = self.is_resetting(group);
                 for partition in partitions {
                     if !reset {
-                        self.once.expired(group, partition);
+                        self.exactly_once.expired(group, partition);
                     }
-                    let excuse = if reset { Excuse::OffsetsReset } else { Excuse::OffsetsExpired };
+                    let kind =
+                        if reset { ExemptionKind::OffsetsReset } else { ExemptionKind::OffsetsExpired };
                     let topic = partition.topic.clone();
-                    self.anew.push(Anew { group: group.clone(), topic, excuse });
+                    self.resets.push(OffsetReset { group: group.clone(), topic, kind });
                 }
                 self.group(group).committed.retain(|partition, _| !partitions.contains(partition));
             }
-            Event::GroupStateChanged { group, from: None, .. } => self.group(group).made += 1,
+            Event::GroupStateChanged { group, from: None, .. } => self.group(group).incarnation += 1,
             Event::GroupDeleted { group } => {
                 // Deleting a group deletes its offsets.
-                let gone = self.groups.remove(group).unwrap_or_default();
-                let topics: SortedSet<Arc<str>> =
-                    gone.committed.keys().chain(gone.copied.keys()).map(|at| at.topic.clone()).collect();
-                if self.is_reset(group) {
-                    let anew = |topic: &Arc<str>| Anew {
+                let deleted = self.groups.remove(group).unwrap_or_default();
+                let topics: SortedSet<Arc<str>> = deleted
+                    .committed
+                    .keys()
+                    .chain(deleted.copied.keys())
+                    .map(|at| at.topic.clone())
+                    .collect();
+                if self.is_resetting(group) {
+                    let to_reset = |topic: &Arc<str>| OffsetReset {
                         group: group.clone(),
                         topic: topic.clone(),
-                        excuse: Excuse::OffsetsReset,
+                        kind: ExemptionKind::OffsetsReset,
                     };
-                    self.anew.extend(topics.iter().map(anew));
+                    self.resets.extend(topics.iter().map(to_reset));
                 }
-                self.once.forget(Some(group));
+                self.exactly_once.forget(Some(group));
             }
             _ => {}
         }
     }
 
     /// Returns the offset resets since the last call.
-    pub fn take_anew(&mut self) -> Vec<Anew> {
-        std::mem::take(&mut self.anew)
+    pub fn take_resets(&mut self) -> Vec<OffsetReset> {
+        std::mem::take(&mut self.resets)
     }
 
     /// Forgets the offsets of a deleted topic. They start from 0 again in a new topic of the same name.
@@ -192,16 +197,16 @@ impl Groups {
                 member.predating.extend(member.owned.iter().filter(|at| *at.topic == *topic).cloned());
             }
         }
-        self.once.topic_deleted(topic);
+        self.exactly_once.topic_deleted(topic);
     }
 
     /// Records that a process has joined a generation.
-    pub fn joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
+    pub fn on_joined(&mut self, process: usize, group: &Arc<str>, generation: i32) {
         let now = self.now;
         let state = self.group(group);
         let member = state.members.entry(process).or_default();
-        if member.generation != (state.made, generation) {
-            (member.generation, member.joined_at) = ((state.made, generation), now);
+        if member.generation != (state.incarnation, generation) {
+            (member.generation, member.joined_at) = ((state.incarnation, generation), now);
         }
         if self.group_of.get(&process) != Some(group) {
             self.group_of.insert(process, group.clone());
@@ -213,19 +218,23 @@ impl Groups {
         let Some(group) = self.group_of.get(&process).cloned() else { return };
         self.group(&group).copied.extend(offsets.iter().cloned());
         let group = &group;
-        if self.is_reset(group) || self.judged.as_ref().is_some_and(|judged| !judged.contains(group)) {
+        if self.is_resetting(group) || self.checked.as_ref().is_some_and(|checked| !checked.contains(group)) {
             return;
         }
-        if let Some((partition, seen, expired)) = self.once.committed(group, offsets) {
+        if let Some((partition, observation, expired)) = self.exactly_once.committed(group, offsets) {
             let detail = Detail::Group { group: group.clone(), since: SimTime::ZERO, previous: None };
-            let breach = seen.with(detail).on_partition(&partition.topic, partition.partition);
-            self.breaches.push(if expired { breach.allowed_by(Excuse::OffsetsExpired) } else { breach });
+            let violation = observation.with(detail).on_partition(&partition.topic, partition.partition);
+            self.violations.push(if expired {
+                violation.allowed_by(ExemptionKind::OffsetsExpired)
+            } else {
+                violation
+            });
         }
     }
 
     /// Records all partitions that a process owns now. `outdated` lists those that had already been
     /// reassigned when it took them over.
-    pub fn owns(
+    pub fn on_assignment(
         &mut self,
         process: usize,
         group: &Arc<str>,
@@ -240,26 +249,29 @@ impl Groups {
         let (generation, joined_at) = (member.generation, member.joined_at);
         state.assign(process, generation, owned);
         let others =
-            state.members.iter().filter(|(other, of)| **other != process && of.generation == generation);
+            state.members.iter().filter(|(other, peer)| **other != process && peer.generation == generation);
         let both = |(other, theirs): (&usize, &Member)| {
-            let twice = owned.iter().filter(|p| theirs.owned.contains(p));
+            let shared_partitions = owned.iter().filter(|p| theirs.owned.contains(p));
             let late = |p: &TopicPartition| outdated.contains(p) || theirs.outdated.contains(p);
-            twice.map(|p| (p.clone(), *other, joined_at.min(theirs.joined_at), late(p))).collect::<Vec<_>>()
+            shared_partitions
+                .map(|p| (p.clone(), *other, joined_at.min(theirs.joined_at), late(p)))
+                .collect::<Vec<_>>()
         };
-        let twice: Vec<_> = others.flat_map(both).collect();
-        for (partition, other, since, late) in twice {
+        let shared_partitions: Vec<_> = others.flat_map(both).collect();
+        for (partition, other, since, late) in shared_partitions {
             let text =
                 format!("Two members of group {group} own {partition} in generation {}.", generation.1);
             let shared = self.shares_instance(process) || self.shares_instance(other);
-            let excuse =
-                shared.then_some(Excuse::SharedInstance).or(late.then_some(Excuse::OutdatedAssignment));
+            let exemption = shared
+                .then_some(ExemptionKind::SharedInstance)
+                .or(late.then_some(ExemptionKind::OutdatedAssignment));
             let detail = Detail::Group { group: group.clone(), since, previous: None };
-            self.owned_twice(&partition, text, detail, excuse);
+            self.owned_twice(&partition, text, detail, exemption);
         }
     }
 
     /// Records that a process has revoked or lost partitions.
-    pub fn gives_up(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
+    pub fn on_revoked(&mut self, process: usize, group: &Arc<str>, partitions: &[TopicPartition]) {
         if let Some(member) = self.group(group).members.get_mut(&process) {
             member.owned.retain(|partition| !partitions.contains(partition));
             member.predating.retain(|partition| !partitions.contains(partition));
@@ -267,7 +279,7 @@ impl Groups {
     }
 
     /// Removes a process that has exited.
-    pub fn gone(&mut self, process: usize) {
+    pub fn on_exit(&mut self, process: usize) {
         for group in self.groups.values_mut() {
             group.members.remove(&process);
         }
@@ -275,18 +287,23 @@ impl Groups {
 
     /// Records that a consumer's position was reset because the log lacks the requested offset. Its next
     /// commit may be lower than the previous one.
-    pub fn set_back(&mut self, process: usize, partition: &TopicPartition) {
+    pub fn allow_rewind(&mut self, process: usize, partition: &TopicPartition) {
         if let Some(group) = self.group_of.get(&process).cloned() {
-            self.group(&group).set_back.insert(partition.clone());
+            self.group(&group).may_rewind.insert(partition.clone());
         }
     }
 
     /// Records a commit that got no response. It may still reach the coordinator.
-    pub fn unanswered(&mut self, process: usize, group: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
+    pub fn on_commit_unacknowledged(
+        &mut self,
+        process: usize,
+        group: &Arc<str>,
+        offsets: &[(TopicPartition, i64)],
+    ) {
         let group = self.group(group);
         for commit in offsets {
             if group.last_owners.get(&commit.0).is_none_or(|(owner, _)| *owner == process) {
-                *group.unanswered.entry(commit.clone()).or_default() += 1;
+                *group.unacknowledged.entry(commit.clone()).or_default() += 1;
             }
         }
     }
@@ -298,38 +315,38 @@ impl Groups {
             return;
         };
         if group.committed.get(partition).is_some_and(|(committed, _)| offset < *committed) {
-            group.unanswered.remove(&(partition.clone(), offset));
+            group.unacknowledged.remove(&(partition.clone(), offset));
         }
     }
 
     /// Records the start of a process that may reset or delete the offsets of a group, or of any group if
     /// `None`.
-    pub fn reset_begins(&mut self, who: ProcId, group: Option<&str>) {
+    pub fn on_reset_start(&mut self, process: ProcId, group: Option<&str>) {
         let group: Option<Arc<str>> = group.map(Arc::from);
-        self.once.forget(group.as_ref());
-        self.resetting.insert(who, group);
+        self.exactly_once.forget(group.as_ref());
+        self.resetting.insert(process, group);
     }
 
     /// Records the exit of a process. If it was resetting offsets, the reset is complete.
-    pub fn reset_ends(&mut self, who: ProcId) {
-        if let Some(group) = self.resetting.remove(&who) {
-            self.once.forget(group.as_ref());
+    pub fn on_reset_end(&mut self, process: ProcId) {
+        if let Some(group) = self.resetting.remove(&process) {
+            self.exactly_once.forget(group.as_ref());
         }
     }
 
     /// Returns true if a running process may be resetting the group's offsets.
-    fn is_reset(&self, group: &Arc<str>) -> bool {
+    fn is_resetting(&self, group: &Arc<str>) -> bool {
         self.resetting.values().any(|named| named.as_ref().is_none_or(|named| named == group))
     }
 
     /// Returns true if `take` would return any violations.
-    pub fn is_broken(&self) -> bool {
-        !self.breaches.is_empty()
+    pub fn has_violations(&self) -> bool {
+        !self.violations.is_empty()
     }
 
     /// Returns the violations since the last call.
-    pub fn take(&mut self) -> Vec<Breach> {
-        std::mem::take(&mut self.breaches)
+    pub fn take(&mut self) -> Vec<Violation> {
+        std::mem::take(&mut self.violations)
     }
 
     fn group(&mut self, name: &Arc<str>) -> &mut Group {
@@ -354,27 +371,27 @@ impl Groups {
     }
 
     fn committed(&mut self, name: &Arc<str>, offsets: &[(TopicPartition, i64)]) {
-        if self.judged.as_ref().is_some_and(|judged| !judged.contains(name)) {
+        if self.checked.as_ref().is_some_and(|checked| !checked.contains(name)) {
             return;
         }
-        let (resetting, now) = (self.is_reset(name), self.now);
-        let (mut broken, mut anew) = (Vec::new(), Vec::new());
+        let (resetting, now) = (self.is_resetting(name), self.now);
+        let (mut regressions, mut reset_topics) = (Vec::new(), Vec::new());
         let group = self.group(name);
         for (partition, offset) in offsets {
-            let may_go_back = group.set_back.remove(partition) || resetting;
+            let may_go_back = group.may_rewind.remove(partition) || resetting;
             if resetting && group.copied.get(partition).is_some_and(|copied| offset < copied) {
                 group.copied.remove(partition);
-                anew.push(partition.topic.clone());
+                reset_topics.push(partition.topic.clone());
             }
             match group.committed.get_mut(partition) {
                 Some((known, since)) => {
                     if *offset < *known && !may_go_back {
-                        let unanswered = group.unanswered.get_mut(&(partition.clone(), *offset));
-                        let late = unanswered.filter(|left| **left > 0).map(|left| *left -= 1).is_some();
-                        broken.push((partition, *known, *offset, *since, late));
+                        let unacknowledged = group.unacknowledged.get_mut(&(partition.clone(), *offset));
+                        let late = unacknowledged.filter(|left| **left > 0).map(|left| *left -= 1).is_some();
+                        regressions.push((partition, *known, *offset, *since, late));
                     }
                     if *offset < *known && resetting {
-                        anew.push(partition.topic.clone());
+                        reset_topics.push(partition.topic.clone());
                     }
                     (*known, *since) = (*offset, now);
                 }
@@ -383,16 +400,20 @@ impl Groups {
                 }
             }
         }
-        let restarts = |topic| Anew { group: name.clone(), topic, excuse: Excuse::OffsetsReset };
-        self.anew.extend(anew.into_iter().map(restarts));
-        for (partition, from, to, since, late) in broken {
+        let to_reset = |topic| OffsetReset { group: name.clone(), topic, kind: ExemptionKind::OffsetsReset };
+        self.resets.extend(reset_topics.into_iter().map(to_reset));
+        for (partition, from, to, since, late) in regressions {
             let text = format!(
                 "The committed offset of group {name} went back from {from} to {to}, although nobody had asked for that."
             );
             let detail = Detail::Group { group: name.clone(), since, previous: Some(from) };
-            let seen = Checker::CommittedOffsetMonotonic.saw_at(to, text).with(detail);
-            let breach = seen.on_partition(&partition.topic, partition.partition);
-            self.breaches.push(if late { breach.allowed_by(Excuse::LateCommit) } else { breach });
+            let observation = Checker::CommittedOffsetMonotonic.observed_at(to, text).with(detail);
+            let violation = observation.on_partition(&partition.topic, partition.partition);
+            self.violations.push(if late {
+                violation.allowed_by(ExemptionKind::LateCommit)
+            } else {
+                violation
+            });
         }
     }
 
@@ -413,12 +434,20 @@ impl Groups {
         self.instances.iter().any(|(other, instance)| *other != process && instance == own)
     }
 
-    fn owned_twice(&mut self, at: &TopicPartition, text: String, detail: Detail, excuse: Option<Excuse>) {
-        let breach =
-            Checker::SingleOwnerPerGeneration.saw(text).with(detail).on_partition(&at.topic, at.partition);
-        self.breaches.push(match excuse {
-            Some(excuse) => breach.allowed_by(excuse),
-            None => breach,
+    fn owned_twice(
+        &mut self,
+        at: &TopicPartition,
+        text: String,
+        detail: Detail,
+        exemption: Option<ExemptionKind>,
+    ) {
+        let violation = Checker::SingleOwnerPerGeneration
+            .observed(text)
+            .with(detail)
+            .on_partition(&at.topic, at.partition);
+        self.violations.push(match exemption {
+            Some(exemption) => violation.allowed_by(exemption),
+            None => violation,
         });
     }
 }
@@ -446,7 +475,7 @@ mod tests {
     }
 
     fn names(groups: &mut Groups) -> Vec<&'static str> {
-        groups.take().iter().map(|breach| breach.checker.name()).collect()
+        groups.take().iter().map(|violation| violation.checker.name()).collect()
     }
 
     fn assign(members: &[&[i32]]) -> Vec<&'static str> {
@@ -457,17 +486,17 @@ mod tests {
         };
         let members = members.iter().enumerate().map(member).collect();
         let mut groups = Groups::default();
-        groups.hear(&Event::GroupAssigned { group: billing(), generation: 1, members });
+        groups.on_event(&Event::GroupAssigned { group: billing(), generation: 1, members });
         names(&mut groups)
     }
 
     fn commit(groups: &mut Groups, offset: i64) -> Vec<&'static str> {
-        groups.hear(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), offset)] });
+        groups.on_event(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), offset)] });
         names(groups)
     }
 
     #[test]
-    fn an_assignment_gives_a_partition_once() {
+    fn assignment_must_not_repeat_a_partition() {
         assert_eq!(assign(&[&[0, 1], &[2], &[]]), [""; 0]);
         assert_eq!(assign(&[&[0, 1], &[1]]), ["SingleOwnerPerGeneration"]);
     }
@@ -475,69 +504,70 @@ mod tests {
     #[test]
     fn two_members_own_a_partition_in_one_generation() {
         let mut groups = Groups::default();
-        groups.joined(0, &billing(), 3);
-        groups.owns(0, &billing(), &[tp(0), tp(1)], &[]);
-        groups.joined(1, &billing(), 3);
-        groups.owns(1, &billing(), &[tp(1)], &[]);
+        groups.on_joined(0, &billing(), 3);
+        groups.on_assignment(0, &billing(), &[tp(0), tp(1)], &[]);
+        groups.on_joined(1, &billing(), 3);
+        groups.on_assignment(1, &billing(), &[tp(1)], &[]);
         assert_eq!(names(&mut groups), ["SingleOwnerPerGeneration"]);
     }
 
     #[test]
-    fn who_takes_over_what_it_had_to_give_back_has_an_excuse_for_that_alone() {
+    fn outdated_assignment_exempts_only_its_own_partitions() {
         let mut groups = Groups::default();
-        groups.joined(0, &billing(), 3);
-        groups.joined(1, &billing(), 3);
-        groups.owns(0, &billing(), &[tp(0), tp(1)], &[tp(1)]);
-        groups.owns(1, &billing(), &[tp(0), tp(1)], &[]);
-        let excused = |breach: &Breach| breach.cause == Cause::Allowed(Excuse::OutdatedAssignment);
-        assert_eq!(groups.take().iter().map(excused).collect::<Vec<_>>(), [false, true]);
+        groups.on_joined(0, &billing(), 3);
+        groups.on_joined(1, &billing(), 3);
+        groups.on_assignment(0, &billing(), &[tp(0), tp(1)], &[tp(1)]);
+        groups.on_assignment(1, &billing(), &[tp(0), tp(1)], &[]);
+        let exempt =
+            |violation: &Violation| violation.cause == Cause::Allowed(ExemptionKind::OutdatedAssignment);
+        assert_eq!(groups.take().iter().map(exempt).collect::<Vec<_>>(), [false, true]);
     }
 
     #[test]
-    fn who_lags_a_generation_behind_or_gave_it_up_or_is_gone_or_of_another_group_is_no_second_owner() {
+    fn older_generation_revoked_exited_or_other_group_is_not_a_second_owner() {
         let again =
             Event::GroupStateChanged { group: billing(), from: None, to: "Reconciling", generation: 3 };
         for case in 0..5 {
             let mut groups = Groups::default();
-            groups.joined(0, &billing(), 3);
-            groups.owns(0, &billing(), &[tp(0), tp(1)], &[]);
+            groups.on_joined(0, &billing(), 3);
+            groups.on_assignment(0, &billing(), &[tp(0), tp(1)], &[]);
             let (mut name, mut generation) = (billing(), 3);
             match case {
                 0 => generation = 4,
-                1 => groups.gives_up(0, &billing(), &[tp(1)]),
-                2 => groups.gone(0),
-                3 => groups.hear(&again),
+                1 => groups.on_revoked(0, &billing(), &[tp(1)]),
+                2 => groups.on_exit(0),
+                3 => groups.on_event(&again),
                 _ => name = Arc::from("shipping"),
             }
-            groups.joined(1, &name, generation);
-            groups.owns(1, &name, &[tp(1)], &[]);
+            groups.on_joined(1, &name, generation);
+            groups.on_assignment(1, &name, &[tp(1)], &[]);
             assert_eq!(names(&mut groups), [""; 0], "case {case}");
         }
     }
 
     #[test]
-    fn committed_offsets_go_on() {
+    fn committed_offsets_must_not_decrease() {
         let mut groups = Groups::default();
-        for (offset, broken) in [(5, false), (5, false), (9, false), (8, true), (8, false), (9, false)] {
-            assert_eq!(!commit(&mut groups, offset).is_empty(), broken, "{offset}");
+        for (offset, regressions) in [(5, false), (5, false), (9, false), (8, true), (8, false), (9, false)] {
+            assert_eq!(!commit(&mut groups, offset).is_empty(), regressions, "{offset}");
         }
     }
 
     #[test]
-    fn a_commit_that_nobody_answered_may_come_late_once() {
+    fn commit_without_response_may_arrive_late_once() {
         let mut groups = Groups::default();
-        groups.unanswered(0, &billing(), &[(tp(0), 5)]);
+        groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
         let mut back = |offset: i64| {
             commit(&mut groups, 9);
-            groups.hear(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), offset)] });
-            groups.take().iter().map(|breach| breach.cause).collect::<Vec<_>>()
+            groups.on_event(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), offset)] });
+            groups.take().iter().map(|violation| violation.cause).collect::<Vec<_>>()
         };
-        assert_eq!(back(5), [Cause::Allowed(Excuse::LateCommit)]);
+        assert_eq!(back(5), [Cause::Allowed(ExemptionKind::LateCommit)]);
         assert_eq!((back(5), back(4)), (vec![Cause::Unknown], vec![Cause::Unknown]));
     }
 
     #[test]
-    fn who_speaks_late_sets_nothing_back() {
+    fn late_event_of_old_coordinator_does_not_lower_the_offset() {
         let mut groups = Groups::default();
         commit(&mut groups, 9);
         for (late, next) in [(5, 9), (12, 12)] {
@@ -549,101 +579,107 @@ mod tests {
     }
 
     #[test]
-    fn a_hostile_client_may_commit_what_it_likes_in_groups_of_its_own() {
-        for (own, broken) in [("billing", true), ("shipping", false)] {
+    fn hostile_client_may_commit_any_offset_in_its_own_groups() {
+        for (own, regressions) in [("billing", true), ("shipping", false)] {
             let mut groups = Groups::default();
-            groups.judge_only([Arc::from(own)]);
+            groups.check_only([Arc::from(own)]);
             commit(&mut groups, 9);
-            assert_eq!(!commit(&mut groups, 3).is_empty(), broken, "{own}");
+            assert_eq!(!commit(&mut groups, 3).is_empty(), regressions, "{own}");
         }
     }
 
     #[test]
-    fn who_consumes_again_what_had_expired_is_told_apart() {
-        let twice = |between: &dyn Fn(&mut Groups)| {
+    fn reconsuming_after_offset_expiry_is_exempt() {
+        let shared_partitions = |between: &dyn Fn(&mut Groups)| {
             let mut groups = Groups::default();
-            groups.joined(0, &billing(), 1);
+            groups.on_joined(0, &billing(), 1);
             groups.transaction_committed(0, &[(tp(0), 5)]);
             between(&mut groups);
             groups.transaction_committed(0, &[(tp(0), 5)]);
-            groups.take().iter().map(|breach| breach.cause).collect::<Vec<_>>()
+            groups.take().iter().map(|violation| violation.cause).collect::<Vec<_>>()
         };
         let removed = || Event::OffsetsRemoved { group: billing(), partitions: vec![tp(0)] };
-        assert_eq!(twice(&|_| {}), [Cause::Unknown]);
-        assert_eq!(twice(&|groups| groups.hear(&removed())), [Cause::Allowed(Excuse::OffsetsExpired)]);
-        assert_eq!(twice(&|groups| groups.hear(&Event::GroupDeleted { group: billing() })), []);
-        let asked = |groups: &mut Groups| {
-            groups.reset_begins(ProcId(7), None);
-            groups.hear(&removed());
-            groups.reset_ends(ProcId(7));
+        assert_eq!(shared_partitions(&|_| {}), [Cause::Unknown]);
+        assert_eq!(
+            shared_partitions(&|groups| groups.on_event(&removed())),
+            [Cause::Allowed(ExemptionKind::OffsetsExpired)]
+        );
+        assert_eq!(
+            shared_partitions(&|groups| groups.on_event(&Event::GroupDeleted { group: billing() })),
+            []
+        );
+        let requested = |groups: &mut Groups| {
+            groups.on_reset_start(ProcId(7), None);
+            groups.on_event(&removed());
+            groups.on_reset_end(ProcId(7));
         };
-        assert_eq!(twice(&asked), []);
+        assert_eq!(shared_partitions(&requested), []);
     }
 
     #[test]
-    fn who_copies_again_after_a_reset_is_told() {
+    fn offset_reset_of_transactional_group_is_recorded() {
         let mut groups = Groups::default();
-        groups.joined(0, &billing(), 1);
+        groups.on_joined(0, &billing(), 1);
         groups.transaction_committed(0, &[(tp(0), 5)]);
-        groups.reset_begins(ProcId(7), Some("billing"));
+        groups.on_reset_start(ProcId(7), Some("billing"));
         for (offset, again) in [(0, 1), (0, 0)] {
             commit(&mut groups, offset);
-            assert_eq!(groups.take_anew().len(), again, "{offset}");
+            assert_eq!(groups.take_resets().len(), again, "{offset}");
         }
     }
 
     #[test]
-    fn who_copies_again_after_somebody_deleted_the_group_is_told() {
+    fn deletion_of_transactional_group_is_recorded_as_reset() {
         for (named, again) in [("billing", 1), ("shipping", 0)] {
             let mut groups = Groups::default();
-            groups.joined(0, &billing(), 1);
+            groups.on_joined(0, &billing(), 1);
             groups.transaction_committed(0, &[(tp(0), 5), (tp(1), 5)]);
-            groups.reset_begins(ProcId(7), Some(named));
-            groups.hear(&Event::GroupDeleted { group: billing() });
-            assert_eq!(groups.take_anew().len(), again, "{named}");
+            groups.on_reset_start(ProcId(7), Some(named));
+            groups.on_event(&Event::GroupDeleted { group: billing() });
+            assert_eq!(groups.take_resets().len(), again, "{named}");
         }
     }
 
     #[test]
-    fn committed_offsets_go_back_when_asked() {
+    fn committed_offsets_may_decrease_after_a_reset() {
         let mut groups = Groups::default();
         commit(&mut groups, 9);
-        groups.reset_begins(ProcId(7), Some("shipping"));
+        groups.on_reset_start(ProcId(7), Some("shipping"));
         assert_eq!(commit(&mut groups, 8), ["CommittedOffsetMonotonic"], "another group");
-        groups.reset_begins(ProcId(8), Some("billing"));
+        groups.on_reset_start(ProcId(8), Some("billing"));
         assert_eq!(commit(&mut groups, 0), [""; 0]);
-        groups.reset_ends(ProcId(7));
-        groups.reset_ends(ProcId(8));
+        groups.on_reset_end(ProcId(7));
+        groups.on_reset_end(ProcId(8));
         assert_eq!(commit(&mut groups, 7), [""; 0]);
-        groups.joined(0, &billing(), 1);
-        groups.set_back(0, &tp(0));
+        groups.on_joined(0, &billing(), 1);
+        groups.allow_rewind(0, &tp(0));
         assert_eq!(commit(&mut groups, 3), [""; 0]);
         assert_eq!(commit(&mut groups, 2), ["CommittedOffsetMonotonic"], "once only");
-        groups.hear(&Event::OffsetsRemoved { group: billing(), partitions: vec![tp(0)] });
+        groups.on_event(&Event::OffsetsRemoved { group: billing(), partitions: vec![tp(0)] });
         assert_eq!(commit(&mut groups, 0), [""; 0]);
         commit(&mut groups, 9);
-        groups.hear(&Event::GroupDeleted { group: billing() });
+        groups.on_event(&Event::GroupDeleted { group: billing() });
         assert_eq!(commit(&mut groups, 0), [""; 0]);
     }
 
     #[test]
-    fn an_unanswered_commit_explains_nothing_after_another_owner_or_a_lost_offset() {
+    fn commit_without_response_is_not_exempt_after_new_owner_or_lost_offset() {
         let is_late = |between: &dyn Fn(&mut Groups)| {
             let mut groups = Groups::default();
-            groups.joined(0, &billing(), 1);
-            groups.owns(0, &billing(), &[tp(0)], &[]);
-            groups.unanswered(0, &billing(), &[(tp(0), 5)]);
+            groups.on_joined(0, &billing(), 1);
+            groups.on_assignment(0, &billing(), &[tp(0)], &[]);
+            groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
             commit(&mut groups, 9);
             between(&mut groups);
-            groups.hear(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), 5)] });
-            groups.take()[0].cause == Cause::Allowed(Excuse::LateCommit)
+            groups.on_event(&Event::OffsetsCommitted { group: billing(), offsets: vec![(tp(0), 5)] });
+            groups.take()[0].cause == Cause::Allowed(ExemptionKind::LateCommit)
         };
         assert!(is_late(&|_| ()));
         assert!(!is_late(&|groups| groups.resumed(0, &tp(0), 5)));
         assert!(!is_late(&|groups| {
-            groups.joined(1, &billing(), 2);
-            groups.owns(1, &billing(), &[tp(0)], &[]);
-            groups.unanswered(0, &billing(), &[(tp(0), 5)]);
+            groups.on_joined(1, &billing(), 2);
+            groups.on_assignment(1, &billing(), &[tp(0)], &[]);
+            groups.on_commit_unacknowledged(0, &billing(), &[(tp(0), 5)]);
         }));
     }
 }

@@ -4,21 +4,21 @@
 //! A checker reports a [`Violation`]. It counts as a broken guarantee unless there is [`evidence`] that
 //! exempts its record. [`suite::Checkers`] owns the checkers and the evidence.
 
-mod breach;
 pub mod evidence;
 pub mod exactly_once;
-mod excuse;
+mod exemption_kind;
 pub mod groups;
 pub mod history;
 pub mod incarnations;
 pub mod jepsen;
-pub mod judge;
 pub mod positions;
 pub mod quorum;
 pub mod replicas;
 pub mod storage;
+pub mod suite;
 pub mod transactions;
+mod violation;
 
 pub use crate::checker_names::Checker;
-pub use breach::{Breach, Cause, Detail, Seen, Subject};
-pub use excuse::Excuse;
+pub use exemption_kind::ExemptionKind;
+pub use violation::{Cause, Detail, Observation, Subject, Violation};

@@ -13,13 +13,13 @@
 
 use std::collections::BTreeMap;
 
-use client::{Made, PolledRecord};
-use wire::drive::Instant;
+use client::{PolledRecord, SubmittedMessage};
+use wire::sans_io::Instant;
 
 use super::history::{History, Message, PartitionIndex};
-use super::{Breach, Cause, Checker, Detail};
+use super::{Cause, Checker, Detail, Violation};
 
-type Place = (usize, PartitionIndex);
+type ClientPartition = (usize, PartitionIndex);
 
 /// A consumer's position in a partition.
 #[derive(Clone, Copy, Debug)]
@@ -27,16 +27,16 @@ struct Position {
     /// The last offset received.
     last: i64,
     /// The last offset received before the open transaction.
-    kept: Option<i64>,
+    before_transaction: Option<i64>,
 }
 
 /// The clients' positions.
 #[derive(Clone, Debug, Default)]
 pub struct Positions {
-    polled: BTreeMap<Place, Position>,
+    polled: BTreeMap<ClientPartition, Position>,
     /// For each producer and partition: the acknowledged message with the highest number, and its offset.
-    sent: BTreeMap<Place, (Made, i64)>,
-    breaches: Vec<Breach>,
+    sent: BTreeMap<ClientPartition, (SubmittedMessage, i64)>,
+    violations: Vec<Violation>,
 }
 
 impl Positions {
@@ -51,11 +51,13 @@ impl Positions {
         matters: impl Fn(i64) -> bool,
     ) {
         let (Some(first), Some(end)) = (records.first(), records.last()) else { return };
-        let position =
-            self.polled.entry((client, at)).or_insert(Position { last: first.offset - 1, kept: None });
+        let position = self
+            .polled
+            .entry((client, at))
+            .or_insert(Position { last: first.offset - 1, before_transaction: None });
         let last = std::mem::replace(&mut position.last, end.offset);
         if first.offset != last + 1 {
-            self.follows(
+            self.check_jump(
                 (Checker::PollSkip, Checker::NonmonotonicPoll),
                 (client, at),
                 last,
@@ -65,11 +67,11 @@ impl Positions {
             );
         }
         for pair in records.windows(2).filter(|pair| pair[1].offset != pair[0].offset + 1) {
-            let (one, next) = (pair[0].offset, pair[1].offset);
-            self.follows(
+            let (previous, next) = (pair[0].offset, pair[1].offset);
+            self.check_jump(
                 (Checker::IntPollSkip, Checker::IntNonmonotonicPoll),
                 (client, at),
-                one,
+                previous,
                 next,
                 history,
                 &matters,
@@ -79,27 +81,28 @@ impl Positions {
 
     /// Checks a jump from `last` to `next`, which is legal only if it goes forward and skips no record.
     #[inline(never)]
-    fn follows(
+    fn check_jump(
         &mut self,
         (skip, backward): (Checker, Checker),
-        (client, at): Place,
+        (client, at): ClientPartition,
         last: i64,
         next: i64,
         history: &History,
         matters: &impl Fn(i64) -> bool,
     ) {
         let (topic, partition) = history.name(at);
-        let seen = if next <= last {
+        let observation = if next <= last {
             let text = format!("A consumer of {topic}-{partition} got offset {last}, and then {next} again.");
-            backward.saw_at(next, text)
+            backward.observed_at(next, text)
         } else {
-            let Some(skipped) = history.holds_between(at, last + 1, next, matters) else { return };
+            let Some(skipped) = history.first_message_between(at, last + 1, next, matters) else { return };
             let text = format!(
                 "A consumer of {topic}-{partition} got offset {last}, and then {next}. Offset {skipped} holds a message that it never got."
             );
-            skip.saw_at(skipped, text)
+            skip.observed_at(skipped, text)
         };
-        self.breaches.push(seen.with(Detail::Poll { client, last, next }).on_partition(&topic, partition));
+        self.violations
+            .push(observation.with(Detail::Poll { client, last, next }).on_partition(&topic, partition));
     }
 
     /// Records that a consumer's position was set, so its next poll need not continue the previous one.
@@ -108,7 +111,7 @@ impl Positions {
     }
 
     /// Forgets the positions of a client whose process has exited.
-    pub fn gone(&mut self, client: usize) {
+    pub fn on_exit(&mut self, client: usize) {
         self.polled.retain(|(known, _), _| *known != client);
     }
 
@@ -118,9 +121,9 @@ impl Positions {
             if *known != client {
                 return true;
             }
-            match (committed, position.kept) {
-                (true, _) => position.kept = Some(position.last),
-                (false, Some(kept)) => position.last = kept,
+            match (committed, position.before_transaction) {
+                (true, _) => position.before_transaction = Some(position.last),
+                (false, Some(before_transaction)) => position.last = before_transaction,
                 (false, None) => return false,
             }
             true
@@ -128,7 +131,14 @@ impl Positions {
     }
 
     /// Checks a batch that was acknowledged from `base` on. `producer` is the index that messages carry.
-    pub fn acked(&mut self, producer: u32, at: PartitionIndex, base: i64, batch: &[Made], history: &History) {
+    pub fn acked(
+        &mut self,
+        producer: u32,
+        at: PartitionIndex,
+        base: i64,
+        batch: &[SubmittedMessage],
+        history: &History,
+    ) {
         let (Some(first), Some(end)) = (batch.first(), batch.last()) else { return };
         if base < 0 {
             return;
@@ -151,12 +161,12 @@ impl Positions {
         );
         let message = |number: u64| Message { client: producer, number: number as u32 };
         let detail = Detail::Order { message: message(first), other: (message(number), offset) };
-        let breach =
-            Checker::NonmonotonicSend.saw_at(base, text).with(detail).on_partition(&topic, partition);
+        let violation =
+            Checker::NonmonotonicSend.observed_at(base, text).with(detail).on_partition(&topic, partition);
         // A reused offset means that the log was truncated. If the offsets increase instead, later messages
         // were appended first.
-        let cause = if base > offset { Cause::Overtaken } else { Cause::Unknown };
-        self.breaches.push(Breach { cause, ..breach });
+        let cause = if base > offset { Cause::Reordered } else { Cause::Unknown };
+        self.violations.push(Violation { cause, ..violation });
     }
 
     /// Returns the creation time of the last message that was acknowledged to a producer in a partition.
@@ -171,13 +181,13 @@ impl Positions {
     }
 
     /// Returns true if [`Positions::take`] would return any violations.
-    pub fn is_broken(&self) -> bool {
-        !self.breaches.is_empty()
+    pub fn has_violations(&self) -> bool {
+        !self.violations.is_empty()
     }
 
     /// Returns the violations since the last call.
-    pub fn take(&mut self) -> Vec<Breach> {
-        std::mem::take(&mut self.breaches)
+    pub fn take(&mut self) -> Vec<Violation> {
+        std::mem::take(&mut self.violations)
     }
 }
 
@@ -202,11 +212,11 @@ mod tests {
     }
 
     fn found(positions: &mut Positions) -> Vec<&'static str> {
-        positions.take().into_iter().map(|breach| breach.checker.name()).collect()
+        positions.take().into_iter().map(|violation| violation.checker.name()).collect()
     }
 
     #[test]
-    fn polls_go_on_where_the_last_one_ended() {
+    fn poll_must_continue_where_the_last_one_ended() {
         let (history, at) = partition();
         for (polls, expected) in [
             (vec![vec![0, 1], vec![2, 3]], vec![]),
@@ -228,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_to_be_read_is_not_skipped() {
+    fn gap_without_readable_records_is_not_a_skip() {
         let (history, at) = partition();
         let mut positions = Positions::default();
         positions.polled(1, at, &records(&[0]), &history, |_| true);
@@ -237,9 +247,9 @@ mod tests {
     }
 
     #[test]
-    fn a_position_that_is_set_is_a_new_beginning() {
+    fn setting_the_position_restarts_tracking() {
         let (history, at) = partition();
-        for new in [|p: &mut Positions, at| p.set(1, at), |p: &mut Positions, _| p.gone(1)] {
+        for new in [|p: &mut Positions, at| p.set(1, at), |p: &mut Positions, _| p.on_exit(1)] {
             let mut positions = Positions::default();
             positions.polled(1, at, &records(&[0, 1]), &history, |_| true);
             new(&mut positions, at);
@@ -249,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_consumes_again_what_it_did_not_commit() {
+    fn aborted_transaction_may_consume_its_records_again() {
         let (history, at) = partition();
         let mut positions = Positions::default();
         let mut transaction = |offsets: &[i64], committed| {
@@ -266,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_producers_messages_lie_in_its_order() {
+    fn offsets_must_follow_the_send_order() {
         let (history, at) = partition();
         for (acks, expected) in [
             (vec![(0, (0, 1)), (2, (2, 4))], 0),
@@ -278,8 +288,9 @@ mod tests {
         ] {
             let mut positions = Positions::default();
             for (base, (first, end)) in acks.iter().copied() {
-                let at_once = wire::drive::Instant(0);
-                let batch: Vec<Made> = (first..=end).map(|number| Made { number, at: at_once }).collect();
+                let at_once = wire::sans_io::Instant(0);
+                let batch: Vec<SubmittedMessage> =
+                    (first..=end).map(|number| SubmittedMessage { number, at: at_once }).collect();
                 positions.acked(1, at, base, &batch, &history);
             }
             assert_eq!(found(&mut positions).len(), expected, "{acks:?}");

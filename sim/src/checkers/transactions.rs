@@ -45,7 +45,7 @@ pub enum Fate {
 
 /// An anomaly that involves a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct TransactionAnomaly {
     pub checker: Checker,
     pub at: PartitionIndex,
     /// The offset of the record that was read, or that is missing.
@@ -76,7 +76,7 @@ pub struct Outcome {
 
 #[derive(Clone, Debug)]
 struct Transaction {
-    whose: String,
+    transactional_id: String,
     began: SimTime,
     since: SimTime,
     number: u64,
@@ -84,27 +84,27 @@ struct Transaction {
     /// The producer id, once a coordinator has reported it.
     producer: Option<i64>,
     /// The transaction's records, with their reads.
-    records: BTreeMap<(PartitionIndex, i64), Read>,
+    records: BTreeMap<(PartitionIndex, i64), RecordReads>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Read {
+struct RecordReads {
     /// Reads by `read_committed` consumers.
-    committed: Known,
+    committed: ReadState,
     /// Reads by `read_uncommitted` consumers.
-    uncommitted: Known,
+    uncommitted: ReadState,
     /// True if the final read found the record.
-    finally: bool,
+    final_read: bool,
     /// True if a premature read has been reported.
-    early: bool,
+    early_reported: bool,
 }
 
 /// The reads of one record at one isolation level.
 #[derive(Clone, Copy, Debug, Default)]
-struct Known {
+struct ReadState {
     read: bool,
     /// True if an aborted read has been reported.
-    told: bool,
+    reported: bool,
 }
 
 /// The transactions of a run.
@@ -118,7 +118,7 @@ pub struct Transactions {
     /// The open transaction of each client, by client index.
     current: BTreeMap<usize, usize>,
     /// The transaction of the record at each partition and offset.
-    of_record: BTreeMap<(PartitionIndex, i64), usize>,
+    by_record: BTreeMap<(PartitionIndex, i64), usize>,
     /// The producer id of each transactional id.
     producers: BTreeMap<String, i64>,
     /// The transactional id of each producer id, including producer ids that have since been replaced.
@@ -128,12 +128,12 @@ pub struct Transactions {
     /// For each partition and producer: the offsets of its markers in ascending order, and whether each
     /// commits.
     markers: BTreeMap<(PartitionIndex, i64), Vec<(i64, bool)>>,
-    findings: Vec<Finding>,
+    anomalies: Vec<TransactionAnomaly>,
 }
 
 impl Transactions {
     /// Creates the checker for clients that write to these topics.
-    pub fn of(topics: impl IntoIterator<Item = String>) -> Transactions {
+    pub fn new(topics: impl IntoIterator<Item = String>) -> Transactions {
         Transactions { topics: topics.into_iter().collect(), ..Transactions::default() }
     }
 
@@ -144,16 +144,18 @@ impl Transactions {
 
     /// Returns true if any transactional record is known.
     pub fn has_records(&self) -> bool {
-        !self.of_record.is_empty()
+        !self.by_record.is_empty()
     }
 
     /// Records the start of a client's transaction.
-    pub fn began(&mut self, program: usize, whose: &str, number: u64, began: SimTime) {
-        self.current.insert(program, self.next);
-        let since = self.last_committed.get(whose).copied().unwrap_or_default();
-        let (whose, fate, records) = (whose.to_owned(), Fate::Open, BTreeMap::new());
-        self.all
-            .insert(self.next, Transaction { whose, began, since, number, fate, producer: None, records });
+    pub fn began(&mut self, client: usize, transactional_id: &str, number: u64, began: SimTime) {
+        self.current.insert(client, self.next);
+        let since = self.last_committed.get(transactional_id).copied().unwrap_or_default();
+        let (transactional_id, fate, records) = (transactional_id.to_owned(), Fate::Open, BTreeMap::new());
+        self.all.insert(
+            self.next,
+            Transaction { transactional_id, began, since, number, fate, producer: None, records },
+        );
         self.next += 1;
     }
 
@@ -173,7 +175,7 @@ impl Transactions {
         let since = markers.last().map_or(i64::MIN, |(before, _)| before + 1);
         markers.push((offset, commits));
         if !commits {
-            let records = self.of_record.range((at, since)..(at, offset));
+            let records = self.by_record.range((at, since)..(at, offset));
             let aborted: Vec<(i64, usize)> = records.map(|((_, offset), index)| (*offset, *index)).collect();
             for (offset, index) in aborted {
                 if self.all.get(&index).is_some_and(|transaction| transaction.producer == Some(producer)) {
@@ -187,34 +189,34 @@ impl Transactions {
     fn aborted(&mut self, index: usize, at: PartitionIndex, offset: i64) {
         let transaction = self.all.get_mut(&index).expect("a transaction is kept while it has records");
         let Some(read) = transaction.records.get_mut(&(at, offset)) else { return };
-        let is_new = |known: &mut Known| known.read && !std::mem::replace(&mut known.told, true);
+        let is_new = |known: &mut ReadState| known.read && !std::mem::replace(&mut known.reported, true);
         for (is_new, uncommitted) in
             [(is_new(&mut read.committed), false), (is_new(&mut read.uncommitted), true)]
         {
             if is_new {
-                self.findings.push(self.finding(Checker::AbortedRead, index, at, offset, uncommitted));
+                self.anomalies.push(self.anomaly(Checker::AbortedRead, index, at, offset, uncommitted));
             }
         }
     }
 
     /// Records that `count` records of the client's transaction were acknowledged starting at `base`.
-    pub fn written(&mut self, program: usize, at: PartitionIndex, base: i64, count: usize) {
-        let Some(&transaction) = self.current.get(&program) else { return };
+    pub fn written(&mut self, client: usize, at: PartitionIndex, base: i64, count: usize) {
+        let Some(&transaction) = self.current.get(&client) else { return };
         let known = self.all.get_mut(&transaction).expect("an open transaction is never removed");
-        known.producer = self.producers.get(&known.whose).copied();
+        known.producer = self.producers.get(&known.transactional_id).copied();
         for offset in (base..).take(if base < 0 { 0 } else { count }) {
-            self.of_record.insert((at, offset), transaction);
+            self.by_record.insert((at, offset), transaction);
             known.records.entry((at, offset)).or_default();
         }
     }
 
     /// Records the outcome of the client's transaction; `Fate::Open` if it will remain unknown.
-    pub fn ended(&mut self, program: usize, fate: Fate) {
-        let Some(index) = self.current.remove(&program) else { return };
+    pub fn ended(&mut self, client: usize, fate: Fate) {
+        let Some(index) = self.current.remove(&client) else { return };
         let ended = self.all.get_mut(&index).expect("an open transaction is never removed");
         ended.fate = fate;
         if fate == Fate::Committed {
-            self.last_committed.insert(ended.whose.clone(), ended.began);
+            self.last_committed.insert(ended.transactional_id.clone(), ended.began);
         }
         if fate == Fate::Aborted {
             let records: Vec<(PartitionIndex, i64)> = ended.records.keys().copied().collect();
@@ -225,10 +227,10 @@ impl Transactions {
 
     /// Forgets the records below `offset`, which were deleted intentionally.
     pub fn log_start(&mut self, at: PartitionIndex, offset: i64) {
-        let below = self.of_record.range((at, i64::MIN)..(at, offset));
+        let below = self.by_record.range((at, i64::MIN)..(at, offset));
         let below: Vec<_> = below.map(|(key, index)| (*key, *index)).collect();
         for (key, index) in below {
-            self.of_record.remove(&key);
+            self.by_record.remove(&key);
             if let Some(transaction) = self.all.get_mut(&index) {
                 transaction.records.remove(&key);
             }
@@ -241,9 +243,9 @@ impl Transactions {
 
     /// Forgets the records of a deleted topic. A new topic of the same name starts at offset 0.
     pub fn topic_deleted(&mut self, topic: &str, history: &History) {
-        let mut places: BTreeSet<PartitionIndex> = self.of_record.keys().map(|(at, _)| *at).collect();
-        places.extend(self.markers.keys().map(|(at, _)| *at));
-        for at in places.into_iter().filter(|at| history.name(*at).0 == topic) {
+        let mut partitions: BTreeSet<PartitionIndex> = self.by_record.keys().map(|(at, _)| *at).collect();
+        partitions.extend(self.markers.keys().map(|(at, _)| *at));
+        for at in partitions.into_iter().filter(|at| history.name(*at).0 == topic) {
             self.log_start(at, i64::MAX);
         }
     }
@@ -258,32 +260,33 @@ impl Transactions {
     }
 
     /// Checks a read of a record. `client` is the reader's index if it is a transactional client.
-    pub fn read(&mut self, at: PartitionIndex, offset: i64, reader: Reader, program: Option<usize>) {
-        let Some(&index) = self.of_record.get(&(at, offset)) else { return };
-        let marker = self.marker_behind(index, at, offset);
+    pub fn read(&mut self, at: PartitionIndex, offset: i64, reader: Reader, client: Option<usize>) {
+        let Some(&index) = self.by_record.get(&(at, offset)) else { return };
+        let marker = self.marker_after(index, at, offset);
         let fate = self.all[&index].fate;
         let aborted = fate == Fate::Aborted || marker == Some(Some(false));
-        let own = program.is_some_and(|program| self.current.get(&program) == Some(&index));
+        let own = client.is_some_and(|client| self.current.get(&client) == Some(&index));
         let transaction = self.all.get_mut(&index).expect("a transaction is kept while it has records");
-        let read = transaction.records.get_mut(&(at, offset)).expect("an indexed record belongs to its transaction");
+        let read =
+            transaction.records.get_mut(&(at, offset)).expect("an indexed record belongs to its transaction");
         let uncommitted = reader == Reader::Uncommitted;
         let early = own || !uncommitted && fate == Fate::Open && marker == Some(None);
         let known = if uncommitted { &mut read.uncommitted } else { &mut read.committed };
         known.read = true;
-        read.finally |= reader == Reader::Final;
-        let checker = if aborted && !std::mem::replace(&mut known.told, true) {
+        read.final_read |= reader == Reader::Final;
+        let checker = if aborted && !std::mem::replace(&mut known.reported, true) {
             Checker::AbortedRead
-        } else if !aborted && early && !std::mem::replace(&mut read.early, true) {
+        } else if !aborted && early && !std::mem::replace(&mut read.early_reported, true) {
             if own { Checker::PrecommittedRead } else { Checker::ReadCommitted }
         } else {
             return;
         };
-        self.findings.push(self.finding(checker, index, at, offset, uncommitted));
+        self.anomalies.push(self.anomaly(checker, index, at, offset, uncommitted));
     }
 
     /// Returns whether the next marker after a record commits: `Some(None)` if there is no marker yet, and
     /// `None` if the producer id is unknown.
-    fn marker_behind(&self, index: usize, at: PartitionIndex, offset: i64) -> Option<Option<bool>> {
+    fn marker_after(&self, index: usize, at: PartitionIndex, offset: i64) -> Option<Option<bool>> {
         let producer = self.all[&index].producer?;
         Some(self.next_marker(producer, at, offset).map(|(_, commits)| commits))
     }
@@ -295,13 +298,13 @@ impl Transactions {
 
     /// Returns the outcome for the record at an offset, if it was acknowledged to a transaction.
     pub fn outcome(&self, at: PartitionIndex, offset: i64) -> Option<Outcome> {
-        self.of_record.get(&(at, offset)).map(|index| self.outcome_of(*index, at, offset))
+        self.by_record.get(&(at, offset)).map(|index| self.outcome_of(*index, at, offset))
     }
 
     fn outcome_of(&self, index: usize, at: PartitionIndex, offset: i64) -> Outcome {
-        let Transaction { whose, began, since, fate, producer, .. } = &self.all[&index];
+        let Transaction { transactional_id, began, since, fate, producer, .. } = &self.all[&index];
         let marker = producer.and_then(|producer| self.next_marker(producer, at, offset));
-        Outcome { id: whose.clone(), began: *began, since: *since, fate: *fate, marker }
+        Outcome { id: transactional_id.clone(), began: *began, since: *since, fate: *fate, marker }
     }
 
     /// Returns the transactional id of a producer id.
@@ -312,70 +315,77 @@ impl Transactions {
     /// Returns whether the record at an offset is known to be committed; `None` if it belongs to no known
     /// transaction.
     pub fn is_committed(&self, at: PartitionIndex, offset: i64) -> Option<bool> {
-        let &index = self.of_record.get(&(at, offset))?;
-        let by_marker = self.marker_behind(index, at, offset).flatten();
+        let &index = self.by_record.get(&(at, offset))?;
+        let by_marker = self.marker_after(index, at, offset).flatten();
         Some(by_marker.unwrap_or(self.all[&index].fate == Fate::Committed))
     }
 
     /// Returns the transactional records that are not known to be committed.
     pub fn aborted_records(&self) -> impl Iterator<Item = (PartitionIndex, i64)> + '_ {
-        self.of_record.keys().copied().filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
+        self.by_record.keys().copied().filter(|(at, offset)| self.is_committed(*at, *offset) == Some(false))
     }
 
-    fn finding(
+    fn anomaly(
         &self,
         checker: Checker,
         index: usize,
         at: PartitionIndex,
         offset: i64,
         uncommitted: bool,
-    ) -> Finding {
-        let transaction = (self.all[&index].whose.clone(), self.all[&index].number);
-        Finding { checker, at, offset, transaction, uncommitted, outcome: self.outcome_of(index, at, offset) }
+    ) -> TransactionAnomaly {
+        let transaction = (self.all[&index].transactional_id.clone(), self.all[&index].number);
+        TransactionAnomaly {
+            checker,
+            at,
+            offset,
+            transaction,
+            uncommitted,
+            outcome: self.outcome_of(index, at, offset),
+        }
     }
 
     /// Checks the transactions against the final read. `read` returns its progress in a partition, and
     /// `history` determines what compaction may have removed.
-    pub fn judge(&mut self, history: &History, read: impl Fn(PartitionIndex) -> FinalRead) {
+    pub fn check(&mut self, history: &History, read: impl Fn(PartitionIndex) -> FinalRead) {
         let compaction = history.compaction();
-        let judged = |at: PartitionIndex, offset: i64| {
-            let upto = read(at);
-            let was_read = offset >= upto.start && (upto.complete || offset < upto.end);
-            was_read && !compaction.may_have_taken(at, offset)
+        let is_checked = |at: PartitionIndex, offset: i64| {
+            let progress = read(at);
+            let was_read = offset >= progress.start && (progress.complete || offset < progress.end);
+            was_read && !compaction.may_have_removed(at, offset)
         };
         for (index, transaction) in &self.all {
             let mut records = transaction.records.iter();
-            let missing = records.find(|((at, offset), r)| !r.finally && judged(*at, *offset));
+            let missing = records.find(|((at, offset), r)| !r.final_read && is_checked(*at, *offset));
             let Some((&(at, offset), _)) = missing else { continue };
             let checker = match transaction.fate {
                 Fate::Committed => Checker::LostWrite,
-                Fate::Open if transaction.records.values().any(|r| r.finally) => Checker::TornTransaction,
+                Fate::Open if transaction.records.values().any(|r| r.final_read) => Checker::TornTransaction,
                 Fate::Open | Fate::Aborted => continue,
             };
-            self.findings.push(self.finding(checker, *index, at, offset, false));
+            self.anomalies.push(self.anomaly(checker, *index, at, offset, false));
         }
     }
 
     /// Returns true if [`Transactions::take`] would return any anomalies.
-    pub fn is_broken(&self) -> bool {
-        !self.findings.is_empty()
+    pub fn has_violations(&self) -> bool {
+        !self.anomalies.is_empty()
     }
 
     /// Returns the anomalies found since the last call.
-    pub fn take(&mut self) -> Vec<Finding> {
-        std::mem::take(&mut self.findings)
+    pub fn take(&mut self) -> Vec<TransactionAnomaly> {
+        std::mem::take(&mut self.anomalies)
     }
 }
 
 /// Compares the open transactions in logs with those that coordinators know. A transaction that no
 /// coordinator will end hangs forever and blocks all `read_committed` consumers.
 #[derive(Clone, Debug, Default)]
-pub struct Hanging {
+pub struct OpenTransactions {
     open: Vec<((String, i32), i64, i64)>,
     unfinished: BTreeSet<i64>,
 }
 
-impl Hanging {
+impl OpenTransactions {
     /// Records that a producer's transaction is open on a partition's leader since an offset.
     pub fn open(&mut self, partition: (String, i32), producer: i64, since: i64) {
         self.open.push((partition, producer, since));
@@ -387,7 +397,7 @@ impl Hanging {
     }
 
     /// Returns the hanging transactions as (partition, producer id, first offset).
-    pub fn found(&self) -> impl Iterator<Item = &((String, i32), i64, i64)> {
+    pub fn hanging(&self) -> impl Iterator<Item = &((String, i32), i64, i64)> {
         self.open.iter().filter(|(_, producer, _)| !self.unfinished.contains(producer))
     }
 }
@@ -397,7 +407,7 @@ mod tests {
     use super::*;
     use crate::checkers::history::History;
 
-    const WHOLE: FinalRead = FinalRead { start: 0, end: 100, complete: true };
+    const COMPLETE_READ: FinalRead = FinalRead { start: 0, end: 100, complete: true };
 
     /// A finding without its outcome.
     type Summary = (Checker, PartitionIndex, i64, (String, u64), bool);
@@ -417,57 +427,57 @@ mod tests {
     /// Returns two partitions, to each of which a client wrote two records in its first transaction.
     fn written() -> (Transactions, [PartitionIndex; 2]) {
         let mut history = History::default();
-        let places = [history.partition("t", 0), history.partition("t", 1)];
+        let partitions = [history.partition("t", 0), history.partition("t", 1)];
         let mut transactions = Transactions::default();
         transactions.began(0, "copier", 0, SimTime::ZERO);
-        for at in places {
+        for at in partitions {
             transactions.written(0, at, 10, 2);
         }
-        (transactions, places)
+        (transactions, partitions)
     }
 
     #[test]
-    fn what_is_committed_is_there() {
-        let (mut transactions, places) = written();
+    fn committed_transaction_that_is_found_passes() {
+        let (mut transactions, partitions) = written();
         transactions.ended(0, Fate::Committed);
-        for at in places {
+        for at in partitions {
             transactions.read(at, 10, Reader::Final, None);
             transactions.read(at, 11, Reader::Final, None);
         }
-        transactions.judge(&History::default(), |_| WHOLE);
+        transactions.check(&History::default(), |_| COMPLETE_READ);
         assert_eq!(transactions.take(), []);
     }
 
     #[test]
-    fn what_was_deleted_is_forgotten_and_not_missed() {
-        let (mut transactions, places) = written();
-        transactions.log_start(places[0], 12);
+    fn deleted_records_are_forgotten_and_not_lost() {
+        let (mut transactions, partitions) = written();
+        transactions.log_start(partitions[0], 12);
         assert_eq!(transactions.all.len(), 1, "it has not ended");
         transactions.ended(0, Fate::Committed);
-        transactions.log_start(places[1], 11);
-        transactions.judge(&History::default(), |at| FinalRead {
-            start: if at == places[1] { 11 } else { 12 },
-            ..WHOLE
+        transactions.log_start(partitions[1], 11);
+        transactions.check(&History::default(), |at| FinalRead {
+            start: if at == partitions[1] { 11 } else { 12 },
+            ..COMPLETE_READ
         });
-        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, places[1], 11, false)]);
-        transactions.log_start(places[1], 12);
-        assert!(transactions.all.is_empty() && transactions.of_record.is_empty());
+        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, partitions[1], 11, false)]);
+        transactions.log_start(partitions[1], 12);
+        assert!(transactions.all.is_empty() && transactions.by_record.is_empty());
     }
 
     #[test]
-    fn what_is_committed_and_not_there_is_lost() {
-        let (mut transactions, places) = written();
+    fn missing_committed_record_is_a_lost_write() {
+        let (mut transactions, partitions) = written();
         transactions.ended(0, Fate::Committed);
-        transactions.read(places[0], 10, Reader::Final, None);
-        transactions.judge(&History::default(), |_| WHOLE);
-        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, places[0], 11, false)]);
+        transactions.read(partitions[0], 10, Reader::Final, None);
+        transactions.check(&History::default(), |_| COMPLETE_READ);
+        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, partitions[0], 11, false)]);
     }
 
     #[test]
-    fn what_could_not_be_read_is_not_judged() {
-        let (mut transactions, places) = written();
+    fn records_beyond_the_final_read_are_not_checked() {
+        let (mut transactions, partitions) = written();
         transactions.ended(0, Fate::Committed);
-        transactions.judge(&History::default(), |at| match at == places[0] {
+        transactions.check(&History::default(), |at| match at == partitions[0] {
             true => FinalRead { start: 12, end: 20, complete: true },
             false => FinalRead { start: 0, end: 10, complete: false },
         });
@@ -475,27 +485,27 @@ mod tests {
     }
 
     #[test]
-    fn an_aborted_record_that_is_read_is_told_whenever_it_is_known() {
-        let (mut transactions, places) = written();
-        transactions.read(places[1], 11, Reader::Committed, None);
+    fn aborted_read_is_reported_before_or_after_the_abort() {
+        let (mut transactions, partitions) = written();
+        transactions.read(partitions[1], 11, Reader::Committed, None);
         assert_eq!(transactions.take(), [], "it may yet be committed");
         transactions.ended(0, Fate::Aborted);
-        assert_eq!(taken(&mut transactions), [found(Checker::AbortedRead, places[1], 11, false)]);
-        transactions.read(places[0], 10, Reader::Committed, None);
+        assert_eq!(taken(&mut transactions), [found(Checker::AbortedRead, partitions[1], 11, false)]);
+        transactions.read(partitions[0], 10, Reader::Committed, None);
         assert_eq!(transactions.take().len(), 1);
     }
 
     #[test]
-    fn who_wants_to_see_everything_is_told_apart() {
+    fn aborted_read_of_read_uncommitted_consumer_is_flagged() {
         for (fate, found) in [(Fate::Aborted, 1), (Fate::Committed, 0)] {
-            let (mut transactions, places) = written();
-            transactions.read(places[0], 10, Reader::Uncommitted, None);
+            let (mut transactions, partitions) = written();
+            transactions.read(partitions[0], 10, Reader::Uncommitted, None);
             transactions.ended(0, fate);
-            transactions.read(places[0], 11, Reader::Uncommitted, None);
+            transactions.read(partitions[0], 11, Reader::Uncommitted, None);
             let all = transactions.take();
             assert_eq!(all.len(), 2 * found, "{fate:?}: {all:?}");
             assert!(all.iter().all(|f| f.checker == Checker::AbortedRead && f.uncommitted));
-            transactions.read(places[0], 10, Reader::Committed, None);
+            transactions.read(partitions[0], 10, Reader::Committed, None);
             let all = transactions.take();
             assert_eq!(all.len(), found, "{fate:?}: {all:?}");
             assert!(all.iter().all(|f| f.checker == Checker::AbortedRead && !f.uncommitted));
@@ -503,24 +513,24 @@ mod tests {
     }
 
     #[test]
-    fn of_an_open_end_all_or_nothing_is_there() {
+    fn unknown_outcome_must_be_all_or_nothing() {
         for (seen, torn) in [(0, false), (3, true), (4, false)] {
-            let (mut transactions, places) = written();
+            let (mut transactions, partitions) = written();
             transactions.ended(0, Fate::Open);
-            let all = [(places[0], 10), (places[0], 11), (places[1], 10), (places[1], 11)];
+            let all = [(partitions[0], 10), (partitions[0], 11), (partitions[1], 10), (partitions[1], 11)];
             all.iter()
                 .take(seen)
                 .for_each(|(at, offset)| transactions.read(*at, *offset, Reader::Final, None));
-            transactions.judge(&History::default(), |_| WHOLE);
+            transactions.check(&History::default(), |_| COMPLETE_READ);
             assert_eq!(!transactions.take().is_empty(), torn, "{seen} of 4");
         }
     }
 
     #[test]
-    fn a_record_is_read_once_its_marker_commits() {
+    fn record_is_readable_after_its_commit_marker() {
         let mut history = History::default();
         let at = history.partition("t", 0);
-        let told = |marker: Option<bool>| {
+        let reported = |marker: Option<bool>| {
             let mut transactions = Transactions::default();
             transactions.began(0, "copier", 0, SimTime::ZERO);
             transactions.producer("copier", 4000);
@@ -535,40 +545,40 @@ mod tests {
             transactions.ended(0, if marker == Some(true) { Fate::Committed } else { Fate::Aborted });
             taken(&mut transactions)
         };
-        assert_eq!(told(Some(true)), []);
+        assert_eq!(reported(Some(true)), []);
         let aborted = found(Checker::AbortedRead, at, 11, false);
-        assert_eq!(told(None), [found(Checker::ReadCommitted, at, 11, false), aborted.clone()]);
-        assert_eq!(told(Some(false)), [aborted]);
+        assert_eq!(reported(None), [found(Checker::ReadCommitted, at, 11, false), aborted.clone()]);
+        assert_eq!(reported(Some(false)), [aborted]);
     }
 
     #[test]
-    fn a_program_that_reads_its_own_open_transaction_is_told_apart() {
-        for (program, checkers) in
+    fn reading_the_own_open_transaction_is_a_precommitted_read() {
+        for (client, checkers) in
             [(Some(0), vec![Checker::PrecommittedRead]), (Some(1), vec![]), (None, vec![])]
         {
-            let (mut transactions, places) = written();
-            transactions.read(places[0], 10, Reader::Uncommitted, program);
+            let (mut transactions, partitions) = written();
+            transactions.read(partitions[0], 10, Reader::Uncommitted, client);
             transactions.ended(0, Fate::Committed);
-            transactions.read(places[0], 10, Reader::Uncommitted, program);
+            transactions.read(partitions[0], 10, Reader::Uncommitted, client);
             let found: Vec<Checker> = transactions.take().iter().map(|finding| finding.checker).collect();
-            assert_eq!(found, checkers, "{program:?}");
+            assert_eq!(found, checkers, "{client:?}");
         }
     }
 
     #[test]
-    fn what_compaction_may_have_taken_is_not_missed() {
+    fn compacted_records_are_not_lost() {
         let mut history = History::default();
-        let places = [history.partition("t", 0), history.partition("t", 1)];
+        let partitions = [history.partition("t", 0), history.partition("t", 1)];
         let (mut transactions, _) = written();
         transactions.ended(0, Fate::Committed);
-        history.cleaned(places[0], 12);
-        transactions.read(places[1], 10, Reader::Final, None);
-        transactions.judge(&history, |_| WHOLE);
-        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, places[1], 11, false)]);
+        history.cleaned(partitions[0], 12);
+        transactions.read(partitions[1], 10, Reader::Final, None);
+        transactions.check(&history, |_| COMPLETE_READ);
+        assert_eq!(taken(&mut transactions), [found(Checker::LostWrite, partitions[1], 11, false)]);
     }
 
     #[test]
-    fn a_marker_that_was_cut_off_is_written_again() {
+    fn truncated_marker_is_replaced_by_the_next_one() {
         let at = History::default().partition("t", 0);
         let mut transactions = Transactions::default();
         transactions.began(0, "copier", 0, SimTime::ZERO);
@@ -583,13 +593,13 @@ mod tests {
     }
 
     #[test]
-    fn what_no_coordinator_knows_hangs() {
-        let mut hanging = Hanging::default();
+    fn transaction_unknown_to_coordinators_is_hanging() {
+        let mut hanging = OpenTransactions::default();
         hanging.open(("t".to_owned(), 0), 7, 3);
         hanging.open(("t".to_owned(), 1), 8, 5);
         hanging.unfinished(8);
         hanging.unfinished(9);
-        let found: Vec<_> = hanging.found().collect();
+        let found: Vec<_> = hanging.hanging().collect();
         assert_eq!(found, [&(("t".to_owned(), 0), 7, 3)]);
     }
 }

@@ -16,7 +16,7 @@ pub struct Change<'a> {
 
 impl<'a> Change<'a> {
     /// Creates an unmodified copy of the scenario.
-    pub fn of(scenario: &Scenario, topic: Option<&'a str>) -> Change<'a> {
+    pub fn new(scenario: &Scenario, topic: Option<&'a str>) -> Change<'a> {
         Change { scenario: scenario.clone(), settings: Vec::new(), topic }
     }
 
@@ -33,15 +33,15 @@ impl<'a> Change<'a> {
         let Some(topic) = self.topic else { return };
         let reads = |client: &Client| match &client.kind {
             ClientKind::Consumer { topics, partitions, .. } => {
-                topics.iter().any(|of| of == topic) || partitions.iter().any(|(of, _)| of == topic)
+                topics.iter().any(|name| name == topic) || partitions.iter().any(|(name, _)| name == topic)
             }
             _ => false,
         };
         self.clients(reads, &[setting]);
     }
 
-    fn clients(&mut self, whose: impl Fn(&Client) -> bool, settings: &[(&str, &str)]) {
-        for client in self.scenario.clients.iter_mut().filter(|client| whose(client)) {
+    fn clients(&mut self, selected: impl Fn(&Client) -> bool, settings: &[(&str, &str)]) {
+        for client in self.scenario.clients.iter_mut().filter(|client| selected(client)) {
             let by_default = |name| matches!(name, "acks" | "enable.idempotence");
             let changed: Vec<String> = settings
                 .iter()
@@ -58,7 +58,7 @@ impl<'a> Change<'a> {
     }
 
     /// Makes every `group.instance.id` unique, or removes it from a client that has several processes.
-    pub fn own_instances(&mut self) {
+    pub fn unique_instance_ids(&mut self) {
         let mut known: Vec<String> = Vec::new();
         for client in &mut self.scenario.clients {
             let Some(instance) = client.config.get("group.instance.id").cloned() else { continue };
@@ -118,7 +118,7 @@ impl<'a> Change<'a> {
     }
 
     /// Raises `min.insync.replicas` to 2 if it is lower.
-    pub fn at_least_two(&mut self) {
+    pub fn raise_min_isr(&mut self) {
         const SETTING: &str = "min.insync.replicas";
         let topic = self.scenario.topics.iter().find(|topic| Some(topic.name.as_str()) == self.topic);
         let own = topic.and_then(|topic| topic.config.get(SETTING));

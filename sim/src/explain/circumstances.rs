@@ -3,20 +3,20 @@
 
 use std::sync::Arc;
 
-use super::story::{Scene, ids, is_downfall, said};
+use super::explanation::{Context, ids, is_failure, predicate};
 use crate::checkers::{Checker, Subject};
-use crate::runner::observer::recording::{Fact, Told};
+use crate::runner::observer::recording::{Fact, FactKind};
 
 /// The kind of explanation that suits a checker's findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Angle {
+pub enum ExplanationKind {
     /// The history of the offending record, which replaces the checker's description if the producer is
     /// known.
-    Fate,
+    RecordOnly,
     /// The checker's description, followed by the history of the offending record.
     Record,
     /// The partition's leaders and ISRs.
-    Reign,
+    Leadership,
     /// The partition's owners and the group's committed offsets.
     Group,
     /// The elections of the quorum.
@@ -27,10 +27,10 @@ pub enum Angle {
 
 /// Returns the kind of explanation for a checker. The match is exhaustive, so a new checker must be added
 /// here.
-pub fn angle(checker: Checker) -> Angle {
+pub fn explanation_kind(checker: Checker) -> ExplanationKind {
     use Checker::*;
     match checker {
-        LostWrite => Angle::Fate,
+        LostWrite => ExplanationKind::RecordOnly,
         InconsistentOffsets
         | Duplicate
         | Unseen
@@ -55,64 +55,67 @@ pub fn angle(checker: Checker) -> Angle {
         | ContiguousSequences
         | NoZombieWrites
         | SyncedSurvivesPowerLoss
-        | RecoveryKeepsPromised => Angle::Record,
+        | RecoveryKeepsPromised => ExplanationKind::Record,
         LeaderInIsr
         | EligibleIsr
         | UncleanShutdownLeavesIsr
         | ReplicationQuorumSuperset
-        | SingleLeaderPerEpoch => Angle::Reign,
-        SingleOwnerPerGeneration | CommittedOffsetMonotonic | ExactlyOnce => Angle::Group,
+        | SingleLeaderPerEpoch => ExplanationKind::Leadership,
+        SingleOwnerPerGeneration | CommittedOffsetMonotonic | ExactlyOnce => ExplanationKind::Group,
         ElectionSafety
         | OneVotePerEpoch
         | OwnEpochFirst
         | PreVoteBeforeVote
         | MetadataLogMatching
         | FlushedBeforeCounted
-        | CommittedMetadataNeverLost => Angle::Quorum,
-        CleanMarkHoldsOnce => Angle::Process,
+        | CommittedMetadataNeverLost => ExplanationKind::Quorum,
+        CleanMarkHoldsOnce => ExplanationKind::Process,
     }
 }
 
 /// Returns the sentences for a finding without a record, based on the facts up to its detection.
-pub fn sentences(scene: &Scene<'_>, facts: &[&Fact]) -> Vec<String> {
-    match angle(scene.breach.checker) {
-        Angle::Fate | Angle::Record | Angle::Reign => {
-            fallen(scene, facts).into_iter().chain(reigns(scene, facts)).collect()
+pub fn sentences(context: &Context<'_>, facts: &[&Fact]) -> Vec<String> {
+    match explanation_kind(context.violation.checker) {
+        ExplanationKind::RecordOnly | ExplanationKind::Record | ExplanationKind::Leadership => {
+            failures(context, facts).into_iter().chain(leaders(context, facts)).collect()
         }
-        Angle::Group => owners(scene, facts).into_iter().chain(commits(scene, facts)).collect(),
-        Angle::Quorum => fallen(scene, facts).into_iter().chain(elections(scene, facts)).collect(),
-        Angle::Process => fallen(scene, facts).into_iter().collect(),
+        ExplanationKind::Group => owners(context, facts).into_iter().chain(commits(context, facts)).collect(),
+        ExplanationKind::Quorum => {
+            failures(context, facts).into_iter().chain(elections(context, facts)).collect()
+        }
+        ExplanationKind::Process => failures(context, facts).into_iter().collect(),
     }
 }
 
 /// Describes the last `count` matching facts in chronological order, as `first, second, and third`.
-fn last<'a>(
+fn describe_last<'a>(
     facts: &[&'a Fact],
     count: usize,
-    mut say: impl FnMut(&'a Fact) -> Option<String>,
+    mut describe: impl FnMut(&'a Fact) -> Option<String>,
 ) -> Option<String> {
-    let mut said: Vec<String> = facts.iter().rev().filter_map(|fact| say(fact)).take(count).collect();
-    said.reverse();
-    let end = said.pop()?;
-    Some(if said.is_empty() { end } else { format!("{}, and {end}", said.join(", ")) })
+    let mut parts: Vec<String> = facts.iter().rev().filter_map(|fact| describe(fact)).take(count).collect();
+    parts.reverse();
+    let end = parts.pop()?;
+    Some(if parts.is_empty() { end } else { format!("{}, and {end}", parts.join(", ")) })
 }
 
 /// Describes the latest process failures.
-fn fallen(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
-    let say = |fact: &Fact| {
-        let Told::Proc(event) = &fact.what else { return None };
-        let other = matches!(scene.breach.subject, Subject::Node(id) if fact.node != Some(id));
-        (is_downfall(event) && !other)
-            .then(|| format!("{} {} at {}", fact.who, said(event, false), scene.clock(fact.at)))
+fn failures(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
+    let describe = |fact: &Fact| {
+        let FactKind::Proc(event) = &fact.kind else { return None };
+        let other = matches!(context.violation.subject, Subject::Node(id) if fact.node != Some(id));
+        (is_failure(event) && !other).then(|| {
+            format!("{} {} at {}", fact.process, predicate(event, false), context.format_time(fact.at))
+        })
     };
-    last(facts, 2, say).map(|text| text + ".")
+    describe_last(facts, 2, describe).map(|text| text + ".")
 }
 
 /// Describes the partition's previous and current leader.
-fn reigns(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
-    let say = |fact: &Fact| {
-        let Told::State { after, .. } = &fact.what else { return None };
-        let who = if after.leader < 0 {
+fn leaders(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
+    let describe = |fact: &Fact| {
+        let FactKind::State { after, .. } = &fact.kind else { return None };
+        let leader = if after.leader < 0 {
             "nobody led it".to_owned()
         } else {
             format!("broker-{} led it in epoch {}", after.leader, after.leader_epoch)
@@ -122,49 +125,49 @@ fn reigns(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
         } else {
             format!("the ISR {}", ids(&after.isr))
         };
-        Some(format!("{who} with {isr} from {} on", scene.clock(fact.at)))
+        Some(format!("{leader} with {isr} from {} on", context.format_time(fact.at)))
     };
-    last(facts, 2, say).map(|text| capital(&text) + ".")
+    describe_last(facts, 2, describe).map(|text| capitalize(&text) + ".")
 }
 
 /// Describes the latest ownership change of each of the partition's last owners.
-fn owners(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
+fn owners(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
     let mut known: Vec<Arc<str>> = Vec::new();
-    let say = |fact: &Fact| {
-        let Told::Owns(owns) = fact.what else { return None };
-        if known.contains(&fact.who) {
+    let describe = |fact: &Fact| {
+        let FactKind::Owns(owns) = fact.kind else { return None };
+        if known.contains(&fact.process) {
             return None;
         }
-        known.push(fact.who.clone());
-        let what = if owns { "had owned it since" } else { "had given it up at" };
-        Some(format!("{} {what} {}", fact.who, scene.clock(fact.at)))
+        known.push(fact.process.clone());
+        let verb = if owns { "had owned it since" } else { "had given it up at" };
+        Some(format!("{} {verb} {}", fact.process, context.format_time(fact.at)))
     };
-    last(facts, 2, say).map(|text| text + ".")
+    describe_last(facts, 2, describe).map(|text| text + ".")
 }
 
 /// Describes the group's latest commits.
-fn commits(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
-    let say = |fact: &Fact| match &fact.what {
-        Told::Committed { group, offset } => {
-            Some(format!("{group} committed {offset} at {}", scene.clock(fact.at)))
+fn commits(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
+    let describe = |fact: &Fact| match &fact.kind {
+        FactKind::Committed { group, offset } => {
+            Some(format!("{group} committed {offset} at {}", context.format_time(fact.at)))
         }
         _ => None,
     };
-    last(facts, 3, say).map(|text| format!("Group {text}."))
+    describe_last(facts, 3, describe).map(|text| format!("Group {text}."))
 }
 
 /// Describes the latest elections of the quorum.
-fn elections(scene: &Scene<'_>, facts: &[&Fact]) -> Option<String> {
-    let say = |fact: &Fact| match fact.what {
-        Told::Won { epoch, start } => {
-            let at = scene.clock(fact.at);
-            Some(format!("{} won epoch {epoch} at {at} with a log that ended at {start}", fact.who))
+fn elections(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
+    let describe = |fact: &Fact| match fact.kind {
+        FactKind::ElectionWon { epoch, start } => {
+            let at = context.format_time(fact.at);
+            Some(format!("{} won epoch {epoch} at {at} with a log that ended at {start}", fact.process))
         }
         _ => None,
     };
-    last(facts, 2, say).map(|text| text + ".")
+    describe_last(facts, 2, describe).map(|text| text + ".")
 }
 
-fn capital(text: &str) -> String {
+fn capitalize(text: &str) -> String {
     text.strip_prefix("nobody").map_or_else(|| text.to_owned(), |rest| format!("Nobody{rest}"))
 }

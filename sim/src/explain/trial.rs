@@ -10,15 +10,15 @@ use std::collections::BTreeMap;
 use reports::{ClientReport, RunReport, StepReport};
 
 use super::remedy::Remedy;
-use crate::checkers::judge::Finding;
+use crate::checkers::suite::Finding;
 use crate::runner::{self, Outcome, RunOptions};
 use crate::scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
 
 /// Virtual time for all trials together, as a multiple of the run's length. The run itself and its replay add
 /// two more.
-const PATIENCE: f64 = 7.0;
+const TOTAL_BUDGET_RATIO: f64 = 7.0;
 /// Virtual time for one trial, as a multiple of the run's length.
-const ONE: f64 = 2.0;
+const TRIAL_BUDGET_RATIO: f64 = 2.0;
 
 /// The remedies that have been tried for one run.
 pub struct Trials<'a> {
@@ -29,20 +29,20 @@ pub struct Trials<'a> {
     /// The group of each consumer and transactional client, by client name.
     groups: BTreeMap<String, String>,
     /// The remaining budget in virtual seconds.
-    left: f64,
+    remaining: f64,
     tried: Vec<(Remedy, Outcome)>,
 }
 
 impl<'a> Trials<'a> {
     /// Creates the state for a run. `unlimited` removes the time budget.
-    pub fn of(
+    pub fn new(
         scenario: &Scenario,
         options: &'a RunOptions,
         report: &'a RunReport,
         findings: &'a [Finding],
-        patient: bool,
+        unlimited: bool,
     ) -> Trials<'a> {
-        let left = if patient { f64::INFINITY } else { PATIENCE * report.virtual_seconds };
+        let remaining = if unlimited { f64::INFINITY } else { TOTAL_BUDGET_RATIO * report.virtual_seconds };
         let group = |client: &Client| match &client.kind {
             ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } => {
                 Some((client.name.clone(), group.clone()))
@@ -50,12 +50,12 @@ impl<'a> Trials<'a> {
             _ => None,
         };
         let groups = scenario.clients.iter().filter_map(group).collect();
-        Trials { options, report, findings, groups, left, tried: Vec::new() }
+        Trials { options, report, findings, groups, remaining, tried: Vec::new() }
     }
 
     /// Returns the first remedy that prevents a finding. Remedies already tried for other findings are
     /// considered first.
-    pub fn first(&mut self, finding: &Finding, remedies: Vec<Remedy>) -> Option<Remedy> {
+    pub fn first_effective(&mut self, finding: &Finding, remedies: Vec<Remedy>) -> Option<Remedy> {
         if let Some((remedy, _)) = self.tried.iter().find(|(_, attempt)| self.helps(finding, attempt)) {
             return Some(remedy.clone());
         }
@@ -63,7 +63,7 @@ impl<'a> Trials<'a> {
             if self.tried.iter().any(|(known, _)| known.settings == remedy.settings) {
                 continue;
             }
-            let longest = (ONE * self.report.virtual_seconds).min(self.left);
+            let longest = (TRIAL_BUDGET_RATIO * self.report.virtual_seconds).min(self.remaining);
             if longest < self.report.virtual_seconds {
                 return None;
             }
@@ -76,7 +76,7 @@ impl<'a> Trials<'a> {
                 ..RunOptions::of_seed(self.options.seed)
             };
             let Ok(attempt) = runner::run(&paced, &options) else { continue };
-            self.left -= attempt.report.virtual_seconds;
+            self.remaining -= attempt.report.virtual_seconds;
             let helps = self.helps(finding, &attempt);
             self.tried.push((remedy.clone(), attempt));
             if helps {
@@ -88,43 +88,47 @@ impl<'a> Trials<'a> {
 
     /// Returns true if each client, or each group as a whole, made at least half as much progress as before.
     /// Acknowledged messages that were lost do not count.
-    fn are_as_busy(&self, clients: &BTreeMap<String, ClientReport>) -> bool {
-        let together = |clients: &BTreeMap<String, ClientReport>| {
+    fn made_similar_progress(&self, clients: &BTreeMap<String, ClientReport>) -> bool {
+        let totals = |clients: &BTreeMap<String, ClientReport>| {
             let mut done: BTreeMap<String, (u64, u64)> = BTreeMap::new();
             for (name, client) in clients {
-                let who =
+                let key =
                     self.groups.get(name).map_or_else(|| name.clone(), |group| format!("group {group}"));
-                let sum = done.entry(who).or_default();
+                let sum = done.entry(key).or_default();
                 sum.0 += client.acked.saturating_sub(client.lost);
                 sum.1 += client.received;
             }
             done
         };
         let half = |now: u64, then: u64| 2 * now >= then;
-        let after = together(clients);
-        together(&self.report.clients).iter().all(|(who, before)| {
-            after.get(who).is_some_and(|after| half(after.0, before.0) && half(after.1, before.1))
+        let after = totals(clients);
+        totals(&self.report.clients).iter().all(|(key, before)| {
+            after.get(key).is_some_and(|after| half(after.0, before.0) && half(after.1, before.1))
         })
     }
 
     fn helps(&self, finding: &Finding, attempt: &Outcome) -> bool {
-        let known = |found: &Finding| self.findings.iter().any(|known| known.is_like(found));
+        let known =
+            |found: &Finding| self.findings.iter().any(|known| known.has_same_checker_and_subject(found));
         attempt.failure.is_none()
-            && !attempt.findings.iter().any(|found| found.is_like(finding) || !known(found))
-            && self.report.steps.iter().all(|step| happened(step, &attempt.report.steps))
-            && self.are_as_busy(&attempt.report.clients)
+            && !attempt
+                .findings
+                .iter()
+                .any(|found| found.has_same_checker_and_subject(finding) || !known(found))
+            && self.report.steps.iter().all(|step| fault_recurred(step, &attempt.report.steps))
+            && self.made_similar_progress(&attempt.report.clients)
     }
 }
 
 /// Keeps the steps at about their original times: each expectation waits at most as long as it took in the
 /// explained run, plus one second.
 fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
-    let mut began = 0.0;
+    let mut started_at = 0.0;
     let mut took: BTreeMap<usize, f64> = BTreeMap::new();
     for step in steps {
         let longest = took.entry(step.index).or_default();
-        *longest = longest.max(step.at_seconds - began);
-        began = step.at_seconds;
+        *longest = longest.max(step.at_seconds - started_at);
+        started_at = step.at_seconds;
     }
     for step in &mut scenario.steps {
         if let (Some(within), Some(took)) = (step.verb.within_mut(), took.get(&step.index)) {
@@ -136,7 +140,7 @@ fn paced(mut scenario: Scenario, steps: &[StepReport]) -> Scenario {
 
 /// Returns true if a fault of the explained run also occurred in a trial. A removed step has no report there,
 /// and repair steps are ignored because they may have nothing left to repair.
-fn happened(step: &StepReport, tried: &[StepReport]) -> bool {
+fn fault_recurred(step: &StepReport, tried: &[StepReport]) -> bool {
     let is_passive = step.verb == VerbKind::Wait || step.verb.is_check() || step.verb.is_recovery();
     let matters = step.held == Some(true) && !is_passive;
     let mut same = tried.iter().filter(|other| other.index == step.index).peekable();

@@ -6,16 +6,16 @@
 use serde_json::{Value, json};
 use wire::sorted::SortedMap;
 
-use super::land::Land;
+use super::generator::ScenarioGenerator;
+use super::schema_values::ValueSource;
 use super::settings;
-use super::shapes::Words;
 use crate::scenario::BROKER_PORT;
 
 /// The topic that commands create and delete, in addition to the initial topics.
-pub const SCRATCH: &str = "x";
+pub const SCRATCH_TOPIC: &str = "x";
 
 /// The templates. Some that change state are listed twice to make them more likely.
-const LINES: &[&str] = &[
+const TEMPLATES: &[&str] = &[
     "kafka-topics {B} --create --if-not-exists --topic {scratch} --partitions {few} --replication-factor {replicas}",
     "kafka-topics {B} --create --if-not-exists --topic {scratch} --partitions {few} --replication-factor {replicas}",
     "kafka-topics {B} --delete --if-exists --topic {scratch}",
@@ -64,61 +64,64 @@ const LINES: &[&str] = &[
 ];
 
 /// Returns a random value for a placeholder.
-fn filled(land: &mut Land, word: &str) -> String {
+fn placeholder_value(generator: &mut ScenarioGenerator, placeholder: &str) -> String {
     let servers: Vec<String> =
-        land.broker_names().iter().take(3).map(|name| format!("{name}:{BROKER_PORT}")).collect();
-    let scratch = land.dice().one_in(2);
-    match word {
+        generator.broker_names().iter().take(3).map(|name| format!("{name}:{BROKER_PORT}")).collect();
+    let scratch = generator.rng().one_in(2);
+    match placeholder {
         "servers" => servers.join(","),
         "B" => format!("--bootstrap-server {}", servers.join(",")),
-        "scratch" => SCRATCH.to_owned(),
-        "any" if scratch => SCRATCH.to_owned(),
-        "any" | "topic" => land.topic(),
+        "scratch" => SCRATCH_TOPIC.to_owned(),
+        "any" if scratch => SCRATCH_TOPIC.to_owned(),
+        "any" | "topic" => generator.topic(),
         "group" => {
-            let groups: Vec<String> = land.clients.iter().filter_map(|client| client.group.clone()).collect();
-            if groups.is_empty() { "none".to_owned() } else { land.dice().pick(&groups).clone() }
+            let groups: Vec<String> =
+                generator.clients.iter().filter_map(|client| client.group.clone()).collect();
+            if groups.is_empty() { "none".to_owned() } else { generator.rng().pick(&groups).clone() }
         }
-        "replicas" => land.replicas().to_string(),
-        "few" => land.dice().between(1, 3).to_string(),
-        "many" => land.dice().between(4, 10).to_string(),
-        "rate" => land.dice().scale(10_000, 1_000_000).to_string(),
+        "replicas" => generator.replicas().to_string(),
+        "few" => generator.rng().between(1, 3).to_string(),
+        "many" => generator.rng().between(4, 10).to_string(),
+        "rate" => generator.rng().log_uniform(10_000, 1_000_000).to_string(),
         "topic-setting" | "topic-key" | "broker-setting" | "broker-key" => {
-            let drawn = |land: &mut Land| settings::dynamic(land.dice(), word.starts_with("topic"));
-            let size = land.size;
+            let drawn = |generator: &mut ScenarioGenerator| {
+                settings::dynamic(generator.rng(), placeholder.starts_with("topic"))
+            };
+            let size = generator.size;
             let (name, value) = (0..)
-                .find_map(|_| drawn(land).filter(|(name, _)| size.allows(name)))
+                .find_map(|_| drawn(generator).filter(|(name, _)| size.allows(name)))
                 .expect("at least one dynamic setting can be generated");
-            if word.ends_with("key") { name } else { format!("{name}={value}") }
+            if placeholder.ends_with("key") { name } else { format!("{name}={value}") }
         }
         other => unreachable!("unknown placeholder {{{other}}} in a command template"),
     }
 }
 
-fn line(land: &mut Land, template: &str) -> String {
+fn line(generator: &mut ScenarioGenerator, template: &str) -> String {
     let mut line = String::new();
-    for (place, part) in template.split(['{', '}']).enumerate() {
-        line.push_str(&if place % 2 == 0 { part.to_owned() } else { filled(land, part) });
+    for (index, part) in template.split(['{', '}']).enumerate() {
+        line.push_str(&if index % 2 == 0 { part.to_owned() } else { placeholder_value(generator, part) });
     }
     line
 }
 
 /// Returns a command line that needs no input file, for an admin client.
-pub fn without_files(land: &mut Land) -> String {
-    let plain: Vec<&str> = LINES.iter().copied().filter(|line| !line.contains("-file")).collect();
-    let template = *land.dice().pick(&plain);
-    line(land, template)
+pub fn without_files(generator: &mut ScenarioGenerator) -> String {
+    let plain: Vec<&str> = TEMPLATES.iter().copied().filter(|line| !line.contains("-file")).collect();
+    let template = *generator.rng().pick(&plain);
+    line(generator, template)
 }
 
 /// Returns a step that runs a command in the background. Its result is not checked, since a degraded cluster
 /// may reject it.
-pub fn step(land: &mut Land, name: &str) -> Value {
-    if land.dice().one_in(4) {
-        return reassignment(land, name);
+pub fn step(generator: &mut ScenarioGenerator, name: &str) -> Value {
+    if generator.rng().one_in(4) {
+        return reassignment(generator, name);
     }
-    let template = *land.dice().pick(LINES);
-    let mut step = json!({ "command": line(land, template), "background": name });
+    let template = *generator.rng().pick(TEMPLATES);
+    let mut step = json!({ "command": line(generator, template), "background": name });
     if template.contains("records.json") {
-        let (topic, offset) = (land.topic(), land.dice().scale(1, 200));
+        let (topic, offset) = (generator.topic(), generator.rng().log_uniform(1, 200));
         let partition = json!({ "topic": topic, "partition": 0, "offset": offset });
         step["files"] = json!({ "records.json": { "partitions": [partition], "version": 1 } });
     }
@@ -129,58 +132,60 @@ pub fn step(land: &mut Land, name: &str) -> Value {
 }
 
 /// Returns a step that starts or cancels a partition reassignment.
-fn reassignment(land: &mut Land, name: &str) -> Value {
+fn reassignment(generator: &mut ScenarioGenerator, name: &str) -> Value {
     let mut moved = SortedMap::new();
-    for _ in 0..=land.dice().below(3) {
-        let (partition, brokers, count) = (land.partition(), land.brokers.clone(), land.replicas() as usize);
-        let replicas: Vec<i64> = land.dice().shuffled(&brokers).into_iter().take(count).collect();
+    for _ in 0..=generator.rng().below(3) {
+        let (partition, brokers, count) =
+            (generator.partition(), generator.brokers.clone(), generator.replicas() as usize);
+        let replicas: Vec<i64> = generator.rng().shuffled(&brokers).into_iter().take(count).collect();
         moved.insert(partition, replicas);
     }
     let moved = moved.into_iter().map(|(partition, replicas)| {
-        let (topic, number) = partition.rsplit_once('-').expect("generated partitions have the form TOPIC-NUMBER");
+        let (topic, number) =
+            partition.rsplit_once('-').expect("generated partitions have the form TOPIC-NUMBER");
         let number = number.parse::<i64>().expect("generated partitions end with a number");
         json!({ "topic": topic, "partition": number, "replicas": replicas })
     });
     let moved: Vec<Value> = moved.collect();
-    let does =
-        *land.dice().weighted(&[(6, "--execute"), (1, "--execute --throttle 1000000"), (2, "--cancel")]);
+    let action =
+        *generator.rng().weighted(&[(6, "--execute"), (1, "--execute --throttle 1000000"), (2, "--cancel")]);
     json!({
-        "command": line(land, "kafka-reassign-partitions {B} --reassignment-json-file move.json ") + does,
+        "command": line(generator, "kafka-reassign-partitions {B} --reassignment-json-file move.json ") + action,
         "files": { "move.json": { "version": 1, "partitions": moved } },
         "background": name,
     })
 }
 
 /// Returns two command steps: a change, and the one that reverts it.
-pub fn there_and_back(land: &mut Land, name: &str) -> [Value; 2] {
-    let copies = land.clients.iter().any(|client| client.kind == "transactional");
-    let lines = if land.dice().one_in(if copies { 3 } else { 12 }) {
-        transactions_change(land)
+pub fn change_and_revert(generator: &mut ScenarioGenerator, name: &str) -> [Value; 2] {
+    let has_transactions = generator.clients.iter().any(|client| client.kind == "transactional");
+    let lines = if generator.rng().one_in(if has_transactions { 3 } else { 12 }) {
+        toggle_transaction_version(generator)
     } else {
-        remake(land)
+        recreate_topic(generator)
     };
-    let [there, back] = lines;
+    let [change, revert] = lines;
     [
-        json!({ "command": there, "background": format!("{name}-there") }),
-        json!({ "command": back, "background": format!("{name}-back") }),
+        json!({ "command": change, "background": format!("{name}-there") }),
+        json!({ "command": revert, "background": format!("{name}-back") }),
     ]
 }
 
 /// Returns the commands that delete a topic and create it again.
-fn remake(land: &mut Land) -> [String; 2] {
-    let topics = land.topics.clone();
-    let topic = land.dice().pick(&topics);
-    let delete = line(land, "kafka-topics {B} --delete --if-exists --topic ") + &topic.name;
+fn recreate_topic(generator: &mut ScenarioGenerator) -> [String; 2] {
+    let topics = generator.topics.clone();
+    let topic = generator.rng().pick(&topics);
+    let delete = line(generator, "kafka-topics {B} --delete --if-exists --topic ") + &topic.name;
     let create =
-        line(land, "kafka-topics {B} --create --replication-factor {replicas} --if-not-exists --topic ");
+        line(generator, "kafka-topics {B} --create --replication-factor {replicas} --if-not-exists --topic ");
     [delete, format!("{create}{} --partitions {}", topic.name, topic.partitions)]
 }
 
 /// Returns the commands that downgrade and upgrade `transaction.version`, so that transactional clients must
 /// switch protocols twice.
-fn transactions_change(land: &mut Land) -> [String; 2] {
+fn toggle_transaction_version(generator: &mut ScenarioGenerator) -> [String; 2] {
     ["downgrade --feature transaction.version=1", "upgrade --feature transaction.version=2"]
-        .map(|change| line(land, "kafka-features {B} ") + change)
+        .map(|change| line(generator, "kafka-features {B} ") + change)
 }
 
 #[cfg(test)]
@@ -188,9 +193,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_tool_has_a_line() {
+    fn every_tool_has_a_template() {
         for tool in client::command::names() {
-            let has = LINES.iter().any(|line| line.split(' ').next() == Some(tool));
+            let has = TEMPLATES.iter().any(|line| line.split(' ').next() == Some(tool));
             assert!(has, "{tool} is never drawn: give it a line");
         }
     }

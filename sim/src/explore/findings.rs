@@ -5,16 +5,16 @@ use std::sync::{Arc, Mutex};
 use reports::Verdict;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::ending::{Ending, Written};
-use super::{draw, name};
+use super::liveness::{ExecutedSteps, LivenessPhase};
+use super::{generate, name};
 use crate::runner::{self, RunError, RunOptions};
-use crate::shrink::{Goal, Tried, write};
-use crate::sweep::line::Line;
+use crate::shrink::{CandidateRun, Goal, write};
+use crate::sweep::summary::RunSummary;
 
 /// The result of running a seed's generated scenario.
 #[derive(Clone, Debug)]
 pub struct Run {
-    pub line: Line,
+    pub summary: RunSummary,
     /// The cause of the failure; `None` if the run passed.
     pub cause: Option<String>,
     /// The text of the scenario file.
@@ -40,35 +40,40 @@ pub struct ExploreError {
 
 /// Generates a seed's scenario and runs it, including the liveness phase.
 pub fn run(seed: u64) -> Result<Run, ExploreError> {
-    let mut drawn = draw(seed);
-    let written = Written::default();
-    let ending = Arc::new(Mutex::new(Ending::of(&drawn, written.clone())));
-    let options =
-        RunOptions { reproduce: reproduce(seed), script: Some(ending.clone()), ..RunOptions::of_seed(seed) };
+    let mut generated = generate(seed);
+    let written = ExecutedSteps::default();
+    let liveness = Arc::new(Mutex::new(LivenessPhase::new(&generated, written.clone())));
+    let options = RunOptions {
+        reproduce: reproduce(seed),
+        script: Some(liveness.clone()),
+        ..RunOptions::of_seed(seed)
+    };
     let (mut exempt_findings, mut waived_expectations) = (SortedSet::new(), SortedSet::new());
     let mut partitions_per_broker = 0;
-    let (line, cause) = match runner::run(&drawn.scenario, &options) {
+    let (summary, cause) = match runner::run(&generated.scenario, &options) {
         Ok(outcome) => {
-            let ending = ending.lock().expect("a run that panics has no outcome");
-            exempt_findings.extend(outcome.findings.iter().filter_map(|found| Some(found.excuse?.words())));
-            waived_expectations = ending.waived.clone();
+            let liveness = liveness.lock().expect("a run that panics has no outcome");
+            exempt_findings
+                .extend(outcome.findings.iter().filter_map(|found| Some(found.exemption_kind?.label())));
+            waived_expectations = liveness.waived.clone();
             waived_expectations.extend(outcome.only_lacks_progress.then_some(SILENT_CLIENT));
-            partitions_per_broker = ending.partitions_per_broker;
-            let tried = Tried { report: outcome.report, waits: outcome.waits };
+            partitions_per_broker = liveness.partitions_per_broker;
+            let tried = CandidateRun { report: outcome.report, waits: outcome.waits };
             // Random settings do not guarantee that every client can make progress.
             let cause = if outcome.only_lacks_progress { None } else { cause(&tried) };
-            (Line::of(0, &tried.report), cause)
+            (RunSummary::from_report(0, &tried.report), cause)
         }
         Err(RunError::Crash(crash)) => {
-            let why = crash.to_string();
-            (Line::failed(0, seed, Verdict::Crash, why.clone()), Some(plain(&why)))
+            let reason = crash.to_string();
+            (RunSummary::failed(0, seed, Verdict::Crash, reason.clone()), Some(normalize(&reason)))
         }
         Err(source) => return Err(ExploreError { seed, source }),
     };
-    let steps = drawn.document["steps"].as_array_mut().expect("a generated scenario has an array of steps");
+    let steps =
+        generated.document["steps"].as_array_mut().expect("a generated scenario has an array of steps");
     steps.append(&mut written.steps());
-    let text = write::text(&drawn.document);
-    Ok(Run { line, cause, text, partitions_per_broker, exempt_findings, waived_expectations })
+    let text = write::text(&generated.document);
+    Ok(Run { summary, cause, text, partitions_per_broker, exempt_findings, waived_expectations })
 }
 
 /// Returns the command line that runs a seed's scenario.
@@ -77,19 +82,19 @@ pub fn reproduce(seed: u64) -> String {
 }
 
 /// Returns the cause of a failed run, which is equal for runs that fail in the same way at the same point.
-fn cause(run: &Tried) -> Option<String> {
-    let goal = Goal::of(run, None)?;
+fn cause(run: &CandidateRun) -> Option<String> {
+    let goal = Goal::from_run(run, None)?;
     if goal.cause.is_none() {
         return Some(goal.to_string());
     }
     // The text after the colon lists what the cluster is waiting for; its first item is enough.
-    let why = run.report.why.as_deref().unwrap_or_default();
-    let (_, what) = why.split_once(": ").unwrap_or(("", why));
-    Some(format!("{}: {}", goal.verdict.word(), plain(what.split("; ").next().unwrap_or(what))))
+    let reason = run.report.reason.as_deref().unwrap_or_default();
+    let (_, waits) = reason.split_once(": ").unwrap_or(("", reason));
+    Some(format!("{}: {}", goal.verdict.name(), normalize(waits.split("; ").next().unwrap_or(waits))))
 }
 
 /// Replaces the words that contain digits, because names, offsets and times differ between runs.
-fn plain(text: &str) -> String {
+fn normalize(text: &str) -> String {
     let first = text.lines().next().unwrap_or_default();
     let words =
         first.split(' ').map(|word| if word.contains(|c: char| c.is_ascii_digit()) { "…" } else { word });
@@ -106,7 +111,7 @@ pub struct Findings(SortedMap<String, Finding>);
 #[derive(Clone, Debug)]
 pub struct Finding {
     /// The first run, which is shown and shrunk.
-    pub first: Line,
+    pub first: RunSummary,
     /// The scenario file of the first run.
     pub text: String,
     /// The seeds of all these runs.
@@ -117,8 +122,8 @@ impl Findings {
     /// Adds a run if it failed.
     pub fn add(&mut self, run: &Run) {
         let Some(cause) = &run.cause else { return };
-        let finding = || Finding { first: run.line.clone(), text: run.text.clone(), seeds: Vec::new() };
-        self.0.entry(cause.clone()).or_insert_with(finding).seeds.push(run.line.seed);
+        let finding = || Finding { first: run.summary.clone(), text: run.text.clone(), seeds: Vec::new() };
+        self.0.entry(cause.clone()).or_insert_with(finding).seeds.push(run.summary.seed);
     }
 
     /// Returns the findings with their causes, ordered by their first seed.
@@ -133,8 +138,8 @@ impl Findings {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn names_and_numbers_are_no_part_of_a_cause() {
-        let why = "group g1 waits for consumer-2 since 10.5 s";
-        assert_eq!(super::plain(why), "group … waits for … since … s");
+    fn cause_ignores_names_and_numbers() {
+        let reason = "group g1 waits for consumer-2 since 10.5 s";
+        assert_eq!(super::normalize(reason), "group … waits for … since … s");
     }
 }

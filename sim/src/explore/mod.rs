@@ -10,42 +10,43 @@
 //! A generated scenario expects only that the guarantees of its configuration hold, that clients make
 //! progress after healing ([`liveness`]), and that the cluster settles at the end.
 
+pub mod bounds;
 pub mod commands;
-pub mod deeds;
-pub mod dice;
-pub mod ending;
 pub mod excuse;
 pub mod findings;
-pub mod land;
-pub mod patience;
+pub mod generator;
+pub mod liveness;
+pub mod prune_invalid;
+pub mod rng;
+pub mod schedule;
+pub mod schema_values;
 pub mod settings;
-pub mod settle;
-pub mod shapes;
 pub mod size;
 
 use serde_json::{Map, Value, json};
 
 use crate::scenario::Scenario;
-use land::Land;
+use generator::ScenarioGenerator;
 
 /// A scenario that was generated from a seed.
 #[derive(Clone, Debug)]
-pub struct Drawn {
+pub struct GeneratedScenario {
     /// The scenario file as JSON.
     pub document: Value,
     /// The parsed scenario.
     pub scenario: Scenario,
     /// True if the liveness phase includes an idle period of many minutes.
-    pub lull: bool,
+    pub idle_period: bool,
 }
 
 /// Generates a seed's scenario. The result is deterministic.
-pub fn draw(seed: u64) -> Drawn {
+pub fn generate(seed: u64) -> GeneratedScenario {
     // A retry uses another seed, far from the range that users sweep.
-    let mut drawn =
-        (0..).find_map(|attempt: u64| sketch(seed ^ attempt << 48)).expect("some attempt generates a valid scenario");
-    drawn.scenario.name = name(seed);
-    drawn
+    let mut generated = (0..)
+        .find_map(|attempt: u64| try_generate(seed ^ attempt << 48))
+        .expect("some attempt generates a valid scenario");
+    generated.scenario.name = name(seed);
+    generated
 }
 
 /// Returns the name of a seed's scenario.
@@ -55,26 +56,26 @@ pub fn name(seed: u64) -> String {
 
 /// Returns the file text for a name of the form that [`name`] returns. This runs the scenario, because its
 /// final steps are generated at run time.
-pub fn named(name: &str) -> Option<String> {
+pub fn text_by_name(name: &str) -> Option<String> {
     let seed = name.strip_suffix(".json").unwrap_or(name).strip_prefix("explore-")?.parse().ok()?;
     findings::run(seed).ok().map(|run| run.text)
 }
 
-fn sketch(seed: u64) -> Option<Drawn> {
-    let mut land = Land::of(seed);
+fn try_generate(seed: u64) -> Option<GeneratedScenario> {
+    let mut generator = ScenarioGenerator::new(seed);
     let mut file = Map::new();
     file.insert("title".to_owned(), json!("Drawn by explore"));
-    file.insert("cluster".to_owned(), land.cluster()?);
-    land.turn(seed, "topics");
-    file.insert("topics".to_owned(), land.draw_topics()?);
-    land.turn(seed, "clients");
-    file.insert("clients".to_owned(), land.draw_clients()?);
-    land.turn(seed, "steps");
-    file.insert("steps".to_owned(), land.steps()?);
+    file.insert("cluster".to_owned(), generator.cluster()?);
+    generator.switch_stream(seed, "topics");
+    file.insert("topics".to_owned(), generator.draw_topics()?);
+    generator.switch_stream(seed, "clients");
+    file.insert("clients".to_owned(), generator.draw_clients()?);
+    generator.switch_stream(seed, "steps");
+    file.insert("steps".to_owned(), generator.steps()?);
     file.insert("finally".to_owned(), json!({ "restore": true, "within": "10m" }));
     file.insert("limit".to_owned(), json!("24h"));
-    let (document, scenario) = settle::settled(Value::Object(file))?;
-    Some(Drawn { document, scenario, lull: land.lull })
+    let (document, scenario) = prune_invalid::prune(Value::Object(file))?;
+    Some(GeneratedScenario { document, scenario, idle_period: generator.idle_period })
 }
 
 #[cfg(test)]
@@ -87,34 +88,38 @@ mod tests {
     use crate::shrink::write;
 
     #[test]
-    fn a_seed_draws_the_same_file_each_time_and_it_is_an_ordinary_one() {
+    fn generation_is_deterministic_and_yields_a_valid_file() {
         for seed in 1..20 {
-            let drawn = draw(seed);
-            assert_eq!(drawn.document, draw(seed).document);
-            let text = write::text(&drawn.document);
-            let sheet = parse(format!("{}.json", name(seed)).as_ref(), text.clone()).unwrap();
-            assert_eq!(sheet.variant(None).unwrap(), drawn.scenario);
+            let generated = generate(seed);
+            assert_eq!(generated.document, generate(seed).document);
+            let text = write::text(&generated.document);
+            let file = parse(format!("{}.json", name(seed)).as_ref(), text.clone()).unwrap();
+            assert_eq!(file.variant(None).unwrap(), generated.scenario);
         }
-        assert_ne!(draw(1).document, draw(2).document);
+        assert_ne!(generate(1).document, generate(2).document);
     }
 
     #[test]
-    fn the_file_with_its_end_runs_as_the_drawing_did() {
+    fn saved_file_reproduces_the_explored_run() {
         for seed in 1..6 {
             let run = findings::run(seed).unwrap();
-            assert_eq!(named(&name(seed)).as_ref(), Some(&run.text));
-            let sheet = parse(format!("{}.json", name(seed)).as_ref(), run.text).unwrap();
-            let scenario = sheet.variant(None).unwrap();
-            assert!(scenario.steps.len() > draw(seed).scenario.steps.len());
+            assert_eq!(text_by_name(&name(seed)).as_ref(), Some(&run.text));
+            let file = parse(format!("{}.json", name(seed)).as_ref(), run.text).unwrap();
+            let scenario = file.variant(None).unwrap();
+            assert!(scenario.steps.len() > generate(seed).scenario.steps.len());
             let again = runner::run(&scenario, &RunOptions::of_seed(seed)).unwrap().report;
-            assert_eq!((again.digest, again.verdict), (run.line.digest, run.line.verdict), "seed {seed}");
+            assert_eq!(
+                (again.digest, again.verdict),
+                (run.summary.digest, run.summary.verdict),
+                "seed {seed}"
+            );
         }
     }
 
     #[test]
-    fn who_writes_to_a_compacted_topic_has_keys() {
+    fn producers_of_compacted_topics_use_keys() {
         let mut without = 0;
-        for scenario in (1..300).map(|seed| draw(seed).scenario) {
+        for scenario in (1..300).map(|seed| generate(seed).scenario) {
             let compacted = |name: &str| {
                 let mut topics = scenario.topics.iter().filter(|topic| topic.name == *name);
                 topics.any(|t| t.config.get("cleanup.policy").is_some_and(|p| p.contains("compact")))
@@ -129,9 +134,9 @@ mod tests {
     }
 
     #[test]
-    fn who_copies_mostly_has_something_to_copy() {
-        let (mut copiers, mut fed, mut circles) = (0, 0, 0);
-        for scenario in (1..300).map(|seed| draw(seed).scenario) {
+    fn most_transactional_clients_have_input() {
+        let (mut copiers, mut fed, mut cycles) = (0, 0, 0);
+        for scenario in (1..300).map(|seed| generate(seed).scenario) {
             let writes = |client: &Client, name: &str| match &client.kind {
                 ClientKind::Producer { topic, .. } => **topic == *name,
                 _ => false,
@@ -140,15 +145,15 @@ mod tests {
                 let ClientKind::Transactional { from, to, .. } = &client.kind else { continue };
                 copiers += 1;
                 fed += usize::from(scenario.clients.iter().any(|other| writes(other, from)));
-                circles += usize::from(from == to);
+                cycles += usize::from(from == to);
             }
         }
-        assert!(copiers > 50 && fed * 4 > copiers * 3 && circles * 10 < copiers, "{copiers} {fed} {circles}");
+        assert!(copiers > 50 && fed * 4 > copiers * 3 && cycles * 10 < copiers, "{copiers} {fed} {cycles}");
     }
 
     #[test]
     fn a_fifth_of_the_scenarios_has_the_size_of_a_production_cluster() {
-        let scenarios: Vec<Scenario> = (1..=300).map(|seed| draw(seed).scenario).collect();
+        let scenarios: Vec<Scenario> = (1..=300).map(|seed| generate(seed).scenario).collect();
         let is_large = |scenario: &&Scenario| {
             let replicas = |topic: &Topic| i64::from(topic.partitions) * i64::from(topic.replication_factor);
             scenario.topics.iter().map(replicas).sum::<i64>()
@@ -160,10 +165,10 @@ mod tests {
     }
 
     #[test]
-    fn many_seeds_draw_a_bit_of_everything() {
+    fn seeds_cover_the_scenario_format() {
         let (mut seen, mut settings) = (SortedSet::new(), SortedSet::new());
         for seed in 1..300 {
-            let scenario = draw(seed).scenario;
+            let scenario = generate(seed).scenario;
             seen.insert(match scenario.cluster.brokers().len() {
                 1 => "one broker",
                 2..=5 => "a few brokers",

@@ -7,11 +7,11 @@ use broker_core::config::{Check, ConfigKey, Kind, NODE_KEYS, TOPIC_KEYS, Update}
 use client::config::{ClientKind, SETTINGS, Setting};
 use serde_json::{Map, Value, json};
 
-use super::dice::Dice;
+use super::rng::GeneratorRng;
 
 /// The owner of a group of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Whose {
+pub enum Scope {
     /// All nodes.
     Node,
     Topic,
@@ -20,16 +20,16 @@ pub enum Whose {
 
 /// The properties of a setting, independent of the table that defines it.
 #[derive(Clone, Debug)]
-struct Known {
+struct SettingSpec {
     name: &'static str,
     default: Option<i64>,
-    words: Vec<&'static str>,
+    choices: Vec<&'static str>,
     bounds: (i64, i64),
 }
 
 /// A restriction on a setting's values beyond those of its table.
 #[derive(Clone, Copy, Debug)]
-enum Sense {
+enum Constraint {
     /// Never generated, because it defines the wiring of the simulation or would disable the behaviour under
     /// test.
     Never,
@@ -38,10 +38,10 @@ enum Sense {
     /// One of these values.
     OneOf(&'static [&'static str]),
 }
-use Sense::{Between, Never, OneOf};
+use Constraint::{Between, Never, OneOf};
 
 /// Keyed by a prefix of the setting's name; the longest match wins.
-const SENSE: &[(&str, Sense)] = &[
+const CONSTRAINTS: &[(&str, Constraint)] = &[
     ("broker.id", Never),
     ("node.id", Never),
     ("remote.", Never),
@@ -131,64 +131,64 @@ const SENSE: &[(&str, Sense)] = &[
 ];
 
 /// Settings that every consumer gets. Both group protocols are equally likely.
-const OF_GROUPS: &[(&str, &[&str])] = &[("group.protocol", &["classic", "consumer"])];
+const CONSUMER_SETTINGS: &[(&str, &[&str])] = &[("group.protocol", &["classic", "consumer"])];
 
 /// Prefixes of the settings for groups and transactions. They are few but consequential, so they are drawn
 /// more often.
-const COORDINATED: &[&str] = &["transaction.", "group.", "offsets."];
+const COORDINATOR_PREFIXES: &[&str] = &["transaction.", "group.", "offsets."];
 /// The number of extra entries that these settings get in the pool.
-const OFTEN: usize = 60;
+const COORDINATOR_WEIGHT: usize = 60;
 
-impl Known {
-    fn of_key(key: &ConfigKey) -> Known {
-        let words = match (key.kind, key.check) {
-            (_, Check::OneOf(words)) => words.to_vec(),
+impl SettingSpec {
+    fn from_config_key(key: &ConfigKey) -> SettingSpec {
+        let choices = match (key.kind, key.check) {
+            (_, Check::OneOf(choices)) => choices.to_vec(),
             (Kind::Bool, _) => vec!["true", "false"],
             _ => Vec::new(),
         };
-        let most = match key.kind {
+        let max = match key.kind {
             Kind::Int => i64::from(i32::MAX),
             Kind::Short => i64::from(i16::MAX),
             _ => i64::MAX,
         };
         let bounds = match key.check {
-            Check::AtLeast(low) => (low, most),
+            Check::AtLeast(low) => (low, max),
             Check::Between(low, high) => (low, high),
-            _ => (0, most),
+            _ => (0, max),
         };
         let number = matches!(key.kind, Kind::Int | Kind::Long | Kind::Short);
         let default = key.default.and_then(|text| text.parse().ok()).filter(|_| number);
-        Known { name: key.name, default, words, bounds }
+        SettingSpec { name: key.name, default, choices, bounds }
     }
 
-    fn of_setting(setting: &Setting) -> Known {
+    fn from_client_setting(setting: &Setting) -> SettingSpec {
         let default = setting.default.and_then(|text| text.parse().ok());
-        let (words, least) = (setting.words().to_vec(), setting.least());
-        Known {
+        let (choices, least) = (setting.allowed_values().to_vec(), setting.minimum());
+        SettingSpec {
             name: setting.name,
             default: default.filter(|_| least.is_some()),
-            words,
+            choices,
             bounds: (least.unwrap_or(0), i64::from(i32::MAX)),
         }
     }
 
     /// Returns a random value, if the setting can be generated. Times are divided by `speedup`.
-    fn value(&self, dice: &mut Dice, pace: i64) -> Option<Value> {
-        let by_length = |(beginning, _): &&(&str, Sense)| beginning.len();
-        let sense =
-            SENSE.iter().filter(|(beginning, _)| self.name.starts_with(beginning)).max_by_key(by_length);
-        match sense.map(|(_, sense)| *sense) {
+    fn value(&self, rng: &mut GeneratorRng, speedup: i64) -> Option<Value> {
+        let by_length = |(prefix, _): &&(&str, Constraint)| prefix.len();
+        let constraint =
+            CONSTRAINTS.iter().filter(|(prefix, _)| self.name.starts_with(prefix)).max_by_key(by_length);
+        match constraint.map(|(_, constraint)| *constraint) {
             Some(Never) => None,
-            Some(OneOf(words)) => Some(json!(dice.pick(words))),
+            Some(OneOf(choices)) => Some(json!(rng.pick(choices))),
             Some(Between(low, high)) => {
-                Some(json!(dice.scale(low, high).clamp(self.bounds.0, self.bounds.1)))
+                Some(json!(rng.log_uniform(low, high).clamp(self.bounds.0, self.bounds.1)))
             }
-            None if !self.words.is_empty() => Some(json!(dice.pick(&self.words))),
+            None if !self.choices.is_empty() => Some(json!(rng.pick(&self.choices))),
             None => {
                 // Settings that are unlimited or disabled by default stay so.
                 let default = self.default.filter(|n| (1..i64::from(i32::MAX)).contains(n))?;
-                let default = if self.is_time() { (default / pace).max(1) } else { default };
-                let drawn = dice.scale((default / 8).max(1), default.saturating_mul(2));
+                let default = if self.is_time() { (default / speedup).max(1) } else { default };
+                let drawn = rng.log_uniform((default / 8).max(1), default.saturating_mul(2));
                 Some(json!(drawn.clamp(self.bounds.0, self.bounds.1)))
             }
         }
@@ -199,66 +199,71 @@ impl Known {
     }
 
     /// Returns true for the timeouts and intervals that depend on each other and must be scaled together.
-    fn beats(&self) -> bool {
-        let never = SENSE.iter().any(|(name, sense)| self.name.starts_with(name) && matches!(sense, Never));
+    fn is_scaled_timeout(&self) -> bool {
+        let never = CONSTRAINTS
+            .iter()
+            .any(|(name, constraint)| self.name.starts_with(name) && matches!(constraint, Never));
         self.is_time() && !never && self.default.is_some_and(|ms| (200..=60_000).contains(&ms))
     }
 }
 
-fn all(whose: Whose) -> Vec<Known> {
-    match whose {
-        Whose::Node => NODE_KEYS.iter().map(Known::of_key).collect(),
-        Whose::Topic => TOPIC_KEYS.iter().map(Known::of_key).collect(),
-        Whose::Client(kind) => {
-            SETTINGS.iter().filter(|s| s.belongs_to(kind)).map(Known::of_setting).collect()
+fn all(scope: Scope) -> Vec<SettingSpec> {
+    match scope {
+        Scope::Node => NODE_KEYS.iter().map(SettingSpec::from_config_key).collect(),
+        Scope::Topic => TOPIC_KEYS.iter().map(SettingSpec::from_config_key).collect(),
+        Scope::Client(kind) => {
+            SETTINGS.iter().filter(|s| s.belongs_to(kind)).map(SettingSpec::from_client_setting).collect()
         }
     }
 }
 
 /// Returns up to `count` random settings of a scope. Times are Kafka's divided by `speedup`.
-pub fn some(dice: &mut Dice, whose: Whose, count: usize, pace: i64) -> Map<String, Value> {
-    let (mut drawn, mut known) = (Map::new(), all(whose));
-    let coordinated = |known: &&Known| COORDINATED.iter().any(|name| known.name.starts_with(name));
-    let often: Vec<Known> = known.iter().filter(coordinated).cloned().collect();
-    known.extend(often.into_iter().cycle().take(if whose == Whose::Node { OFTEN } else { 0 }));
-    for known in dice.shuffled(&known) {
+pub fn random(rng: &mut GeneratorRng, scope: Scope, count: usize, speedup: i64) -> Map<String, Value> {
+    let (mut drawn, mut spec) = (Map::new(), all(scope));
+    let coordinated =
+        |spec: &&SettingSpec| COORDINATOR_PREFIXES.iter().any(|name| spec.name.starts_with(name));
+    let extra: Vec<SettingSpec> = spec.iter().filter(coordinated).cloned().collect();
+    spec.extend(extra.into_iter().cycle().take(if scope == Scope::Node { COORDINATOR_WEIGHT } else { 0 }));
+    for spec in rng.shuffled(&spec) {
         if drawn.len() >= count {
             break;
         }
         // Interdependent timeouts are only scaled together.
-        if known.beats() && whose == Whose::Node {
+        if spec.is_scaled_timeout() && scope == Scope::Node {
             continue;
         }
-        if let Some(value) = known.value(dice, pace) {
-            drawn.insert(known.name.to_owned(), value);
+        if let Some(value) = spec.value(rng, speedup) {
+            drawn.insert(spec.name.to_owned(), value);
         }
     }
-    if matches!(whose, Whose::Client(ClientKind::Consumer)) {
-        for (name, words) in OF_GROUPS {
-            drawn.insert((*name).to_owned(), json!(dice.pick(words)));
+    if matches!(scope, Scope::Client(ClientKind::Consumer)) {
+        for (name, choices) in CONSUMER_SETTINGS {
+            drawn.insert((*name).to_owned(), json!(rng.pick(choices)));
         }
     }
     drawn
 }
 
 /// Returns the interdependent timeouts of a scope, each at Kafka's default divided by `speedup`.
-pub fn beat(whose: Whose, pace: i64) -> Map<String, Value> {
-    let known = all(whose).into_iter().filter(Known::beats);
-    let value = |known: &Known| (known.default.expect("a scaled timeout has a numeric default") / pace).max(known.bounds.0).max(1);
-    known.map(|known| (known.name.to_owned(), json!(value(&known)))).collect()
+pub fn scaled_timeouts(scope: Scope, speedup: i64) -> Map<String, Value> {
+    let spec = all(scope).into_iter().filter(SettingSpec::is_scaled_timeout);
+    let value = |spec: &SettingSpec| {
+        (spec.default.expect("a scaled timeout has a numeric default") / speedup).max(spec.bounds.0).max(1)
+    };
+    spec.map(|spec| (spec.name.to_owned(), json!(value(&spec)))).collect()
 }
 
 /// Returns the name and value of a setting that `kafka-configs` can change at run time.
-pub fn dynamic(dice: &mut Dice, topic: bool) -> Option<(String, String)> {
+pub fn dynamic(rng: &mut GeneratorRng, topic: bool) -> Option<(String, String)> {
     let keys: Vec<&ConfigKey> = match topic {
         true => TOPIC_KEYS.iter().collect(),
         false => NODE_KEYS.iter().filter(|key| key.update == Update::ClusterWide).collect(),
     };
-    let key: &&ConfigKey = dice.pick(&keys);
-    let known = Known::of_key(key);
-    let value = known.value(dice, 1)?;
+    let key: &&ConfigKey = rng.pick(&keys);
+    let spec = SettingSpec::from_config_key(key);
+    let value = spec.value(rng, 1)?;
     let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     // A comma separates settings, so a list needs brackets.
     let value = if value.contains(',') { format!("[{value}]") } else { value };
-    Some((known.name.to_owned(), value))
+    Some((spec.name.to_owned(), value))
 }

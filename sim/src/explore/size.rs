@@ -4,7 +4,7 @@
 //! a production cluster. Code that works in batches or steps has bugs that only show beyond the first batch, so sizes
 //! just below, at and just above each such limit are drawn more often than others.
 
-use super::dice::Dice;
+use super::rng::GeneratorRng;
 
 /// The limits of nodes and clients that depend on the number of partitions, each with its weight. A run costs about as
 /// much as it has replicas, so high limits are rare.
@@ -32,7 +32,7 @@ pub const LARGE: i64 = 256;
 const PERCENT_LARGE: usize = 23;
 const PERCENT_MEDIUM: usize = 5;
 /// The replicas that each coordinator's topic adds to a broker of a three-node cluster, by default.
-const INTERNAL: i64 = 50;
+const INTERNAL_REPLICAS: i64 = 50;
 
 /// The additions to the few small topics and groups that every scenario has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,37 +53,37 @@ impl Size {
     }
 
     /// Draws the size for a cluster with this number of brokers.
-    pub fn draw(dice: &mut Dice, brokers: i64) -> Size {
-        let replicas_per_broker = match dice.below(100) {
-            class if class < PERCENT_LARGE => large(dice, brokers),
+    pub fn draw(rng: &mut GeneratorRng, brokers: i64) -> Size {
+        let replicas_per_broker = match rng.below(100) {
+            class if class < PERCENT_LARGE => large(rng, brokers),
             class if class < PERCENT_LARGE + PERCENT_MEDIUM => {
-                let limit = *dice.pick(&LOW_LIMITS);
-                near(dice, limit).max(INTERNAL)
+                let limit = *rng.pick(&LOW_LIMITS);
+                near(rng, limit).max(INTERNAL_REPLICAS)
             }
             _ => return Size::default(),
         };
         // Kafka refuses a topic with more than 10,000 partitions.
-        let fewest = 1 + replicas_per_broker / 3_000;
-        let topics = if dice.one_in(4) { fewest } else { dice.between(fewest, 48) };
-        Size { replicas_per_broker, topics, groups: dice.scale(0, 36) as usize }
+        let min_topics = 1 + replicas_per_broker / 3_000;
+        let topics = if rng.one_in(4) { min_topics } else { rng.between(min_topics, 48) };
+        Size { replicas_per_broker, topics, groups: rng.log_uniform(0, 36) as usize }
     }
 }
 
-fn large(dice: &mut Dice, brokers: i64) -> i64 {
-    let drawn = if dice.one_in(2) {
-        dice.between(LARGE + 1, 450)
+fn large(rng: &mut GeneratorRng, brokers: i64) -> i64 {
+    let drawn = if rng.one_in(2) {
+        rng.between(LARGE + 1, 450)
     } else {
-        let limit = *dice.weighted(&LIMITS);
-        near(dice, limit)
+        let limit = *rng.weighted(&LIMITS);
+        near(rng, limit)
     };
     // The work of a run grows with the replicas of all brokers together.
-    let most = if brokers <= 3 { i64::MAX } else { (12_000 / brokers / (brokers / 3)).max(LARGE + 1) };
-    drawn.min(most)
+    let max = if brokers <= 3 { i64::MAX } else { (12_000 / brokers / (brokers / 3)).max(LARGE + 1) };
+    drawn.min(max)
 }
 
 /// Returns a number within two of a limit, or one that gets there with one or both internal topics.
-fn near(dice: &mut Dice, limit: i64) -> i64 {
-    limit + dice.between(-2, 2) - INTERNAL * *dice.weighted(&[(2, 0), (1, 1), (1, 2)])
+fn near(rng: &mut GeneratorRng, limit: i64) -> i64 {
+    limit + rng.between(-2, 2) - INTERNAL_REPLICAS * *rng.weighted(&[(2, 0), (1, 1), (1, 2)])
 }
 
 #[cfg(test)]
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn both_sides_of_every_limit_are_drawn_and_a_fifth_is_large() {
-        let draw = |seed| Size::draw(&mut Dice::of(seed, "size"), 3).replicas_per_broker;
+        let draw = |seed| Size::draw(&mut GeneratorRng::for_purpose(seed, "size"), 3).replicas_per_broker;
         let sizes: Vec<i64> = (0..50_000).map(draw).collect();
         for limit in LIMITS.map(|(_, limit)| limit).into_iter().chain(LOW_LIMITS) {
             for size in [limit - 1, limit, limit + 1] {

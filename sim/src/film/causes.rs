@@ -12,7 +12,7 @@ use reports::VerbKind;
 use wire::sorted::SortedMap;
 
 use super::Film;
-use super::fact::{Fact, Told};
+use super::fact::{Fact, FactKind};
 use crate::world::{ProcEvent, SimTime};
 
 /// A category whose latest fact is remembered.
@@ -25,7 +25,7 @@ enum Key {
     Healed,
     Process(u32),
     /// A process stopped responding.
-    Silent(u32),
+    Unresponsive(u32),
     Disk(u32),
     Registered(i32),
     Fenced(i32),
@@ -45,7 +45,7 @@ enum Key {
 }
 
 /// The state of one pass over the facts.
-struct Causes<'a> {
+struct CauseFinder<'a> {
     film: &'a Film,
     nodes: &'a SortedMap<i32, u32>,
     latest: SortedMap<Key, usize>,
@@ -54,11 +54,11 @@ struct Causes<'a> {
 impl Film {
     /// Finds the cause of each fact. `nodes` maps node ids to processes.
     pub(super) fn find_causes(&mut self, nodes: &SortedMap<i32, u32>) {
-        let mut causes = Causes { film: self, nodes, latest: SortedMap::new() };
+        let mut causes = CauseFinder { film: self, nodes, latest: SortedMap::new() };
         let mut found = Vec::with_capacity(self.facts.len());
-        for at in 0..self.facts.len() {
-            found.push(causes.of(at).filter(|cause| *cause != at));
-            causes.learn(at);
+        for index in 0..self.facts.len() {
+            found.push(causes.cause_of(index).filter(|cause| *cause != index));
+            causes.remember(index);
         }
         for (fact, cause) in self.facts.iter_mut().zip(found) {
             fact.cause = cause;
@@ -66,127 +66,132 @@ impl Film {
     }
 }
 
-impl Causes<'_> {
+impl CauseFinder<'_> {
     fn last(&self, key: Key) -> Option<usize> {
         self.latest.get(&key).copied()
     }
 
-    fn later(&self, a: Key, b: Key) -> Option<usize> {
+    fn latest_of(&self, a: Key, b: Key) -> Option<usize> {
         self.last(a).max(self.last(b))
     }
 
     /// Finds a matching fact at the same instant, or else the latest one for `key`. The controller commits
     /// several changes at once, and their events come in any order.
-    fn beside(&self, at: usize, key: Key, is: impl Fn(&Told) -> bool) -> Option<usize> {
-        let now = self.film.facts[at].at;
-        let next = self.film.facts[at..].iter().take_while(|fact| fact.at == now);
-        next.enumerate().find(|(_, fact)| is(&fact.told)).map(|(i, _)| at + i).or_else(|| self.last(key))
+    fn at_same_instant(&self, index: usize, key: Key, is_match: impl Fn(&FactKind) -> bool) -> Option<usize> {
+        let now = self.film.facts[index].at;
+        let next = self.film.facts[index..].iter().take_while(|fact| fact.at == now);
+        next.enumerate()
+            .find(|(_, fact)| is_match(&fact.kind))
+            .map(|(i, _)| index + i)
+            .or_else(|| self.last(key))
     }
 
     /// Returns the step that is executing at this fact, if it has one of these verbs.
-    fn step(&self, at: usize, verb: VerbKind) -> Option<usize> {
+    fn step(&self, index: usize, verb: VerbKind) -> Option<usize> {
         self.last(Key::Step).filter(|step| {
             let step = &self.film.facts[*step];
-            step.at == self.film.facts[at].at && step.told == Told::Step { verb }
+            step.at == self.film.facts[index].at && step.kind == FactKind::Step { verb }
         })
     }
 
     /// Returns the reason why a node is unreachable: its process stopped responding, or a step broke the
     /// network.
-    fn silence(&self, broker: i32) -> Option<usize> {
+    fn outage_cause(&self, broker: i32) -> Option<usize> {
         let proc = self.nodes.get(&broker)?;
-        let silent = self.last(Key::Silent(*proc)).filter(|silent| {
+        let unresponsive = self.last(Key::Unresponsive(*proc)).filter(|unresponsive| {
             // If the process has come back since, it is unreachable for another reason.
-            self.last(Key::Process(*proc)).is_none_or(|last| last <= *silent)
+            self.last(Key::Process(*proc)).is_none_or(|last| last <= *unresponsive)
         });
-        silent.or_else(|| self.last(Key::Fault))
+        unresponsive.or_else(|| self.last(Key::Fault))
     }
 
-    fn of(&self, at: usize) -> Option<usize> {
-        let fact = &self.film.facts[at];
+    fn cause_of(&self, index: usize) -> Option<usize> {
+        let fact = &self.film.facts[index];
         let proc = fact.proc.unwrap_or(u32::MAX);
-        match &fact.told {
-            Told::Note | Told::Output => self.last(Key::Step),
-            Told::Process(event) => self.of_process(at, proc, event),
-            Told::Disk => self.step(at, VerbKind::Disk),
-            Told::Clock => self.step(at, VerbKind::Clock),
-            Told::Line { event: "Started" } => self.last(Key::Process(proc)),
-            Told::Line { event: "Warning" } if !self.nodes.values().any(|node| *node == proc) => {
-                self.missed()
+        match &fact.kind {
+            FactKind::Note | FactKind::Output => self.last(Key::Step),
+            FactKind::Process(event) => self.process_cause(index, proc, event),
+            FactKind::Disk => self.step(index, VerbKind::Disk),
+            FactKind::Clock => self.step(index, VerbKind::Clock),
+            FactKind::Line { event: "Started" } => self.last(Key::Process(proc)),
+            FactKind::Line { event: "Warning" } if !self.nodes.values().any(|node| *node == proc) => {
+                self.latest_outage()
             }
-            Told::Registered { broker, .. } => self.last(Key::Process(*self.nodes.get(broker)?)),
-            Told::Unfenced { broker } => self.last(Key::Registered(*broker)),
-            Told::Leaving { broker } => self.last(Key::Process(*self.nodes.get(broker)?)),
-            Told::Fenced { broker, reason } => match reason {
-                FenceReason::SessionExpired => self.silence(*broker),
+            FactKind::Registered { broker, .. } => self.last(Key::Process(*self.nodes.get(broker)?)),
+            FactKind::Unfenced { broker } => self.last(Key::Registered(*broker)),
+            FactKind::ShuttingDown { broker } => self.last(Key::Process(*self.nodes.get(broker)?)),
+            FactKind::Fenced { broker, reason } => match reason {
+                FenceReason::SessionExpired => self.outage_cause(*broker),
                 FenceReason::Requested => self.last(Key::Registered(*broker)),
                 FenceReason::ShutDown => self.last(Key::Leaving(*broker)),
                 FenceReason::Unregistered => self.last(Key::Step),
             },
-            Told::Partition { partition, before, state, reason } => {
-                self.of_partition(at, *partition, before.as_ref(), state, *reason)
+            FactKind::Partition { partition, before, state, reason } => {
+                self.partition_cause(index, *partition, before.as_ref(), state, *reason)
             }
-            Told::Leads { partition, .. } | Told::Follows { partition, .. } => {
+            FactKind::BecameLeader { partition, .. } | FactKind::BecameFollower { partition, .. } => {
                 self.last(Key::Partition(*partition))
             }
-            Told::Truncated { partition, .. } => self.last(Key::Role(proc, *partition)),
-            Told::Position { partition, .. } => self.last(Key::Truncated(*partition)),
-            Told::Violation { number } => {
+            FactKind::Truncated { partition, .. } => self.last(Key::Role(proc, *partition)),
+            FactKind::Position { partition, .. } => self.last(Key::Truncated(*partition)),
+            FactKind::Violation { number } => {
                 let partition = self.film.subjects.get(*number).copied().flatten()?;
-                let changed = self.last(Key::Partition(partition)).filter(|at| !self.is_new(*at));
-                self.later(Key::Truncated(partition), Key::Aborted).or(changed)
+                let changed = self.last(Key::Partition(partition)).filter(|index| !self.is_creation(*index));
+                self.latest_of(Key::Truncated(partition), Key::Aborted).or(changed)
             }
-            Told::Elected { .. } => self.of_election(),
-            Told::Controller { .. } => self.last(Key::Elected),
-            Told::Acknowledged { partition, since, .. } => self.of_acknowledgement(*partition, *since),
-            Told::Owns { .. } => self.later(Key::Groups, Key::Process(proc)),
-            told => self.of_group(told),
+            FactKind::Elected { .. } => self.election_cause(),
+            FactKind::Controller { .. } => self.last(Key::Elected),
+            FactKind::Acknowledged { partition, since, .. } => self.acknowledgement_cause(*partition, *since),
+            FactKind::Owns { .. } => self.latest_of(Key::Groups, Key::Process(proc)),
+            kind => self.group_cause(kind),
         }
     }
 
-    fn of_process(&self, at: usize, proc: u32, event: &ProcEvent) -> Option<usize> {
+    fn process_cause(&self, index: usize, proc: u32, event: &ProcEvent) -> Option<usize> {
         match event {
-            ProcEvent::Started { .. } => self.step(at, VerbKind::Start),
-            ProcEvent::Killed => self.step(at, VerbKind::Kill),
-            ProcEvent::AskedToStop => self.step(at, VerbKind::Stop),
-            ProcEvent::PowerLost { .. } => self.step(at, VerbKind::PowerOff),
-            ProcEvent::Paused => self.step(at, VerbKind::Pause),
-            ProcEvent::Resumed => self.step(at, VerbKind::Resume),
-            ProcEvent::Wiped => self.step(at, VerbKind::Wipe),
-            ProcEvent::Restored { .. } => self.step(at, VerbKind::Restore),
+            ProcEvent::Started { .. } => self.step(index, VerbKind::Start),
+            ProcEvent::Killed => self.step(index, VerbKind::Kill),
+            ProcEvent::AskedToStop => self.step(index, VerbKind::Stop),
+            ProcEvent::PowerLost { .. } => self.step(index, VerbKind::PowerOff),
+            ProcEvent::Paused => self.step(index, VerbKind::Pause),
+            ProcEvent::Resumed => self.step(index, VerbKind::Resume),
+            ProcEvent::Wiped => self.step(index, VerbKind::Wipe),
+            ProcEvent::Restored { .. } => self.step(index, VerbKind::Restore),
             ProcEvent::Running | ProcEvent::Exited { .. } => self.last(Key::Process(proc)),
             ProcEvent::Halted { .. } | ProcEvent::OpenFailed { .. } => self.last(Key::Disk(proc)),
         }
     }
 
-    fn of_partition(
+    fn partition_cause(
         &self,
-        at: usize,
+        index: usize,
         partition: u32,
         before: Option<&PartitionState>,
         state: &PartitionState,
         reason: ChangeReason,
     ) -> Option<usize> {
         let before = before?;
-        let gone = before.isr.iter().copied().find(|id| !state.isr.contains(id));
-        let came = state.isr.iter().copied().find(|id| !before.isr.contains(id));
-        let broker = gone.or(came).unwrap_or(if state.leader >= 0 { state.leader } else { before.leader });
+        let removed = before.isr.iter().copied().find(|id| !state.isr.contains(id));
+        let added = state.isr.iter().copied().find(|id| !before.isr.contains(id));
+        let broker =
+            removed.or(added).unwrap_or(if state.leader >= 0 { state.leader } else { before.leader });
         match reason {
-            ChangeReason::BrokerFenced => {
-                self.beside(at, Key::Fenced(broker), |told| matches!(told, Told::Fenced { .. }))
-            }
-            ChangeReason::BrokerUnfenced => {
-                self.beside(at, Key::Unfenced(broker), |told| matches!(told, Told::Unfenced { .. }))
-            }
-            ChangeReason::ControlledShutdown => {
-                self.beside(at, Key::Leaving(broker), |told| matches!(told, Told::Leaving { .. }))
-            }
-            ChangeReason::BrokerRegistered => {
-                self.beside(at, Key::Registered(broker), |told| matches!(told, Told::Registered { .. }))
-            }
-            ChangeReason::AlterPartition => match (gone, came) {
-                (Some(gone), _) => self.silence(gone),
-                (None, Some(came)) => self.later(Key::Unfenced(came), Key::Process(*self.nodes.get(&came)?)),
+            ChangeReason::BrokerFenced => self
+                .at_same_instant(index, Key::Fenced(broker), |kind| matches!(kind, FactKind::Fenced { .. })),
+            ChangeReason::BrokerUnfenced => self.at_same_instant(index, Key::Unfenced(broker), |kind| {
+                matches!(kind, FactKind::Unfenced { .. })
+            }),
+            ChangeReason::ControlledShutdown => self.at_same_instant(index, Key::Leaving(broker), |kind| {
+                matches!(kind, FactKind::ShuttingDown { .. })
+            }),
+            ChangeReason::BrokerRegistered => self.at_same_instant(index, Key::Registered(broker), |kind| {
+                matches!(kind, FactKind::Registered { .. })
+            }),
+            ChangeReason::AlterPartition => match (removed, added) {
+                (Some(removed), _) => self.outage_cause(removed),
+                (None, Some(added)) => {
+                    self.latest_of(Key::Unfenced(added), Key::Process(*self.nodes.get(&added)?))
+                }
                 _ => None,
             },
             ChangeReason::LogDirFailure => {
@@ -197,50 +202,54 @@ impl Causes<'_> {
             }
             ChangeReason::PreferredElection | ChangeReason::Reassignment | ChangeReason::ConfigChange => {
                 let step = self.last(Key::Step)?;
-                matches!(self.film.facts[step].told, Told::Step { verb: VerbKind::Command }).then_some(step)
+                matches!(self.film.facts[step].kind, FactKind::Step { verb: VerbKind::Command })
+                    .then_some(step)
             }
             ChangeReason::Created | ChangeReason::DirectoryAssigned => None,
         }
     }
 
     /// The quorum holds an election when its leader stops responding.
-    fn of_election(&self) -> Option<usize> {
+    fn election_cause(&self) -> Option<usize> {
         let leader = self.film.facts[self.last(Key::Elected)?].proc?;
-        self.last(Key::Silent(leader)).max(self.last(Key::Fault))
+        self.last(Key::Unresponsive(leader)).max(self.last(Key::Fault))
     }
 
     /// A delayed write is acknowledged because its partition got a new leader or a smaller ISR, or else
     /// because a node came back or a step healed a fault.
-    fn of_acknowledgement(&self, partition: Option<u32>, since: SimTime) -> Option<usize> {
+    fn acknowledgement_cause(&self, partition: Option<u32>, since: SimTime) -> Option<usize> {
         let changed = partition.and_then(|partition| self.last(Key::Partition(partition)));
         let back = self.nodes.values().filter_map(|node| self.last(Key::Process(*node))).max();
-        let within = |at: &usize| self.film.facts[*at].at >= since;
+        let within = |index: &usize| self.film.facts[*index].at >= since;
         changed.filter(within).or(back.max(self.last(Key::Healed)).filter(within))
     }
 
     /// Returns the cause of a client's warning: the latest failure among the nodes that are still
     /// unreachable.
-    fn missed(&self) -> Option<usize> {
-        self.nodes.keys().filter_map(|node| self.silence(*node)).max()
+    fn latest_outage(&self) -> Option<usize> {
+        self.nodes.keys().filter_map(|node| self.outage_cause(*node)).max()
     }
 
     /// Returns true if a fact is the creation of a partition.
-    fn is_new(&self, at: usize) -> bool {
-        matches!(self.film.facts[at].told, Told::Partition { before: None, .. })
+    fn is_creation(&self, index: usize) -> bool {
+        matches!(self.film.facts[index].kind, FactKind::Partition { before: None, .. })
     }
 
-    fn of_group(&self, told: &Told) -> Option<usize> {
-        match told {
-            Told::Joined { client, .. } => self.last(Key::Process(self.process(client)?)),
-            Told::Left { member, .. } => {
-                let is = |name: &&Arc<str>| member.strip_prefix(&***name).is_some_and(|m| m.starts_with('-'));
-                let name = self.film.processes.iter().filter(is).max_by_key(|name| name.len())?;
+    fn group_cause(&self, kind: &FactKind) -> Option<usize> {
+        match kind {
+            FactKind::Joined { client, .. } => self.last(Key::Process(self.process(client)?)),
+            FactKind::Left { member, .. } => {
+                let is_match =
+                    |name: &&Arc<str>| member.strip_prefix(&***name).is_some_and(|m| m.starts_with('-'));
+                let name = self.film.processes.iter().filter(is_match).max_by_key(|name| name.len())?;
                 self.last(Key::Process(self.process(name)?))
             }
-            Told::Group { group, .. } => self.later(Key::Members(group.clone()), Key::Group(group.clone())),
-            Told::Assigned { group, .. } => self.last(Key::Group(group.clone())),
+            FactKind::Group { group, .. } => {
+                self.latest_of(Key::Members(group.clone()), Key::Group(group.clone()))
+            }
+            FactKind::Assigned { group, .. } => self.last(Key::Group(group.clone())),
             // A client that exits or restarts ends its open transaction.
-            Told::Transaction { id, .. } => {
+            FactKind::Transaction { id, .. } => {
                 let program = self.process(id).and_then(|proc| self.last(Key::Process(proc)));
                 program.max(self.last(Key::Transaction(id.clone())))
             }
@@ -249,15 +258,15 @@ impl Causes<'_> {
     }
 
     fn process(&self, name: &str) -> Option<u32> {
-        self.film.processes.iter().position(|known| **known == *name).map(|at| at as u32)
+        self.film.processes.iter().position(|known| **known == *name).map(|position| position as u32)
     }
 
-    fn learn(&mut self, at: usize) {
-        let Fact { told, proc, .. } = &self.film.facts[at];
+    fn remember(&mut self, index: usize) {
+        let Fact { kind, proc, .. } = &self.film.facts[index];
         let proc = proc.unwrap_or(u32::MAX);
-        let mut keep = |key| self.latest.insert(key, at);
-        match told {
-            Told::Step { verb } => {
+        let mut keep = |key| self.latest.insert(key, index);
+        match kind {
+            FactKind::Step { verb } => {
                 keep(Key::Step);
                 if verb.can_break_io() {
                     keep(Key::Fault);
@@ -266,29 +275,31 @@ impl Causes<'_> {
                     keep(Key::Healed);
                 }
             }
-            Told::Process(event) => {
+            FactKind::Process(event) => {
                 keep(Key::Process(proc));
                 if !matches!(event, ProcEvent::Started { .. } | ProcEvent::Running | ProcEvent::Resumed) {
-                    keep(Key::Silent(proc));
+                    keep(Key::Unresponsive(proc));
                 }
             }
-            Told::Disk | Told::Line { event: "LogDirOffline" } => _ = keep(Key::Disk(proc)),
-            Told::Partition { partition, .. } => _ = keep(Key::Partition(*partition)),
-            Told::Leads { partition, .. } | Told::Follows { partition, .. } => {
+            FactKind::Disk | FactKind::Line { event: "LogDirOffline" } => _ = keep(Key::Disk(proc)),
+            FactKind::Partition { partition, .. } => _ = keep(Key::Partition(*partition)),
+            FactKind::BecameLeader { partition, .. } | FactKind::BecameFollower { partition, .. } => {
                 keep(Key::Role(proc, *partition));
             }
-            Told::Truncated { partition, .. } => _ = keep(Key::Truncated(*partition)),
-            Told::Fenced { broker, .. } => _ = keep(Key::Fenced(*broker)),
-            Told::Unfenced { broker } => _ = keep(Key::Unfenced(*broker)),
-            Told::Registered { broker, .. } => _ = keep(Key::Registered(*broker)),
-            Told::Leaving { broker } => _ = keep(Key::Leaving(*broker)),
-            Told::Elected { .. } => _ = keep(Key::Elected),
-            Told::Joined { group, .. } | Told::Left { group, .. } => _ = keep(Key::Members(group.clone())),
-            Told::Group { group, .. } | Told::Assigned { group, .. } => {
+            FactKind::Truncated { partition, .. } => _ = keep(Key::Truncated(*partition)),
+            FactKind::Fenced { broker, .. } => _ = keep(Key::Fenced(*broker)),
+            FactKind::Unfenced { broker } => _ = keep(Key::Unfenced(*broker)),
+            FactKind::Registered { broker, .. } => _ = keep(Key::Registered(*broker)),
+            FactKind::ShuttingDown { broker } => _ = keep(Key::Leaving(*broker)),
+            FactKind::Elected { .. } => _ = keep(Key::Elected),
+            FactKind::Joined { group, .. } | FactKind::Left { group, .. } => {
+                _ = keep(Key::Members(group.clone()))
+            }
+            FactKind::Group { group, .. } | FactKind::Assigned { group, .. } => {
                 keep(Key::Group(group.clone()));
                 keep(Key::Groups);
             }
-            Told::Transaction { id, state } => {
+            FactKind::Transaction { id, state } => {
                 keep(Key::Transaction(id.clone()));
                 if *state == "PrepareAbort" {
                     keep(Key::Aborted);

@@ -14,7 +14,7 @@ pub const FORMAT: u64 = 1;
 
 /// The information about a run that a film contains besides the recording.
 #[derive(Clone, Copy, Debug)]
-pub struct About<'a> {
+pub struct FilmMetadata<'a> {
     /// The name and version of the program that made the film.
     pub program: &'a str,
     /// The scenario, as it was run.
@@ -28,9 +28,9 @@ pub struct About<'a> {
 
 impl Film {
     /// Writes the film: one JSON object on one line.
-    pub fn to_json(&self, about: &About<'_>) -> String {
-        let mut out =
-            serde_json::to_string(&self.head(about)).expect("all keys of the head are strings or integers");
+    pub fn to_json(&self, metadata: &FilmMetadata<'_>) -> String {
+        let mut out = serde_json::to_string(&self.header(metadata))
+            .expect("all keys of the head are strings or integers");
         out.reserve(64 * self.frames.len());
         // The tables are streamed into the same object.
         assert_eq!(out.pop(), Some('}'));
@@ -42,16 +42,18 @@ impl Film {
         };
         let appends = ["at", "process", "partition", "first", "last", "epoch"];
         let log = ["at", "process", "partition", "offset"];
-        table("appends", &|out| self.timed(&self.appends).write(appends, out));
-        table("ends", &|out| self.timed(&self.ends).write(log, out));
-        table("starts", &|out| self.timed(&self.starts).write(log, out));
-        table("watermarks", &|out| self.timed(&self.watermarks).write(log, out));
+        table("appends", &|out| self.with_relative_times(&self.appends).write(appends, out));
+        table("ends", &|out| self.with_relative_times(&self.ends).write(log, out));
+        table("starts", &|out| self.with_relative_times(&self.starts).write(log, out));
+        table("watermarks", &|out| self.with_relative_times(&self.watermarks).write(log, out));
         let reads = ["at", "process", "partition", "first", "last"];
-        table("reads", &|out| self.timed(&self.reads).write(reads, out));
-        table("commits", &|out| self.timed(&self.commits).write(["at", "group", "partition", "offset"], out));
+        table("reads", &|out| self.with_relative_times(&self.reads).write(reads, out));
+        table("commits", &|out| {
+            self.with_relative_times(&self.commits).write(["at", "group", "partition", "offset"], out)
+        });
         let markers = ["at", "process", "partition", "offset", "commit"];
-        table("markers", &|out| self.timed(&self.markers).write(markers, out));
-        table("messages", &|out| self.write_messages(about.scenario, out));
+        table("markers", &|out| self.with_relative_times(&self.markers).write(markers, out));
+        table("messages", &|out| self.write_messages(metadata.scenario, out));
         table("frames", &|out| self.write_frames(out));
         out.push_str("\"complete\":true}\n");
         out
@@ -62,15 +64,15 @@ impl Film {
         (at.since(self.origin).0 / 1_000) as i64
     }
 
-    fn timed<const N: usize>(&self, table: &Table<N>) -> Table<N> {
+    fn with_relative_times<const N: usize>(&self, table: &Table<N>) -> Table<N> {
         let mut table = table.clone();
         table.0.iter_mut().for_each(|row| row[0] = self.micros(SimTime(row[0] as u64)));
         table
     }
 
     /// Returns all fields of the document except the tables.
-    fn head<'a>(&'a self, about: &About<'a>) -> format::Head<'a> {
-        let About { program, scenario, text, set, report } = *about;
+    fn header<'a>(&'a self, metadata: &FilmMetadata<'a>) -> format::Head<'a> {
+        let FilmMetadata { program, scenario, text, set, report } = *metadata;
         let partitions = self.partitions.iter().enumerate().map(|(index, partition)| format::Partition {
             topic: &partition.topic,
             partition: partition.partition,
@@ -91,8 +93,8 @@ impl Film {
                 text,
             },
             digest: &report.digest,
-            verdict: report.verdict.word(),
-            why: report.why.as_deref(),
+            verdict: report.verdict.name(),
+            why: report.reason.as_deref(),
             reproduce: &report.reproduce,
             end: self.micros(self.end),
             processes: self.processes.iter().map(|name| &**name).collect(),
@@ -100,7 +102,7 @@ impl Film {
             clients: scenario.clients.iter().map(client).collect(),
             groups: self.groups.iter().map(|name| &**name).collect(),
             partitions: partitions.collect(),
-            fates: &Fate::WORDS,
+            fates: &Fate::NAMES,
             apis: self.apis(),
             results: format::Results { clients, groups, options },
             steps,
@@ -110,9 +112,9 @@ impl Film {
     }
 
     /// Returns the replicas of a partition in its first recorded state.
-    fn replicas(&self, place: u32) -> Vec<i32> {
-        let first = self.facts.iter().find_map(|fact| match &fact.told {
-            super::fact::Told::Partition { partition, state, .. } if *partition == place => Some(state),
+    fn replicas(&self, index: u32) -> Vec<i32> {
+        let first = self.facts.iter().find_map(|fact| match &fact.kind {
+            super::fact::FactKind::Partition { partition, state, .. } if *partition == index => Some(state),
             _ => None,
         });
         first.map_or_else(Vec::new, |state| state.replicas.clone())
@@ -130,16 +132,16 @@ impl Film {
 
     fn fact<'a>(&'a self, fact: &'a Fact, report: &'a RunReport) -> format::Fact<'a> {
         let line = fact.line.and_then(|line| report.timeline.get(line));
-        let who = match (line, fact.proc) {
-            (Some(line), _) => Some(line.who.as_str()),
+        let source = match (line, fact.proc) {
+            (Some(line), _) => Some(line.actor.as_str()),
             (None, Some(proc)) => self.processes.get(proc as usize).map(|name| &**name),
             (None, None) => None,
         };
-        let fields = fact.told.fields(|at| self.micros(at));
+        let fields = fact.kind.fields(|at| self.micros(at));
         format::Fact {
             at: self.micros(fact.at),
             kind: (&fields).into(),
-            who: who.filter(|who| !who.is_empty()),
+            who: source.filter(|source| !source.is_empty()),
             cause: fact.cause,
             frame: fact.frame,
             text: line.map(|line| line.text.as_str()),
@@ -156,34 +158,34 @@ impl Film {
             })
         };
         let optional = |value: Option<i64>| value.unwrap_or(-1);
-        let mut write = |name, of: &dyn Fn(u32, usize, &Message) -> i64| {
+        let mut write = |name, value_of: &dyn Fn(u32, usize, &Message) -> i64| {
             out.push(if name == "process" { '{' } else { ',' });
-            column(name, all().map(|(proc, number, message)| of(proc, number, message)), out);
+            column(name, all().map(|(proc, number, message)| value_of(proc, number, message)), out);
         };
         write("process", &|proc, _, _| proc.into());
         write("number", &|_, number, _| number as i64);
         write("partition", &|_, _, m| optional(m.partition.map(i64::from)));
         write("offset", &|_, _, m| optional(m.offset));
-        write("made", &|_, _, m| self.micros(SimTime(m.made)));
-        write("answered", &|_, _, m| optional(m.answered.map(|at| self.micros(SimTime(at)))));
+        write("made", &|_, _, m| self.micros(SimTime(m.created)));
+        write("answered", &|_, _, m| optional(m.completed.map(|at| self.micros(SimTime(at)))));
         write("fate", &|_, _, m| m.fate as i64);
-        write("key", &|proc, number, _| keys.of(proc, number as u64));
+        write("key", &|proc, number, _| keys.key_of(proc, number as u64));
         out.push('}');
     }
 
     fn write_frames(&self, out: &mut String) {
-        let mut write = |name, of: &dyn Fn(usize, &crate::world::Flight) -> i64| {
+        let mut write = |name, value_of: &dyn Fn(usize, &crate::world::CapturedFrame) -> i64| {
             out.push(if name == "sent" { '{' } else { ',' });
-            column(name, self.frames.iter().enumerate().map(|(at, frame)| of(at, frame)), out);
+            column(name, self.frames.iter().enumerate().map(|(index, frame)| value_of(index, frame)), out);
         };
         write("sent", &|_, f| self.micros(f.sent));
-        write("taken", &|_, f| f.taken.map_or(-1, |at| self.micros(at) - self.micros(f.sent)));
+        write("taken", &|_, f| f.taken.map_or(-1, |index| self.micros(index) - self.micros(f.sent)));
         write("from", &|_, f| f.from.into());
         write("to", &|_, f| f.to.into());
         write("api", &|_, f| f.api.into());
-        write("answer", &|_, f| f.answers.into());
+        write("answer", &|_, f| f.is_response.into());
         write("bytes", &|_, f| f.bytes.into());
-        write("cause", &|at, f| f.cause.map_or(0, |cause| at as i64 - i64::from(cause)));
+        write("cause", &|index, f| f.cause.map_or(0, |cause| index as i64 - i64::from(cause)));
         out.push('}');
     }
 }

@@ -22,29 +22,31 @@ pub struct Fact {
     pub line: Option<usize>,
     /// Index of the fact that caused this one, if known.
     pub cause: Option<usize>,
-    pub told: Told,
+    pub kind: FactKind,
 }
 
 impl Fact {
-    pub(super) fn new(at: SimTime, proc: Option<u32>, told: Told) -> Fact {
-        Fact { at, proc, frame: None, line: None, cause: None, told }
+    pub(super) fn new(at: SimTime, proc: Option<u32>, kind: FactKind) -> Fact {
+        Fact { at, proc, frame: None, line: None, cause: None, kind }
     }
 
     /// For a fact that describes state, returns a key for that state. A later fact with the same key
     /// supersedes it.
-    pub(super) fn stands(&self) -> Option<(&'static str, i64, i64, String)> {
+    pub(super) fn state_key(&self) -> Option<(&'static str, i64, i64, String)> {
         let proc = self.proc.map_or(-1, i64::from);
-        let (kind, first, second) = match &self.told {
-            Told::Process(_) => ("process", proc, 0),
-            Told::Partition { partition, .. } => ("partition", i64::from(*partition), 0),
-            Told::Leads { partition, .. } | Told::Follows { partition, .. } => {
+        let (kind, first, second) = match &self.kind {
+            FactKind::Process(_) => ("process", proc, 0),
+            FactKind::Partition { partition, .. } => ("partition", i64::from(*partition), 0),
+            FactKind::BecameLeader { partition, .. } | FactKind::BecameFollower { partition, .. } => {
                 ("role", proc, i64::from(*partition))
             }
-            Told::Fenced { broker, .. } | Told::Unfenced { broker } => ("fence", i64::from(*broker), 0),
-            Told::Controller { .. } => ("controller", 0, 0),
-            Told::Elected { .. } => ("quorum", 0, 0),
-            Told::Topic { topic, .. } => return Some(("topic", 0, 0, topic.to_string())),
-            Told::Setting { resource, name, .. } => {
+            FactKind::Fenced { broker, .. } | FactKind::Unfenced { broker } => {
+                ("fence", i64::from(*broker), 0)
+            }
+            FactKind::Controller { .. } => ("controller", 0, 0),
+            FactKind::Elected { .. } => ("quorum", 0, 0),
+            FactKind::Topic { topic, .. } => return Some(("topic", 0, 0, topic.to_string())),
+            FactKind::Setting { resource, name, .. } => {
                 return Some(("setting", 0, 0, format!("{resource}\0{name}")));
             }
             _ => return None,
@@ -56,7 +58,7 @@ impl Fact {
 /// The payload of a fact. Partitions are indexes into the film's list.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs, reason = "docs/film.md describes the fields")]
-pub enum Told {
+pub enum FactKind {
     /// A step of the scenario started.
     Step { verb: VerbKind },
     /// A note in the scenario.
@@ -78,9 +80,9 @@ pub enum Told {
     /// The controller committed a state of a partition.
     Partition { partition: u32, before: Option<PartitionState>, state: PartitionState, reason: ChangeReason },
     /// A broker became the leader of a partition.
-    Leads { partition: u32, epoch: i32, offset: i64 },
+    BecameLeader { partition: u32, epoch: i32, offset: i64 },
     /// A broker became a follower of a partition.
-    Follows { partition: u32, epoch: i32, leader: i32 },
+    BecameFollower { partition: u32, epoch: i32, leader: i32 },
     /// A replica truncated its log.
     Truncated { partition: u32, from: i64, to: i64, watermark: i64 },
     /// A topic was created or deleted.
@@ -94,7 +96,7 @@ pub enum Told {
     /// A broker registered.
     Registered { broker: i32, clean: bool },
     /// A broker's controlled shutdown was accepted.
-    Leaving { broker: i32 },
+    ShuttingDown { broker: i32 },
     /// A node became the active controller, or resigned.
     Controller { active: bool, epoch: i32 },
     /// A node became the leader of the quorum.
@@ -104,7 +106,7 @@ pub enum Told {
     /// A member joined a group.
     Joined { group: Arc<str>, client: Arc<str> },
     /// A member left a group, or was removed.
-    Left { group: Arc<str>, member: Arc<str>, why: Arc<str> },
+    Left { group: Arc<str>, member: Arc<str>, reason: Arc<str> },
     /// The coordinator's assignment for a group.
     Assigned { group: Arc<str>, generation: i32, members: Vec<(Arc<str>, Vec<u32>)> },
     /// The partitions that a consumer now believes it owns.
@@ -117,72 +119,74 @@ pub enum Told {
     Acknowledged { partition: Option<u32>, count: u64, since: SimTime },
 }
 
-impl Told {
+impl FactKind {
     /// Converts a node's event, if it needs more than a timeline line. `index_of` returns the index of a
     /// partition.
-    pub(super) fn of_node(
+    pub(super) fn from_node_event(
         event: &Event,
-        mut place: impl FnMut(&TopicPartition) -> Option<u32>,
-    ) -> Option<Told> {
+        mut index_of: impl FnMut(&TopicPartition) -> Option<u32>,
+    ) -> Option<FactKind> {
         Some(match event {
-            Event::PartitionChanged { partition, before, after, reason } => Told::Partition {
-                partition: place(partition)?,
+            Event::PartitionChanged { partition, before, after, reason } => FactKind::Partition {
+                partition: index_of(partition)?,
                 before: before.as_deref().cloned(),
                 state: PartitionState::clone(after),
                 reason: *reason,
             },
-            Event::BecameLeader { partition, epoch, start_offset, .. } => {
-                Told::Leads { partition: place(partition)?, epoch: *epoch, offset: *start_offset }
-            }
+            Event::BecameLeader { partition, epoch, start_offset, .. } => FactKind::BecameLeader {
+                partition: index_of(partition)?,
+                epoch: *epoch,
+                offset: *start_offset,
+            },
             Event::BecameFollower { partition, epoch, leader, .. } => {
-                Told::Follows { partition: place(partition)?, epoch: *epoch, leader: *leader }
+                FactKind::BecameFollower { partition: index_of(partition)?, epoch: *epoch, leader: *leader }
             }
-            Event::LogTruncated { partition, from, to, high_watermark } => Told::Truncated {
-                partition: place(partition)?,
+            Event::LogTruncated { partition, from, to, high_watermark } => FactKind::Truncated {
+                partition: index_of(partition)?,
                 from: *from,
                 to: *to,
                 watermark: *high_watermark,
             },
             // Internal topics are not shown.
             Event::TopicCreated { topic, .. } if !topic.starts_with("__") => {
-                Told::Topic { topic: topic.clone(), exists: true }
+                FactKind::Topic { topic: topic.clone(), exists: true }
             }
             Event::TopicDeleted { topic, .. } if !topic.starts_with("__") => {
-                Told::Topic { topic: topic.clone(), exists: false }
+                FactKind::Topic { topic: topic.clone(), exists: false }
             }
             Event::ConfigChanged { resource, name, value } if !resource.starts_with("topic __") => {
-                Told::Setting { resource: resource.clone(), name: name.clone(), value: value.clone() }
+                FactKind::Setting { resource: resource.clone(), name: name.clone(), value: value.clone() }
             }
-            Event::BrokerFenced { broker, reason } => Told::Fenced { broker: *broker, reason: *reason },
-            Event::BrokerUnfenced { broker } => Told::Unfenced { broker: *broker },
+            Event::BrokerFenced { broker, reason } => FactKind::Fenced { broker: *broker, reason: *reason },
+            Event::BrokerUnfenced { broker } => FactKind::Unfenced { broker: *broker },
             Event::BrokerRegistered { broker, clean, .. } => {
-                Told::Registered { broker: *broker, clean: *clean }
+                FactKind::Registered { broker: *broker, clean: *clean }
             }
-            Event::BrokerInControlledShutdown { broker } => Told::Leaving { broker: *broker },
-            Event::ControllerActivated { epoch } => Told::Controller { active: true, epoch: *epoch },
-            Event::ControllerResigned { epoch } => Told::Controller { active: false, epoch: *epoch },
+            Event::BrokerInControlledShutdown { broker } => FactKind::ShuttingDown { broker: *broker },
+            Event::ControllerActivated { epoch } => FactKind::Controller { active: true, epoch: *epoch },
+            Event::ControllerResigned { epoch } => FactKind::Controller { active: false, epoch: *epoch },
             Event::ElectionWon { epoch, granting, .. } => {
-                Told::Elected { epoch: *epoch, votes: granting.clone() }
+                FactKind::Elected { epoch: *epoch, votes: granting.clone() }
             }
             Event::GroupStateChanged { group, to, generation, .. } => {
-                Told::Group { group: group.clone(), state: to, generation: *generation }
+                FactKind::Group { group: group.clone(), state: to, generation: *generation }
             }
             Event::GroupMemberJoined { group, client_id, .. } => {
-                Told::Joined { group: group.clone(), client: client_id.clone() }
+                FactKind::Joined { group: group.clone(), client: client_id.clone() }
             }
-            Event::GroupMemberLeft { group, member, why } => {
-                Told::Left { group: group.clone(), member: member.clone(), why: why.clone() }
+            Event::GroupMemberLeft { group, member, reason } => {
+                FactKind::Left { group: group.clone(), member: member.clone(), reason: reason.clone() }
             }
-            Event::GroupAssigned { group, generation, members } => Told::Assigned {
+            Event::GroupAssigned { group, generation, members } => FactKind::Assigned {
                 group: group.clone(),
                 generation: *generation,
                 members: members
                     .iter()
-                    .map(|m| (m.client_id.clone(), m.partitions.iter().filter_map(&mut place).collect()))
+                    .map(|m| (m.client_id.clone(), m.partitions.iter().filter_map(&mut index_of).collect()))
                     .collect(),
             },
             Event::TransactionStateChanged { transactional_id, to, .. } => {
-                Told::Transaction { id: transactional_id.clone(), state: to }
+                FactKind::Transaction { id: transactional_id.clone(), state: to }
             }
             _ => return None,
         })
@@ -192,16 +196,16 @@ impl Told {
     pub(super) fn fields(&self, micros: impl Fn(SimTime) -> i64) -> FactFields<'_> {
         use FactFields as F;
         match *self {
-            Told::Step { verb } => F::Step { verb },
-            Told::Note => F::Note {},
-            Told::Section => F::Section {},
-            Told::Output => F::Output {},
-            Told::Violation { number } => F::Violation { violation: number },
-            Told::Line { event } => F::Line { event: Some(event).filter(|event| !event.is_empty()) },
-            Told::Process(ref event) => process(event),
-            Told::Disk => F::Disk {},
-            Told::Clock => F::Clock {},
-            Told::Partition { partition, ref state, reason, .. } => F::Partition {
+            FactKind::Step { verb } => F::Step { verb },
+            FactKind::Note => F::Note {},
+            FactKind::Section => F::Section {},
+            FactKind::Output => F::Output {},
+            FactKind::Violation { number } => F::Violation { violation: number },
+            FactKind::Line { event } => F::Line { event: Some(event).filter(|event| !event.is_empty()) },
+            FactKind::Process(ref event) => process(event),
+            FactKind::Disk => F::Disk {},
+            FactKind::Clock => F::Clock {},
+            FactKind::Partition { partition, ref state, reason, .. } => F::Partition {
                 partition,
                 leader: state.leader,
                 epoch: state.leader_epoch,
@@ -210,32 +214,32 @@ impl Told {
                 elr: &state.elr,
                 reason: format!("{reason:?}"),
             },
-            Told::Leads { partition, epoch, offset } => F::Leads { partition, epoch, offset },
-            Told::Follows { partition, epoch, leader } => F::Follows { partition, epoch, leader },
-            Told::Truncated { partition, from, to, watermark } => {
+            FactKind::BecameLeader { partition, epoch, offset } => F::Leads { partition, epoch, offset },
+            FactKind::BecameFollower { partition, epoch, leader } => F::Follows { partition, epoch, leader },
+            FactKind::Truncated { partition, from, to, watermark } => {
                 F::Truncated { partition, from, to, watermark }
             }
-            Told::Topic { ref topic, exists } => F::Topic { topic, exists },
-            Told::Setting { ref resource, ref name, ref value } => {
+            FactKind::Topic { ref topic, exists } => F::Topic { topic, exists },
+            FactKind::Setting { ref resource, ref name, ref value } => {
                 F::Setting { resource, name, value: value.as_deref() }
             }
-            Told::Fenced { broker, reason } => F::Fenced { broker, reason: format!("{reason:?}") },
-            Told::Unfenced { broker } => F::Unfenced { broker },
-            Told::Registered { broker, clean } => F::Registered { broker, clean },
-            Told::Leaving { broker } => F::Leaving { broker },
-            Told::Controller { active, epoch } => F::Controller { active, epoch },
-            Told::Elected { epoch, ref votes } => F::Elected { epoch, votes },
-            Told::Group { ref group, state, generation } => F::Group { group, state, generation },
-            Told::Joined { ref group, ref client } => F::Joined { group, client },
-            Told::Left { ref group, ref member, ref why } => F::Left { group, member, why },
-            Told::Assigned { ref group, generation, ref members } => {
+            FactKind::Fenced { broker, reason } => F::Fenced { broker, reason: format!("{reason:?}") },
+            FactKind::Unfenced { broker } => F::Unfenced { broker },
+            FactKind::Registered { broker, clean } => F::Registered { broker, clean },
+            FactKind::ShuttingDown { broker } => F::Leaving { broker },
+            FactKind::Controller { active, epoch } => F::Controller { active, epoch },
+            FactKind::Elected { epoch, ref votes } => F::Elected { epoch, votes },
+            FactKind::Group { ref group, state, generation } => F::Group { group, state, generation },
+            FactKind::Joined { ref group, ref client } => F::Joined { group, client },
+            FactKind::Left { ref group, ref member, ref reason } => F::Left { group, member, why: reason },
+            FactKind::Assigned { ref group, generation, ref members } => {
                 let members = members.iter().map(|(client, partitions)| Member { client, partitions });
                 F::Assigned { group, generation, members: members.collect() }
             }
-            Told::Owns { ref partitions, lost } => F::Owns { partitions, lost },
-            Told::Position { partition, from, to } => F::Position { partition, from, to },
-            Told::Transaction { ref id, state } => F::Transaction { id, state },
-            Told::Acknowledged { partition, count, since } => {
+            FactKind::Owns { ref partitions, lost } => F::Owns { partitions, lost },
+            FactKind::Position { partition, from, to } => F::Position { partition, from, to },
+            FactKind::Transaction { ref id, state } => F::Transaction { id, state },
+            FactKind::Acknowledged { partition, count, since } => {
                 F::Acknowledged { partition, count, since: micros(since) }
             }
         }

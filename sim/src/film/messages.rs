@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use client::event::TransactionEnd;
-use client::{ClientEvent, Made};
+use client::{ClientEvent, SubmittedMessage};
 
-use super::Reel;
+use super::FilmBuilder;
 
 /// The outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -30,7 +30,7 @@ pub enum Fate {
 
 impl Fate {
     /// The names in the JSON document, indexed by discriminant.
-    pub const WORDS: [&str; 7] =
+    pub const NAMES: [&str; 7] =
         ["open", "acknowledged", "failed", "indefinite", "lost", "committed", "aborted"];
 }
 
@@ -38,9 +38,9 @@ impl Fate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Message {
     /// The time at which the message was passed to its producer.
-    pub made: u64,
+    pub created: u64,
     /// The time at which the producer got the result.
-    pub answered: Option<u64>,
+    pub completed: Option<u64>,
     /// The partition, once one was chosen.
     pub partition: Option<u32>,
     /// The offset, if an acknowledgement or a read has revealed it.
@@ -49,15 +49,15 @@ pub struct Message {
 }
 
 /// Maximum number of messages recorded for one producer. No scenario produces more.
-const MOST: u64 = 1 << 28;
+const MAX_MESSAGES: u64 = 1 << 28;
 
 /// The messages of all producers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Messages(pub BTreeMap<u32, Vec<Message>>);
 
 impl Messages {
-    pub fn of(&mut self, proc: u32, number: u64) -> Option<&mut Message> {
-        if number >= MOST {
+    pub fn get_mut(&mut self, proc: u32, number: u64) -> Option<&mut Message> {
+        if number >= MAX_MESSAGES {
             return None;
         }
         let (all, number) = (self.0.entry(proc).or_default(), number as usize);
@@ -67,46 +67,52 @@ impl Messages {
         all.get_mut(number)
     }
 
-    fn each(&mut self, proc: u32, records: &[Made], mut change: impl FnMut(usize, &mut Message)) {
-        for (at, made) in records.iter().enumerate() {
-            if let Some(message) = self.of(proc, made.number) {
-                message.made = made.at.0;
-                change(at, message);
+    fn update_each(
+        &mut self,
+        proc: u32,
+        records: &[SubmittedMessage],
+        mut change: impl FnMut(usize, &mut Message),
+    ) {
+        for (index, record) in records.iter().enumerate() {
+            if let Some(message) = self.get_mut(proc, record.number) {
+                message.created = record.at.0;
+                change(index, message);
             }
         }
     }
 }
 
-impl Reel {
+impl FilmBuilder {
     /// Handles a producer's event about its messages.
-    pub(super) fn producer_event(&mut self, now: u64, proc: u32, event: &ClientEvent) {
+    pub(super) fn on_producer_event(&mut self, now: u64, proc: u32, event: &ClientEvent) {
         match event {
             ClientEvent::MessagesMade { first, count, .. } => {
                 for number in *first..first + u64::from(*count) {
-                    if let Some(message) = self.messages.of(proc, number).filter(|m| m.made == 0) {
-                        message.made = now;
+                    if let Some(message) = self.messages.get_mut(proc, number).filter(|m| m.created == 0) {
+                        message.created = now;
                     }
                 }
             }
             ClientEvent::BatchSent { partition, records, .. } => {
-                let place = self.place(partition);
-                self.messages.each(proc, records, |_, message| message.partition = place);
+                let partition_index = self.partition_index(partition);
+                self.messages.update_each(proc, records, |_, message| message.partition = partition_index);
             }
             ClientEvent::BatchAcked { partition, base_offset, records } => {
-                let place = self.place(partition);
-                self.messages.each(proc, records, |at, message| {
-                    message.offset = (*base_offset >= 0).then(|| base_offset + at as i64);
-                    (message.partition, message.answered) = (place, Some(now));
+                let partition_index = self.partition_index(partition);
+                self.messages.update_each(proc, records, |index, message| {
+                    message.offset = (*base_offset >= 0).then(|| base_offset + index as i64);
+                    (message.partition, message.completed) = (partition_index, Some(now));
                     message.fate = Fate::Acknowledged;
                 });
             }
             ClientEvent::BatchFailed { fate, records, .. } => {
                 let fate = match fate {
-                    client::Fate::Failed => Fate::Failed,
-                    client::Fate::Indefinite => Fate::Indefinite,
+                    client::FailureOutcome::Failed => Fate::Failed,
+                    client::FailureOutcome::Indefinite => Fate::Indefinite,
                 };
-                self.messages
-                    .each(proc, records, |_, message| (message.answered, message.fate) = (Some(now), fate));
+                self.messages.update_each(proc, records, |_, message| {
+                    (message.completed, message.fate) = (Some(now), fate)
+                });
             }
             ClientEvent::TransactionEnded { end, messages, .. } => {
                 let fate = match end {
@@ -115,7 +121,7 @@ impl Reel {
                     TransactionEnd::Indefinite => Fate::Indefinite,
                 };
                 for number in messages {
-                    if let Some(message) = self.messages.of(proc, *number) {
+                    if let Some(message) = self.messages.get_mut(proc, *number) {
                         message.fate = fate;
                     }
                 }

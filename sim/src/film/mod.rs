@@ -8,40 +8,40 @@
 //!   Everything else is a [`fact`], and [`causes`] links each fact to its cause.
 //! - [`document`] writes the film as JSON. `docs/film.md` describes the format.
 
+mod builder;
 pub mod causes;
 pub mod document;
 pub mod fact;
 mod format;
 mod keys;
 mod messages;
-mod reel;
+mod stalls;
 pub mod table;
-mod waits;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::world::{Flight, SimTime};
+use crate::world::{CapturedFrame, SimTime};
+pub(crate) use builder::{FilmBuilder, ProcessEvent};
 use client::{MessageId, TopicPartition};
 use fact::Fact;
 pub use messages::{Fate, Message};
-pub(crate) use reel::{Heard, Reel};
 use table::Table;
 use wire::Rope;
 
 /// Records a run if filming is enabled.
 #[derive(Debug, Default)]
-pub(crate) struct Camera(Option<Box<Reel>>);
+pub(crate) struct Recorder(Option<Box<FilmBuilder>>);
 
 /// A run is cloned to look ahead or to evaluate it as if it ended now. The clone is hypothetical, so it is
 /// not filmed.
-impl Clone for Camera {
-    fn clone(&self) -> Camera {
-        Camera(None)
+impl Clone for Recorder {
+    fn clone(&self) -> Recorder {
+        Recorder(None)
     }
 }
 
-impl Camera {
+impl Recorder {
     /// Starts recording. `bytes` also keeps the contents of frames.
     pub fn start(&mut self, bytes: bool) {
         self.0.get_or_insert_default().keeps_bytes = bytes;
@@ -54,12 +54,12 @@ impl Camera {
 
     /// Returns the film under construction, if recording is enabled.
     #[inline]
-    pub fn reel(&mut self) -> Option<&mut Reel> {
+    pub fn builder(&mut self) -> Option<&mut FilmBuilder> {
         self.0.as_deref_mut()
     }
 
     /// Stops recording and returns the film under construction.
-    pub fn take(&mut self) -> Option<Box<Reel>> {
+    pub fn take(&mut self) -> Option<Box<FilmBuilder>> {
         self.0.take()
     }
 }
@@ -83,7 +83,7 @@ pub struct Film {
     /// The host name and address of each process.
     pub hosts: Vec<(Arc<str>, String)>,
     /// Every frame, in the order in which they were sent.
-    pub frames: Vec<Flight>,
+    pub frames: Vec<CapturedFrame>,
     /// The bytes of each frame, prefix included, if they were kept.
     pub contents: Vec<Rope>,
     /// Appends to logs: time, process, partition, first and last offset, leader epoch.

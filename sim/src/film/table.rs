@@ -21,11 +21,11 @@ impl<const N: usize> Table<N> {
     /// Writes the table as a JSON object with an array for each column.
     pub fn write(&self, columns: [&str; N], out: &mut String) {
         out.push('{');
-        for (at, name) in columns.iter().enumerate() {
-            if at > 0 {
+        for (index, name) in columns.iter().enumerate() {
+            if index > 0 {
                 out.push(',');
             }
-            column(name, self.0.iter().map(|row| row[at]), out);
+            column(name, self.0.iter().map(|row| row[index]), out);
         }
         out.push('}');
     }
@@ -36,13 +36,13 @@ pub fn column(name: &str, numbers: impl Iterator<Item = i64>, out: &mut String) 
     out.push('"');
     out.push_str(name);
     out.push_str("\":[");
-    let (mut before, mut digits) = (0, itoa::Buffer::new());
-    for (at, number) in numbers.enumerate() {
-        if at > 0 {
+    let (mut previous, mut digits) = (0, itoa::Buffer::new());
+    for (index, number) in numbers.enumerate() {
+        if index > 0 {
             out.push(',');
         }
-        out.push_str(digits.format(number - before));
-        before = number;
+        out.push_str(digits.format(number - previous));
+        previous = number;
     }
     out.push(']');
 }

@@ -34,7 +34,7 @@ impl Mutant {
     }
 
     /// Describes the bug.
-    pub fn story(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Mutant::Node(mutant) => mutant.story(),
             Mutant::Client(mutant) => mutant.story(),
@@ -50,14 +50,14 @@ impl Mutant {
     }
 
     /// Looks up a mutant by name.
-    pub fn find(name: &str) -> Result<Mutant, Refused> {
+    pub fn find(name: &str) -> Result<Mutant, UnknownMutant> {
         if cfg!(not(feature = "mutants")) {
-            return Err(Refused {
+            return Err(UnknownMutant {
                 text: format!("the mutant \"{name}\" is not in this build"),
                 help: "build with the feature `mutants` of highwater-sim, which is on by default".to_owned(),
             });
         }
-        Mutant::all().find(|m| m.name() == name).ok_or_else(|| Refused {
+        Mutant::all().find(|m| m.name() == name).ok_or_else(|| UnknownMutant {
             text: format!("there is no mutant \"{name}\""),
             help: match wire::nearest::nearest(name, Mutant::all().map(Mutant::name)) {
                 Some(near) => format!("did you mean \"{near}\"?"),
@@ -75,7 +75,7 @@ impl fmt::Display for Mutant {
 
 /// The error for a mutant that is unknown or not in this build.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct UnknownMutant {
     pub text: String,
     /// A suggested remedy.
     pub help: String,
@@ -83,7 +83,7 @@ pub struct Refused {
 
 /// Returns the node mutants among these, as a set of switches.
 #[cfg(feature = "mutants")]
-pub fn of_nodes(mutants: &[Mutant]) -> node::Mutants {
+pub fn node_mutants(mutants: &[Mutant]) -> node::Mutants {
     mutants.iter().fold(node::Mutants::NONE, |set, mutant| match mutant {
         Mutant::Node(mutant) => set.with(*mutant),
         Mutant::Client(_) => set,
@@ -92,7 +92,7 @@ pub fn of_nodes(mutants: &[Mutant]) -> node::Mutants {
 
 /// Returns the client mutants among these, as a set of switches.
 #[cfg(feature = "mutants")]
-pub fn of_clients(mutants: &[Mutant]) -> client_side::Mutants {
+pub fn client_mutants(mutants: &[Mutant]) -> client_side::Mutants {
     mutants.iter().fold(client_side::Mutants::NONE, |set, mutant| match mutant {
         Mutant::Node(_) => set,
         Mutant::Client(mutant) => set.with(*mutant),
@@ -112,7 +112,7 @@ pub fn of_clients(_: &[Mutant]) -> client_side::Mutants {
 }
 
 /// Returns the override that adds `more` to the mutants that a scenario already names.
-pub fn addition(named: &[Mutant], more: &[String]) -> Option<String> {
+pub fn add_override(named: &[Mutant], more: &[String]) -> Option<String> {
     if more.is_empty() {
         return None;
     }
@@ -127,31 +127,31 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn names_are_found_and_near_misses_helped() {
+    fn find_resolves_names_and_suggests_near_misses() {
         for mutant in Mutant::all() {
             assert_eq!(Mutant::find(mutant.name()), Ok(mutant));
             assert!(mutant.name().chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-'));
-            assert!(mutant.story().ends_with('.') && !mutant.origin().is_empty(), "{mutant}");
+            assert!(mutant.description().ends_with('.') && !mutant.origin().is_empty(), "{mutant}");
         }
-        let refused = Mutant::find("truncate-to-high-watermarks").unwrap_err();
-        assert_eq!(refused.text, "there is no mutant \"truncate-to-high-watermarks\"");
-        assert_eq!(refused.help, "did you mean \"truncate-to-high-watermark\"?");
+        let error = Mutant::find("truncate-to-high-watermarks").unwrap_err();
+        assert_eq!(error.text, "there is no mutant \"truncate-to-high-watermarks\"");
+        assert_eq!(error.help, "did you mean \"truncate-to-high-watermark\"?");
         let distinct: BTreeSet<&str> = Mutant::all().map(Mutant::name).collect();
         assert_eq!(distinct.len(), Mutant::all().count());
     }
 
     #[test]
-    fn switches_are_those_that_were_named() {
+    fn only_named_mutants_are_enabled() {
         let named = [Mutant::Node(node::Mutant::TruncateToHighWatermark)];
-        let set = of_nodes(&named);
+        let set = node_mutants(&named);
         for mutant in node::Mutant::ALL {
             assert_eq!(set.has(*mutant), *mutant == node::Mutant::TruncateToHighWatermark);
         }
         let more = ["truncate-to-high-watermark".to_owned(), "ack-before-replication".to_owned()];
         assert_eq!(
-            addition(&named, &more).unwrap(),
+            add_override(&named, &more).unwrap(),
             r#"/cluster/mutants=["truncate-to-high-watermark","ack-before-replication"]"#
         );
-        assert_eq!(addition(&named, &[]), None);
+        assert_eq!(add_override(&named, &[]), None);
     }
 }

@@ -14,20 +14,20 @@ use client::workload::{
 use client::{Process, TopicPartition};
 use rand_core::SeedableRng;
 use wire::Uuid;
-use wire::drive::{Endpoint, Nanos};
+use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
 use super::hostile::{Hostile, HostileSpec};
 use crate::mutants;
 use crate::scenario::{
-    Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, DurationRange, From, LAB,
-    LinkSettings, NodeDef, Scenario, node_config,
+    Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, DurationRange, LAB,
+    LinkSettings, NodeDef, Scenario, StartPosition, node_config,
 };
-use crate::world::chance::derive;
 use crate::world::net::is_localhost;
+use crate::world::rng::derive;
 use crate::world::{
-    Between, ClientBoot, ClientMaker, DiskSpec, LinkSpec, MachineMaker, Make, NodeSetup, ProcSpec, VerbError,
-    World, WorldSpec,
+    Between, ClientBoot, ClientFactory, DiskSpec, LinkSpec, MachineFactory, NodeSetup, ProcSpec,
+    ProcessFactory, VerbError, World, WorldSpec,
 };
 
 /// The reason why a scenario's node cannot be set up.
@@ -43,7 +43,7 @@ pub enum BuildError {
 pub fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, BuildError> {
     let parsed = NodeConfig::parse(&node_config(scenario, node));
     let mut config = parsed.map_err(|error| BuildError::Config { node: node.name.clone(), error })?;
-    config.mutants = mutants::of_nodes(&scenario.cluster.mutants);
+    config.mutants = mutants::node_mutants(&scenario.cluster.mutants);
     Ok(config)
 }
 
@@ -55,7 +55,7 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
         link: link_spec(&scenario.cluster.network, LinkSpec::default()),
         disk: DiskSpec::default(),
     };
-    spec.disk.fsync = between(cost.fsync);
+    spec.disk.fsync = nanos_range(cost.fsync);
     #[cfg(feature = "nondeterministic")]
     {
         // Deliberate nondeterminism, so that the meta-test can prove that it detects it.
@@ -64,17 +64,17 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     }
     let mut world = World::new(spec);
     let cluster = NewCluster { id: cluster_id(seed).to_text(), voters: None };
-    let voters = first_voters(scenario, seed);
+    let voters = initial_voters(scenario, seed);
     let mut published = Vec::new();
     for node in &scenario.cluster.nodes {
         let config = parsed_config(scenario, node)?;
         let host = world.add_host(&node.name);
-        published.extend(ports_for_the_lab(&config).map(|(outside, inside)| (outside, (host, inside))));
+        published.extend(published_ports(&config).map(|(outside, inside)| (outside, (host, inside))));
         // Only voters are formatted with the voter set; the other nodes discover it
         // (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
         let mut proc = ProcSpec::node(&node.name, NodeSetup { config: Arc::new(config), cluster });
-        proc.start = between(cost.start);
+        proc.start = nanos_range(cost.start);
         proc.cost.request = Nanos(cost.request.0);
         proc.cost.kib = Nanos(cost.per_kib.0);
         let id = world.add_proc(proc);
@@ -90,35 +90,37 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
 /// Returns each port that a node advertises at `localhost`, paired with the port of its listener. Compose
 /// files define such a listener for the machine that runs the containers, and publish its port there. In the
 /// simulation that machine is the lab host.
-fn ports_for_the_lab(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
-    config.advertised.iter().filter(|told| is_localhost(&told.endpoint.host)).filter_map(|told| {
-        let listener = config.listeners.iter().find(|listener| listener.name == told.name)?;
-        Some((told.endpoint.port, listener.endpoint.port))
-    })
+fn published_ports(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
+    config.advertised.iter().filter(|advertised| is_localhost(&advertised.endpoint.host)).filter_map(
+        |advertised| {
+            let listener = config.listeners.iter().find(|listener| listener.name == advertised.name)?;
+            Some((advertised.endpoint.port, listener.endpoint.port))
+        },
+    )
 }
 
 /// Derives the cluster id from the seed.
 pub fn cluster_id(seed: u64) -> Uuid {
-    let mut chance = derive(seed, "cluster id");
+    let mut rng = derive(seed, "cluster id");
     let mut bytes = [0; 16];
     for half in bytes.chunks_exact_mut(8) {
-        half.copy_from_slice(&chance.below(u64::MAX).to_be_bytes());
+        half.copy_from_slice(&rng.below(u64::MAX).to_be_bytes());
     }
     Uuid::from_random(bytes)
 }
 
 /// Returns the voters with which a dynamic quorum is formatted (`--initial-controllers`), or `None` for a
 /// static quorum.
-pub fn first_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
+pub fn initial_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
     if !scenario.cluster.config.contains_key(BOOTSTRAP_SERVERS) {
         return None;
     }
     let voter = |node: &NodeDef| {
-        let mut chance = derive(seed, &format!("voter/{}", node.name));
+        let mut rng = derive(seed, &format!("voter/{}", node.name));
         let mut draw = || {
             let mut bytes = [0; 16];
             for half in bytes.chunks_exact_mut(8) {
-                half.copy_from_slice(&chance.below(u64::MAX).to_be_bytes());
+                half.copy_from_slice(&rng.below(u64::MAX).to_be_bytes());
             }
             Uuid::from_random(bytes)
         };
@@ -138,14 +140,14 @@ pub fn first_voters(scenario: &Scenario, seed: u64) -> Option<VoterSet> {
 }
 
 /// Converts a scenario's duration range to the world's type.
-pub fn between(range: DurationRange) -> Between {
+pub fn nanos_range(range: DurationRange) -> Between {
     Between { low: Nanos(range.low.0), high: Nanos(range.high.0) }
 }
 
 /// Applies a scenario's link settings on top of `spec`.
 pub fn link_spec(settings: &LinkSettings, mut spec: LinkSpec) -> LinkSpec {
     if let Some(latency) = settings.latency {
-        spec.latency = between(latency);
+        spec.latency = nanos_range(latency);
     }
     if let Some(bandwidth) = settings.bandwidth {
         spec.bandwidth = Some(bandwidth);
@@ -154,10 +156,10 @@ pub fn link_spec(settings: &LinkSettings, mut spec: LinkSpec) -> LinkSpec {
         spec.loss_ppm = (loss * 1e6).round() as u32;
     }
     if let Some((share, latency)) = settings.tail {
-        spec.tail = Some(((share * 1e6).round() as u32, between(latency)));
+        spec.tail = Some(((share * 1e6).round() as u32, nanos_range(latency)));
     }
     if let Some(connect) = settings.connect {
-        spec.connect = Some(between(connect));
+        spec.connect = Some(nanos_range(connect));
     }
     spec
 }
@@ -169,9 +171,10 @@ pub fn bootstrap(scenario: &Scenario) -> Vec<Endpoint> {
         if !given(&scenario.cluster.config) && !given(&node.config) {
             return BROKER_PORT;
         }
-        let config = NodeConfig::parse(&node_config(scenario, node)).expect("the node configuration was validated when the scenario was loaded");
-        let own = config.listener_name(Listener::Broker).to_owned();
-        config.listeners.iter().find(|l| l.name == own).map_or(BROKER_PORT, |l| l.endpoint.port)
+        let config = NodeConfig::parse(&node_config(scenario, node))
+            .expect("the node configuration was validated when the scenario was loaded");
+        let listener_name = config.listener_name(Listener::Broker).to_owned();
+        config.listeners.iter().find(|l| l.name == listener_name).map_or(BROKER_PORT, |l| l.endpoint.port)
     };
     let brokers = scenario.cluster.nodes.iter().filter(|n| n.broker);
     brokers.map(|n| Endpoint::new(n.name.as_str(), port(n))).collect()
@@ -184,22 +187,27 @@ pub fn names(scenario: &Scenario) -> Names {
 
 /// Returns the factory for the next incarnation of a client process. `first` holds the numbers of its first
 /// message and its first transaction.
-pub fn client_make(scenario: &Scenario, client: &Client, process: &str, first: (u64, u64)) -> Make {
+pub fn process_factory(
+    scenario: &Scenario,
+    client: &Client,
+    process: &str,
+    first: (u64, u64),
+) -> ProcessFactory {
     match &client.kind {
         ClientKind::Hostile { rate, count, targets, sends } => {
-            Make::Machine(hostile_maker(scenario, *rate, *count, targets, sends))
+            ProcessFactory::Machine(hostile_factory(scenario, *rate, *count, targets, sends))
         }
-        _ => Make::Client(client_maker(scenario, client, process, first)),
+        _ => ProcessFactory::Client(client_factory(scenario, client, process, first)),
     }
 }
 
-fn hostile_maker(
+fn hostile_factory(
     scenario: &Scenario,
     rate: f64,
     count: Option<u64>,
     targets: &[String],
     sends: &[Attack],
-) -> MachineMaker {
+) -> MachineFactory {
     let nodes = scenario.cluster.nodes.iter().filter(|n| targets.contains(&n.name));
     let endpoint =
         |n: &NodeDef| Endpoint::new(n.name.as_str(), if n.broker { BROKER_PORT } else { CONTROLLER_PORT });
@@ -213,7 +221,7 @@ fn hostile_maker(
     Arc::new(move |boot| Box::new(Hostile::new(spec.clone(), &boot)))
 }
 
-fn client_maker(scenario: &Scenario, client: &Client, process: &str, first: (u64, u64)) -> ClientMaker {
+fn client_factory(scenario: &Scenario, client: &Client, process: &str, first: (u64, u64)) -> ClientFactory {
     let bootstrap = match client.config.get("bootstrap.servers") {
         Some(list) => list.split(',').filter_map(endpoint).collect(),
         None => bootstrap(scenario),
@@ -223,19 +231,19 @@ fn client_maker(scenario: &Scenario, client: &Client, process: &str, first: (u64
     if let Some(rack) = &client.rack {
         config.insert("client.rack".to_owned(), rack.clone());
     }
-    let common = Common { scenario, name: process.into(), bootstrap, config };
+    let common = CommonParams { scenario, name: process.into(), bootstrap, config };
     match &client.kind {
-        ClientKind::Producer { .. } => producer_maker(common, &client.kind, first.0),
-        ClientKind::Consumer { .. } => consumer_maker(common, &client.kind),
-        ClientKind::Transactional { .. } => transactional_maker(common, &client.kind, first),
+        ClientKind::Producer { .. } => producer_factory(common, &client.kind, first.0),
+        ClientKind::Consumer { .. } => consumer_factory(common, &client.kind),
+        ClientKind::Transactional { .. } => transactional_factory(common, &client.kind, first),
         ClientKind::Admin { every, words, .. } => {
             let command =
                 CommandSpec { words: words.clone(), config: common.config, ..CommandSpec::default() };
             let every = (Nanos(every.low.0), Nanos(every.high.0));
             let spec = AdminSpec { name: common.name, command, every };
             Arc::new(move |boot| {
-                let made = AdminClient::new(spec.clone(), client::Rng::from_seed(boot.seed));
-                Ok(Process::Admin(Box::new(made)))
+                let created = AdminClient::new(spec.clone(), client::Rng::from_seed(boot.seed));
+                Ok(Process::Admin(Box::new(created)))
             })
         }
         ClientKind::Hostile { .. } => unreachable!("a hostile client is built by hostile_factory"),
@@ -243,14 +251,14 @@ fn client_maker(scenario: &Scenario, client: &Client, process: &str, first: (u64
 }
 
 /// Parameters shared by all kinds of clients.
-struct Common<'a> {
+struct CommonParams<'a> {
     scenario: &'a Scenario,
     name: Arc<str>,
     bootstrap: Vec<Endpoint>,
     config: SortedMap<String, String>,
 }
 
-fn producer_maker(common: Common<'_>, kind: &ClientKind, first_message: u64) -> ClientMaker {
+fn producer_factory(common: CommonParams<'_>, kind: &ClientKind, first_message: u64) -> ClientFactory {
     let ClientKind::Producer { topic, rate, count, keys, size, partition } = kind else {
         unreachable!("the caller matched a producer")
     };
@@ -265,17 +273,17 @@ fn producer_maker(common: Common<'_>, kind: &ClientKind, first_message: u64) -> 
         partition: *partition,
         first_message,
         config: common.config,
-        mutants: mutants::of_clients(&common.scenario.cluster.mutants),
+        mutants: mutants::client_mutants(&common.scenario.cluster.mutants),
     };
     Arc::new(move |boot| {
         let mut spec = spec.clone();
         spec.bootstrap = resolvable(&boot, &spec.bootstrap)?;
-        let made = ProducerClient::new(spec, client::Rng::from_seed(boot.seed));
-        Ok(Process::Producer(Box::new(made.map_err(|e| e.to_string())?)))
+        let created = ProducerClient::new(spec, client::Rng::from_seed(boot.seed));
+        Ok(Process::Producer(Box::new(created.map_err(|e| e.to_string())?)))
     })
 }
 
-fn consumer_maker(mut common: Common<'_>, kind: &ClientKind) -> ClientMaker {
+fn consumer_factory(mut common: CommonParams<'_>, kind: &ClientKind) -> ClientFactory {
     let ClientKind::Consumer { topics, group, partitions, from, processing, commit } = kind else {
         unreachable!("the caller matched a consumer")
     };
@@ -286,10 +294,12 @@ fn consumer_maker(mut common: Common<'_>, kind: &ClientKind) -> ClientMaker {
         common.config.insert("group.id".to_owned(), group.clone());
     }
     let from = match from {
-        From::Reset => ClientFrom::Reset,
-        From::Beginning => ClientFrom::Beginning,
-        From::End => ClientFrom::End,
-        From::Offsets(offsets) => ClientFrom::Offsets(offsets.iter().map(|(at, o)| (tp(at), *o)).collect()),
+        StartPosition::Reset => ClientFrom::Reset,
+        StartPosition::Beginning => ClientFrom::Beginning,
+        StartPosition::End => ClientFrom::End,
+        StartPosition::Offsets(offsets) => {
+            ClientFrom::Offsets(offsets.iter().map(|(at, o)| (tp(at), *o)).collect())
+        }
     };
     let assignment = match group {
         Some(group) if !topics.is_empty() => Assignment::Group {
@@ -304,20 +314,20 @@ fn consumer_maker(mut common: Common<'_>, kind: &ClientKind) -> ClientMaker {
         assignment,
         from,
         processing: Nanos(processing.0),
-        commit: commit_of(*commit, group.is_some()),
+        commit: commit_mode(*commit, group.is_some()),
         names: names(common.scenario),
         config: common.config,
-        mutants: mutants::of_clients(&common.scenario.cluster.mutants),
+        mutants: mutants::client_mutants(&common.scenario.cluster.mutants),
     };
     Arc::new(move |boot| {
         let mut spec = spec.clone();
         spec.bootstrap = resolvable(&boot, &spec.bootstrap)?;
-        let made = ConsumerClient::new(spec, client::Rng::from_seed(boot.seed));
-        Ok(Process::Consumer(Box::new(made.map_err(|e| e.to_string())?)))
+        let created = ConsumerClient::new(spec, client::Rng::from_seed(boot.seed));
+        Ok(Process::Consumer(Box::new(created.map_err(|e| e.to_string())?)))
     })
 }
 
-fn transactional_maker(common: Common<'_>, kind: &ClientKind, first: (u64, u64)) -> ClientMaker {
+fn transactional_factory(common: CommonParams<'_>, kind: &ClientKind, first: (u64, u64)) -> ClientFactory {
     let ClientKind::Transactional { from, to, group, transaction_size, abort_every, processing } = kind
     else {
         unreachable!("the caller matched a transactional client")
@@ -334,13 +344,13 @@ fn transactional_maker(common: Common<'_>, kind: &ClientKind, first: (u64, u64))
         first,
         names: names(common.scenario),
         config: common.config,
-        mutants: mutants::of_clients(&common.scenario.cluster.mutants),
+        mutants: mutants::client_mutants(&common.scenario.cluster.mutants),
     };
     Arc::new(move |boot| {
         let mut spec = spec.clone();
         spec.bootstrap = resolvable(&boot, &spec.bootstrap)?;
-        let made = TransactionalClient::new(spec, client::Rng::from_seed(boot.seed));
-        Ok(Process::Transactional(Box::new(made.map_err(|e| e.to_string())?)))
+        let created = TransactionalClient::new(spec, client::Rng::from_seed(boot.seed));
+        Ok(Process::Transactional(Box::new(created.map_err(|e| e.to_string())?)))
     })
 }
 
@@ -356,7 +366,7 @@ pub fn transactional_id(client: &Client, process: &str) -> Option<String> {
 }
 
 /// Returns a consumer's commit mode. A consumer without a group never commits.
-fn commit_of(commit: crate::scenario::Commit, in_group: bool) -> Commit {
+fn commit_mode(commit: crate::scenario::Commit, in_group: bool) -> Commit {
     match commit {
         _ if !in_group => Commit::None,
         crate::scenario::Commit::Auto => Commit::Auto,
@@ -395,9 +405,9 @@ pub fn reader(scenario: &Scenario, topics: &[String]) -> ProcSpec {
         names: names(scenario),
         config: SortedMap::from([("isolation.level".to_owned(), "read_committed".to_owned())]),
     };
-    let maker: ClientMaker = Arc::new(move |boot| {
-        let made = ReaderClient::new(spec.clone(), client::Rng::from_seed(boot.seed));
-        Ok(Process::Reader(Box::new(made.map_err(|e| e.to_string())?)))
+    let factory: ClientFactory = Arc::new(move |boot| {
+        let created = ReaderClient::new(spec.clone(), client::Rng::from_seed(boot.seed));
+        Ok(Process::Reader(Box::new(created.map_err(|e| e.to_string())?)))
     });
-    ProcSpec::client("final-reader", LAB, maker)
+    ProcSpec::client("final-reader", LAB, factory)
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 use crate::scenario::{
     BOOTSTRAP_SERVERS, ClientKind, Expect, ExpectField, LinkSettings, Scenario, Step, Verb,
 };
@@ -68,13 +68,13 @@ enum Origin {
 
 impl UnsupportedFeature {
     /// Returns a diagnostic that points at the feature in `text`, the content of the scenario file.
-    pub fn diagnostic(&self, text: &str) -> Problem {
+    pub fn diagnostic(&self, text: &str) -> Diagnostic {
         let start = match self.origin {
             Origin::File => 0,
             Origin::Step(line) => text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum(),
             Origin::Finally => text.find("\"finally\"").unwrap_or(0),
         };
-        Problem::new(span_of_key(text, start, &self.key), self.reason.0)
+        Diagnostic::new(span_of_key(text, start, &self.key), self.reason.0)
     }
 }
 

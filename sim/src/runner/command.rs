@@ -12,8 +12,10 @@ use wire::sorted::SortedMap;
 use super::environment::{ClusterProbe, Environment, EnvironmentError, ProcessAction};
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Typed, Who, node_config};
-use crate::world::{ClientMaker, ProcId, ProcSpec};
+use crate::scenario::{
+    Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Target, TypedInput, node_config,
+};
+use crate::world::{ClientFactory, ProcId, ProcSpec};
 
 /// The exit status of a command that is stopped at its timeout: 128 + SIGTERM.
 const TERMINATED: i32 = 143;
@@ -72,7 +74,7 @@ impl ScenarioRunner {
         let exit = env.probe().exit_code(proc).unwrap_or(TERMINATED);
         let output = CommandOutput { stdout: console.stdout, stderr: console.stderr, exit: Some(exit) };
         for line in output.stdout.lines().chain(output.stderr.lines()) {
-            self.observer.tell(env.now(), "", line.to_owned(), Tone::Output);
+            self.observer.add_entry(env.now(), "", line.to_owned(), Tone::Output);
         }
         let result = check_output(command, &output, ended);
         report.output = Some(output);
@@ -84,13 +86,13 @@ impl ScenarioRunner {
         &mut self,
         env: &mut E,
         step: &Step,
-        typed: &Typed,
+        typed: &TypedInput,
     ) -> Result<(), RunFailure> {
         self.log_step(env.now(), step, format!("type into {}: {}", typed.into, typed.text.trim_end()));
-        let names = self.resolve(env.probe(), &Who::Name(typed.into.clone()))?;
+        let names = self.resolve(env.probe(), &Target::Name(typed.into.clone()))?;
         let proc = process_named(env.probe(), names.first().unwrap_or(&typed.into))?;
         let text = Some(typed.text.as_str()).filter(|text| !text.is_empty());
-        feed_stdin(env, proc, text, typed.ends).map_err(RunFailure::expectation)
+        feed_stdin(env, proc, text, typed.end_of_input).map_err(RunFailure::expectation)
     }
 
     async fn launch_command<E: Environment>(
@@ -101,13 +103,13 @@ impl ScenarioRunner {
     ) -> Result<ProcId, RunFailure> {
         let spec = self.command_spec(env.probe(), command).map_err(RunFailure::expectation)?;
         let words = spec.words.clone();
-        let factory: ClientMaker = Arc::new(move |boot| {
+        let factory: ClientFactory = Arc::new(move |boot| {
             let mut spec = spec.clone();
             spec.resolve(boot.resolves);
             Ok(Process::Command(Box::new(CommandProcess::new(spec, client::Rng::from_seed(boot.seed)))))
         });
         let proc = env.add_process(ProcSpec::client(name, command.on.as_deref().unwrap_or(LAB), factory));
-        self.observer.command(proc, name, &words);
+        self.observer.register_command(proc, name, &words);
         env.control(proc, ProcessAction::Start).await.map_err(RunFailure::expectation)?;
         feed_stdin(env, proc, command.stdin.as_deref(), !command.stdin_open)
             .map_err(RunFailure::expectation)?;
@@ -184,8 +186,8 @@ impl ScenarioRunner {
 
     fn placeholder_node(&self, probe: &impl ClusterProbe, name: &str) -> Result<&NodeDef, TargetError> {
         let target = match name {
-            "active-controller" => Who::ActiveController,
-            name => Who::Name(name.to_owned()),
+            "active-controller" => Target::ActiveController,
+            name => Target::Name(name.to_owned()),
         };
         let node = self.resolve(probe, &target)?.first().and_then(|name| self.node_named(name));
         node.ok_or_else(|| TargetError::NotANode(name.to_owned()))

@@ -12,8 +12,8 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::ScenarioRunner;
 use super::environment::ClusterProbe;
 use super::group_history::partition_count;
-use super::view::Look;
-use crate::checkers::judge::{Finding, Nodes};
+use super::view::SimView;
+use crate::checkers::suite::{Finding, Nodes};
 use crate::checkers::{Checker, Subject};
 
 /// A topic and the number of a partition.
@@ -89,17 +89,18 @@ impl Damage {
 
 impl ScenarioRunner {
     /// Returns what does not recover by itself.
-    pub fn damage(&self, look: &Look<'_>) -> Damage {
+    pub fn damage(&self, look: &SimView<'_>) -> Damage {
         let partitions = &self.observer.cluster.partitions;
         let leaderless = partitions.iter().filter(|(key, state)| self.needs_unclean_election(key, state));
         let mut damage =
             Damage { leaderless: leaderless.map(|(key, _)| key.clone()).collect(), ..Damage::default() };
-        if self.exempt_findings().any(|found| found.breach.checker == Checker::CommittedMetadataNeverLost) {
+        if self.exempt_findings().any(|found| found.violation.checker == Checker::CommittedMetadataNeverLost)
+        {
             damage.rolled_back = self.observer.damage.rolled_back.clone();
         }
         let hanging = self.exempt_hanging_transactions(look);
         for key in partitions.keys() {
-            for (_, producer) in look.open_since(&key.0, key.1) {
+            for (_, producer) in look.open_transaction_starts(&key.0, key.1) {
                 // Leaders know a later epoch of the producer than a coordinator that lost records, and refuse its markers.
                 let id = self.observer.damage.transactional_ids.get(&producer);
                 let coordinator = id.and_then(|id| self.coordinator_partition(TRANSACTION_TOPIC, id));
@@ -116,7 +117,7 @@ impl ScenarioRunner {
     }
 
     /// Returns the partitions without a leader or with an open transaction that do not recover by themselves.
-    pub fn damaged(&self, look: &Look<'_>) -> SortedSet<(String, i32)> {
+    pub fn damaged(&self, look: &SimView<'_>) -> SortedSet<(String, i32)> {
         let Damage { mut leaderless, transactions, .. } = self.damage(look);
         leaderless.extend(transactions.into_iter().map(|(key, _)| key));
         leaderless
@@ -131,8 +132,8 @@ impl ScenarioRunner {
     /// Returns whether a partition lost committed records that its configuration did not guarantee.
     pub fn lost_records(&self, key: &PartitionKey) -> bool {
         let is_total_loss =
-            |found: &Finding| found.breach.checker == Checker::NoCommittedRecordLost && is_on(found, key);
-        self.observer.judge.has_dropped_committed_records(&key.0, key.1)
+            |found: &Finding| found.violation.checker == Checker::NoCommittedRecordLost && is_on(found, key);
+        self.observer.checkers.has_dropped_committed_records(&key.0, key.1)
             || self.exempt_findings().any(is_total_loss)
     }
 
@@ -151,25 +152,27 @@ impl ScenarioRunner {
     }
 
     fn exempt_findings(&self) -> impl Iterator<Item = &Finding> {
-        self.observer.judge.findings.iter().filter(|found| found.excuse.is_some())
+        self.observer.checkers.findings.iter().filter(|found| found.exemption_kind.is_some())
     }
 
     /// Returns the transactions that HangingTransaction would report now without calling it a broken guarantee.
-    fn exempt_hanging_transactions(&self, look: &Look<'_>) -> SortedSet<(PartitionKey, i64)> {
+    fn exempt_hanging_transactions(&self, look: &SimView<'_>) -> SortedSet<(PartitionKey, i64)> {
         let hanging = look.world.hanging_transactions(self);
         let mut all: SortedSet<_> =
-            hanging.found().map(|(key, producer, _)| (key.clone(), *producer)).collect();
+            hanging.hanging().map(|(key, producer, _)| (key.clone(), *producer)).collect();
         if !all.is_empty() {
-            let mut judge = self.observer.judge.clone();
+            let mut judge = self.observer.checkers.clone();
             judge.hanging(look.world.now(), &hanging);
             let findings =
-                || judge.findings.iter().filter(|f| f.breach.checker == Checker::HangingTransaction);
-            all.retain(|(key, _)| findings().any(|found| found.excuse.is_some() && is_on(found, key)));
+                || judge.findings.iter().filter(|f| f.violation.checker == Checker::HangingTransaction);
+            all.retain(|(key, _)| {
+                findings().any(|found| found.exemption_kind.is_some() && is_on(found, key))
+            });
         }
         all
     }
 }
 
 fn is_on(finding: &Finding, key: &PartitionKey) -> bool {
-    matches!(&finding.breach.subject, Subject::Partition(topic, index) if (topic, index) == (&key.0, &key.1))
+    matches!(&finding.violation.subject, Subject::Partition(topic, index) if (topic, index) == (&key.0, &key.1))
 }

@@ -7,11 +7,11 @@ use bytes::Bytes;
 
 use super::capabilities::{Capabilities, Unsupported};
 use super::evaluate::View;
-use super::logs::Content;
+use super::logs::LogContent;
 use super::{RunFailure, ScenarioRunner};
-use crate::checkers::transactions::Hanging;
+use crate::checkers::transactions::OpenTransactions;
 use crate::scenario::{Client, Direction, Duration, LinkSettings, Scenario};
-use crate::world::{Make, ProcId, ProcSpec, ProcState, SimTime, Stage, Unsynced, VerbError};
+use crate::world::{ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, Unsynced, VerbError};
 
 /// A place where a scenario can run: the simulator, or real nodes.
 ///
@@ -56,7 +56,7 @@ pub trait Environment: Capabilities {
     fn add_process(&mut self, spec: ProcSpec) -> ProcId;
 
     /// Replaces the factory of a process's next incarnation.
-    fn set_factory(&mut self, proc: ProcId, factory: Make);
+    fn set_factory(&mut self, proc: ProcId, factory: ProcessFactory);
 
     /// Applies an action to a process. Fails if [`ProcessAction::check`] does.
     fn control(
@@ -87,7 +87,7 @@ pub trait Environment: Capabilities {
     }
 
     /// Returns the simulator, for what exists only there: faults of disks and clocks, chaos, and the capture of frames.
-    fn simulator(&mut self) -> Option<&mut Stage> {
+    fn simulator(&mut self) -> Option<&mut Simulation> {
         None
     }
 }
@@ -142,14 +142,14 @@ pub trait ClusterProbe {
     fn has_running_leader(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool;
 
     /// Returns the log of a partition's leader, or `None` without a running leader.
-    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<Content>;
+    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<LogContent>;
 
     /// Returns whether an open transaction keeps `read_committed` consumers from the high watermark of a partition.
     fn has_open_transaction(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool;
 
     /// Returns the open transactions of all logs, and those that coordinators will end. It is empty if either is unknown.
-    fn hanging_transactions(&self, _runner: &ScenarioRunner) -> Hanging {
-        Hanging::default()
+    fn hanging_transactions(&self, _runner: &ScenarioRunner) -> OpenTransactions {
+        OpenTransactions::default()
     }
 
     /// Returns whether the running consumers have read all committed records.
@@ -230,7 +230,7 @@ impl ProcessAction {
         let paused = state == ProcState::Paused;
         let name = name.to_owned();
         match self {
-            ProcessAction::Start if alive => Err(VerbError::Runs(name)),
+            ProcessAction::Start if alive => Err(VerbError::AlreadyRunning(name)),
             ProcessAction::Resume if !paused => Err(VerbError::NotPaused(name)),
             ProcessAction::Pause if paused => Err(VerbError::NotRunning { name, state }),
             ProcessAction::Start => Ok(()),

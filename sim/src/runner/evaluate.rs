@@ -4,7 +4,7 @@ use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::stats::ClientStats;
-use crate::scenario::{Duration, Expect, ExpectField, Subject, Want, Who};
+use crate::scenario::{Duration, Expect, ExpectField, Matcher, Subject, Target};
 
 /// The state that expectations are evaluated against.
 pub trait View {
@@ -51,9 +51,9 @@ pub trait View {
     }
     /// Resolves a target to node ids, where -1 means `none`. Fails with a message if a reference cannot be
     /// resolved.
-    fn resolve(&self, who: &Who) -> Result<Vec<i32>, String>;
+    fn resolve(&self, target: &Target) -> Result<Vec<i32>, String>;
     /// Resolves a target to node names.
-    fn resolve_names(&self, who: &Who) -> Result<Vec<String>, String>;
+    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, String>;
 }
 
 /// A consumer group's state and the statistics of its clients.
@@ -90,7 +90,7 @@ pub struct QuorumView {
 ///
 /// Both variants describe the actual values, for the report.
 pub fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
-    match &expect.on {
+    match &expect.subject {
         Subject::Partition(topic, partition) => {
             let found = on_partition(expect, view, topic, *partition)?;
             Ok(format!("{topic}-{partition}: {found}"))
@@ -102,8 +102,10 @@ pub fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
             }
             let mut found = Vec::new();
             for partition in partitions {
-                let of_it = |text: String| format!("{topic}-{partition}: {text}");
-                found.push(of_it(on_partition(expect, view, topic, partition).map_err(of_it)?));
+                let with_partition = |text: String| format!("{topic}-{partition}: {text}");
+                found.push(with_partition(
+                    on_partition(expect, view, topic, partition).map_err(with_partition)?,
+                ));
             }
             found.dedup();
             Ok(found.join("; "))
@@ -111,15 +113,15 @@ pub fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
         Subject::Client(name) => on_client(expect, view, name),
         Subject::Group(name) => on_group(expect, view, name),
         Subject::Quorum => on_quorum(expect, view),
-        Subject::Node(who) => on_node(expect, view, who),
-        Subject::Violation(want) => {
+        Subject::Node(target) => on_node(expect, view, target),
+        Subject::Violation(matcher) => {
             let found = view.violations();
             let all = || {
                 if found.is_empty() { "no violation".to_owned() } else { join(found.iter()) }
             };
-            let holds = match want {
-                Want::Not(inner) => !matches!(&**inner, Want::Word(name) if view.has_violation(name)),
-                Want::Word(name) => view.has_violation(name),
+            let holds = match matcher {
+                Matcher::Not(inner) => !matches!(&**inner, Matcher::Word(name) if view.has_violation(name)),
+                Matcher::Word(name) => view.has_violation(name),
                 _ => false,
             };
             if holds { Ok(all()) } else { Err(all()) }
@@ -136,8 +138,8 @@ fn on_partition(expect: &Expect, view: &dyn View, topic: &str, partition: i32) -
         .partition(topic, partition)
         .ok_or_else(|| format!("there is no partition {topic}-{partition}"))?;
     let mut found = Vec::new();
-    for &(field, ref want) in &expect.fields {
-        let (text, ok) = partition_field(field, want, view, topic, partition, &state)?;
+    for &(field, ref matcher) in &expect.fields {
+        let (text, ok) = partition_field(field, matcher, view, topic, partition, &state)?;
         if !ok {
             return Err(text);
         }
@@ -148,7 +150,7 @@ fn on_partition(expect: &Expect, view: &dyn View, topic: &str, partition: i32) -
 
 fn partition_field(
     field: ExpectField,
-    want: &Want,
+    matcher: &Matcher,
     view: &dyn View,
     topic: &str,
     partition: i32,
@@ -159,29 +161,31 @@ fn partition_field(
         ExpectField::Leader => {
             let text =
                 if state.leader < 0 { "leader none".to_owned() } else { format!("leader {}", state.leader) };
-            (text, one_of(want, state.leader, view)?)
+            (text, one_of(matcher, state.leader, view)?)
         }
-        ExpectField::Isr => (format!("ISR [{}]", join(state.isr.iter())), set(want, &state.isr, view)?),
-        ExpectField::Elr => (format!("ELR [{}]", join(state.elr.iter())), set(want, &state.elr, view)?),
+        ExpectField::Isr => (format!("ISR [{}]", join(state.isr.iter())), set(matcher, &state.isr, view)?),
+        ExpectField::Elr => (format!("ELR [{}]", join(state.elr.iter())), set(matcher, &state.elr, view)?),
         ExpectField::IsrSize => {
-            (format!("ISR [{}]", join(state.isr.iter())), number(want, state.isr.len() as f64))
+            (format!("ISR [{}]", join(state.isr.iter())), number(matcher, state.isr.len() as f64))
         }
         ExpectField::Replicas => {
-            (format!("replicas [{}]", join(state.replicas.iter())), ordered(want, &state.replicas, view)?)
+            (format!("replicas [{}]", join(state.replicas.iter())), ordered(matcher, &state.replicas, view)?)
         }
         ExpectField::LeaderEpoch => {
-            (format!("leader epoch {}", state.leader_epoch), number(want, f64::from(state.leader_epoch)))
+            (format!("leader epoch {}", state.leader_epoch), number(matcher, f64::from(state.leader_epoch)))
         }
         ExpectField::LogEnd | ExpectField::HighWatermark => match log() {
             None => ("the leader is not running".to_owned(), false),
             Some((end, _)) if field == ExpectField::LogEnd => {
-                (format!("log end {end}"), number(want, end as f64))
+                (format!("log end {end}"), number(matcher, end as f64))
             }
-            Some((_, high)) => (format!("high watermark {high}"), number(want, high as f64)),
+            Some((_, high_watermark)) => {
+                (format!("high watermark {high_watermark}"), number(matcher, high_watermark as f64))
+            }
         },
         ExpectField::SameLog => match view.same_log(topic, partition) {
             None => ("a member of the ISR cannot be inspected".to_owned(), false),
-            Some(same) => (if same { "equal logs" } else { "logs differ" }.to_owned(), truth(want, same)),
+            Some(same) => (if same { "equal logs" } else { "logs differ" }.to_owned(), truth(matcher, same)),
         },
         other => unreachable!("the parser accepts {other} only for other subjects"),
     })
@@ -190,10 +194,10 @@ fn partition_field(
 fn on_client(expect: &Expect, view: &dyn View, name: &str) -> Result<String, String> {
     let absent = || format!("{name} has not started");
     let mut found = Vec::new();
-    for &(field, ref want) in &expect.fields {
+    for &(field, ref matcher) in &expect.fields {
         let (text, ok) = match field {
-            ExpectField::Printed => printed(want, &view.printed(name).ok_or_else(absent)?),
-            _ => client_field(field, want, view, view.client(name).ok_or_else(absent)?),
+            ExpectField::Printed => printed(matcher, &view.printed(name).ok_or_else(absent)?),
+            _ => client_field(field, matcher, view, view.client(name).ok_or_else(absent)?),
         };
         if !ok {
             return Err(text);
@@ -204,27 +208,27 @@ fn on_client(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Str
 }
 
 /// Checks a command's output for a text. The description quotes the last line of the output.
-fn printed(want: &Want, all: &str) -> (String, bool) {
-    fn holds(want: &Want, all: &str) -> bool {
-        match want {
-            Want::Word(text) => all.contains(text.as_str()),
-            Want::Not(inner) => !holds(inner, all),
+fn printed(matcher: &Matcher, output: &str) -> (String, bool) {
+    fn holds(matcher: &Matcher, output: &str) -> bool {
+        match matcher {
+            Matcher::Word(text) => output.contains(text.as_str()),
+            Matcher::Not(inner) => !holds(inner, output),
             _ => false,
         }
     }
     let last =
-        all.lines().next_back().map_or("nothing was printed".to_owned(), |l| format!("printed \"{l}\""));
-    (last, holds(want, all))
+        output.lines().next_back().map_or("nothing was printed".to_owned(), |l| format!("printed \"{l}\""));
+    (last, holds(matcher, output))
 }
 
 fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, String> {
     let group = view.group_for(name, expect)?;
     let mut found = Vec::new();
-    for &(field, ref want) in &expect.fields {
+    for &(field, ref matcher) in &expect.fields {
         let (text, ok) = match field {
-            ExpectField::Missed => counted(field, want, view.missed(name)),
-            ExpectField::Lag => counted(field, want, group.lag),
-            _ => group_field(field, want, &group),
+            ExpectField::Missed => counted(field, matcher, view.missed(name)),
+            ExpectField::Lag => counted(field, matcher, group.lag),
+            _ => group_field(field, matcher, &group),
         };
         if !ok {
             return Err(text);
@@ -237,56 +241,65 @@ fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, Stri
 /// Checks a count that is known only if every partition has a leader.
 fn counted<T: std::fmt::Display + Copy + TryInto<i64>>(
     field: ExpectField,
-    want: &Want,
+    matcher: &Matcher,
     found: Option<T>,
 ) -> (String, bool) {
     match found {
         None => (format!("{field}: unknown, because a partition has no running leader"), false),
-        Some(n) => (format!("{field} {n}"), number(want, n.try_into().unwrap_or(i64::MAX) as f64)),
+        Some(n) => (format!("{field} {n}"), number(matcher, n.try_into().unwrap_or(i64::MAX) as f64)),
     }
 }
 
-fn group_field(field: ExpectField, want: &Want, group: &GroupState) -> (String, bool) {
-    let count = |n: u64| (format!("{field} {n}"), number(want, n as f64));
+fn group_field(field: ExpectField, matcher: &Matcher, group: &GroupState) -> (String, bool) {
+    let count = |n: u64| (format!("{field} {n}"), number(matcher, n as f64));
     match field {
-        ExpectField::State => word(want, &group.state, "state"),
+        ExpectField::State => word(matcher, &group.state, "state"),
         ExpectField::Members => count(group.members as u64),
         ExpectField::Rebalances => count(group.rebalances.max(0) as u64),
         ExpectField::Processed => count(group.processed),
         ExpectField::Reprocessed => count(group.reprocessed),
-        ExpectField::Committed => match want {
-            Want::Each(each) => {
+        ExpectField::Committed => match matcher {
+            Matcher::Each(each) => {
                 let text = join(group.committed.iter().map(|(p, o)| format!("{p} {o}")));
-                let holds = |(partition, want): (&String, &Want)| {
-                    group.committed.get(partition).is_some_and(|offset| number(want, *offset as f64))
+                let holds = |(partition, matcher): (&String, &Matcher)| {
+                    group.committed.get(partition).is_some_and(|offset| number(matcher, *offset as f64))
                 };
                 (format!("committed {text}"), each.iter().all(holds))
             }
             _ => {
                 let sum: i64 = group.committed.values().sum();
-                (format!("committed {sum}"), number(want, sum as f64))
+                (format!("committed {sum}"), number(matcher, sum as f64))
             }
         },
         ExpectField::Assigned => {
-            let of = |(member, all): (&String, &Vec<String>)| format!("{member}: [{}]", join(all.iter()));
-            (format!("assigned {}", join(group.assigned.iter().map(of))), assigned(want, &group.assigned))
+            let describe =
+                |(member, all): (&String, &Vec<String>)| format!("{member}: [{}]", join(all.iter()));
+            (
+                format!("assigned {}", join(group.assigned.iter().map(describe))),
+                assigned(matcher, &group.assigned),
+            )
         }
         other => unreachable!("the parser accepts {other} only for other subjects"),
     }
 }
 
-fn assigned(want: &Want, found: &SortedMap<String, Vec<String>>) -> bool {
-    match want {
-        Want::Lists(lists) => {
+fn assigned(matcher: &Matcher, found: &SortedMap<String, Vec<String>>) -> bool {
+    match matcher {
+        Matcher::Lists(lists) => {
             lists.iter().all(|(name, all)| found.get(name).map_or(&[][..], Vec::as_slice) == all.as_slice())
         }
-        Want::Not(inner) => !assigned(inner, found),
+        Matcher::Not(inner) => !assigned(inner, found),
         _ => false,
     }
 }
 
-fn client_field(field: ExpectField, want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) {
-    let count = |n: u64| (format!("{field} {n}"), number(want, n as f64));
+fn client_field(
+    field: ExpectField,
+    matcher: &Matcher,
+    view: &dyn View,
+    stats: &ClientStats,
+) -> (String, bool) {
+    let count = |n: u64| (format!("{field} {n}"), number(matcher, n as f64));
     match field {
         ExpectField::Sent => count(stats.sent),
         ExpectField::Acked => count(stats.acked),
@@ -298,21 +311,26 @@ fn client_field(field: ExpectField, want: &Want, view: &dyn View, stats: &Client
         ExpectField::Duplicated => count(stats.duplicated),
         ExpectField::Committed => count(stats.committed),
         ExpectField::Aborted => count(stats.aborted),
-        ExpectField::AckedRate => rate(field, want, view, |over| stats.acked_rate(view.now(), over)),
-        ExpectField::ReceivedRate => rate(field, want, view, |over| stats.received_rate(view.now(), over)),
-        ExpectField::Latency => latency(want, view, stats),
-        ExpectField::LastError => word(want, stats.last_error.unwrap_or("none"), "last error"),
+        ExpectField::AckedRate => rate(field, matcher, view, |over| stats.acked_rate(view.now(), over)),
+        ExpectField::ReceivedRate => rate(field, matcher, view, |over| stats.received_rate(view.now(), over)),
+        ExpectField::Latency => latency(matcher, view, stats),
+        ExpectField::LastError => word(matcher, stats.last_error.unwrap_or("none"), "last error"),
         other => unreachable!("the parser accepts {other} only for other subjects"),
     }
 }
 
 /// Checks a rate over a window, which must not start before the last change.
-fn rate(field: ExpectField, want: &Want, view: &dyn View, measure: impl Fn(u64) -> f64) -> (String, bool) {
-    let (inner, negated) = match want {
-        Want::Not(inner) => (&**inner, true),
+fn rate(
+    field: ExpectField,
+    matcher: &Matcher,
+    view: &dyn View,
+    measure: impl Fn(u64) -> f64,
+) -> (String, bool) {
+    let (inner, negated) = match matcher {
+        Matcher::Not(inner) => (&**inner, true),
         other => (other, false),
     };
-    let Want::Rate { at_least, at_most, over } = inner else {
+    let Matcher::Rate { at_least, at_most, over } = inner else {
         return (format!("{field} needs bounds"), false);
     };
     let unchanged = view.now().saturating_sub(view.changed_at());
@@ -324,22 +342,23 @@ fn rate(field: ExpectField, want: &Want, view: &dyn View, measure: impl Fn(u64) 
         return (text, false);
     }
     let measured = measure(over.0);
-    let holds = at_least.is_none_or(|low| measured >= low) && at_most.is_none_or(|high| measured <= high);
+    let holds =
+        at_least.is_none_or(|lower| measured >= lower) && at_most.is_none_or(|upper| measured <= upper);
     (format!("{field} {measured:.1}/s over {over}"), holds != negated)
 }
 
-fn latency(want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) {
-    let Want::Quantiles(each, over) = want else {
+fn latency(matcher: &Matcher, view: &dyn View, stats: &ClientStats) -> (String, bool) {
+    let Matcher::Quantiles(each, over) = matcher else {
         return ("latency needs p50, p99 or max".to_owned(), false);
     };
     let window = over.map(|over| (view.now(), over.0));
     let mut found = Vec::new();
     let mut holds = true;
-    for (quantile, want) in each {
+    for (quantile, matcher) in each {
         match stats.quantile_ms(quantile.fraction(), window) {
             Some(ms) => {
                 found.push(format!("{} {ms:.1} ms", quantile.key()));
-                holds &= number(want, ms);
+                holds &= number(matcher, ms);
             }
             None => {
                 found.push("no acknowledgement".to_owned());
@@ -353,18 +372,20 @@ fn latency(want: &Want, view: &dyn View, stats: &ClientStats) -> (String, bool) 
 fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
     let quorum = view.quorum();
     let mut found = Vec::new();
-    for &(field, ref want) in &expect.fields {
+    for &(field, ref matcher) in &expect.fields {
         let (text, ok) = match field {
             ExpectField::Leader => {
                 let leader = quorum.leader.map_or("none".to_owned(), |l| l.to_string());
-                (format!("leader {leader}"), one_of(want, quorum.leader.unwrap_or(-1), view)?)
+                (format!("leader {leader}"), one_of(matcher, quorum.leader.unwrap_or(-1), view)?)
             }
-            ExpectField::Epoch => (format!("epoch {}", quorum.epoch), number(want, f64::from(quorum.epoch))),
+            ExpectField::Epoch => {
+                (format!("epoch {}", quorum.epoch), number(matcher, f64::from(quorum.epoch)))
+            }
             ExpectField::Voters => {
-                (format!("voters [{}]", join(quorum.voters.iter())), set(want, &quorum.voters, view)?)
+                (format!("voters [{}]", join(quorum.voters.iter())), set(matcher, &quorum.voters, view)?)
             }
             _ => match quorum.lag {
-                Some(lag) => (format!("lag {lag}"), number(want, lag as f64)),
+                Some(lag) => (format!("lag {lag}"), number(matcher, lag as f64)),
                 None => ("lag unknown, because there is no leader".to_owned(), false),
             },
         };
@@ -376,27 +397,27 @@ fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
     Ok(found.join(", "))
 }
 
-fn on_node(expect: &Expect, view: &dyn View, who: &Who) -> Result<String, String> {
+fn on_node(expect: &Expect, view: &dyn View, target: &Target) -> Result<String, String> {
     let mut found = Vec::new();
-    for name in view.resolve_names(who)? {
-        if let Some(want) = expect.get(ExpectField::State) {
-            let (text, ok) = word(want, &view.node_state(&name), &name);
+    for name in view.resolve_names(target)? {
+        if let Some(matcher) = expect.get(ExpectField::State) {
+            let (text, ok) = word(matcher, &view.node_state(&name), &name);
             if !ok {
                 return Err(text);
             }
             found.push(text);
         }
-        if let Some(want) = expect.get(ExpectField::Event) {
+        if let Some(matcher) = expect.get(ExpectField::Event) {
             let partition = expect
                 .get(ExpectField::Partition)
-                .and_then(|p| if let Want::Word(p) = p { Some(p.as_str()) } else { None });
+                .and_then(|p| if let Matcher::Word(p) = p { Some(p.as_str()) } else { None });
             let events = view.node_events(&name);
             let seen = |event: &str| {
                 events.iter().any(|(e, p)| e == event && (partition.is_none() || p.as_deref() == partition))
             };
-            let holds = match want {
-                Want::Word(event) => seen(event),
-                Want::Not(inner) => !matches!(&**inner, Want::Word(event) if seen(event)),
+            let holds = match matcher {
+                Matcher::Word(event) => seen(event),
+                Matcher::Not(inner) => !matches!(&**inner, Matcher::Word(event) if seen(event)),
                 _ => false,
             };
             let names: SortedSet<&String> = events.iter().map(|(e, _)| e).collect();
@@ -415,70 +436,70 @@ fn on_node(expect: &Expect, view: &dyn View, who: &Who) -> Result<String, String
 
 // --- matching values
 
-pub(super) fn number(want: &Want, found: f64) -> bool {
-    match want {
-        Want::Number(n) => found == *n,
-        Want::Between(low, high) => {
-            low.is_none_or(|low| found >= low) && high.is_none_or(|high| found <= high)
+pub(super) fn number(matcher: &Matcher, found: f64) -> bool {
+    match matcher {
+        Matcher::Number(n) => found == *n,
+        Matcher::Between(lower, upper) => {
+            lower.is_none_or(|lower| found >= lower) && upper.is_none_or(|upper| found <= upper)
         }
-        Want::Not(inner) => !number(inner, found),
+        Matcher::Not(inner) => !number(inner, found),
         _ => false,
     }
 }
 
-fn truth(want: &Want, found: bool) -> bool {
-    match want {
-        Want::Truth(t) => found == *t,
-        Want::Not(inner) => !truth(inner, found),
+fn truth(matcher: &Matcher, found: bool) -> bool {
+    match matcher {
+        Matcher::Bool(t) => found == *t,
+        Matcher::Not(inner) => !truth(inner, found),
         _ => false,
     }
 }
 
-pub(super) fn word(want: &Want, found: &str, what: &str) -> (String, bool) {
-    fn accepts(want: &Want, found: &str) -> bool {
-        match want {
-            Want::Word(w) => w == found,
-            Want::Not(inner) => !accepts(inner, found),
+pub(super) fn word(matcher: &Matcher, found: &str, label: &str) -> (String, bool) {
+    fn accepts(matcher: &Matcher, found: &str) -> bool {
+        match matcher {
+            Matcher::Word(w) => w == found,
+            Matcher::Not(inner) => !accepts(inner, found),
             _ => false,
         }
     }
-    (format!("{what} {found}"), accepts(want, found))
+    (format!("{label} {found}"), accepts(matcher, found))
 }
 
-fn ids(all: &[Who], view: &dyn View) -> Result<Vec<i32>, String> {
+fn ids(all: &[Target], view: &dyn View) -> Result<Vec<i32>, String> {
     let mut ids = Vec::new();
-    for who in all {
-        ids.extend(view.resolve(who)?);
+    for target in all {
+        ids.extend(view.resolve(target)?);
     }
     Ok(ids)
 }
 
-fn one_of(want: &Want, found: i32, view: &dyn View) -> Result<bool, String> {
-    Ok(match want {
-        Want::Id(who) => view.resolve(who)?.contains(&found),
-        Want::AnyOf(all) => ids(all, view)?.contains(&found),
-        Want::Not(inner) => !one_of(inner, found, view)?,
+fn one_of(matcher: &Matcher, found: i32, view: &dyn View) -> Result<bool, String> {
+    Ok(match matcher {
+        Matcher::Id(target) => view.resolve(target)?.contains(&found),
+        Matcher::AnyOf(all) => ids(all, view)?.contains(&found),
+        Matcher::Not(inner) => !one_of(inner, found, view)?,
         _ => false,
     })
 }
 
-fn set(want: &Want, found: &[i32], view: &dyn View) -> Result<bool, String> {
+fn set(matcher: &Matcher, found: &[i32], view: &dyn View) -> Result<bool, String> {
     let found: SortedSet<i32> = found.iter().copied().collect();
-    Ok(match want {
-        Want::Set(all) => ids(all, view)?.into_iter().collect::<SortedSet<i32>>() == found,
-        Want::HasLacks(has, lacks) => {
+    Ok(match matcher {
+        Matcher::Set(all) => ids(all, view)?.into_iter().collect::<SortedSet<i32>>() == found,
+        Matcher::HasLacks(has, lacks) => {
             ids(has, view)?.iter().all(|id| found.contains(id))
                 && !ids(lacks, view)?.iter().any(|id| found.contains(id))
         }
-        Want::Not(inner) => !set(inner, &found.into_iter().collect::<Vec<_>>(), view)?,
+        Matcher::Not(inner) => !set(inner, &found.into_iter().collect::<Vec<_>>(), view)?,
         _ => false,
     })
 }
 
-fn ordered(want: &Want, found: &[i32], view: &dyn View) -> Result<bool, String> {
-    Ok(match want {
-        Want::Ordered(all) => ids(all, view)? == found,
-        Want::Not(inner) => !ordered(inner, found, view)?,
+fn ordered(matcher: &Matcher, found: &[i32], view: &dyn View) -> Result<bool, String> {
+    Ok(match matcher {
+        Matcher::Ordered(all) => ids(all, view)? == found,
+        Matcher::Not(inner) => !ordered(inner, found, view)?,
         _ => false,
     })
 }

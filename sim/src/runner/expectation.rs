@@ -1,13 +1,13 @@
 //! The verb `expect`: evaluates an expectation once, until it holds, or for as long as it must hold.
 
 use reports::StepReport;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment, TimeDependence};
 use super::evaluate::{self, View};
 use super::failure::StepFailure;
 use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{Duration, Expect, ExpectField, Step, Subject, Want, Who};
+use crate::scenario::{Duration, Expect, ExpectField, Matcher, Step, Subject, Target};
 
 /// The time for which a result from whole logs is reused while no partition changes, in nanoseconds.
 const LOG_SCAN_INTERVAL: u64 = 100_000_000;
@@ -64,15 +64,15 @@ impl ScenarioRunner {
 
     /// Replaces roles and aliases by the names that they select now, so that they do not move during the step.
     fn bind_targets(&self, probe: &impl ClusterProbe, expect: &Expect) -> Result<Expect, TargetError> {
-        let bind = |target: &Who| match target {
-            Who::Name(name) if !self.aliases.contains_key(name) => Ok(vec![target.clone()]),
-            target => Ok(self.resolve(probe, target)?.into_iter().map(Who::Name).collect()),
+        let bind = |target: &Target| match target {
+            Target::Name(name) if !self.aliases.contains_key(name) => Ok(vec![target.clone()]),
+            target => Ok(self.resolve(probe, target)?.into_iter().map(Target::Name).collect()),
         };
         let mut bound = expect.clone();
-        if let Subject::Node(target) = &expect.on
+        if let Subject::Node(target) = &expect.subject
             && let [node] = bind(target)?.as_slice()
         {
-            bound.on = Subject::Node(node.clone());
+            bound.subject = Subject::Node(node.clone());
         }
         for (_, matcher) in &mut bound.fields {
             *matcher = bind_matcher(matcher, &bind)?;
@@ -86,27 +86,27 @@ fn unmet(reason: String, found: String) -> RunFailure {
 }
 
 fn bind_matcher(
-    matcher: &Want,
-    bind: &dyn Fn(&Who) -> Result<Vec<Who>, TargetError>,
-) -> Result<Want, TargetError> {
+    matcher: &Matcher,
+    bind: &dyn Fn(&Target) -> Result<Vec<Target>, TargetError>,
+) -> Result<Matcher, TargetError> {
     let bind_all =
-        |targets: &[Who]| targets.iter().map(bind).collect::<Result<Vec<_>, _>>().map(|all| all.concat());
+        |targets: &[Target]| targets.iter().map(bind).collect::<Result<Vec<_>, _>>().map(|all| all.concat());
     Ok(match matcher {
-        Want::Id(target) => match bind(target)?.as_slice() {
-            [one] => Want::Id(one.clone()),
-            many => Want::AnyOf(many.to_vec()),
+        Matcher::Id(target) => match bind(target)?.as_slice() {
+            [one] => Matcher::Id(one.clone()),
+            many => Matcher::AnyOf(many.to_vec()),
         },
-        Want::AnyOf(targets) => Want::AnyOf(bind_all(targets)?),
-        Want::Set(targets) => Want::Set(bind_all(targets)?),
-        Want::Ordered(targets) => Want::Ordered(bind_all(targets)?),
-        Want::HasLacks(has, lacks) => Want::HasLacks(bind_all(has)?, bind_all(lacks)?),
-        Want::Not(inner) => Want::Not(Box::new(bind_matcher(inner, bind)?)),
+        Matcher::AnyOf(targets) => Matcher::AnyOf(bind_all(targets)?),
+        Matcher::Set(targets) => Matcher::Set(bind_all(targets)?),
+        Matcher::Ordered(targets) => Matcher::Ordered(bind_all(targets)?),
+        Matcher::HasLacks(has, lacks) => Matcher::HasLacks(bind_all(has)?, bind_all(lacks)?),
+        Matcher::Not(inner) => Matcher::Not(Box::new(bind_matcher(inner, bind)?)),
         other => other.clone(),
     })
 }
 
 fn needs_logs(expect: &Expect) -> bool {
-    expect.any(ExpectField::needs_logs) || matches!(expect.on, Subject::Violation(_))
+    expect.any(ExpectField::needs_logs) || matches!(expect.subject, Subject::Violation(_))
 }
 
 fn inputs_of(expect: &Expect) -> ConditionInputs {
@@ -119,10 +119,10 @@ fn inputs_of(expect: &Expect) -> ConditionInputs {
     };
     ConditionInputs {
         time,
-        metadata: needs_logs(expect) || !matches!(expect.on, Subject::Client(_)),
+        metadata: needs_logs(expect) || !matches!(expect.subject, Subject::Client(_)),
         offsets: needs_logs(expect) || expect.has(ExpectField::HighWatermark) || expect.has(ExpectField::Lag),
-        groups: if let Subject::Group(group) = &expect.on { vec![group.clone()] } else { Vec::new() },
-        quorum: matches!(expect.on, Subject::Quorum),
+        groups: if let Subject::Group(group) = &expect.subject { vec![group.clone()] } else { Vec::new() },
+        quorum: matches!(expect.subject, Subject::Quorum),
     }
 }
 
@@ -159,7 +159,7 @@ impl<'a> ExpectationPoller<'a> {
             expect,
             cheap_part: (!cheap.is_empty()).then(|| Expect { fields: cheap, ..expect.clone() }),
             needs_logs: needs_logs(expect),
-            metadata_only: matches!(expect.on, Subject::Topic(_) | Subject::Partition(..))
+            metadata_only: matches!(expect.subject, Subject::Topic(_) | Subject::Partition(..))
                 && expect.fields.iter().all(|(field, _)| field.is_metadata()),
             metadata_version: None,
             result: Err(String::new()),
@@ -202,9 +202,9 @@ impl<'a> ExpectationPoller<'a> {
 
     /// Returns the result if logs cannot change it: a cheap field does not hold, or the violation was already found.
     fn result_without_logs(&self, view: &dyn View) -> Option<Result<String, String>> {
-        if let Subject::Violation(matcher) = &self.expect.on {
+        if let Subject::Violation(matcher) = &self.expect.subject {
             let result = evaluate::holds(self.expect, view);
-            return (result.is_ok() != matches!(matcher, Want::Not(_))).then_some(result);
+            return (result.is_ok() != matches!(matcher, Matcher::Not(_))).then_some(result);
         }
         evaluate::holds(self.cheap_part.as_ref()?, view).err().map(Err)
     }
@@ -213,7 +213,7 @@ impl<'a> ExpectationPoller<'a> {
     /// since a new leader may lack acknowledged records. So does the deadline.
     fn begin_scan_if_due(&mut self, runner: &ScenarioRunner, view: &dyn View) -> bool {
         let (now, observer) = (view.now(), &runner.observer);
-        let changes = (observer.cluster.partition_changes, observer.judge.findings.len());
+        let changes = (observer.cluster.partition_changes, observer.checkers.findings.len());
         let is_due = self.last_scan.is_none_or(|scan| {
             scan.changes != changes || now >= scan.expires_at || now >= self.deadline && now > scan.at
         });

@@ -2,7 +2,7 @@
 //! validate the history.
 
 use reports::condense;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use super::damage::PartitionKey;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
@@ -20,7 +20,7 @@ impl ScenarioRunner {
             self.observer.hanging(env.now(), &hanging);
         }
         drained?;
-        self.observer.judge(env.now());
+        self.observer.check_history(env.now());
         self.check_final_expectations(env)?;
         self.stalled_clients.extend(self.clients_without_progress());
         Ok(())
@@ -34,15 +34,15 @@ impl ScenarioRunner {
         for topic in self.written_topics() {
             for partition in probe.view(self).partitions(&topic) {
                 if let Some(content) = probe.log_content(self, &topic, partition) {
-                    copy.observer.finally_holds(&topic, partition, &content, &names);
+                    copy.observer.set_final_log(&topic, partition, &content, &names);
                 }
             }
         }
         let is_up =
             |name: &str| probe.process(name).is_some_and(|p| probe.process_state(p) != ProcState::Down);
-        copy.observer.judge.leave_out_on_the_way(is_up);
+        copy.observer.checkers.exclude_in_flight(is_up);
         copy.observer.hanging(now, &probe.hanging_transactions(self));
-        copy.observer.judge(now);
+        copy.observer.check_history(now);
         copy
     }
 
@@ -65,7 +65,7 @@ impl ScenarioRunner {
         let is_consumer = |kind: &ClientKind| matches!(kind, ClientKind::Consumer { .. });
         // The cluster cannot become idle while other clients write or change it.
         self.stop_clients(env, |kind| !is_consumer(kind)).await?;
-        if self.scenario.finally.restore || chaos::any(&self.scenario.steps) {
+        if self.scenario.finally.restore || chaos::contains_chaos(&self.scenario.steps) {
             self.restore_cluster(env).await?;
             self.await_recovery(env).await?;
         } else {
@@ -122,7 +122,7 @@ impl ScenarioRunner {
     async fn await_recovery<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         // The simulator has faults of clocks and disks, which extend the deadline or exempt a partition.
         if let Some(stage) = env.simulator() {
-            return self.come_to_rest(stage).await;
+            return self.await_convergence(stage).await;
         }
         let within = self.scenario.finally.within;
         let (deadline, inputs) = (env.now() + Nanos(within.0), ConditionInputs::metadata());
@@ -159,7 +159,7 @@ impl ScenarioRunner {
             return Ok(());
         }
         let reader = env.add_process(build::reader(&self.scenario, &topics));
-        self.observer.reader(reader);
+        self.observer.register_reader(reader);
         control(env, reader, ProcessAction::Start).await?;
         let within = self.scenario.finally.within;
         // The search starts at the partition that was unread last time, which it usually still is.
@@ -186,7 +186,7 @@ impl ScenarioRunner {
         }
         let describe = |(topic, partition): &&PartitionKey| {
             let high = env.probe().view(self).leader_log(topic, *partition).map_or(-1, |(_, high)| high);
-            let position = self.observer.finally_read_to(topic, *partition).unwrap_or(0);
+            let position = self.observer.final_read_offset(topic, *partition).unwrap_or(0);
             format!("{topic}-{partition} (at {position}, the high watermark is {high})")
         };
         let partitions = condense::list(unread.iter().map(describe), ", ");
@@ -196,14 +196,14 @@ impl ScenarioRunner {
     /// Marks the final read as incomplete wherever an open transaction stopped it below the high watermark.
     fn mark_blocked_reads(&mut self, probe: &impl ClusterProbe) {
         let is_blocked = |(topic, partition): &&PartitionKey| {
-            let Some(position) = self.observer.finally_read_to(topic, *partition) else { return false };
+            let Some(position) = self.observer.final_read_offset(topic, *partition) else { return false };
             probe.has_open_transaction(self, topic, *partition)
                 && probe.view(self).leader_log(topic, *partition).is_some_and(|(_, high)| position < high)
         };
         let blocked: Vec<PartitionKey> =
             self.observer.cluster.partitions.keys().filter(is_blocked).cloned().collect();
         for (topic, partition) in blocked {
-            self.observer.finally_cut_short(&topic, partition);
+            self.observer.mark_final_read_incomplete(&topic, partition);
         }
     }
 
@@ -215,7 +215,7 @@ impl ScenarioRunner {
         (topic, partition): &PartitionKey,
     ) -> bool {
         topics.contains(topic)
-            && !self.observer.finally_complete(topic, *partition)
+            && !self.observer.is_final_read_complete(topic, *partition)
             && probe.has_running_leader(self, topic, *partition)
     }
 }

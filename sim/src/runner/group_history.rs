@@ -14,7 +14,7 @@ use client::event::{REBOOTSTRAPPING, TransactionEnd};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::scenario::{Client, ClientKind, Scenario};
-use crate::world::{Happened, SimTime, What, World};
+use crate::world::{SimEvent, SimEventKind, SimTime, World};
 
 /// An event counts as the cause of a rebalance that begins at most this long after it, in nanoseconds.
 const CAUSE_WINDOW: u64 = 10_000_000_000;
@@ -37,7 +37,7 @@ struct Member {
     is_static: bool,
     has_rack: bool,
     /// True if the member was the leader of the last generation that it joined.
-    leads: bool,
+    is_leader: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -101,7 +101,7 @@ pub fn partition_count(partitions: &Partitions, topic: &str) -> i32 {
 
 impl GroupHistory {
     /// Creates the empty history of a scenario's groups.
-    pub fn of(scenario: &Scenario) -> GroupHistory {
+    pub fn new(scenario: &Scenario) -> GroupHistory {
         let mut history = GroupHistory::default();
         for client in &scenario.clients {
             let (ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. }) =
@@ -114,7 +114,7 @@ impl GroupHistory {
                 is_classic: is_classic(client),
                 is_static: client.config.contains_key("group.instance.id"),
                 has_rack: client.rack.is_some() || client.config.contains_key("client.rack"),
-                leads: false,
+                is_leader: false,
             };
             history.members.extend(client.processes().into_iter().map(|name| (name, member.clone())));
             history.groups.entry(group.clone()).or_default();
@@ -126,15 +126,15 @@ impl GroupHistory {
     pub(super) fn record(
         &mut self,
         world: Option<&World>,
-        happened: &Happened,
+        sim_event: &SimEvent,
         name: &str,
         partitions: &Partitions,
     ) {
-        match &happened.what {
-            What::Node(event) => self.node_event(happened.at, event, partitions),
-            What::Client(event) => {
-                let process = world.zip(happened.proc).and_then(|(world, proc)| world.client(proc));
-                self.client_event(happened.at, name, process.and_then(consumer_of), event, partitions);
+        match &sim_event.kind {
+            SimEventKind::Node(event) => self.node_event(sim_event.at, event, partitions),
+            SimEventKind::Client(event) => {
+                let process = world.zip(sim_event.proc).and_then(|(world, proc)| world.client(proc));
+                self.client_event(sim_event.at, name, process.and_then(consumer_of), event, partitions);
             }
             _ => {}
         }
@@ -152,12 +152,12 @@ impl GroupHistory {
                     (group.expired, group.timed_out_at) = (group.expired - 1, Some(at));
                 }
             }
-            Event::GroupMemberLeft { group, member, why } => {
+            Event::GroupMemberLeft { group, member, reason } => {
                 let Some(group) = self.groups.get_mut(&**group) else { return };
                 if group.consumer_protocol.remove(member) && group.consumer_protocol.is_empty() {
                     group.downgrade = Downgrade::LastMemberLeft;
                 }
-                if &**why == SESSION_EXPIRED {
+                if &**reason == SESSION_EXPIRED {
                     (group.expired, group.timed_out_at) = (group.expired + 1, Some(at));
                 }
             }
@@ -180,7 +180,7 @@ impl GroupHistory {
             }
             // The racks of replicas change for the leader of a classic group.
             Event::BrokerFenced { .. } | Event::BrokerUnfenced { .. } => {
-                for member in self.members.values().filter(|member| member.leads && member.has_rack) {
+                for member in self.members.values().filter(|member| member.is_leader && member.has_rack) {
                     self.groups.entry(member.group.clone()).or_default().timed_out_at = Some(at);
                 }
             }
@@ -201,8 +201,9 @@ impl GroupHistory {
         let Some(group) = self.groups.get_mut(&member.group) else { return };
         match event {
             ClientEvent::GroupJoined { generation, .. } => {
-                member.leads = consumer.is_some_and(Consumer::is_group_leader);
-                if member.leads && member.is_static && consumer.is_some_and(Consumer::skipped_assignment) {
+                member.is_leader = consumer.is_some_and(Consumer::is_group_leader);
+                if member.is_leader && member.is_static && consumer.is_some_and(Consumer::skipped_assignment)
+                {
                     let mut counts = SortedMap::new();
                     for (topic, index) in partitions.keys() {
                         counts.insert(topic.clone(), index + 1);
@@ -210,7 +211,9 @@ impl GroupHistory {
                     group.leader_returned = Some((*generation, counts));
                 }
             }
-            ClientEvent::Warning { text } if text == REBOOTSTRAPPING && member.leads && member.has_rack => {
+            ClientEvent::Warning { text }
+                if text == REBOOTSTRAPPING && member.is_leader && member.has_rack =>
+            {
                 group.leader_rebootstrapped_at = Some(at);
             }
             ClientEvent::OffsetsCommitted { offsets, .. }

@@ -15,9 +15,9 @@ use crate::scenario::{ClientKind, Scenario};
 
 /// The records of one poll and one partition, while they are being processed.
 #[derive(Clone, Debug)]
-struct Run {
+struct PendingRecords {
     /// `None` if the topic has been deleted in the meantime.
-    at: Option<PartitionIndex>,
+    partition: Option<PartitionIndex>,
     offsets: Vec<i64>,
     /// Number of records that are finished.
     done: usize,
@@ -26,7 +26,7 @@ struct Run {
     per_record: u64,
 }
 
-impl Run {
+impl PendingRecords {
     /// Returns the time at which the next record is finished.
     fn next(&self) -> u64 {
         self.from.saturating_add(self.per_record.saturating_mul(self.done as u64 + 1))
@@ -39,41 +39,41 @@ pub struct Processed {
     /// Number of processed records, including repeats.
     pub records: u64,
     /// Number of those that had been processed before.
-    pub again: u64,
+    pub reprocessed: u64,
     seen: BTreeMap<PartitionIndex, Vec<u64>>,
     /// Offsets that retention deleted before they were processed.
     expired: BTreeMap<PartitionIndex, BTreeSet<i64>>,
 }
 
 impl Processed {
-    fn add(&mut self, at: Option<PartitionIndex>, offset: i64) {
+    fn add(&mut self, partition: Option<PartitionIndex>, offset: i64) {
         self.records += 1;
-        let Some((at, offset)) = at.zip(usize::try_from(offset).ok()) else { return };
-        let bits = self.seen.entry(at).or_default();
+        let Some((partition, offset)) = partition.zip(usize::try_from(offset).ok()) else { return };
+        let bits = self.seen.entry(partition).or_default();
         let (word, bit) = (offset / 64, 1u64 << (offset % 64));
         if word >= bits.len() {
             bits.resize(word + 1, 0);
         }
-        self.again += u64::from(bits[word] & bit != 0);
+        self.reprocessed += u64::from(bits[word] & bit != 0);
         bits[word] |= bit;
     }
 
     /// Returns true if any member processed the record at `offset`.
-    pub fn has(&self, at: PartitionIndex, offset: i64) -> bool {
+    pub fn has(&self, partition: PartitionIndex, offset: i64) -> bool {
         let Ok(offset) = usize::try_from(offset) else { return false };
-        let word = self.seen.get(&at).and_then(|bits| bits.get(offset / 64));
+        let word = self.seen.get(&partition).and_then(|bits| bits.get(offset / 64));
         word.is_some_and(|word| word & (1 << (offset % 64)) != 0)
     }
 
     /// Returns the number of records below `end` that retention deleted before they were processed.
-    pub fn expired(&self, at: PartitionIndex, end: i64) -> u64 {
-        let expired = self.expired.get(&at).into_iter().flat_map(|offsets| offsets.range(..end));
-        expired.filter(|offset| !self.has(at, **offset)).count() as u64
+    pub fn expired(&self, partition: PartitionIndex, end: i64) -> u64 {
+        let expired = self.expired.get(&partition).into_iter().flat_map(|offsets| offsets.range(..end));
+        expired.filter(|offset| !self.has(partition, **offset)).count() as u64
     }
 
     /// Returns true if all offsets of a partition below `end` were processed.
-    pub fn has_all(&self, at: PartitionIndex, end: i64) -> bool {
-        (0..end).all(|offset| self.has(at, offset))
+    pub fn has_all(&self, partition: PartitionIndex, end: i64) -> bool {
+        (0..end).all(|offset| self.has(partition, offset))
     }
 }
 
@@ -81,7 +81,7 @@ impl Processed {
 #[derive(Clone, Debug, Default)]
 struct Worker {
     group: Option<String>,
-    runs: VecDeque<Run>,
+    pending: VecDeque<PendingRecords>,
 }
 
 /// Processing state of all consumers and groups.
@@ -96,71 +96,79 @@ pub struct Processing {
 
 impl Processing {
     /// Registers a consumer process with its group, if it has one.
-    pub fn worker(&mut self, place: usize, group: Option<&str>) {
-        self.workers.entry(place).or_default().group = group.map(str::to_owned);
+    pub fn register(&mut self, client_index: usize, group: Option<&str>) {
+        self.workers.entry(client_index).or_default().group = group.map(str::to_owned);
     }
 
-    pub fn of_group(&self, group: &str) -> Option<&Processed> {
+    pub fn group(&self, group: &str) -> Option<&Processed> {
         self.groups.get(group)
     }
 
     /// Starts processing the result of a poll.
-    pub fn begin(&mut self, place: usize, at: PartitionIndex, polled: &Polled) {
-        let run = Run {
-            at: Some(at),
+    pub fn start(&mut self, client_index: usize, partition: PartitionIndex, polled: &Polled) {
+        let records = PendingRecords {
+            partition: Some(partition),
             offsets: polled.records.iter().map(|record| record.offset).collect(),
             done: 0,
             from: polled.processing_from.0,
             per_record: polled.per_record.0,
         };
-        self.due = Some(self.due.map_or(run.next(), |due| due.min(run.next())));
-        self.workers.entry(place).or_default().runs.push_back(run);
+        self.due = Some(self.due.map_or(records.next(), |due| due.min(records.next())));
+        self.workers.entry(client_index).or_default().pending.push_back(records);
     }
 
     /// Fast path: counts a poll's records immediately if processing takes no time and no other records are
     /// pending. Returns false if that does not apply.
     #[inline]
-    pub fn do_at_once(&mut self, place: usize, at: PartitionIndex, polled: &Polled, now: u64) -> bool {
+    pub fn try_process_immediately(
+        &mut self,
+        client_index: usize,
+        partition: PartitionIndex,
+        polled: &Polled,
+        now: u64,
+    ) -> bool {
         if polled.per_record.0 > 0 || polled.processing_from.0 > now || self.due.is_some() {
             return false;
         }
-        if let Some(group) = self.workers.get(&place).and_then(|worker| worker.group.as_ref()) {
+        if let Some(group) = self.workers.get(&client_index).and_then(|worker| worker.group.as_ref()) {
             let Some(processed) = self.groups.get_mut(group) else { return false };
-            polled.records.iter().for_each(|record| processed.add(Some(at), record.offset));
+            polled.records.iter().for_each(|record| processed.add(Some(partition), record.offset));
         }
         true
     }
 
     /// Advances to `now` and counts the finished records. Calls `done` with each client index and its number
     /// of newly finished records.
-    pub fn pass_to(&mut self, now: u64, mut done: impl FnMut(usize, u64)) {
+    pub fn advance_to(&mut self, now: u64, mut done: impl FnMut(usize, u64)) {
         if self.due.is_none_or(|due| due > now) {
             return;
         }
         self.due = None;
-        for (place, worker) in &mut self.workers {
+        for (client_index, worker) in &mut self.workers {
             let mut processed = match &worker.group {
-                Some(name) if !worker.runs.is_empty() => Some(self.groups.entry(name.clone()).or_default()),
+                Some(name) if !worker.pending.is_empty() => {
+                    Some(self.groups.entry(name.clone()).or_default())
+                }
                 _ => None,
             };
             let mut counted = 0;
-            while let Some(run) = worker.runs.front_mut() {
-                while run.done < run.offsets.len() && run.next() <= now {
+            while let Some(records) = worker.pending.front_mut() {
+                while records.done < records.offsets.len() && records.next() <= now {
                     if let Some(processed) = &mut processed {
-                        processed.add(run.at, run.offsets[run.done]);
+                        processed.add(records.partition, records.offsets[records.done]);
                     }
-                    run.done += 1;
+                    records.done += 1;
                     counted += 1;
                 }
-                if run.done < run.offsets.len() {
-                    let next = run.next();
+                if records.done < records.offsets.len() {
+                    let next = records.next();
                     self.due = Some(self.due.map_or(next, |due| due.min(next)));
                     break;
                 }
-                worker.runs.pop_front();
+                worker.pending.pop_front();
             }
             if counted > 0 {
-                done(*place, counted);
+                done(*client_index, counted);
             }
         }
     }
@@ -172,42 +180,42 @@ impl Processing {
 
     /// Records that retention deleted `messages` from a partition. Groups that consume the partition but have
     /// not reached them will never get them.
-    pub fn expire(&mut self, at: PartitionIndex, messages: impl Iterator<Item = i64> + Clone) {
-        for group in self.groups.values_mut().filter(|group| group.seen.contains_key(&at)) {
-            let missed: Vec<i64> = messages.clone().filter(|offset| !group.has(at, *offset)).collect();
-            group.expired.entry(at).or_default().extend(missed);
+    pub fn expire(&mut self, partition: PartitionIndex, messages: impl Iterator<Item = i64> + Clone) {
+        for group in self.groups.values_mut().filter(|group| group.seen.contains_key(&partition)) {
+            let missed: Vec<i64> = messages.clone().filter(|offset| !group.has(partition, *offset)).collect();
+            group.expired.entry(partition).or_default().extend(missed);
         }
     }
 
     /// Forgets the partitions of a deleted topic, since a new topic of the same name has different records.
-    pub fn topic_deleted(&mut self, is_of_it: impl Fn(PartitionIndex) -> bool) {
+    pub fn topic_deleted(&mut self, in_topic: impl Fn(PartitionIndex) -> bool) {
         for group in self.groups.values_mut() {
-            group.seen.retain(|at, _| !is_of_it(*at));
-            group.expired.retain(|at, _| !is_of_it(*at));
+            group.seen.retain(|partition, _| !in_topic(*partition));
+            group.expired.retain(|partition, _| !in_topic(*partition));
         }
-        for run in self.workers.values_mut().flat_map(|worker| &mut worker.runs) {
-            run.at = run.at.filter(|at| !is_of_it(*at));
+        for records in self.workers.values_mut().flat_map(|worker| &mut worker.pending) {
+            records.partition = records.partition.filter(|partition| !in_topic(*partition));
         }
     }
 
     /// Discards the unfinished records of a process that has exited.
-    pub fn gone(&mut self, place: usize) {
-        if let Some(worker) = self.workers.get_mut(&place) {
-            worker.runs.clear();
+    pub fn client_exited(&mut self, client_index: usize) {
+        if let Some(worker) = self.workers.get_mut(&client_index) {
+            worker.pending.clear();
         }
     }
 }
 
 /// The groups and transactional ids of a scenario, each of which has a coordinator.
 #[derive(Clone, Debug, Default)]
-pub struct Coordinated {
+pub struct CoordinatorKeys {
     groups: BTreeSet<String>,
     transactional_ids: BTreeSet<String>,
 }
 
-impl Coordinated {
-    pub fn of(scenario: &Scenario) -> Coordinated {
-        let mut all = Coordinated::default();
+impl CoordinatorKeys {
+    pub fn new(scenario: &Scenario) -> CoordinatorKeys {
+        let mut all = CoordinatorKeys::default();
         for client in &scenario.clients {
             match &client.kind {
                 ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } => {
@@ -222,14 +230,17 @@ impl Coordinated {
 
     /// Describes the groups or transactional ids that the leader of `partition` coordinates. `count` is the
     /// number of partitions of its internal topic.
-    pub fn by(&self, partition: &TopicPartition, count: i32) -> Vec<String> {
-        let (what, ids) = match &*partition.topic {
+    pub fn describe_for(&self, partition: &TopicPartition, count: i32) -> Vec<String> {
+        let (kind, ids) = match &*partition.topic {
             GROUP_TOPIC => ("group", &self.groups),
             TRANSACTION_TOPIC => ("transactional id", &self.transactional_ids),
             _ => return Vec::new(),
         };
-        let here = |id: &&String| count > 0 && partition_for(id, count) == partition.partition;
-        ids.iter().filter(here).map(|id| format!("is the coordinator of {what} {id}")).collect()
+        let is_coordinated_here = |id: &&String| count > 0 && partition_for(id, count) == partition.partition;
+        ids.iter()
+            .filter(is_coordinated_here)
+            .map(|id| format!("is the coordinator of {kind} {id}"))
+            .collect()
     }
 }
 
@@ -245,74 +256,74 @@ mod tests {
             poll: 1,
             records: offsets.map(|offset| client::PolledRecord { offset, message }).collect(),
             foreign: Vec::new(),
-            processing_from: wire::drive::Instant(from_ms * 1_000_000),
-            per_record: wire::drive::Nanos::from_millis(per_record_ms),
+            processing_from: wire::sans_io::Instant(from_ms * 1_000_000),
+            per_record: wire::sans_io::Nanos::from_millis(per_record_ms),
         }
     }
 
     fn count(processing: &mut Processing, ms: u64) -> u64 {
         let mut counted = 0;
-        processing.pass_to(ms * 1_000_000, |_, n| counted += n);
+        processing.advance_to(ms * 1_000_000, |_, n| counted += n);
         counted
     }
 
     #[test]
-    fn a_record_counts_when_it_is_done_and_its_process_lives() {
-        let at = History::default().partition("t", 0);
+    fn record_counts_only_if_its_process_survives_the_processing() {
+        let partition = History::default().partition("t", 0);
         let mut processing = Processing::default();
-        processing.worker(0, Some("billing"));
-        processing.begin(0, at, &polled(1_000, 20, 0..100));
+        processing.register(0, Some("billing"));
+        processing.start(0, partition, &polled(1_000, 20, 0..100));
         assert_eq!(count(&mut processing, 1_019), 0);
         assert_eq!(count(&mut processing, 1_020), 1);
         assert_eq!(count(&mut processing, 1_999), 48);
-        processing.gone(0);
+        processing.client_exited(0);
         assert_eq!(count(&mut processing, 9_000), 0);
-        let group = processing.of_group("billing").unwrap();
-        assert_eq!((group.records, group.again), (49, 0));
-        assert_eq!((0..100).filter(|offset| !group.has(at, *offset)).count(), 51);
+        let group = processing.group("billing").unwrap();
+        assert_eq!((group.records, group.reprocessed), (49, 0));
+        assert_eq!((0..100).filter(|offset| !group.has(partition, *offset)).count(), 51);
     }
 
     #[test]
-    fn what_is_processed_again_is_told_apart() {
-        let at = History::default().partition("t", 0);
+    fn reprocessed_records_are_counted_separately() {
+        let partition = History::default().partition("t", 0);
         let mut processing = Processing::default();
-        processing.worker(0, Some("billing"));
-        processing.worker(1, Some("billing"));
-        processing.begin(0, at, &polled(0, 0, 0..70));
-        processing.begin(1, at, &polled(0, 0, 64..130));
+        processing.register(0, Some("billing"));
+        processing.register(1, Some("billing"));
+        processing.start(0, partition, &polled(0, 0, 0..70));
+        processing.start(1, partition, &polled(0, 0, 64..130));
         assert_eq!(count(&mut processing, 0), 136);
-        let group = processing.of_group("billing").unwrap();
-        assert_eq!((group.records, group.again), (136, 6));
-        assert!(group.has_all(at, 130) && !group.has_all(at, 131));
+        let group = processing.group("billing").unwrap();
+        assert_eq!((group.records, group.reprocessed), (136, 6));
+        assert!(group.has_all(partition, 130) && !group.has_all(partition, 131));
     }
 
     #[test]
-    fn another_topic_of_the_same_name_has_other_records() {
-        let at = History::default().partition("t", 0);
+    fn recreated_topic_starts_with_no_processed_records() {
+        let partition = History::default().partition("t", 0);
         let mut processing = Processing::default();
-        processing.worker(0, Some("billing"));
-        processing.begin(0, at, &polled(0, 0, 0..10));
+        processing.register(0, Some("billing"));
+        processing.start(0, partition, &polled(0, 0, 0..10));
         assert_eq!(count(&mut processing, 0), 10);
-        processing.topic_deleted(|place| place == at);
-        processing.begin(0, at, &polled(1, 0, 0..10));
+        processing.topic_deleted(|client_index| client_index == partition);
+        processing.start(0, partition, &polled(1, 0, 0..10));
         assert_eq!(count(&mut processing, 1), 10);
-        let group = processing.of_group("billing").unwrap();
-        assert_eq!((group.records, group.again), (20, 0));
+        let group = processing.group("billing").unwrap();
+        assert_eq!((group.records, group.reprocessed), (20, 0));
     }
 
     #[test]
-    fn whose_coordinator_leads_a_partition() {
-        let all = Coordinated {
+    fn partition_leader_coordinates_the_groups_that_hash_to_it() {
+        let all = CoordinatorKeys {
             groups: ["billing".to_owned(), "shipping".to_owned()].into(),
             transactional_ids: ["billing".to_owned()].into(),
         };
-        let at = |topic: &str, partition| all.by(&TopicPartition::new(topic, partition), 50);
+        let at = |topic: &str, partition| all.describe_for(&TopicPartition::new(topic, partition), 50);
         let of_billing = partition_for("billing", 50);
         assert_ne!(of_billing, partition_for("shipping", 50));
         assert_eq!(at(GROUP_TOPIC, of_billing), ["is the coordinator of group billing"]);
         assert_eq!(at(TRANSACTION_TOPIC, of_billing), ["is the coordinator of transactional id billing"]);
         assert_eq!(at(TRANSACTION_TOPIC, partition_for("shipping", 50)), [""; 0]);
         assert_eq!(at("purchases", of_billing), [""; 0]);
-        assert_eq!(all.by(&TopicPartition::new(GROUP_TOPIC, 0), 0), [""; 0]);
+        assert_eq!(all.describe_for(&TopicPartition::new(GROUP_TOPIC, 0), 0), [""; 0]);
     }
 }

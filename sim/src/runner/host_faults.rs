@@ -7,8 +7,8 @@ use reports::{StepReport, Tone};
 
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{Clock, DiskFault, Restore, Snapshot, Source, Step, Who, same_dir};
-use crate::world::{self, FaultKind, Stage, World};
+use crate::scenario::{Clock, DiskFault, Restore, RestoreSource, Snapshot, Step, Target, same_dir};
+use crate::world::{self, FaultKind, Simulation, World};
 
 /// The reason why a disk fault cannot be applied to a node.
 #[derive(Debug, thiserror::Error)]
@@ -26,9 +26,9 @@ enum DiskFaultError {
 impl ScenarioRunner {
     pub(super) fn wipe_disk(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Simulation,
         step: &Step,
-        node: &Who,
+        node: &Target,
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         let names = self.resolve_step(stage.world(), step, "wipe", slice::from_ref(node), report)?;
@@ -42,7 +42,7 @@ impl ScenarioRunner {
 
     pub(super) fn snapshot_disk(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Simulation,
         step: &Step,
         Snapshot { node, name }: &Snapshot,
         report: &mut StepReport,
@@ -57,14 +57,14 @@ impl ScenarioRunner {
 
     pub(super) fn restore_disk(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Simulation,
         step: &Step,
         Restore { node, from }: &Restore,
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         let (snapshot, action) = match from {
-            Source::Snapshot(name) => (name.clone(), format!("the disk \"{name}\" for")),
-            Source::Node(source) => {
+            RestoreSource::Snapshot(name) => (name.clone(), format!("the disk \"{name}\" for")),
+            RestoreSource::Node(source) => {
                 let names = self.resolve(stage.world(), source)?;
                 let [source] = names.as_slice() else {
                     return Err(RunFailure::in_verb("restore", "expected the disk of one node"));
@@ -88,7 +88,7 @@ impl ScenarioRunner {
 
     pub(super) fn disk_fault(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Simulation,
         step: &Step,
         fault: &DiskFault,
         report: &mut StepReport,
@@ -104,7 +104,7 @@ impl ScenarioRunner {
             };
             let fault = world::DiskFault { kind, under, after: fault.after };
             if !matches!(kind, FaultKind::BitFlip(..)) {
-                self.observer.tell(stage.world().now(), &name, format!("its disk: {fault}"), Tone::Bad);
+                self.observer.add_entry(stage.world().now(), &name, format!("its disk: {fault}"), Tone::Bad);
             }
             stage.world_mut().disk_fault(host, fault);
         }
@@ -150,7 +150,7 @@ impl ScenarioRunner {
 
     pub(super) fn change_clock(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Simulation,
         step: &Step,
         clock: &Clock,
         report: &mut StepReport,
@@ -159,7 +159,7 @@ impl ScenarioRunner {
         for name in self.resolve_step(stage.world(), step, "change the clock of", targets, report)? {
             let host = host_of(stage.world(), &name)?;
             let world = stage.world_mut();
-            if clock.right {
+            if clock.reset {
                 world.heal_clock(host);
             }
             if let Some(nanos) = clock.step {
@@ -168,9 +168,9 @@ impl ScenarioRunner {
             if let Some(ppm) = clock.drift_ppm {
                 world.drift_clock(host, ppm);
             }
-            let skew = world.clock_ahead(host);
+            let skew = world.clock_skew(host);
             self.max_clock_skew = self.max_clock_skew.max(skew.unsigned_abs());
-            self.observer.tell(world.now(), &name, describe_clock(clock, skew), Tone::Plain);
+            self.observer.add_entry(world.now(), &name, describe_clock(clock, skew), Tone::Plain);
         }
         Ok(())
     }

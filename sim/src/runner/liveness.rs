@@ -9,22 +9,22 @@
 
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::PartitionState;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 
 use super::damage::PartitionKey;
 use super::evaluate::View;
-use super::view::Look;
+use super::view::SimView;
 use super::{RunFailure, ScenarioRunner};
 use crate::scenario::{Client, ClientKind};
-use crate::world::{ProcId, ProcState, SimTime, Stage, World};
+use crate::world::{ProcId, ProcState, SimTime, Simulation, World};
 
 /// Maximum number of reasons in a message.
-const TOLD: usize = 6;
+const MAX_REASONS: usize = 6;
 /// Interval between convergence checks, in nanoseconds.
-const LOOK_AGAIN: u64 = 100_000_000;
+const POLL_INTERVAL: u64 = 100_000_000;
 /// Initial delay before a halted node is restarted, in nanoseconds. The delay doubles each time.
-const START_AGAIN: u64 = 1_000_000_000;
+const INITIAL_RESTART_DELAY: u64 = 1_000_000_000;
 
 /// A reason why the cluster has not converged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,18 +49,18 @@ enum Awaited {
 }
 
 /// Describes what keeps the cluster from converging; empty if it has converged.
-pub fn pending(player: &ScenarioRunner, world: &World) -> Vec<String> {
-    reasons(&Look { player, world }, usize::MAX).into_iter().map(|reason| reason.text).collect()
+pub fn pending(runner: &ScenarioRunner, world: &World) -> Vec<String> {
+    reasons(&SimView { runner, world }, usize::MAX).into_iter().map(|reason| reason.text).collect()
 }
 
 /// Appends the pending conditions to the message of a liveness failure.
-pub fn because(why: &str, pending: &[String]) -> String {
+pub fn failure_message(message: &str, pending: &[String]) -> String {
     if pending.is_empty() {
-        return why.to_owned();
+        return message.to_owned();
     }
-    let more = pending.len().saturating_sub(TOLD);
+    let more = pending.len().saturating_sub(MAX_REASONS);
     let rest = if more > 0 { format!("; and {more} more") } else { String::new() };
-    format!("{why}: {}{rest}", pending[..pending.len() - more].join("; "))
+    format!("{message}: {}{rest}", pending[..pending.len() - more].join("; "))
 }
 
 impl ScenarioRunner {
@@ -69,22 +69,22 @@ impl ScenarioRunner {
     /// Kafka's coordinators use the wall clock, so clock faults extend the deadline. A transaction that began
     /// while the clock was ahead times out only when the corrected clock catches up, and a group that was
     /// assigned partitions during that time gets no new assignment before then.
-    pub(super) async fn come_to_rest(&mut self, stage: &mut Stage) -> Result<(), RunFailure> {
+    pub(super) async fn await_convergence(&mut self, sim: &mut Simulation) -> Result<(), RunFailure> {
         let within = self.scenario.finally.within;
-        if self.rests_within(stage, within.0).await? {
+        if self.converges_within(sim, within.0).await? {
             return Ok(());
         }
-        if self.is_damaged_only(stage.world()) {
-            self.tell_damage(stage.world());
+        if self.is_damaged_only(sim.world()) {
+            self.report_damage(sim.world());
             return Ok(());
         }
-        let held = self.held_up(stage.world());
-        if held > 0 && self.rests_within(stage, held.saturating_add(within.0)).await? {
+        let retry_time = self.remaining_commit_retry_time(sim.world());
+        if retry_time > 0 && self.converges_within(sim, retry_time.saturating_add(within.0)).await? {
             return Ok(());
         }
         if self.max_clock_skew > 0
-            && self.waits_for_clocks(stage.world())
-            && self.rests_within(stage, self.max_clock_skew).await?
+            && self.waits_for_clocks(sim.world())
+            && self.converges_within(sim, self.max_clock_skew).await?
         {
             return Ok(());
         }
@@ -94,49 +94,49 @@ impl ScenarioRunner {
 
 impl ScenarioRunner {
     /// Explains in the timeline why the run passes although the cluster has not converged.
-    fn tell_damage(&mut self, world: &World) {
-        for at in self.damaged(&Look { player: self, world }) {
-            let why = match self.observer.cluster.stranded.contains(&at) {
+    fn report_damage(&mut self, world: &World) {
+        for at in self.damaged(&SimView { runner: self, world }) {
+            let reason = match self.observer.cluster.stranded.contains(&at) {
                 true => {
                     "min.insync.replicas was set while it had no leader, so only an unclean election gives it one"
                 }
                 false => "something was lost that the configuration does not protect",
             };
-            let text = format!("{}-{} does not recover by itself: {why}", at.0, at.1);
-            self.observer.tell(world.now(), "cluster", text, reports::Tone::Bad);
+            let text = format!("{}-{} does not recover by itself: {reason}", at.0, at.1);
+            self.observer.add_entry(world.now(), "cluster", text, reports::Tone::Bad);
         }
     }
 
     fn waits_for_clocks(&self, world: &World) -> bool {
-        let (look, mut found) = (Look { player: self, world }, Vec::new());
-        transactions(&look, 1, &mut found);
-        groups(&look, 1, &mut found);
+        let (view, mut found) = (SimView { runner: self, world }, Vec::new());
+        transactions(&view, 1, &mut found);
+        groups(&view, 1, &mut found);
         !found.is_empty()
     }
 
-    async fn rests_within(&mut self, stage: &mut Stage, span: u64) -> Result<bool, RunFailure> {
-        let until = stage.world().now() + Nanos(span);
-        let (mut next, mut pause) = (SimTime::ZERO, START_AGAIN);
+    async fn converges_within(&mut self, sim: &mut Simulation, span: u64) -> Result<bool, RunFailure> {
+        let until = sim.world().now() + Nanos(span);
+        let (mut next, mut restart_delay) = (SimTime::ZERO, INITIAL_RESTART_DELAY);
         loop {
-            let left = until.since(stage.world().now()).0;
-            let rests = self.run_until(stage, left, |player, world| {
+            let remaining = until.since(sim.world().now()).0;
+            let converged = self.run_until(sim, remaining, |runner, world| {
                 if world.now() < next {
                     return false;
                 }
-                next = SimTime(world.now().0 + LOOK_AGAIN);
-                player.halted(world).next().is_some() || reasons(&Look { player, world }, 1).is_empty()
+                next = SimTime(world.now().0 + POLL_INTERVAL);
+                runner.halted(world).next().is_some() || reasons(&SimView { runner, world }, 1).is_empty()
             })?;
-            if self.halted(stage.world()).next().is_none() {
+            if self.halted(sim.world()).next().is_none() {
                 // The cluster may have converged since the last check.
-                return Ok(rests || reasons(&Look { player: self, world: stage.world() }, 1).is_empty());
+                return Ok(converged || reasons(&SimView { runner: self, world: sim.world() }, 1).is_empty());
             }
-            if stage.world().now() >= until {
+            if sim.world().now() >= until {
                 return Ok(false);
             }
-            self.run_for(stage, pause.min(until.since(stage.world().now()).0))?;
-            pause = pause.saturating_mul(2);
-            for proc in self.halted(stage.world()).collect::<Vec<_>>() {
-                stage.start(proc).await.map_err(|e| RunFailure::Liveness(e.to_string()))?;
+            self.run_for(sim, restart_delay.min(until.since(sim.world().now()).0))?;
+            restart_delay = restart_delay.saturating_mul(2);
+            for proc in self.halted(sim.world()).collect::<Vec<_>>() {
+                sim.start(proc).await.map_err(|e| RunFailure::Liveness(e.to_string()))?;
             }
         }
     }
@@ -152,10 +152,10 @@ impl ScenarioRunner {
     /// Returns how much longer consumers will retry a commit before they give up their partitions. If such a
     /// partition's topic was deleted and their metadata does not show it, Kafka's consumers retry until
     /// `max.poll.interval.ms` expires, which blocks the group.
-    fn held_up(&self, world: &World) -> u64 {
+    fn remaining_commit_retry_time(&self, world: &World) -> u64 {
         let clients = self.scenario.clients.iter().flat_map(Client::processes);
         let until = clients.filter_map(|name| match world.client(world.proc(&name)?)? {
-            client::Process::Consumer(process) => process.consumer().gives_up_at(),
+            client::Process::Consumer(process) => process.consumer().revocation_commit_deadline(),
             _ => None,
         });
         until.map(|until| until.0.saturating_sub(world.now().0)).max().unwrap_or(0)
@@ -163,8 +163,8 @@ impl ScenarioRunner {
 
     /// Returns whether [`ScenarioRunner::damage`] explains each thing that the cluster waits for.
     pub(super) fn is_damaged_only(&self, world: &World) -> bool {
-        let look = Look { player: self, world };
-        let damage = self.damage(&look);
+        let view = SimView { runner: self, world };
+        let damage = self.damage(&view);
         let offsets = |group: &str| self.coordinator_partition(GROUP_TOPIC, group);
         let is_explained = |reason: &Reason| match &reason.on {
             Awaited::Node => false,
@@ -178,17 +178,17 @@ impl ScenarioRunner {
             }
         };
         !(damage.leaderless.is_empty() && damage.transactions.is_empty())
-            && reasons(&look, usize::MAX).iter().all(is_explained)
+            && reasons(&view, usize::MAX).iter().all(is_explained)
     }
 }
 
 /// Returns up to `limit` reasons why the cluster has not converged.
-fn reasons(look: &Look<'_>, limit: usize) -> Vec<Reason> {
+fn reasons(view: &SimView<'_>, limit: usize) -> Vec<Reason> {
     let mut found = Vec::new();
-    let parts: [fn(&Look<'_>, usize, &mut Vec<Reason>); 6] =
+    let parts: [fn(&SimView<'_>, usize, &mut Vec<Reason>); 6] =
         [nodes, quorum, partitions, transactions, groups, unread];
     for part in parts {
-        part(look, limit, &mut found);
+        part(view, limit, &mut found);
         if found.len() >= limit {
             break;
         }
@@ -197,9 +197,9 @@ fn reasons(look: &Look<'_>, limit: usize) -> Vec<Reason> {
     found
 }
 
-fn nodes(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
-    for node in &look.player.scenario.cluster.nodes {
-        let state = look.node_state(&node.name);
+fn nodes(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
+    for node in &view.runner.scenario.cluster.nodes {
+        let state = view.node_state(&node.name);
         if state != "running" {
             found.push(Reason { on: Awaited::Node, text: format!("{} is {state}", node.name) });
         }
@@ -209,12 +209,12 @@ fn nodes(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
     }
 }
 
-fn quorum(look: &Look<'_>, _: usize, found: &mut Vec<Reason>) {
-    let view = look.quorum();
+fn quorum(sim_view: &SimView<'_>, _: usize, found: &mut Vec<Reason>) {
+    let view = sim_view.quorum();
     if view.leader.is_none() {
-        let controllers = look.player.scenario.cluster.nodes.iter().filter(|n| n.controller);
+        let controllers = sim_view.runner.scenario.cluster.nodes.iter().filter(|n| n.controller);
         let states: Vec<String> =
-            controllers.map(|n| format!("{} is {}", n.name, look.node_state(&n.name))).collect();
+            controllers.map(|n| format!("{} is {}", n.name, sim_view.node_state(&n.name))).collect();
         let text = format!("the quorum has no leader in epoch {}: {}", view.epoch, states.join(", "));
         found.push(Reason { on: Awaited::Node, text });
     }
@@ -230,28 +230,28 @@ struct Member {
 }
 
 impl Member {
-    fn is_away(&self) -> bool {
+    fn is_unavailable(&self) -> bool {
         self.state != "running"
     }
 }
 
-fn member(look: &Look<'_>, id: i32, topic: &str, partition: i32) -> Member {
-    let def = look.player.scenario.cluster.nodes.iter().find(|n| n.id == id && n.broker);
+fn member(view: &SimView<'_>, id: i32, topic: &str, partition: i32) -> Member {
+    let def = view.runner.scenario.cluster.nodes.iter().find(|n| n.id == id && n.broker);
     let name = def.map_or_else(|| format!("broker {id}"), |n| n.name.clone());
-    Member { state: look.node_state(&name), end: look.log_end(id, topic, partition), name }
+    Member { state: view.node_state(&name), end: view.log_end(id, topic, partition), name }
 }
 
 /// Client topics come first, because they are more informative than internal ones.
-fn partitions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
+fn partitions(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
     for internal in [false, true] {
-        let all = look.player.observer.cluster.partitions.iter();
+        let all = view.runner.observer.cluster.partitions.iter();
         for ((topic, number), state) in all.filter(|((topic, _), _)| topic.starts_with("__") == internal) {
             if state.leader >= 0 && state.isr.len() == state.replicas.len() {
                 continue;
             }
-            let high = look.leader_log(topic, *number).map(|(_, high)| high);
-            let who = |id: i32| member(look, id, topic, *number);
-            let text = partition(&format!("{topic}-{number}"), state, high, &who);
+            let high_watermark = view.leader_log(topic, *number).map(|(_, high_watermark)| high_watermark);
+            let member_of = |id: i32| member(view, id, topic, *number);
+            let text = partition(&format!("{topic}-{number}"), state, high_watermark, &member_of);
             found.push(Reason { on: Awaited::Partition((topic.clone(), *number)), text });
             if found.len() >= limit {
                 return;
@@ -261,14 +261,21 @@ fn partitions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
 }
 
 /// Describes what a partition without a leader or with an incomplete ISR is waiting for.
-fn partition(name: &str, state: &PartitionState, high: Option<i64>, who: &dyn Fn(i32) -> Member) -> String {
+fn partition(
+    name: &str,
+    state: &PartitionState,
+    high_watermark: Option<i64>,
+    member_of: &dyn Fn(i32) -> Member,
+) -> String {
     if state.leader < 0 {
-        return no_leader(name, state, who);
+        return no_leader(name, state, member_of);
     }
-    let out = state.replicas.iter().filter(|r| !state.isr.contains(r)).map(|r| who(*r));
-    let behind = |m: Member| match (m.end, high) {
-        _ if m.is_away() => format!("{}, which is {}", m.name, m.state),
-        (Some(end), Some(high)) if end < high => format!("{}, which is at {end} of {high}", m.name),
+    let out = state.replicas.iter().filter(|r| !state.isr.contains(r)).map(|r| member_of(*r));
+    let behind = |m: Member| match (m.end, high_watermark) {
+        _ if m.is_unavailable() => format!("{}, which is {}", m.name, m.state),
+        (Some(end), Some(high_watermark)) if end < high_watermark => {
+            format!("{}, which is at {end} of {high_watermark}", m.name)
+        }
         (Some(_), Some(_)) => format!("{}, which has everything and is not in the ISR yet", m.name),
         (None, _) => format!("{}, which has no log of it", m.name),
         (Some(end), None) => format!("{}, which is at {end}, while its leader is unavailable", m.name),
@@ -276,7 +283,7 @@ fn partition(name: &str, state: &PartitionState, high: Option<i64>, who: &dyn Fn
     format!("{name} waits for {}", out.map(behind).collect::<Vec<_>>().join(", and for "))
 }
 
-fn no_leader(name: &str, state: &PartitionState, who: &dyn Fn(i32) -> Member) -> String {
+fn no_leader(name: &str, state: &PartitionState, member_of: &dyn Fn(i32) -> Member) -> String {
     let (set, ids) = match (&state.isr, &state.elr) {
         (isr, _) if !isr.is_empty() => ("ISR", isr),
         (_, elr) if !elr.is_empty() => ("ELR", elr),
@@ -284,7 +291,7 @@ fn no_leader(name: &str, state: &PartitionState, who: &dyn Fn(i32) -> Member) ->
             let last = state
                 .last_known_elr
                 .iter()
-                .map(|id| who(*id))
+                .map(|id| member_of(*id))
                 .map(|m| format!("{}, which led it last and is {}", m.name, m.state));
             let last = last.collect::<Vec<_>>().join(", ");
             let last = if last.is_empty() { "a replica".to_owned() } else { last };
@@ -293,7 +300,7 @@ fn no_leader(name: &str, state: &PartitionState, who: &dyn Fn(i32) -> Member) ->
             );
         }
     };
-    let members: Vec<Member> = ids.iter().map(|id| who(*id)).collect();
+    let members: Vec<Member> = ids.iter().map(|id| member_of(*id)).collect();
     match members.as_slice() {
         [only] => {
             format!("{name} waits for {}, the only member of its {set}, which is {}", only.name, only.state)
@@ -305,10 +312,10 @@ fn no_leader(name: &str, state: &PartitionState, who: &dyn Fn(i32) -> Member) ->
     }
 }
 
-fn transactions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
-    let all = look.player.observer.cluster.partitions.keys();
+fn transactions(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
+    let all = view.runner.observer.cluster.partitions.keys();
     for (topic, partition) in all.filter(|(topic, _)| !topic.starts_with("__")) {
-        for (since, producer) in look.open_since(topic, *partition) {
+        for (since, producer) in view.open_transaction_starts(topic, *partition) {
             let text = format!(
                 "{topic}-{partition} waits for the end of the transaction that producer id {producer} began at offset {since}"
             );
@@ -321,9 +328,9 @@ fn transactions(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
 }
 
 /// Returns the running processes of a client.
-fn running<'a>(look: &'a Look<'_>, client: &Client) -> impl Iterator<Item = String> + use<'a> {
+fn running<'a>(view: &'a SimView<'_>, client: &Client) -> impl Iterator<Item = String> + use<'a> {
     let runs =
-        |name: &String| look.world.proc(name).is_some_and(|p| look.world.state(p) == ProcState::Running);
+        |name: &String| view.world.proc(name).is_some_and(|p| view.world.state(p) == ProcState::Running);
     client.processes().into_iter().filter(runs)
 }
 
@@ -337,14 +344,14 @@ fn group_joined(client: &Client) -> Option<&str> {
 }
 
 /// Reports the groups of running consumers that are not stable.
-fn groups(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
-    let mut known = SortedSet::new();
-    for client in &look.player.scenario.clients {
+fn groups(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
+    let mut seen_groups = SortedSet::new();
+    for client in &view.runner.scenario.clients {
         let Some(group) = group_joined(client) else { continue };
-        if running(look, client).next().is_none() || !known.insert(group) || found.len() >= limit {
+        if running(view, client).next().is_none() || !seen_groups.insert(group) || found.len() >= limit {
             continue;
         }
-        let text = match look.group_state(group) {
+        let text = match view.group_state(group) {
             Some(state) if state == "Stable" => continue,
             Some(state) => format!("group {group} is {state}, not Stable"),
             None => format!("group {group} has no running coordinator"),
@@ -354,56 +361,60 @@ fn groups(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
 }
 
 /// Reports the partitions that running consumers have not read to the end.
-fn unread(look: &Look<'_>, limit: usize, found: &mut Vec<Reason>) {
-    unread_of(look, &look.player.scenario.clients, limit, found);
+fn unread(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
+    unread_by_clients(view, &view.runner.scenario.clients, limit, found);
 }
 
 /// Describes one partition that a running consumer has not read to the end, if there is any.
-pub(super) fn unread_by(look: &Look<'_>, client: &Client) -> Option<String> {
+pub(super) fn unread_by(view: &SimView<'_>, client: &Client) -> Option<String> {
     let mut found = Vec::new();
-    unread_of(look, std::slice::from_ref(client), 1, &mut found);
+    unread_by_clients(view, std::slice::from_ref(client), 1, &mut found);
     found.pop().map(|reason| reason.text)
 }
 
-fn unread_of(look: &Look<'_>, clients: &[Client], limit: usize, found: &mut Vec<Reason>) {
-    let mut lag = |who: &str, group: Option<&str>, topic: &str, partition: i32, at: i64, by: &str| {
-        let high = look.leader_log(topic, partition).map_or(0, |(_, high)| high);
-        if at < high {
-            let text = format!("{who} has read {topic}-{partition} up to {at} of {high}{by}");
-            let on = Awaited::Position((topic.to_owned(), partition), group.map(str::to_owned));
-            found.push(Reason { on, text });
-        }
-        found.len() >= limit
-    };
-    let mut known = SortedSet::new();
+fn unread_by_clients(view: &SimView<'_>, clients: &[Client], limit: usize, found: &mut Vec<Reason>) {
+    let mut lag =
+        |reader: &str, group: Option<&str>, topic: &str, partition: i32, position: i64, owner_note: &str| {
+            let high_watermark =
+                view.leader_log(topic, partition).map_or(0, |(_, high_watermark)| high_watermark);
+            if position < high_watermark {
+                let text = format!(
+                    "{reader} has read {topic}-{partition} up to {position} of {high_watermark}{owner_note}"
+                );
+                let on = Awaited::Position((topic.to_owned(), partition), group.map(str::to_owned));
+                found.push(Reason { on, text });
+            }
+            found.len() >= limit
+        };
+    let mut seen_groups = SortedSet::new();
     for client in clients {
         let ClientKind::Consumer { partitions, group, .. } = &client.kind else { continue };
-        for name in running(look, client) {
+        for name in running(view, client) {
             for (topic, partition) in partitions {
                 if lag(
                     &name,
                     group.as_deref(),
                     topic,
                     *partition,
-                    look.position(&name, topic, *partition),
+                    view.position(&name, topic, *partition),
                     "",
                 ) {
                     return;
                 }
             }
         }
-        let Some(group) = group_joined(client).filter(|group| known.insert(*group)) else { continue };
-        let members = members(look, group);
+        let Some(group) = group_joined(client).filter(|group| seen_groups.insert(*group)) else { continue };
+        let members = members(view, group);
         if members.is_empty() {
             continue;
         }
-        for topic in topics_of_members(look, group) {
-            for partition in look.partitions(&topic) {
-                let owner = members.iter().find(|name| look.player.observer.owns(name, &topic, partition));
-                let at = owner.map_or(0, |name| look.position(name, &topic, partition));
-                let by =
+        for topic in topics_of_members(view, group) {
+            for partition in view.partitions(&topic) {
+                let owner = members.iter().find(|name| view.runner.observer.owns(name, &topic, partition));
+                let position = owner.map_or(0, |name| view.position(name, &topic, partition));
+                let owner_note =
                     owner.map_or(", which no member has".to_owned(), |name| format!(", which {name} has"));
-                if lag(&format!("group {group}"), Some(group), &topic, partition, at, &by) {
+                if lag(&format!("group {group}"), Some(group), &topic, partition, position, &owner_note) {
                     return;
                 }
             }
@@ -413,10 +424,10 @@ fn unread_of(look: &Look<'_>, clients: &[Client], limit: usize, found: &mut Vec<
 
 /// Returns the topics that a group's running consumers subscribe to. Transactional clients in the same group
 /// may read other topics.
-fn topics_of_members(look: &Look<'_>, group: &str) -> SortedSet<String> {
-    let clients = look.player.scenario.clients.iter();
+fn topics_of_members(view: &SimView<'_>, group: &str) -> SortedSet<String> {
+    let clients = view.runner.scenario.clients.iter();
     let members = clients
-        .filter(|client| group_joined(client) == Some(group) && running(look, client).next().is_some());
+        .filter(|client| group_joined(client) == Some(group) && running(view, client).next().is_some());
     let topics = members.filter_map(|client| match &client.kind {
         ClientKind::Consumer { topics, .. } => Some(topics.iter().cloned()),
         _ => None,
@@ -425,18 +436,18 @@ fn topics_of_members(look: &Look<'_>, group: &str) -> SortedSet<String> {
 }
 
 /// Returns the running consumers of a group.
-fn members(look: &Look<'_>, group: &str) -> Vec<String> {
-    let clients = look.player.scenario.clients.iter();
+fn members(view: &SimView<'_>, group: &str) -> Vec<String> {
+    let clients = view.runner.scenario.clients.iter();
     clients
         .filter(|client| group_joined(client) == Some(group))
-        .flat_map(|client| running(look, client))
+        .flat_map(|client| running(view, client))
         .collect()
 }
 
 /// Returns true if all running consumers have read up to the high watermarks.
-pub(super) fn is_all_read(player: &ScenarioRunner, world: &World) -> bool {
+pub(super) fn is_all_read(runner: &ScenarioRunner, world: &World) -> bool {
     let mut found = Vec::new();
-    unread(&Look { player, world }, 1, &mut found);
+    unread(&SimView { runner, world }, 1, &mut found);
     found.is_empty()
 }
 
@@ -457,16 +468,16 @@ mod tests {
     }
 
     /// Broker 1 is running and has 90 records, broker 2 is down, and broker 3 is paused.
-    fn who(id: i32) -> Member {
+    fn member_of(id: i32) -> Member {
         let state = ["running", "down", "paused"][id as usize - 1].to_owned();
         Member { name: format!("broker-{id}"), state, end: (id == 1).then_some(90) }
     }
 
     #[test]
-    fn what_a_partition_waits_for() {
+    fn describes_what_a_partition_waits_for() {
         let mut last = state(-1, &[], &[]);
         last.last_known_elr = vec![2];
-        for (state, high, want) in [
+        for (state, high_watermark, expected) in [
             (
                 state(-1, &[], &[2]),
                 None,
@@ -504,15 +515,15 @@ mod tests {
                 "purchases-0 waits for broker-1, which is at 90, while its leader is unavailable",
             ),
         ] {
-            assert_eq!(partition("purchases-0", &state, high, &who), want);
+            assert_eq!(partition("purchases-0", &state, high_watermark, &member_of), expected);
         }
     }
 
     #[test]
-    fn a_few_reasons_are_told() {
+    fn failure_message_lists_only_the_first_reasons() {
         let reasons: Vec<String> = (0..9).map(|n| format!("reason {n}")).collect();
-        assert_eq!(because("it did not end", &[]), "it did not end");
-        assert_eq!(because("it did not end", &reasons[..2]), "it did not end: reason 0; reason 1");
-        assert!(because("it did not end", &reasons).ends_with("reason 5; and 3 more"));
+        assert_eq!(failure_message("it did not end", &[]), "it did not end");
+        assert_eq!(failure_message("it did not end", &reasons[..2]), "it did not end: reason 0; reason 1");
+        assert!(failure_message("it did not end", &reasons).ends_with("reason 5; and 3 more"));
     }
 }

@@ -4,7 +4,7 @@
 //! wait for a client, so it inspects the files instead.
 
 use bytes::Bytes;
-use client::workload::{Names, message_of};
+use client::workload::{Names, parse_message};
 use client::{MessageId, PolledRecord};
 use codecs::StdCodecs;
 use wire::Rope;
@@ -12,52 +12,52 @@ use wire::batch::{Batch, Batches, ControlRecord};
 use wire::sorted::SortedMap;
 
 /// Upper bound for the decompressed size of any batch in a scenario.
-const LARGEST_BATCH: usize = 256 << 20;
+const MAX_BATCH_BYTES: usize = 256 << 20;
 
 /// The records of a log, without transaction markers.
 #[derive(Debug)]
-pub struct Content {
+pub struct LogContent {
     /// Log start offset.
     pub start: i64,
     /// Offset at which reading stops: the first open transaction, a corrupt batch, or the log end offset.
     pub end: i64,
     /// True if `end` is the log end offset.
     pub complete: bool,
-    batches: Vec<Kept>,
+    batches: Vec<StoredBatch>,
 }
 
 #[derive(Debug)]
-struct Kept {
+struct StoredBatch {
     batch: Batch,
     aborted: bool,
 }
 
-impl Content {
+impl LogContent {
     /// Parses the bytes of a log that spans `start..end`. `open` is the first offset of its earliest open
     /// transaction.
-    pub fn of(bytes: Vec<u8>, start: i64, end: i64, open: Option<i64>) -> Content {
+    pub fn parse(bytes: Vec<u8>, start: i64, end: i64, open: Option<i64>) -> LogContent {
         let readable = open.unwrap_or(end).min(end);
-        let mut content = Content { start, end: readable, complete: readable == end, batches: Vec::new() };
+        let mut content = LogContent { start, end: readable, complete: readable == end, batches: Vec::new() };
         // Batches of each producer's ongoing transaction, kept until a marker decides its outcome.
         let mut ongoing: SortedMap<i64, Vec<usize>> = SortedMap::new();
-        let mut sound = start;
+        let mut valid_end = start;
         for batch in Batches::new(&Rope::from(Bytes::from(bytes))) {
             let Some(batch) = batch.ok().filter(|batch| batch.check_crc(&StdCodecs).is_ok()) else {
-                (content.end, content.complete) = (sound.min(readable), false);
+                (content.end, content.complete) = (valid_end.min(readable), false);
                 break;
             };
-            sound = sound.max(batch.header.next_offset());
+            valid_end = valid_end.max(batch.header.next_offset());
             let header = batch.header;
             if header.is_control() {
-                let of_it = ongoing.remove(&header.producer_id).unwrap_or_default();
+                let transaction = ongoing.remove(&header.producer_id).unwrap_or_default();
                 if is_abort(&batch) {
-                    of_it.into_iter().for_each(|at| content.batches[at].aborted = true);
+                    transaction.into_iter().for_each(|at| content.batches[at].aborted = true);
                 }
             } else if header.base_offset < readable {
                 if header.is_transactional() {
                     ongoing.entry(header.producer_id).or_default().push(content.batches.len());
                 }
-                content.batches.push(Kept { batch, aborted: false });
+                content.batches.push(StoredBatch { batch, aborted: false });
             }
         }
         content
@@ -66,37 +66,37 @@ impl Content {
     /// Returns the offsets of all records, without those of aborted transactions if `committed` is set.
     pub fn offsets(&self, committed: bool) -> Vec<i64> {
         let mut offsets = Vec::new();
-        self.each(committed, |offset, _| offsets.push(offset));
+        self.for_each_record(committed, |offset, _| offsets.push(offset));
         offsets
     }
 
     /// Returns the messages that a `read_committed` consumer would see.
     pub fn messages(&self, names: &Names) -> Vec<PolledRecord> {
-        let (mut messages, mut likely) = (Vec::new(), 0);
-        self.each(true, |offset, value| {
+        let (mut messages, mut producer_hint) = (Vec::new(), 0);
+        self.for_each_record(true, |offset, value| {
             let foreign = MessageId { client: MessageId::FOREIGN, number: 0 };
-            let message = message_of(names, value, likely).unwrap_or(foreign);
-            likely = message.client;
+            let message = parse_message(names, value, producer_hint).unwrap_or(foreign);
+            producer_hint = message.client;
             messages.push(PolledRecord { offset, message });
         });
         messages
     }
 
-    fn each(&self, committed: bool, mut take: impl FnMut(i64, &[u8])) {
-        for kept in self.batches.iter().filter(|kept| !(committed && kept.aborted)) {
-            let Ok(records) = kept.batch.records(&StdCodecs, LARGEST_BATCH) else { continue };
+    fn for_each_record(&self, committed: bool, mut visit: impl FnMut(i64, &[u8])) {
+        for stored in self.batches.iter().filter(|stored| !(committed && stored.aborted)) {
+            let Ok(records) = stored.batch.records(&StdCodecs, MAX_BATCH_BYTES) else { continue };
             for record in records.iter().map_while(Result::ok).filter(|r| r.offset >= self.start) {
-                take(record.offset, record.value.unwrap_or_default());
+                visit(record.offset, record.value.unwrap_or_default());
             }
         }
     }
 }
 
 fn is_abort(batch: &Batch) -> bool {
-    let Ok(records) = batch.records(&StdCodecs, LARGEST_BATCH) else { return false };
+    let Ok(records) = batch.records(&StdCodecs, MAX_BATCH_BYTES) else { return false };
     let first = records.iter().next();
     first.is_some_and(|record| {
-        matches!(record.and_then(|r| ControlRecord::of(&r)), Ok(ControlRecord::Abort(_)))
+        matches!(record.and_then(|r| ControlRecord::from_record(&r)), Ok(ControlRecord::Abort(_)))
     })
 }
 
@@ -120,13 +120,13 @@ mod tests {
         end_txn_marker_batch(&StdCodecs, &options, 0, commit, 0).unwrap().to_vec()
     }
 
-    fn numbers(content: &Content) -> Vec<u32> {
+    fn numbers(content: &LogContent) -> Vec<u32> {
         let names = Names::new(vec!["shop".into()]);
         content.messages(&names).iter().map(|record| record.message.number).collect()
     }
 
     #[test]
-    fn markers_and_aborted_transactions_are_no_messages() {
+    fn markers_and_aborted_records_are_skipped() {
         let log = [
             batch(0, 0..2, 7),
             batch(2, 2..4, 8),
@@ -135,22 +135,22 @@ mod tests {
             batch(6, 6..8, -1),
             batch(8, 8..9, 7),
         ];
-        let content = Content::of(log.concat(), 0, 9, Some(8));
+        let content = LogContent::parse(log.concat(), 0, 9, Some(8));
         assert_eq!((content.end, content.complete), (8, false));
         assert_eq!(numbers(&content), [2, 3, 6, 7]);
         assert_eq!(content.offsets(false), [0, 1, 2, 3, 6, 7]);
         assert_eq!(content.offsets(true), [2, 3, 6, 7]);
         // Records below the log start offset may still be in their segment.
-        assert_eq!(Content::of(log.concat(), 3, 9, Some(8)).offsets(true), [3, 6, 7]);
+        assert_eq!(LogContent::parse(log.concat(), 3, 9, Some(8)).offsets(true), [3, 6, 7]);
     }
 
     #[test]
-    fn reading_ends_at_damage() {
+    fn reading_stops_at_a_corrupt_batch() {
         let mut log = [batch(0, 0..2, -1), batch(2, 2..4, -1)].concat();
-        let whole = Content::of(log.clone(), 0, 4, None);
+        let whole = LogContent::parse(log.clone(), 0, 4, None);
         assert_eq!((whole.end, whole.complete), (4, true));
         *log.last_mut().unwrap() ^= 1;
-        let damaged = Content::of(log, 0, 4, None);
+        let damaged = LogContent::parse(log, 0, 4, None);
         assert_eq!((damaged.end, damaged.complete), (2, false));
         assert_eq!(numbers(&damaged), [0, 1]);
     }

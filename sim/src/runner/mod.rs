@@ -44,9 +44,9 @@ use std::sync::{Arc, Mutex};
 
 use reports::RunReport;
 
-use crate::checkers::judge::Finding;
+use crate::checkers::suite::Finding;
+use crate::diagnostic::Diagnostic;
 use crate::film::Film;
-use crate::problem::Problem;
 use crate::runner::observer::recording::Recording;
 use crate::scenario::{Duration, Scenario};
 use crate::world::{self, DigestTrail, Runtime, SimTime, World};
@@ -130,7 +130,7 @@ pub struct Outcome {
 pub enum RunError {
     /// The values that the seed drew for the scenario's `swarm` are invalid.
     #[error("with seed {seed}: {problem}")]
-    InvalidDraw { seed: u64, problem: Problem },
+    InvalidDraw { seed: u64, problem: Diagnostic },
     #[error(transparent)]
     Build(#[from] BuildError),
     /// The disks could not be written to [`RunOptions::keep_disks`].
@@ -185,13 +185,13 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         trail,
         trace: if options.trace { trace_lines(&mut world) } else { Vec::new() },
         origin: runner.observer.origin,
-        findings: runner.observer.judge.findings.clone(),
+        findings: runner.observer.checkers.findings.clone(),
         waits: if is_stuck { liveness::pending(&runner, &world) } else { Vec::new() },
         only_lacks_progress: result.is_ok()
             && !runner.stalled_clients.is_empty()
             && runner.violation_mismatch().is_none(),
         failure: result.err(),
-        film: runner.observer.develop(&mut world),
+        film: runner.observer.finish_film(&mut world),
         ack_seconds: runner.observer.ack_seconds(),
         edn: runner.observer.take_history(),
         recordings: runner.observer.take_recordings(),
@@ -224,7 +224,7 @@ pub fn stopwatch() -> impl Fn() -> f64 {
 fn keep_disks(world: &World, scenario: &Scenario, dir: &Path) -> std::io::Result<()> {
     for node in &scenario.cluster.nodes {
         if let Some(host) = world.host(&node.name) {
-            world.keep_disk(host, &dir.join(&node.name))?;
+            world.export_disk(host, &dir.join(&node.name))?;
         }
     }
     Ok(())

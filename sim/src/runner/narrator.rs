@@ -10,62 +10,62 @@ use reports::{Tone, condense};
 
 /// Returns the text and tone of the timeline entry for a node's event, or `None` if it has no entry.
 pub fn node_event(event: &Event) -> Option<(String, Tone)> {
-    let told = |text: String, tone| Some((text, tone));
+    let entry = |text: String, tone| Some((text, tone));
     match event {
-        Event::Started { clean } => told(
+        Event::Started { clean } => entry(
             format!("started after {} shutdown", if *clean { "a clean" } else { "an unclean" }),
             Tone::Plain,
         ),
-        Event::LogRecovered { partition, bytes_cut, log_end_offset } if *bytes_cut > 0 => told(
-            format!("{partition}: {bytes_cut} torn bytes cut off, log end offset {log_end_offset}"),
+        Event::LogRecovered { partition, bytes_truncated, log_end_offset } if *bytes_truncated > 0 => entry(
+            format!("{partition}: {bytes_truncated} torn bytes cut off, log end offset {log_end_offset}"),
             Tone::Bad,
         ),
-        Event::ControlledShutdownStarted => told("controlled shutdown begins".to_owned(), Tone::Plain),
+        Event::ControlledShutdownStarted => entry("controlled shutdown begins".to_owned(), Tone::Plain),
         Event::ControlledShutdownCompleted { granted: true } => {
-            told("controlled shutdown done, leadership moved".to_owned(), Tone::Good)
+            entry("controlled shutdown done, leadership moved".to_owned(), Tone::Good)
         }
         Event::ControlledShutdownCompleted { granted: false } => {
-            told("controlled shutdown gave up waiting".to_owned(), Tone::Bad)
+            entry("controlled shutdown gave up waiting".to_owned(), Tone::Bad)
         }
-        Event::LogDirOffline { dir, why } => {
-            told(format!("log directory {dir} is offline: {why}"), Tone::Bad)
+        Event::LogDirOffline { dir, reason: why } => {
+            entry(format!("log directory {dir} is offline: {why}"), Tone::Bad)
         }
-        Event::ConnectionRefused { peer, why } => {
-            told(format!("closed the connection of {peer}: {why}"), Tone::Bad)
+        Event::ConnectionRefused { peer, reason: why } => {
+            entry(format!("closed the connection of {peer}: {why}"), Tone::Bad)
         }
         Event::ElectionWon { epoch, granting, .. } => {
-            told(format!("elected quorum leader in epoch {epoch} by {}", ids(granting)), Tone::Good)
+            entry(format!("elected quorum leader in epoch {epoch} by {}", ids(granting)), Tone::Good)
         }
-        Event::LeaderResigned { epoch, why } => {
-            told(format!("resigns as quorum leader of epoch {epoch}: {why}"), Tone::Bad)
+        Event::LeaderResigned { epoch, reason: why } => {
+            entry(format!("resigns as quorum leader of epoch {epoch}: {why}"), Tone::Bad)
         }
         Event::MetadataTruncated { from, to } => {
-            told(format!("metadata log cut from {from} to {to}"), Tone::Bad)
+            entry(format!("metadata log cut from {from} to {to}"), Tone::Bad)
         }
-        Event::VotersChanged { voters, leads: true, .. } => {
-            told(format!("the quorum's voters are {} from here on", ids(voters)), Tone::Plain)
+        Event::VotersChanged { voters, is_leader: true, .. } => {
+            entry(format!("the quorum's voters are {} from here on", ids(voters)), Tone::Plain)
         }
         Event::SnapshotLoaded { end_offset, .. } => {
-            told(format!("loaded the metadata snapshot up to {end_offset}"), Tone::Plain)
+            entry(format!("loaded the metadata snapshot up to {end_offset}"), Tone::Plain)
         }
         Event::ControllerActivated { epoch } => {
-            told(format!("is the active controller, epoch {epoch}"), Tone::Good)
+            entry(format!("is the active controller, epoch {epoch}"), Tone::Good)
         }
         Event::ControllerResigned { epoch } => {
-            told(format!("is no longer the active controller of epoch {epoch}"), Tone::Bad)
+            entry(format!("is no longer the active controller of epoch {epoch}"), Tone::Bad)
         }
         Event::BrokerFenced { broker, reason } => {
-            told(format!("broker-{broker} fenced: {}", fence_reason(*reason)), Tone::Bad)
+            entry(format!("broker-{broker} fenced: {}", fence_reason(*reason)), Tone::Bad)
         }
-        Event::BrokerUnfenced { broker } => told(format!("broker-{broker} unfenced"), Tone::Good),
+        Event::BrokerUnfenced { broker } => entry(format!("broker-{broker} unfenced"), Tone::Good),
         Event::BrokerInControlledShutdown { broker } => {
-            told(format!("broker-{broker} is in controlled shutdown"), Tone::Plain)
+            entry(format!("broker-{broker} is in controlled shutdown"), Tone::Plain)
         }
         Event::TopicCreated { topic, partitions, .. } => {
-            let of = if *partitions == 1 { "partition" } else { "partitions" };
-            told(format!("created topic {topic} with {partitions} {of}"), Tone::Plain)
+            let describe = if *partitions == 1 { "partition" } else { "partitions" };
+            entry(format!("created topic {topic} with {partitions} {describe}"), Tone::Plain)
         }
-        Event::TopicDeleted { topic, .. } => told(format!("deleted topic {topic}"), Tone::Plain),
+        Event::TopicDeleted { topic, .. } => entry(format!("deleted topic {topic}"), Tone::Plain),
         Event::PartitionChanged { partition, before: Some(before), after, reason } => {
             partition_change(&partition.to_string(), before, after, *reason)
         }
@@ -73,7 +73,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
         // separately.
         Event::ConfigChanged { resource, .. } if resource.starts_with("topic __") => None,
         Event::ConfigChanged { resource, name, value } => {
-            told(format!("{resource}: {name}={}", value.as_deref().unwrap_or("(removed)")), Tone::Plain)
+            entry(format!("{resource}: {name}={}", value.as_deref().unwrap_or("(removed)")), Tone::Plain)
         }
         Event::LogTruncated { partition, from, to, high_watermark } => {
             let below = if to < high_watermark {
@@ -81,57 +81,58 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
             } else {
                 String::new()
             };
-            told(format!("{partition}: log truncated from {from} to {to}{below}"), Tone::Bad)
+            entry(format!("{partition}: log truncated from {from} to {to}{below}"), Tone::Bad)
         }
         // A failed log directory causes this error for every follower and partition. The directory's own
         // entry covers them.
         Event::FetchFailed { error, .. } if error == "KAFKA_STORAGE_ERROR" => None,
         Event::FetchFailed { partition, error } => {
-            told(format!("{partition}: fetch from the leader failed: {error}"), Tone::Bad)
+            entry(format!("{partition}: fetch from the leader failed: {error}"), Tone::Bad)
         }
         Event::GroupStateChanged { group, to, generation, .. } => {
-            told(format!("group {group}: {to}, generation {generation}"), Tone::Plain)
+            entry(format!("group {group}: {to}, generation {generation}"), Tone::Plain)
         }
         Event::GroupMemberJoined { group, client_id, .. } => {
-            told(format!("group {group}: {client_id} joins"), Tone::Plain)
+            entry(format!("group {group}: {client_id} joins"), Tone::Plain)
         }
-        Event::GroupMemberLeft { group, member, why } => {
-            told(format!("group {group}: {} is out: {why}", member_name(member)), Tone::Bad)
+        Event::GroupMemberLeft { group, member, reason } => {
+            entry(format!("group {group}: {} is out: {reason}", member_name(member)), Tone::Bad)
         }
         Event::GroupAssigned { group, generation, members } => {
-            let of = |m: &GroupAssignment| format!("{} has {}", m.client_id, partitions(&m.partitions));
-            let all = condense::list(members.iter().map(of), "; ");
-            told(format!("group {group}, generation {generation}: {all}"), Tone::Good)
+            let describe = |m: &GroupAssignment| format!("{} has {}", m.client_id, partitions(&m.partitions));
+            let all = condense::list(members.iter().map(describe), "; ");
+            entry(format!("group {group}, generation {generation}: {all}"), Tone::Good)
         }
-        Event::GroupDeleted { group } => told(format!("deleted group {group}"), Tone::Plain),
+        Event::GroupDeleted { group } => entry(format!("deleted group {group}"), Tone::Plain),
         Event::TransactionStateChanged { transactional_id: id, to, .. } => match *to {
-            "CompleteCommit" => told(format!("transaction of {id}: committed"), Tone::Good),
-            "CompleteAbort" => told(format!("transaction of {id}: aborted"), Tone::Bad),
+            "CompleteCommit" => entry(format!("transaction of {id}: committed"), Tone::Good),
+            "CompleteAbort" => entry(format!("transaction of {id}: aborted"), Tone::Bad),
             _ => None,
         },
-        Event::SegmentsDeleted { partition, count, why } if !partition.topic.starts_with("__") => {
+        Event::SegmentsDeleted { partition, count, reason } if !partition.topic.starts_with("__") => {
             let segments = if *count == 1 { "segment" } else { "segments" };
-            told(format!("{partition}: {count} {segments} deleted: {why}"), Tone::Plain)
+            entry(format!("{partition}: {count} {segments} deleted: {reason}"), Tone::Plain)
         }
         Event::LogCleaned { partition, first_dirty, bytes_before, bytes_after }
             if !partition.topic.starts_with("__") =>
         {
             let text =
                 format!("{partition}: compacted up to {first_dirty}, {bytes_before} bytes -> {bytes_after}");
-            told(text, Tone::Plain)
+            entry(text, Tone::Plain)
         }
-        Event::ClientThrottled { client_id, quota, throttle_ms } => {
-            told(format!("client {client_id} exceeds its {quota}, throttled for {throttle_ms} ms"), Tone::Bad)
-        }
-        Event::Warning { text } => told(text.clone(), Tone::Bad),
+        Event::ClientThrottled { client_id, quota, throttle_ms } => entry(
+            format!("client {client_id} exceeds its {quota}, throttled for {throttle_ms} ms"),
+            Tone::Bad,
+        ),
+        Event::Warning { text } => entry(text.clone(), Tone::Bad),
         _ => None,
     }
 }
 
 /// Strips the UUID suffix from a member id, which leaves the `client.id`.
 fn member_name(member: &str) -> &str {
-    const UUID: usize = 36;
-    let name = member.len().checked_sub(UUID + 1).and_then(|end| member.get(..end));
+    const UUID_LEN: usize = 36;
+    let name = member.len().checked_sub(UUID_LEN + 1).and_then(|end| member.get(..end));
     name.filter(|name| !name.is_empty()).unwrap_or(member)
 }
 
@@ -183,13 +184,17 @@ fn partition_change(
     after: &PartitionState,
     reason: ChangeReason,
 ) -> Option<(String, Tone)> {
-    let (text, tone) = partition_seen(name, before, after)?;
+    let (text, tone) = describe_partition_change(name, before, after)?;
     Some((format!("{text} ({})", change_reason(reason)), tone))
 }
 
 /// Describes the fields of a partition that changed. Gives no reason, since an outside observer does not know
 /// it.
-pub fn partition_seen(name: &str, before: &PartitionState, after: &PartitionState) -> Option<(String, Tone)> {
+pub fn describe_partition_change(
+    name: &str,
+    before: &PartitionState,
+    after: &PartitionState,
+) -> Option<(String, Tone)> {
     let mut parts = Vec::new();
     if before.leader != after.leader || before.leader_epoch != after.leader_epoch {
         parts.push(format!(
@@ -199,12 +204,12 @@ pub fn partition_seen(name: &str, before: &PartitionState, after: &PartitionStat
             after.leader_epoch
         ));
     }
-    let mut list = |what: &str, a: &[i32], b: &[i32]| {
+    let mut list = |label: &str, a: &[i32], b: &[i32]| {
         let (mut x, mut y) = (a.to_vec(), b.to_vec());
         x.sort_unstable();
         y.sort_unstable();
         if x != y {
-            parts.push(format!("{what} {} -> {}", ids(&x), ids(&y)));
+            parts.push(format!("{label} {} -> {}", ids(&x), ids(&y)));
         }
     };
     list("ISR", &before.isr, &after.isr);
@@ -266,7 +271,7 @@ fn position_reason(reason: client::ResetReason) -> &'static str {
 
 /// Returns the name by which an expectation can refer to an event, and the event's partition. Returns `None`
 /// for events that are too frequent to keep, such as appends and high watermark updates.
-pub fn named(event: &Event) -> Option<(&'static str, Option<String>)> {
+pub fn event_name(event: &Event) -> Option<(&'static str, Option<String>)> {
     let at = |p: &broker_core::event::TopicPartition| Some(p.to_string());
     Some(match event {
         Event::Started { .. } => ("Started", None),

@@ -3,7 +3,7 @@
 use super::environment::{ClusterProbe, Environment, Links, NetworkChange};
 use super::target::join;
 use super::{RunFailure, ScenarioRunner, TargetError};
-use crate::scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Who};
+use crate::scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
 
 /// The target that selects all hosts which neither side names.
 const REST: &str = "rest";
@@ -85,13 +85,13 @@ impl ScenarioRunner {
         fault: &NamesFault,
     ) -> Result<(), RunFailure> {
         // The two lists are resolved separately, since a host may be in both. An empty list selects all hosts.
-        let all = [Who::Name(REST.to_owned())];
-        let hosts = |targets: &[Who]| {
+        let all = [Target::Name(REST.to_owned())];
+        let hosts = |targets: &[Target]| {
             self.resolve_sides(env.probe(), if targets.is_empty() { &all } else { targets }, &[])
         };
         let ((at, _), (of, _)) = (hosts(&fault.at)?, hosts(&fault.of)?);
         let describe =
-            |targets: &[Who]| if targets.is_empty() { "everybody".to_owned() } else { join(targets) };
+            |targets: &[Target]| if targets.is_empty() { "everybody".to_owned() } else { join(targets) };
         let ability = if fault.resolved { "can resolve" } else { "cannot resolve" };
         let text = format!("{} {ability} the names of {}", describe(&fault.at), describe(&fault.of));
         self.log_step(env.now(), step, text);
@@ -102,8 +102,8 @@ impl ScenarioRunner {
     fn resolve_sides(
         &self,
         probe: &impl ClusterProbe,
-        a: &[Who],
-        b: &[Who],
+        a: &[Target],
+        b: &[Target],
     ) -> Result<(Vec<u32>, Vec<u32>), TargetError> {
         let (mut a, a_has_rest) = self.resolve_side(probe, a)?;
         let (mut b, b_has_rest) = self.resolve_side(probe, b)?;
@@ -121,13 +121,13 @@ impl ScenarioRunner {
     fn resolve_side(
         &self,
         probe: &impl ClusterProbe,
-        targets: &[Who],
+        targets: &[Target],
     ) -> Result<(Vec<u32>, bool), TargetError> {
         let (mut hosts, mut has_rest) = (Vec::new(), false);
         for target in targets {
             match target {
-                Who::Name(name) if name == REST => has_rest = true,
-                Who::Name(name) if name == LAB => hosts.extend(probe.host(LAB)),
+                Target::Name(name) if name == REST => has_rest = true,
+                Target::Name(name) if name == LAB => hosts.extend(probe.host(LAB)),
                 target => {
                     for name in self.resolve(probe, target)? {
                         hosts.push(probe.host(&name).ok_or(TargetError::NotStarted(name))?);

@@ -11,13 +11,15 @@ use super::capabilities::any_verb;
 use super::environment::ClusterProbe;
 use super::evaluate::{number, word};
 use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, Expect, ExpectField, Scenario, Subject, Verb, Want};
+use crate::scenario::{Client, ClientKind, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
 
 impl ScenarioRunner {
     /// Describes the running consumers that have received nothing although records are available to them.
     pub(super) fn consumers_without_progress(&self, probe: &impl ClusterProbe) -> Vec<String> {
         let stalled = self.clients_that_must_progress().filter(|(client, stats)| {
-            matches!(client.kind, ClientKind::Consumer { .. }) && stats.received == 0 && stats.ended.is_none()
+            matches!(client.kind, ClientKind::Consumer { .. })
+                && stats.received == 0
+                && stats.fatal_error.is_none()
         });
         let describe = |client| Some(message(client, ExpectField::Received, &probe.unread_by(self, client)?));
         stalled.filter_map(|(client, _)| describe(client)).collect()
@@ -37,7 +39,7 @@ impl ScenarioRunner {
             if progress > 0 || stats.killed {
                 continue;
             }
-            let reason = match (&stats.ended, &client.kind) {
+            let reason = match (&stats.fatal_error, &client.kind) {
                 (Some(error), _) => Some(format!("it ended with an error: {}", error.trim_end_matches('.'))),
                 (None, ClientKind::Producer { topic, partition, .. }) if stats.sent > 0 => {
                     let subject = if stats.sent == 1 { "its message was not" } else { "no message was" };
@@ -101,7 +103,7 @@ impl ScenarioRunner {
         inputs: impl IntoIterator<Item = (&'a String, Option<i32>)>,
     ) -> Option<String> {
         let never_existed = |(topic, partition): (&String, _)| {
-            self.missing_partition(topic, partition).filter(|_| !self.observer.judge.was_deleted(topic))
+            self.missing_partition(topic, partition).filter(|_| !self.observer.checkers.was_deleted(topic))
         };
         inputs.into_iter().map(never_existed).collect::<Option<Vec<String>>>()?.into_iter().next()
     }
@@ -116,8 +118,8 @@ impl ScenarioRunner {
         partition: &TopicPartition,
         committed: i64,
     ) -> Option<u64> {
-        let index = self.observer.place(&partition.topic, partition.partition);
-        let processed = self.observer.clients.processing.of_group(group).zip(index);
+        let index = self.observer.partition_index(&partition.topic, partition.partition);
+        let processed = self.observer.clients.processing.group(group).zip(index);
         if processed.is_some_and(|(processed, index)| processed.has_all(index, committed)) {
             return Some(0);
         }
@@ -156,7 +158,7 @@ fn allows_no_progress(expect: &Expect, client: &Client) -> bool {
         ClientKind::Transactional { group, .. } => Some(group.as_str()),
         _ => None,
     };
-    let allows = match &expect.on {
+    let allows = match &expect.subject {
         Subject::Client(name) if *name == client.name || client.processes().contains(name) => {
             holds_for_idle_client
         }
@@ -166,7 +168,7 @@ fn allows_no_progress(expect: &Expect, client: &Client) -> bool {
     expect.fields.iter().any(|(field, matcher)| allows(*field, matcher))
 }
 
-fn holds_for_idle_client(field: ExpectField, matcher: &Want) -> bool {
+fn holds_for_idle_client(field: ExpectField, matcher: &Matcher) -> bool {
     match field {
         ExpectField::Sent
         | ExpectField::Acked
@@ -175,14 +177,14 @@ fn holds_for_idle_client(field: ExpectField, matcher: &Want) -> bool {
         | ExpectField::Committed => number(matcher, 0.0),
         ExpectField::Failed | ExpectField::Indefinite | ExpectField::Aborted => !number(matcher, 0.0),
         ExpectField::AckedRate | ExpectField::ReceivedRate => {
-            matches!(matcher, Want::Rate { at_least, .. } if at_least.is_none_or(|low| low <= 0.0))
+            matches!(matcher, Matcher::Rate { at_least, .. } if at_least.is_none_or(|low| low <= 0.0))
         }
         ExpectField::LastError => !word(matcher, "none", "").1,
         _ => false,
     }
 }
 
-fn holds_for_idle_group(field: ExpectField, matcher: &Want) -> bool {
+fn holds_for_idle_group(field: ExpectField, matcher: &Matcher) -> bool {
     match field {
         ExpectField::Members | ExpectField::Processed | ExpectField::Committed => number(matcher, 0.0),
         ExpectField::Lag => !number(matcher, 0.0),

@@ -8,8 +8,8 @@ use super::chaos::Scheduled;
 use super::environment::ClusterProbe;
 use super::evaluate::View;
 use super::{RunFailure, ScenarioRunner, liveness};
-use crate::checkers::judge::Finding;
-use crate::scenario::{ClientKind, Scenario, WantedViolation, WantedViolations};
+use crate::checkers::suite::Finding;
+use crate::scenario::{ClientKind, ExpectedViolation, ExpectedViolations, Scenario};
 
 impl ScenarioRunner {
     /// Returns the report of a run that ended with `result`. The digest, the real time and the counts of events and
@@ -24,7 +24,7 @@ impl ScenarioRunner {
             Ok(()) => self.final_verdict(),
             Err(RunFailure::Expectation(reason)) => (Verdict::Expectation, Some(reason.to_string())),
             Err(RunFailure::Liveness(reason)) => {
-                (Verdict::Liveness, Some(liveness::because(reason, &probe.pending(self))))
+                (Verdict::Liveness, Some(liveness::failure_message(reason, &probe.pending(self))))
             }
             Err(RunFailure::Crash(reason)) => (Verdict::Crash, Some(reason.clone())),
             Err(RunFailure::Interrupted) => (Verdict::Interrupted, None),
@@ -38,7 +38,7 @@ impl ScenarioRunner {
             seed: self.seed,
             digest: String::new(),
             verdict,
-            why,
+            reason: why,
             virtual_seconds: self.observer.seconds(probe.now()).max(0.0),
             wall_seconds: 0.0,
             events: 0,
@@ -72,30 +72,30 @@ impl ScenarioRunner {
     /// Describes the first difference between the findings and `finally.violations`. Without that key, only exempt
     /// findings are allowed.
     pub fn violation_mismatch(&self) -> Option<String> {
-        let findings = &self.observer.judge.findings;
-        let matches = |wanted: &WantedViolation, finding: &Finding| {
-            let topic = finding.breach.subject.topic();
-            finding.is_called(&wanted.name) && (wanted.topic.is_none() || wanted.topic.as_deref() == topic)
+        let findings = &self.observer.checkers.findings;
+        let matches = |wanted: &ExpectedViolation, finding: &Finding| {
+            let topic = finding.violation.subject.topic();
+            finding.matches_name(&wanted.name) && (wanted.topic.is_none() || wanted.topic.as_deref() == topic)
         };
         let is_listed =
-            |list: &[WantedViolation], finding: &Finding| list.iter().any(|w| matches(w, finding));
-        let missing = |required: &[WantedViolation]| {
+            |list: &[ExpectedViolation], finding: &Finding| list.iter().any(|w| matches(w, finding));
+        let missing = |required: &[ExpectedViolation]| {
             let missing = required.iter().find(|wanted| !findings.iter().any(|f| matches(wanted, f)))?;
             Some(format!("{} was expected and not found", missing.name))
         };
         let describe = |finding: Option<&Finding>, problem: &str| {
-            finding.map(|f| format!("{} on {} {problem}", f.breach.checker, f.breach.subject))
+            finding.map(|f| format!("{} on {} {problem}", f.violation.checker, f.violation.subject))
         };
         match &self.scenario.finally.violations {
             None => {
-                let violation = findings.iter().find(|finding| finding.excuse.is_none());
+                let violation = findings.iter().find(|finding| finding.exemption_kind.is_none());
                 describe(violation, "violates a guarantee of this configuration")
             }
-            Some(WantedViolations::Exactly(allowed)) => {
+            Some(ExpectedViolations::Exactly(allowed)) => {
                 let extra = findings.iter().find(|finding| !is_listed(allowed, finding));
                 describe(extra, "is not listed in finally.violations").or_else(|| missing(allowed))
             }
-            Some(WantedViolations::HasLacks(required, forbidden)) => {
+            Some(ExpectedViolations::HasLacks(required, forbidden)) => {
                 let forbidden = findings.iter().find(|finding| is_listed(forbidden, finding));
                 describe(forbidden, "is ruled out by finally.violations").or_else(|| missing(required))
             }
@@ -104,17 +104,17 @@ impl ScenarioRunner {
 
     fn violation_reports(&self) -> Vec<ViolationReport> {
         let report = |finding: &Finding| ViolationReport {
-            name: finding.breach.checker.name().to_owned(),
-            promised: finding.excuse.is_none(),
-            reason: finding.excuse.map(|excuse| excuse.words().to_owned()),
+            name: finding.violation.checker.name().to_owned(),
+            guaranteed: finding.exemption_kind.is_none(),
+            reason: finding.exemption_kind.map(|excuse| excuse.label().to_owned()),
             evidence: finding.evidence.clone(),
             at_seconds: self.observer.seconds(finding.at),
-            subject: finding.breach.subject.to_string(),
-            explanation: finding.breach.text.clone(),
+            subject: finding.violation.subject.to_string(),
+            explanation: finding.violation.text.clone(),
             count: finding.count,
-            story: None,
+            analysis: None,
         };
-        self.observer.judge.findings.iter().map(report).collect()
+        self.observer.checkers.findings.iter().map(report).collect()
     }
 
     fn client_reports(&self) -> BTreeMap<String, ClientReport> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use reports::{StepReport, Tone};
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::chaos::Scheduled;
@@ -15,9 +15,9 @@ use super::handle::Handle;
 use super::observer::Observer;
 use super::script::{NoScript, Script};
 use super::{RunFailure, RunOptions};
-use crate::scenario::{Scenario, Step, Verb, Who};
+use crate::scenario::{Scenario, Step, Target, Verb};
 use crate::world::SimTime;
-use crate::world::chance::{Chance, derive};
+use crate::world::rng::{SimRng, derive};
 
 /// A step after all repetitions were expanded.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ struct PlannedStep {
     label: String,
     step: Step,
     /// The aliases that the enclosing repetitions define for this round.
-    bindings: Vec<(String, Who)>,
+    bindings: Vec<(String, Target)>,
 }
 
 /// Executes one scenario in an [`Environment`]: [`begin`](Self::begin), then [`step`](Self::step) until it returns
@@ -47,7 +47,7 @@ pub struct ScenarioRunner {
     handle: Option<Arc<Handle>>,
     ignore_failed_expectations: bool,
     pub(super) seed: u64,
-    pub(super) rng: Chance,
+    pub(super) rng: SimRng,
     /// The processes behind each name that `as`, `repeat` or a background command defined.
     pub(super) aliases: SortedMap<String, Vec<String>>,
     /// The time of the last step that changed the cluster.
@@ -104,15 +104,15 @@ impl ScenarioRunner {
         let mut runner = ScenarioRunner::new(scenario, options.seed);
         runner.handle.clone_from(&options.handle);
         runner.ignore_failed_expectations = options.ignore_failed_expectations;
-        runner.observer.keep_recordings(options.recordings.clone());
+        runner.observer.start_recordings(options.recordings.clone());
         if options.history {
-            runner.observer.keep_history(Export::new(&runner.scenario, options.seed));
+            runner.observer.start_export(Export::new(&runner.scenario, options.seed));
         }
         if options.film || options.frame_bytes {
-            runner.observer.camera.start(options.frame_bytes);
+            runner.observer.recorder.start(options.frame_bytes);
         }
         if options.skip_checkers {
-            runner.observer.judge.check_nothing();
+            runner.observer.checkers.disable_checks();
         }
         runner
     }
@@ -208,7 +208,7 @@ impl ScenarioRunner {
 
     fn begin_step(&mut self, now: SimTime, step: &Step) -> StepReport {
         if let Some(section) = &step.section {
-            self.observer.tell(now, "", section.clone(), Tone::Section);
+            self.observer.add_entry(now, "", section.clone(), Tone::Section);
         }
         if !matches!(step.verb, Verb::Expect(_)) {
             self.observer.node_events.clear();
@@ -234,12 +234,12 @@ impl ScenarioRunner {
         }
         match (result, &step.note) {
             (Ok(()), Some(note)) if note_follows(&step.verb) => {
-                self.observer.tell(now, "", note.clone(), Tone::Note);
+                self.observer.add_entry(now, "", note.clone(), Tone::Note);
             }
             (Err(RunFailure::Expectation(reason)), _) => {
                 report.detail = reason.to_string();
                 let source = format!("step {}", self.label);
-                self.observer.tell(now, &source, format!("did not hold: {reason}"), Tone::Bad);
+                self.observer.add_entry(now, &source, format!("did not hold: {reason}"), Tone::Bad);
             }
             _ => {}
         }
@@ -253,13 +253,13 @@ impl ScenarioRunner {
 
     /// Adds the line of the current step to the timeline.
     pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
-        if let Some(reel) = self.observer.camera.reel() {
+        if let Some(reel) = self.observer.recorder.builder() {
             reel.step(step.verb.kind());
         }
         let source = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
-        self.observer.tell(now, &source, text, Tone::Step);
+        self.observer.add_entry(now, &source, text, Tone::Step);
         if let Some(note) = step.note.as_ref().filter(|_| !note_follows(&step.verb)) {
-            self.observer.tell(now, "", note.clone(), Tone::Note);
+            self.observer.add_entry(now, "", note.clone(), Tone::Note);
         }
     }
 
@@ -316,7 +316,7 @@ fn note_follows(verb: &Verb) -> bool {
 fn expand_repeats(
     steps: &[Step],
     (prefix, suffix): (&str, &str),
-    bindings: &[(String, Who)],
+    bindings: &[(String, Target)],
     plan: &mut Vec<PlannedStep>,
 ) {
     for step in steps {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker_core::coordinator::TRANSACTION_TOPIC;
 use broker_core::node::NodeState;
 use bytes::Bytes;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use super::capabilities::{Capabilities, Capability, Unsupported};
 use super::environment::{
@@ -13,24 +13,26 @@ use super::environment::{
     TimeDependence,
 };
 use super::evaluate::View;
-use super::logs::Content;
-use super::topic_maker::TopicMaker;
-use super::view::Look;
+use super::logs::LogContent;
+use super::topic_maker::TopicCreator;
+use super::view::SimView;
 use super::{RunFailure, ScenarioRunner, build, liveness};
-use crate::checkers::transactions::Hanging;
+use crate::checkers::transactions::OpenTransactions;
 use crate::scenario::{Client, Duration, LAB, Scenario};
-use crate::world::{Between, LinkSpec, Make, ProcId, ProcSpec, ProcState, SimTime, Stage, WorkCost, World};
+use crate::world::{
+    Between, LinkSpec, ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, WorkCost, World,
+};
 
 /// The interval at which conditions are evaluated even without an event, in nanoseconds.
 const POLL_INTERVAL: u64 = 10_000_000;
 
-impl Capabilities for Stage {
+impl Capabilities for Simulation {
     fn supports(&self, _: Capability) -> Result<(), Unsupported> {
         Ok(())
     }
 }
 
-impl Environment for Stage {
+impl Environment for Simulation {
     type Probe = World;
 
     const STARTUP_TIMEOUT: Duration = Duration(60_000_000_000);
@@ -59,8 +61,8 @@ impl Environment for Stage {
         self.world_mut().add_proc(spec)
     }
 
-    fn set_factory(&mut self, proc: ProcId, factory: Make) {
-        self.world_mut().set_make(proc, factory);
+    fn set_factory(&mut self, proc: ProcId, factory: ProcessFactory) {
+        self.world_mut().set_factory(proc, factory);
     }
 
     async fn control(&mut self, proc: ProcId, action: ProcessAction) -> Result<(), EnvironmentError> {
@@ -117,16 +119,16 @@ impl Environment for Stage {
         deadline: SimTime,
     ) -> Result<(), RunFailure> {
         let broker = build::bootstrap(&runner.scenario).swap_remove(0);
-        let maker = TopicMaker::new(&runner.scenario.topics, broker);
+        let maker = TopicCreator::new(&runner.scenario.topics, broker);
         let proc = self.add_process(ProcSpec {
             name: "topic-maker".to_owned(),
             host: LAB.to_owned(),
             start: Between::exactly(Nanos::ZERO),
             cost: WorkCost::NONE,
-            make: Make::Machine(Arc::new(move |_| Box::new(maker.clone()))),
+            factory: ProcessFactory::Machine(Arc::new(move |_| Box::new(maker.clone()))),
         });
         self.start(proc).await.map_err(|error| RunFailure::in_verb("start", error))?;
-        let result = |world: &World| world.machine::<TopicMaker>(proc).and_then(|maker| maker.done.clone());
+        let result = |world: &World| world.machine::<TopicCreator>(proc).and_then(|maker| maker.done.clone());
         advance(runner, self, deadline, TimeDependence::None, |_, world| result(world).is_some())?;
         let timeout =
             || RunFailure::liveness("the declared topics were not created within 60 s of the start");
@@ -138,7 +140,7 @@ impl Environment for Stage {
         Ok(self.world_mut().check_nodes()?)
     }
 
-    fn simulator(&mut self) -> Option<&mut Stage> {
+    fn simulator(&mut self) -> Option<&mut Simulation> {
         Some(self)
     }
 }
@@ -146,7 +148,7 @@ impl Environment for Stage {
 /// The main loop of a simulated run: see [`Environment::advance`].
 fn advance(
     runner: &mut ScenarioRunner,
-    stage: &mut Stage,
+    stage: &mut Simulation,
     deadline: SimTime,
     dependence: TimeDependence,
     mut done: impl FnMut(&ScenarioRunner, &World) -> bool,
@@ -173,12 +175,12 @@ fn advance(
         let limit = timed_change.map_or(deadline, |at| at.min(deadline));
         let poll_at = next_poll(runner, stage.world().now());
         let had_events = loop {
-            stage.run_quietly(limit, poll_at)?;
+            stage.run_until_event(limit, poll_at)?;
             let had_events = runner.observer.observe(stage.world_mut());
             // Fast path: `poll_at` stays valid unless consumers process records or a config change is propagating.
             let is_busy = runner.observer.clients.processing.due().is_some()
-                || runner.observer.judge.is_asking_around();
-            if is_busy || timed_change.is_some() || stage.world().must_look(limit, poll_at) {
+                || runner.observer.checkers.config_change_pending();
+            if is_busy || timed_change.is_some() || stage.world().must_poll(limit, poll_at) {
                 break had_events;
             }
             if done(runner, stage.world()) {
@@ -215,7 +217,7 @@ fn next_timed_change(dependence: TimeDependence, runner: &ScenarioRunner, now: S
 /// Returns the time from which the world must return after each step even without an event: the next poll interval, the
 /// end of a record's processing, or the run's time limit. It is `now` while a config change is propagating.
 fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
-    if runner.observer.judge.is_asking_around() {
+    if runner.observer.checkers.config_change_pending() {
         return now;
     }
     let processed = runner.observer.clients.processing.due().map_or(SimTime::END, SimTime);
@@ -285,16 +287,16 @@ impl ClusterProbe for World {
         sim_view(self, runner).leader_log(topic, partition).is_some()
     }
 
-    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<Content> {
+    fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<LogContent> {
         sim_view(self, runner).content(topic, partition)
     }
 
     fn has_open_transaction(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool {
-        sim_view(self, runner).open_transactions(topic, partition) == Some(true)
+        sim_view(self, runner).has_open_transaction(topic, partition) == Some(true)
     }
 
-    fn hanging_transactions(&self, runner: &ScenarioRunner) -> Hanging {
-        let mut hanging = Hanging::default();
+    fn hanging_transactions(&self, runner: &ScenarioRunner) -> OpenTransactions {
+        let mut hanging = OpenTransactions::default();
         let partitions = &runner.observer.cluster.partitions;
         let count = partitions.keys().filter(|(topic, _)| topic == TRANSACTION_TOPIC).count() as i32;
         let nodes = runner.scenario.cluster.nodes.iter().filter_map(|node| self.node(self.proc(&node.name)?));
@@ -304,7 +306,8 @@ impl ClusterProbe for World {
         }
         coordinators.iter().flat_map(|c| c.unfinished()).for_each(|producer| hanging.unfinished(producer));
         for (topic, partition) in partitions.keys().filter(|(topic, _)| !topic.starts_with("__")) {
-            for (first_offset, producer) in sim_view(self, runner).open_since(topic, *partition) {
+            for (first_offset, producer) in sim_view(self, runner).open_transaction_starts(topic, *partition)
+            {
                 hanging.open((topic.clone(), *partition), producer, first_offset);
             }
         }
@@ -328,6 +331,6 @@ impl ClusterProbe for World {
     }
 }
 
-fn sim_view<'a>(world: &'a World, runner: &'a ScenarioRunner) -> Look<'a> {
-    Look { player: runner, world }
+fn sim_view<'a>(world: &'a World, runner: &'a ScenarioRunner) -> SimView<'a> {
+    SimView { runner, world }
 }

@@ -1,7 +1,7 @@
 //! The phase before the first step: nodes start, topics are created, clients start.
 
 use reports::Tone;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use super::{RunFailure, ScenarioRunner, build, capabilities};
@@ -18,7 +18,7 @@ impl ScenarioRunner {
         capabilities::check(&scenario, env).map_err(RunFailure::expectation)?;
         for node in &scenario.cluster.nodes {
             let proc = env.probe().process(&node.name).expect("an environment has a process for each node");
-            self.observer.node(proc, &node.name, node.id);
+            self.observer.register_node(proc, &node.name, node.id);
             // An environment may have to start its nodes in order to allocate their ports.
             if env.probe().process_state(proc) == ProcState::Down {
                 start(env, proc).await?;
@@ -27,18 +27,18 @@ impl ScenarioRunner {
         self.await_cluster(env).await?;
 
         let origin = env.now();
-        self.observer.begin(origin);
-        if let (Some(reel), Some(stage)) = (self.observer.camera.reel(), env.simulator()) {
-            stage.world_mut().start_tape(reel.keeps_bytes);
+        self.observer.start(origin);
+        if let (Some(reel), Some(stage)) = (self.observer.recorder.builder(), env.simulator()) {
+            stage.world_mut().start_capture(reel.keeps_bytes);
         }
         self.update_features(env);
         self.changed_at = origin;
         let summary = self.cluster_summary();
-        self.observer.tell(origin, "cluster", summary, Tone::Plain);
+        self.observer.add_entry(origin, "cluster", summary, Tone::Plain);
         for client in &scenario.clients {
             for process in client.processes() {
                 let proc = self.prepare_client(env, client, &process);
-                if !client.later {
+                if !client.starts_later {
                     start(env, proc).await?;
                 }
             }
@@ -123,14 +123,14 @@ impl ScenarioRunner {
         client: &Client,
         process: &str,
     ) -> ProcId {
-        let first = (self.observer.made(process), self.observer.transactions(process));
-        let factory = build::client_make(&self.scenario, client, process, first);
+        let first = (self.observer.messages_created(process), self.observer.transactions(process));
+        let factory = build::process_factory(&self.scenario, client, process, first);
         let proc = match env.probe().process(process) {
             Some(proc) => {
                 env.set_factory(proc, factory);
                 proc
             }
-            None => env.add_process(ProcSpec::of_client(process, process, factory)),
+            None => env.add_process(ProcSpec::with_factory(process, process, factory)),
         };
         self.observer.client(proc, process, client);
         proc

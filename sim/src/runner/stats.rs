@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use hdrhistogram::Histogram;
 
 /// Latencies are recorded from one microsecond to one hour of virtual time, with three significant digits.
-const HIGHEST_US: u64 = 3_600_000_000;
+const MAX_LATENCY_US: u64 = 3_600_000_000;
 
 /// Counts and latencies of one client of the scenario, summed over all its instances and restarts.
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ pub struct ClientStats {
     /// True if the client was killed and has not been restarted.
     pub killed: bool,
     /// The fatal error that ended the client, if any.
-    pub ended: Option<String>,
+    pub fatal_error: Option<String>,
     /// True if that error is an `IllegalStateException`: the program called its library out of order.
     pub ended_in_illegal_state: bool,
     acks: Series,
@@ -60,7 +60,7 @@ impl Default for ClientStats {
             has_sent_batch: false,
             started: false,
             killed: false,
-            ended: None,
+            fatal_error: None,
             ended_in_illegal_state: false,
             acks: Series::default(),
             reads: Series::default(),
@@ -72,7 +72,7 @@ impl Default for ClientStats {
 impl ClientStats {
     /// Records that the client ended with an error.
     pub(super) fn end(&mut self, message: &str, illegal_state: bool) {
-        (self.ended, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
+        (self.fatal_error, self.ended_in_illegal_state) = (Some(message.to_owned()), illegal_state);
     }
 
     /// Records that `count` records were acknowledged at `at` (nanoseconds).
@@ -122,37 +122,39 @@ impl ClientStats {
 #[derive(Clone, Debug, Default)]
 struct Series {
     /// Index and count of each nonempty bucket, in order.
-    steps: VecDeque<(u32, u32)>,
+    buckets: VecDeque<(u32, u32)>,
 }
 
-const STEP: u64 = 10_000_000;
+const BUCKET_NS: u64 = 10_000_000;
 /// Number of buckets to keep. One hour suffices, since that is the default time limit of a run.
-const KEEP: u32 = (3_600_000_000_000 / STEP) as u32;
+const MAX_BUCKETS: u32 = (3_600_000_000_000 / BUCKET_NS) as u32;
 
 impl Series {
     fn add(&mut self, at: u64, count: u64) {
-        let step = step_of(at);
+        let bucket = bucket_of(at);
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        match self.steps.back_mut() {
-            Some((last, n)) if *last == step => *n = n.saturating_add(count),
-            _ => self.steps.push_back((step, count)),
+        match self.buckets.back_mut() {
+            Some((last, n)) if *last == bucket => *n = n.saturating_add(count),
+            _ => self.buckets.push_back((bucket, count)),
         }
-        while step > KEEP && self.steps.front().is_some_and(|(first, _)| step - first > KEEP) {
-            self.steps.pop_front();
+        while bucket > MAX_BUCKETS
+            && self.buckets.front().is_some_and(|(first, _)| bucket - first > MAX_BUCKETS)
+        {
+            self.buckets.pop_front();
         }
     }
 
     fn rate(&self, now: u64, over: u64) -> f64 {
         let from = now.saturating_sub(over);
-        let first = self.steps.partition_point(|(step, _)| u64::from(*step) * STEP < from);
-        let count: u64 = self.steps.range(first..).map(|(_, n)| u64::from(*n)).sum();
+        let first = self.buckets.partition_point(|(bucket, _)| u64::from(*bucket) * BUCKET_NS < from);
+        let count: u64 = self.buckets.range(first..).map(|(_, n)| u64::from(*n)).sum();
         count as f64 * 1e9 / over.max(1) as f64
     }
 
     fn each_second(&self, from: u64, to: u64) -> Vec<u64> {
         let mut counts = vec![0; (to.saturating_sub(from) / 1_000_000_000) as usize];
-        for (step, count) in &self.steps {
-            let since = (u64::from(*step) * STEP).checked_sub(from);
+        for (bucket, count) in &self.buckets {
+            let since = (u64::from(*bucket) * BUCKET_NS).checked_sub(from);
             if let Some(second) = since.and_then(|ns| counts.get_mut((ns / 1_000_000_000) as usize)) {
                 *second += u64::from(*count);
             }
@@ -162,53 +164,54 @@ impl Series {
 }
 
 /// Returns the index of the bucket for a time. A `u32` covers more than a year of virtual time.
-fn step_of(at: u64) -> u32 {
-    u32::try_from(at / STEP).unwrap_or(u32::MAX)
+fn bucket_of(at: u64) -> u32 {
+    u32::try_from(at / BUCKET_NS).unwrap_or(u32::MAX)
 }
 
 /// A histogram of all latencies, plus recent samples for queries over a window.
 #[derive(Clone, Debug)]
 struct Latencies {
-    whole: Histogram<u64>,
+    histogram: Histogram<u64>,
     /// The latest samples, covering at most an hour. Few scenarios query windows, and those windows are
     /// short.
-    recent: VecDeque<Alike>,
+    recent: VecDeque<LatencySample>,
     /// Number of messages in `recent`.
-    kept: u64,
+    recent_count: u64,
 }
 
 /// The latency of messages that were created together and sent in one batch.
 #[derive(Clone, Copy, Debug)]
-struct Alike {
+struct LatencySample {
     at: u64,
     us: u32,
     count: u32,
 }
 
-const KEEP_RAW: u64 = 1 << 16;
+const MAX_RECENT_MESSAGES: u64 = 1 << 16;
 
 impl Latencies {
     fn new() -> Latencies {
         // Let the histogram grow on demand: most clients record no latencies, and the range of one hour takes
         // 180 KB.
-        let whole = Histogram::new(3).expect("three significant digits are a valid precision");
-        Latencies { whole, recent: VecDeque::new(), kept: 0 }
+        let histogram = Histogram::new(3).expect("three significant digits are a valid precision");
+        Latencies { histogram, recent: VecDeque::new(), recent_count: 0 }
     }
 
     fn add(&mut self, at: u64, ns: u64, count: u64) {
-        let us = (ns / 1_000).clamp(1, HIGHEST_US);
-        self.whole.record_n(us, count).expect("the histogram resizes automatically");
+        let us = (ns / 1_000).clamp(1, MAX_LATENCY_US);
+        self.histogram.record_n(us, count).expect("the histogram resizes automatically");
         let us = us.min(u64::from(u32::MAX)) as u32;
-        self.recent.push_back(Alike { at, us, count: u32::try_from(count).unwrap_or(u32::MAX) });
-        self.kept += count;
-        let old = at.saturating_sub(u64::from(KEEP) * STEP);
-        while (self.kept > KEEP_RAW || old > 0)
+        self.recent.push_back(LatencySample { at, us, count: u32::try_from(count).unwrap_or(u32::MAX) });
+        self.recent_count += count;
+        let old = at.saturating_sub(u64::from(MAX_BUCKETS) * BUCKET_NS);
+        while (self.recent_count > MAX_RECENT_MESSAGES || old > 0)
             && let Some(first) = self.recent.front_mut()
         {
-            let too_many = self.kept.saturating_sub(KEEP_RAW).min(u64::from(first.count)) as u32;
-            let gone = if first.at < old { first.count } else { too_many };
-            self.kept -= u64::from(gone);
-            first.count -= gone;
+            let too_many =
+                self.recent_count.saturating_sub(MAX_RECENT_MESSAGES).min(u64::from(first.count)) as u32;
+            let dropped = if first.at < old { first.count } else { too_many };
+            self.recent_count -= u64::from(dropped);
+            first.count -= dropped;
             if first.count > 0 {
                 break;
             }
@@ -218,18 +221,18 @@ impl Latencies {
 
     fn quantile_ms(&self, quantile: f64, window: Option<(u64, u64)>) -> Option<f64> {
         match window {
-            None if self.whole.is_empty() => None,
-            None if quantile >= 1.0 => Some(self.whole.max() as f64 / 1e3),
-            None => Some(self.whole.value_at_quantile(quantile) as f64 / 1e3),
+            None if self.histogram.is_empty() => None,
+            None if quantile >= 1.0 => Some(self.histogram.max() as f64 / 1e3),
+            None => Some(self.histogram.value_at_quantile(quantile) as f64 / 1e3),
             Some((now, over)) => {
                 let from = now.saturating_sub(over);
-                let within = self.recent.iter().rev().take_while(|alike| alike.at >= from);
+                let within = self.recent.iter().rev().take_while(|sample| sample.at >= from);
                 // Expectations query this after every event, so the maximum must not need a sort.
                 if quantile >= 1.0 {
-                    return within.map(|alike| alike.us).max().map(|us| f64::from(us) / 1e3);
+                    return within.map(|sample| sample.us).max().map(|us| f64::from(us) / 1e3);
                 }
                 let mut all: Vec<u32> =
-                    within.flat_map(|alike| std::iter::repeat_n(alike.us, alike.count as usize)).collect();
+                    within.flat_map(|sample| std::iter::repeat_n(sample.us, sample.count as usize)).collect();
                 all.sort_unstable();
                 let index = ((all.len() as f64 * quantile).ceil() as usize).clamp(1, all.len().max(1)) - 1;
                 all.get(index).map(|us| f64::from(*us) / 1e3)
@@ -272,13 +275,16 @@ mod tests {
     #[test]
     fn latencies_count_for_each_message_of_a_batch() {
         let (mut together, mut alone) = (ClientStats::default(), ClientStats::default());
-        let (mut told, batches) = (0, [1, 5, 40_000, 3, 30_000, 2, 65_536, 1]);
+        let (mut expected, batches) = (0, [1, 5, 40_000, 3, 30_000, 2, 65_536, 1]);
         for (n, count) in (1..).zip(batches) {
             together.latency(n * S, n * 1_000_000, count);
             (0..count).for_each(|_| alone.latency(n * S, n * 1_000_000, 1));
-            told += count;
-            let kept: u64 = alone.latencies.recent.iter().map(|alike| u64::from(alike.count)).sum();
-            assert_eq!((together.latencies.kept, kept), (told.min(KEEP_RAW), told.min(KEEP_RAW)));
+            expected += count;
+            let recent_count: u64 = alone.latencies.recent.iter().map(|sample| u64::from(sample.count)).sum();
+            assert_eq!(
+                (together.latencies.recent_count, recent_count),
+                (expected.min(MAX_RECENT_MESSAGES), expected.min(MAX_RECENT_MESSAGES))
+            );
             for window in [None, Some((n * S, 100 * S)), Some((n * S, 3 * S))] {
                 for quantile in [0.0, 0.3, 0.5, 0.99, 1.0] {
                     assert_eq!(together.quantile_ms(quantile, window), alone.quantile_ms(quantile, window));

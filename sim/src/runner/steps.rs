@@ -6,8 +6,8 @@ use super::capabilities::Capability;
 use super::environment::{ClusterProbe, Environment, ProcessAction};
 use super::target::process_named;
 use super::{RunFailure, ScenarioRunner, build, chaos, startup};
-use crate::scenario::{Duration, Step, Verb, Who};
-use crate::world::{ProcId, ProcState, Stage};
+use crate::scenario::{Duration, Step, Target, Verb};
+use crate::world::{ProcId, ProcState, Simulation};
 
 /// The time that a process gets to exit after SIGTERM, in nanoseconds. A controlled shutdown gives up after five minutes,
 /// and a producer's `close` after its delivery timeout.
@@ -24,7 +24,7 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         match &step.verb {
             Verb::Wait(range) => {
-                let span = self.rng.between(build::between(*range));
+                let span = self.rng.between(build::nanos_range(*range));
                 self.log_step(env.now(), step, format!("wait {}", Duration(span.0)));
                 return self.run_for(env, span.0);
             }
@@ -69,7 +69,7 @@ impl ScenarioRunner {
         }
         env.deliver_events(self);
         if step.covered && !self.in_chaos {
-            self.observer.judge.covered(false);
+            self.observer.checkers.covered(false);
         }
         Ok(())
     }
@@ -80,7 +80,7 @@ impl ScenarioRunner {
         probe: &impl ClusterProbe,
         step: &Step,
         action: &str,
-        targets: &[Who],
+        targets: &[Target],
         report: &mut StepReport,
     ) -> Result<Vec<String>, RunFailure> {
         let mut names = Vec::new();
@@ -88,14 +88,15 @@ impl ScenarioRunner {
             names.extend(self.resolve(probe, target)?);
         }
         report.detail = names.join(", ");
-        let literal = targets.iter().all(|target| matches!(target, Who::Name(name) if names.contains(name)));
+        let literal =
+            targets.iter().all(|target| matches!(target, Target::Name(name) if names.contains(name)));
         let text = if literal {
             format!("{action} {}", report.detail)
         } else {
             format!("{action} {} = {}", super::target::join(targets), report.detail)
         };
         self.log_step(probe.now(), step, text);
-        if let Some(alias) = &step.keep_as {
+        if let Some(alias) = &step.alias {
             self.aliases.insert(alias.clone(), names.clone());
         }
         Ok(names)
@@ -105,7 +106,7 @@ impl ScenarioRunner {
         &mut self,
         env: &mut E,
         step: &Step,
-        targets: &[Who],
+        targets: &[Target],
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
@@ -140,7 +141,7 @@ impl ScenarioRunner {
         &mut self,
         env: &mut E,
         step: &Step,
-        targets: &[Who],
+        targets: &[Target],
         action: ProcessAction,
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
@@ -173,7 +174,7 @@ impl ScenarioRunner {
     fn has_failed(&self, name: &str, state: ProcState) -> bool {
         match state {
             ProcState::Halted => true,
-            ProcState::Down => self.observer.stats(name).is_some_and(|stats| stats.ended.is_some()),
+            ProcState::Down => self.observer.stats(name).is_some_and(|stats| stats.fatal_error.is_some()),
             _ => false,
         }
     }
@@ -199,19 +200,19 @@ impl ScenarioRunner {
         let ids = nodes.filter(|node| names.contains(&node.name)).map(|node| node.id).collect();
         if step.covered && !self.in_chaos {
             let covered = chaos::keep::covers(self, simulator(env, Capability::CoveredLoss)?.world(), &ids);
-            self.observer.judge.covered(covered);
+            self.observer.checkers.covered(covered);
         }
         self.damaged.extend(ids);
         Ok(())
     }
 }
 
-fn disks<E: Environment>(env: &mut E) -> Result<&mut Stage, RunFailure> {
+fn disks<E: Environment>(env: &mut E) -> Result<&mut Simulation, RunFailure> {
     simulator(env, Capability::DiskFaults)
 }
 
 /// Returns the simulator for a capability that only it has. Steps that were added during the run are checked here.
-fn simulator<E: Environment>(env: &mut E, capability: Capability) -> Result<&mut Stage, RunFailure> {
+fn simulator<E: Environment>(env: &mut E, capability: Capability) -> Result<&mut Simulation, RunFailure> {
     env.supports(capability).map_err(RunFailure::expectation)?;
     Ok(env.simulator().expect("only the simulator supports this capability"))
 }

@@ -5,7 +5,7 @@ use broker_core::event::PartitionState;
 
 use super::environment::ClusterProbe;
 use super::{ScenarioRunner, build};
-use crate::scenario::{Client, Who};
+use crate::scenario::{Client, Target};
 use crate::world::ProcId;
 
 /// The reason why a target selects no process at the moment.
@@ -33,22 +33,22 @@ pub enum TargetError {
 
 impl ScenarioRunner {
     /// Returns the names of the processes that a target selects now.
-    pub fn resolve(&self, probe: &impl ClusterProbe, target: &Who) -> Result<Vec<String>, TargetError> {
+    pub fn resolve(&self, probe: &impl ClusterProbe, target: &Target) -> Result<Vec<String>, TargetError> {
         let name = match target {
-            Who::Name(name) => return self.resolve_name(name),
-            Who::LeaderOf(topic, partition) => match self.partition_state(topic, *partition)?.leader {
+            Target::Name(name) => return self.resolve_name(name),
+            Target::LeaderOf(topic, partition) => match self.partition_state(topic, *partition)?.leader {
                 ..0 => return Err(TargetError::NoLeader(topic.clone(), *partition)),
                 leader => self.broker_name(leader)?,
             },
-            Who::FollowerOf(topic, partition) => {
+            Target::FollowerOf(topic, partition) => {
                 let state = self.partition_state(topic, *partition)?;
                 let follower = state.replicas.iter().find(|replica| **replica != state.leader);
                 self.broker_name(
                     *follower.ok_or_else(|| TargetError::NoFollower(topic.clone(), *partition))?,
                 )?
             }
-            Who::CoordinatorOf(id) => self.coordinator_name(id)?,
-            Who::ActiveController => {
+            Target::CoordinatorOf(id) => self.coordinator_name(id)?,
+            Target::ActiveController => {
                 probe.active_controller(&self.scenario).ok_or(TargetError::NoActiveController)?
             }
         };
@@ -56,8 +56,12 @@ impl ScenarioRunner {
     }
 
     /// Returns the ids of the nodes that a target selects now. `none` is -1, as in Kafka's metadata.
-    pub fn resolve_node_ids(&self, probe: &impl ClusterProbe, target: &Who) -> Result<Vec<i32>, TargetError> {
-        if let Who::Name(name) = target {
+    pub fn resolve_node_ids(
+        &self,
+        probe: &impl ClusterProbe,
+        target: &Target,
+    ) -> Result<Vec<i32>, TargetError> {
+        if let Target::Name(name) = target {
             if name == "none" {
                 return Ok(vec![-1]);
             }
@@ -130,6 +134,6 @@ pub(super) fn process_named(probe: &impl ClusterProbe, name: &str) -> Result<Pro
 }
 
 /// Formats targets as a list with commas.
-pub(super) fn join(targets: &[Who]) -> String {
-    targets.iter().map(Who::to_string).collect::<Vec<_>>().join(", ")
+pub(super) fn join(targets: &[Target]) -> String {
+    targets.iter().map(Target::to_string).collect::<Vec<_>>().join(", ")
 }

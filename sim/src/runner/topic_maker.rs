@@ -5,13 +5,13 @@ use std::any::Any;
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use wire::Rope;
-use wire::drive::{ConnError, Endpoint, Instant, Now};
 use wire::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
 };
 use wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use wire::sans_io::{ConnError, Endpoint, Instant, Now};
 use wire::{DecodeError, ErrorCode, frame};
 
 use crate::scenario::{Topic, TopicRequest, topic_requests};
@@ -34,7 +34,7 @@ pub enum TopicError {
 
 /// Connects to a broker and sends each request after the response to the previous one.
 #[derive(Clone)]
-pub struct TopicMaker {
+pub struct TopicCreator {
     requests: Vec<TopicRequest>,
     /// Number of requests that have succeeded.
     completed: usize,
@@ -44,10 +44,10 @@ pub struct TopicMaker {
     pub done: Option<Result<(), TopicError>>,
 }
 
-impl TopicMaker {
+impl TopicCreator {
     /// Creates a client that creates `topics`, which must not be empty, through the broker at `to`.
-    pub fn new(topics: &[Topic], to: Endpoint) -> TopicMaker {
-        TopicMaker { requests: topic_requests(topics), completed: 0, to, started: false, done: None }
+    pub fn new(topics: &[Topic], to: Endpoint) -> TopicCreator {
+        TopicCreator { requests: topic_requests(topics), completed: 0, to, started: false, done: None }
     }
 
     fn request(&self) -> Rope {
@@ -129,7 +129,7 @@ fn creatable_topic(topic: &Topic) -> CreatableTopic<'_> {
     }
 }
 
-impl Machine for TopicMaker {
+impl Machine for TopicCreator {
     fn handle(&mut self, _: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
         match input {
             Input::Timer if !self.started => {
@@ -145,11 +145,11 @@ impl Machine for TopicMaker {
                 }
                 result => self.done = Some(result),
             },
-            Input::ConnectFailed { why, .. } | Input::Closed { why, .. } if self.done.is_none() => {
+            Input::ConnectFailed { reason, .. } | Input::Closed { reason, .. } if self.done.is_none() => {
                 self.done = Some(Err(TopicError::Connection {
                     api: self.api(),
                     broker: self.to.clone(),
-                    error: why,
+                    error: reason,
                 }));
             }
             _ => {}

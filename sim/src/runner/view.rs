@@ -8,21 +8,21 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::ScenarioRunner;
 use super::evaluate::{GroupState, QuorumView, View};
-use super::logs::Content;
+use super::logs::LogContent;
 use super::stats::ClientStats;
-use crate::scenario::{Expect, ExpectField, Who};
+use crate::scenario::{Expect, ExpectField, Target};
 use crate::world::{ProcState, World};
 
 /// A read-only view of a run between two simulation steps.
-pub struct Look<'a> {
-    pub player: &'a ScenarioRunner,
+pub struct SimView<'a> {
+    pub runner: &'a ScenarioRunner,
     pub world: &'a World,
 }
 
-impl Look<'_> {
+impl SimView<'_> {
     /// Returns the host and the replica of a partition on a running broker.
     fn replica(&self, broker: i32, topic: &str, partition: i32) -> Option<(u32, ReplicaView<'_>)> {
-        let proc = *self.player.observer.cluster.nodes.get(&broker)?;
+        let proc = *self.runner.observer.cluster.nodes.get(&broker)?;
         let replica = self.world.node(proc)?.replicas()?.partition(topic, partition)?;
         Some((self.world.host_of(proc), replica))
     }
@@ -34,13 +34,13 @@ impl Look<'_> {
 
     /// Returns the log of a partition's leader, if that broker runs.
     pub(crate) fn log(&self, topic: &str, partition: i32) -> Option<&broker_core::log::Log> {
-        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
+        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         self.replica(leader, topic, partition)?.1.log
     }
 
     /// Returns a group's state, if its coordinator is running.
     pub fn group_state(&self, group: &str) -> Option<String> {
-        self.coordinated(group).map(|known| known.state.to_owned())
+        self.group_view(group).map(|view| view.state.to_owned())
     }
 
     /// Returns the position of a consumer process in a partition, or 0 if it has none yet.
@@ -51,27 +51,27 @@ impl Look<'_> {
     }
 
     /// Returns whether a partition has an open transaction, or `None` if it has no running leader.
-    pub fn open_transactions(&self, topic: &str, partition: i32) -> Option<bool> {
-        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
+    pub fn has_open_transaction(&self, topic: &str, partition: i32) -> Option<bool> {
+        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let (_, replica) = self.replica(leader, topic, partition)?;
         Some(replica.log?.last_stable_offset() < replica.high_watermark)
     }
 
     /// Returns the first offset and producer id of each open transaction in a partition. Empty without a
     /// running leader.
-    pub fn open_since(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
-        let state = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition));
+    pub fn open_transaction_starts(&self, topic: &str, partition: i32) -> Vec<(i64, i64)> {
+        let state = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition));
         let log = state.and_then(|state| self.replica(state.leader, topic, partition)?.1.log);
         log.map_or_else(Vec::new, |log| log.open_transactions().collect())
     }
 
     /// Returns the content of the leader's log, if the leader is running.
-    pub fn content(&self, topic: &str, partition: i32) -> Option<Content> {
-        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
+    pub fn content(&self, topic: &str, partition: i32) -> Option<LogContent> {
+        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let log = self.replica(leader, topic, partition)?.1.log?;
         let open = log.open_transactions().map(|(since, _)| since).min();
         let bytes = self.log_bytes(leader, topic, partition)?;
-        Some(Content::of(bytes, log.log_start_offset(), log.log_end_offset(), open))
+        Some(LogContent::parse(bytes, log.log_start_offset(), log.log_end_offset(), open))
     }
 
     /// Returns the concatenated bytes of all log segments of a replica.
@@ -86,31 +86,31 @@ impl Look<'_> {
     }
 }
 
-impl View for Look<'_> {
+impl View for SimView<'_> {
     fn now(&self) -> u64 {
         self.world.now().0
     }
 
     fn changed_at(&self) -> u64 {
-        self.player.changed_at().0
+        self.runner.changed_at().0
     }
 
     fn partitions(&self, topic: &str) -> Vec<i32> {
-        self.states(topic).map(|(partition, _)| partition).collect()
+        self.partition_states(topic).map(|(partition, _)| partition).collect()
     }
 
     fn partition(&self, topic: &str, partition: i32) -> Option<PartitionState> {
-        self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition)).cloned()
+        self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition)).cloned()
     }
 
     fn leader_log(&self, topic: &str, partition: i32) -> Option<(i64, i64)> {
-        let leader = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
+        let leader = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?.leader;
         let (_, replica) = self.replica(leader, topic, partition)?;
         Some((replica.log?.log_end_offset(), replica.high_watermark))
     }
 
     fn same_log(&self, topic: &str, partition: i32) -> Option<bool> {
-        let state = self.player.observer.cluster.partitions.get(&(topic.to_owned(), partition))?;
+        let state = self.runner.observer.cluster.partitions.get(&(topic.to_owned(), partition))?;
         let mut all = state.isr.iter().map(|broker| self.log_bytes(*broker, topic, partition));
         let first = all.next()??;
         for other in all {
@@ -122,13 +122,13 @@ impl View for Look<'_> {
     }
 
     fn client(&self, name: &str) -> Option<&ClientStats> {
-        self.player.observer.stats(name)
+        self.runner.observer.stats(name)
     }
 
     fn printed(&self, name: &str) -> Option<String> {
-        let names = self.player.resolve(self.world, &Who::Name(name.to_owned())).ok()?;
+        let names = self.runner.resolve(self.world, &Target::Name(name.to_owned())).ok()?;
         let proc = self.world.proc(names.last()?)?;
-        let console = self.player.observer.consoles.get(&proc);
+        let console = self.runner.observer.consoles.get(&proc);
         Some(console.map_or_else(String::new, |console| console.stdout.clone() + &console.stderr))
     }
 
@@ -141,7 +141,7 @@ impl View for Look<'_> {
                 Some(node) => match node.state() {
                     broker_core::node::NodeState::Starting => "starting",
                     broker_core::node::NodeState::Stopping => "stopping",
-                    _ if self.fenced(name) => "fenced",
+                    _ if self.is_fenced(name) => "fenced",
                     _ => "running",
                 }
                 .to_owned(),
@@ -152,7 +152,7 @@ impl View for Look<'_> {
     }
 
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)> {
-        let events = self.player.observer.node_events.get(name);
+        let events = self.runner.observer.node_events.get(name);
         events.map_or_else(Vec::new, |all| all.iter().map(|(e, p)| ((*e).to_owned(), p.clone())).collect())
     }
 
@@ -165,15 +165,15 @@ impl View for Look<'_> {
     }
 
     fn missed(&self, group: &str) -> Option<u64> {
-        let committed = self.coordinated(group)?.committed;
+        let committed = self.group_view(group)?.committed;
         let missed =
-            |(at, end): (&TopicPartition, &i64)| self.player.missed_records(self.world, group, at, *end);
+            |(at, end): (&TopicPartition, &i64)| self.runner.missed_records(self.world, group, at, *end);
         committed.iter().map(missed).sum()
     }
 
     fn quorum(&self) -> QuorumView {
         let mut view = QuorumView::default();
-        let controllers = self.player.scenario.cluster.nodes.iter().filter(|n| n.controller);
+        let controllers = self.runner.scenario.cluster.nodes.iter().filter(|n| n.controller);
         let rafts: Vec<_> = controllers
             .clone()
             .filter_map(|n| {
@@ -184,8 +184,8 @@ impl View for Look<'_> {
         view.epoch = rafts.iter().map(|(_, r)| r.epoch()).max().unwrap_or(0);
         let leader = rafts.iter().find(|(_, r)| r.is_leader() && r.epoch() == view.epoch);
         // Without a leader, use the most advanced controller. If none is running, use the scenario's voters.
-        let furthest = leader.or(rafts.iter().max_by_key(|(_, r)| (r.epoch(), r.log_end_offset())));
-        view.voters = match furthest {
+        let latest = leader.or(rafts.iter().max_by_key(|(_, r)| (r.epoch(), r.log_end_offset())));
+        view.voters = match latest {
             Some((_, raft)) => raft.voters().ids().collect(),
             None => controllers.filter(|n| n.voter).map(|n| n.id).collect(),
         };
@@ -194,11 +194,11 @@ impl View for Look<'_> {
             // For a voter that is down, has a different directory id or does not follow this leader, use the
             // offset of its last fetch.
             let ends = raft.voter_progress().iter().map(|voter| {
-                let following = rafts.iter().find(|(node, its)| {
-                    voter.key.matches(ReplicaKey::new(*node, its.directory_id()))
-                        && its.leader_and_epoch() == raft.leader_and_epoch()
+                let following = rafts.iter().find(|(node, voter_raft)| {
+                    voter.key.matches(ReplicaKey::new(*node, voter_raft.directory_id()))
+                        && voter_raft.leader_and_epoch() == raft.leader_and_epoch()
                 });
-                following.map_or(voter.end_offset.unwrap_or(0), |(_, its)| its.log_end_offset())
+                following.map_or(voter.end_offset.unwrap_or(0), |(_, voter_raft)| voter_raft.log_end_offset())
             });
             let slowest = ends.fold(raft.log_end_offset(), i64::min);
             view.lag = Some(raft.log_end_offset() - slowest);
@@ -207,63 +207,63 @@ impl View for Look<'_> {
     }
 
     fn violations(&self) -> SortedSet<String> {
-        self.player.observer.found_names()
+        self.runner.observer.finding_names()
     }
 
     fn has_violation(&self, name: &str) -> bool {
-        self.player.observer.judge.findings.iter().any(|finding| finding.is_called(name))
+        self.runner.observer.checkers.findings.iter().any(|finding| finding.matches_name(name))
     }
 
-    fn resolve(&self, who: &Who) -> Result<Vec<i32>, String> {
-        self.player.resolve_node_ids(self.world, who).map_err(|error| error.to_string())
+    fn resolve(&self, target: &Target) -> Result<Vec<i32>, String> {
+        self.runner.resolve_node_ids(self.world, target).map_err(|error| error.to_string())
     }
 
-    fn resolve_names(&self, who: &Who) -> Result<Vec<String>, String> {
-        self.player.resolve(self.world, who).map_err(|error| error.to_string())
+    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, String> {
+        self.runner.resolve(self.world, target).map_err(|error| error.to_string())
     }
 }
 
-impl Look<'_> {
+impl SimView<'_> {
     /// Returns a group's state from the coordinator with the highest epoch.
-    pub(crate) fn coordinated(&self, group: &str) -> Option<GroupView> {
-        let nodes = self.player.observer.cluster.nodes.values().filter_map(|proc| self.world.node(*proc));
+    pub(crate) fn group_view(&self, group: &str) -> Option<GroupView> {
+        let nodes = self.runner.observer.cluster.nodes.values().filter_map(|proc| self.world.node(*proc));
         nodes.filter_map(|node| node.group(group)).max_by_key(|(epoch, _)| *epoch).map(|(_, view)| view)
     }
 
     /// Returns a group's state. Expensive fields are computed only if `needed` accepts their names.
     fn group_with(&self, name: &str, wanted: &dyn Fn(ExpectField) -> bool) -> Result<GroupState, String> {
-        let known = self.coordinated(name).ok_or_else(|| format!("group {name}: no coordinator is running"))?;
+        let view = self.group_view(name).ok_or_else(|| format!("group {name}: no coordinator is running"))?;
         let mut group = GroupState {
-            state: known.state.to_owned(),
-            members: known.members.len(),
-            rebalances: known.generation,
+            state: view.state.to_owned(),
+            members: view.members.len(),
+            rebalances: view.generation,
             ..GroupState::default()
         };
-        for member in known.members.iter().filter(|_| wanted(ExpectField::Assigned)) {
+        for member in view.members.iter().filter(|_| wanted(ExpectField::Assigned)) {
             let partitions = group.assigned.entry(member.client_id.to_string()).or_default();
             partitions.extend(member.partitions.iter().map(ToString::to_string));
             partitions.sort();
         }
         if wanted(ExpectField::Committed) {
-            group.committed = known.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
+            group.committed = view.committed.iter().map(|(at, offset)| (at.to_string(), *offset)).collect();
         }
         if wanted(ExpectField::Lag) {
-            group.lag = self.lag(name, &known.committed);
+            group.lag = self.lag(name, &view.committed);
         }
-        if let Some(done) = self.player.observer.clients.processing.of_group(name) {
-            (group.processed, group.reprocessed) = (done.records, done.again);
+        if let Some(done) = self.runner.observer.clients.processing.group(name) {
+            (group.processed, group.reprocessed) = (done.records, done.reprocessed);
         }
         Ok(group)
     }
 
     /// Returns a group's total lag on the topics that its clients read or that it has committed offsets for.
     fn lag(&self, group: &str, committed: &SortedMap<TopicPartition, i64>) -> Option<i64> {
-        let read = self.player.scenario.topics_of_group(group);
+        let read = self.runner.scenario.topics_of_group(group);
         let mut topics: SortedSet<&str> = read.iter().map(String::as_str).collect();
         topics.extend(committed.keys().map(|at| &*at.topic));
         let mut lag = 0;
         for topic in topics {
-            for (partition, state) in self.states(topic) {
+            for (partition, state) in self.partition_states(topic) {
                 let (_, replica) = self.replica(state.leader, topic, partition)?;
                 let at = TopicPartition { topic: replica.topic.clone(), partition };
                 let from = committed.get(&at).copied().unwrap_or(replica.log?.log_start_offset());
@@ -274,9 +274,9 @@ impl Look<'_> {
     }
 
     /// Returns the committed state of each partition of a topic.
-    fn states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
+    fn partition_states(&self, topic: &str) -> impl Iterator<Item = (i32, &PartitionState)> {
         let all = self
-            .player
+            .runner
             .observer
             .cluster
             .partitions
@@ -285,8 +285,8 @@ impl Look<'_> {
     }
 
     /// Returns true if a broker is fenced in the newest metadata image of any running node.
-    fn fenced(&self, name: &str) -> bool {
-        let nodes = &self.player.scenario.cluster.nodes;
+    fn is_fenced(&self, name: &str) -> bool {
+        let nodes = &self.runner.scenario.cluster.nodes;
         let Some(def) = nodes.iter().find(|n| n.name == name && n.broker) else { return false };
         let images =
             nodes.iter().filter_map(|n| self.world.node(self.world.proc(&n.name)?)).map(|n| n.image());

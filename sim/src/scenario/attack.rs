@@ -40,10 +40,10 @@ impl Attack {
     /// Names of all attacks in scenario files.
     pub(super) const WORDS: [&'static str; Attack::ALL.len()] = {
         let mut words = [""; Attack::ALL.len()];
-        let mut at = 0;
-        while at < words.len() {
-            words[at] = Attack::ALL[at].word();
-            at += 1;
+        let mut index = 0;
+        while index < words.len() {
+            words[index] = Attack::ALL[index].word();
+            index += 1;
         }
         words
     };

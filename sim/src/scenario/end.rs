@@ -1,17 +1,17 @@
 //! The `finally` section: the actions after the last step, and the conditions that must hold then.
 
 use super::names::Names;
-use super::shape::{Object, ObjectId, Shape, opt, req};
+use super::schema::{Object, ObjectId, Schema, opt, req};
 use super::tree::{Kind, Tree};
 use super::verbs::expect::{self, EXPECT_SHAPE};
 use super::{Duration, Expect, read};
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
 /// The `finally` section of a scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finally {
     /// Violations that the checkers must find. If `None`, no guarantee may be violated.
-    pub violations: Option<WantedViolations>,
+    pub violations: Option<ExpectedViolations>,
     /// Expectations for the very end of the run.
     pub expect: Vec<Expect>,
     /// Maximum time for consumers to catch up.
@@ -22,53 +22,57 @@ pub struct Finally {
 
 /// Violations that the checkers must find.
 #[derive(Clone, Debug, PartialEq)]
-pub enum WantedViolations {
+pub enum ExpectedViolations {
     /// Exactly these.
-    Exactly(Vec<WantedViolation>),
+    Exactly(Vec<ExpectedViolation>),
     /// All of the first list, and none of the second.
-    HasLacks(Vec<WantedViolation>, Vec<WantedViolation>),
+    HasLacks(Vec<ExpectedViolation>, Vec<ExpectedViolation>),
 }
 
 /// An expected violation: a checker's name, optionally restricted to one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WantedViolation {
+pub struct ExpectedViolation {
     pub name: String,
     pub topic: Option<String>,
 }
 
-const VIOLATION: Shape = Shape::Either(
+const VIOLATION: Schema = Schema::Either(
     &[
-        Shape::Text,
-        Shape::Object(&Object {
+        Schema::Text,
+        Schema::Object(&Object {
             id: ObjectId::Violation,
             name: "a violation",
             doc: "A violation reported by a checker, optionally restricted to one topic.",
             fields: &[
-                req("name", Shape::Text, "The name of the checker."),
-                opt("topic", Shape::Text, "Match only violations on this topic."),
+                req("name", Schema::Text, "The name of the checker."),
+                opt("topic", Schema::Text, "Match only violations on this topic."),
             ],
         }),
     ],
     "a checker's name, or { \"name\": …, \"topic\": … }",
 );
 
-pub(super) const FINALLY: Shape = Shape::Object(&Object {
+pub(super) const FINALLY: Schema = Schema::Object(&Object {
     id: ObjectId::Finally,
     name: "the end",
     doc: "What happens after the last step, and what must hold then.",
     fields: &[
         opt(
             "violations",
-            Shape::Either(
+            Schema::Either(
                 &[
-                    Shape::List(&VIOLATION),
-                    Shape::Object(&Object {
+                    Schema::List(&VIOLATION),
+                    Schema::Object(&Object {
                         id: ObjectId::Violations,
                         name: "violations",
                         doc: "Violations that must be found, and violations that must not.",
                         fields: &[
-                            opt("has", Shape::List(&VIOLATION), "Violations that must be found. Others may be found too."),
-                            opt("lacks", Shape::List(&VIOLATION), "Violations that must not be found."),
+                            opt(
+                                "has",
+                                Schema::List(&VIOLATION),
+                                "Violations that must be found. Others may be found too.",
+                            ),
+                            opt("lacks", Schema::List(&VIOLATION), "Violations that must not be found."),
                         ],
                     }),
                 ],
@@ -79,32 +83,37 @@ pub(super) const FINALLY: Shape = Shape::Object(&Object {
         ),
         opt(
             "expect",
-            Shape::Either(&[EXPECT_SHAPE, Shape::List(&EXPECT_SHAPE)], "an expectation or a list of them"),
+            Schema::Either(&[EXPECT_SHAPE, Schema::List(&EXPECT_SHAPE)], "an expectation or a list of them"),
             "Expectations that must hold at the very end.",
         ),
-        opt("within", Shape::Duration, "Maximum time for consumers to catch up. Default: 60s."),
-        opt("restore", Shape::Bool, "If true, all nodes are started and all faults are healed first. Default: false."),
+        opt("within", Schema::Duration, "Maximum time for consumers to catch up. Default: 60s."),
+        opt(
+            "restore",
+            Schema::Bool,
+            "If true, all nodes are started and all faults are healed first. Default: false.",
+        ),
     ],
 });
 
-pub(super) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Finally, Problem> {
+pub(super) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Finally, Diagnostic> {
     let field = |key: &str| tree.and_then(|t| t.field(key));
     let within = field("within").map(read::duration).transpose()?;
     let violations = match field("violations") {
         None => None,
         Some(list) if matches!(list.kind, Kind::List(_)) => {
-            Some(WantedViolations::Exactly(wanted_all(Some(list))?))
+            Some(ExpectedViolations::Exactly(expected_violations(Some(list))?))
         }
-        Some(both) => {
-            Some(WantedViolations::HasLacks(wanted_all(both.field("has"))?, wanted_all(both.field("lacks"))?))
-        }
+        Some(both) => Some(ExpectedViolations::HasLacks(
+            expected_violations(both.field("has"))?,
+            expected_violations(both.field("lacks"))?,
+        )),
     };
     let expect = match field("expect") {
         None => Vec::new(),
         Some(list) => list
             .one_or_many()
             .iter()
-            .map(|e| expect::no_rates(e).and_then(|()| expect::expect(e, None, None, names)))
+            .map(|e| expect::reject_rates(e).and_then(|()| expect::expect(e, None, None, names)))
             .collect::<Result<_, _>>()?,
     };
     Ok(Finally {
@@ -115,13 +124,13 @@ pub(super) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Fina
     })
 }
 
-fn wanted_all(tree: Option<&Tree>) -> Result<Vec<WantedViolation>, Problem> {
-    tree.map_or(&[][..], Tree::one_or_many).iter().map(wanted).collect()
+fn expected_violations(tree: Option<&Tree>) -> Result<Vec<ExpectedViolation>, Diagnostic> {
+    tree.map_or(&[][..], Tree::one_or_many).iter().map(expected_violation).collect()
 }
 
-fn wanted(tree: &Tree) -> Result<WantedViolation, Problem> {
+fn expected_violation(tree: &Tree) -> Result<ExpectedViolation, Diagnostic> {
     let name_tree = tree.field("name").unwrap_or(tree);
     let name = read::string(name_tree)?;
-    expect::checker_name(&name, &name_tree.span)?;
-    Ok(WantedViolation { name, topic: tree.field("topic").and_then(Tree::text).map(str::to_owned) })
+    expect::check_checker_name(&name, &name_tree.span)?;
+    Ok(ExpectedViolation { name, topic: tree.field("topic").and_then(Tree::text).map(str::to_owned) })
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::settings::place;
+use super::settings::find_setting;
 use super::topic_requests::MAX_RECORDS;
 use super::tree::Tree;
 use super::{ClientKind, Scenario, TopicRequest, node_config, topic_requests};
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
 /// A topic that a broker creates in one request when a client first needs a coordinator.
 struct InternalTopic {
@@ -36,18 +36,18 @@ const INTERNAL_TOPICS: [InternalTopic; 2] = [
     },
 ];
 
-pub(super) fn check(root: &Tree, scenario: &Scenario) -> Result<(), Problem> {
+pub(super) fn check(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> {
     INTERNAL_TOPICS.iter().try_for_each(|topic| internal_topic_fits(root, scenario, topic))?;
     names_do_not_collide(root, scenario)
 }
 
-fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) -> Result<(), Problem> {
+fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) -> Result<(), Diagnostic> {
     let Some(client) = scenario.clients.iter().find(|client| (topic.is_needed_by)(&client.kind)) else {
         return Ok(());
     };
     let max = MAX_RECORDS - topic.other_records;
     for broker in scenario.cluster.nodes.iter().filter(|node| node.broker) {
-        let Some(value) = place(root, broker, topic.setting) else { continue };
+        let Some(value) = find_setting(root, broker, topic.setting) else { continue };
         let config = node_config(scenario, broker);
         let partitions = config.get(topic.setting).and_then(|value| value.trim().parse::<usize>().ok());
         if let Some(partitions) = partitions.filter(|partitions| *partitions > max) {
@@ -56,7 +56,7 @@ fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) 
                  request, and the controller writes at most {MAX_RECORDS} records for a request",
                 client.name, topic.name
             );
-            return Err(Problem::new(value.span.clone(), text).help(format!("expected at most {max}")));
+            return Err(Diagnostic::new(value.span.clone(), text).help(format!("expected at most {max}")));
         }
     }
     Ok(())
@@ -64,7 +64,7 @@ fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) 
 
 /// The controller rejects a name that differs from that of an existing topic only in `.` and `_`. It does not compare
 /// the names within one request.
-fn names_do_not_collide(root: &Tree, scenario: &Scenario) -> Result<(), Problem> {
+fn names_do_not_collide(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> {
     let mut trees = root.field("topics").map_or(&[][..], Tree::one_or_many).iter();
     let mut existing: BTreeMap<String, String> = BTreeMap::new();
     for request in topic_requests(&scenario.topics) {
@@ -72,7 +72,7 @@ fn names_do_not_collide(root: &Tree, scenario: &Scenario) -> Result<(), Problem>
         for (topic, tree) in topics.iter().zip(&mut trees) {
             if let Some(other) = existing.get(&topic.name.replace('.', "_")) {
                 let text = format!("topic \"{}\" collides with topic \"{other}\"", topic.name);
-                return Err(Problem::new(tree.need("name")?.span.clone(), text).help(
+                return Err(Diagnostic::new(tree.required("name")?.span.clone(), text).help(
                     "Kafka treats '.' and '_' in topic names as the same character: rename one of them",
                 ));
             }

@@ -4,21 +4,21 @@ use std::ops::Range;
 
 use wire::sorted::SortedSet;
 
-use super::build::topic_name;
+use super::build::check_topic_name;
 use super::nearest::{nearest, suggestion};
 use super::read;
-use super::shape::{Object, ObjectId, Shape, opt};
+use super::schema::{Object, ObjectId, Schema, opt};
 use super::tree::Tree;
-use super::values::partition_of;
+use super::values::parse_partition;
 use super::{Client, Cluster, Topic};
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
 /// The host on which commands and the final reader run.
 pub const LAB: &str = "lab";
 
 /// The node, client or host that a step applies to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Who {
+pub enum Target {
     /// A node, a client, an instance, an alias defined with `as`, or one of `brokers`, `controllers`, `lab`
     /// and `rest`.
     Name(String),
@@ -32,14 +32,14 @@ pub enum Who {
     ActiveController,
 }
 
-impl std::fmt::Display for Who {
+impl std::fmt::Display for Target {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Who::Name(name) => f.write_str(name),
-            Who::LeaderOf(t, p) => write!(f, "the leader of {t}-{p}"),
-            Who::FollowerOf(t, p) => write!(f, "a follower of {t}-{p}"),
-            Who::CoordinatorOf(g) => write!(f, "the coordinator of {g}"),
-            Who::ActiveController => f.write_str("the active controller"),
+            Target::Name(name) => f.write_str(name),
+            Target::LeaderOf(t, p) => write!(f, "the leader of {t}-{p}"),
+            Target::FollowerOf(t, p) => write!(f, "a follower of {t}-{p}"),
+            Target::CoordinatorOf(g) => write!(f, "the coordinator of {g}"),
+            Target::ActiveController => f.write_str("the active controller"),
         }
     }
 }
@@ -49,30 +49,30 @@ const REF: Object = Object {
     name: "a node reference",
     doc: "Refers to the node that has this role when the step starts.",
     fields: &[
-        opt("leader_of", Shape::Text, "The leader of a partition such as purchases-0."),
+        opt("leader_of", Schema::Text, "The leader of a partition such as purchases-0."),
         opt(
             "follower_of",
-            Shape::Text,
+            Schema::Text,
             "The first replica of a partition, in assignment order, that is not the leader.",
         ),
-        opt("coordinator_of", Shape::Text, "The coordinator of a consumer group or a transactional id."),
-        opt("controller", Shape::Words(&["active"]), "The active controller."),
+        opt("coordinator_of", Schema::Text, "The coordinator of a consumer group or a transactional id."),
+        opt("controller", Schema::Words(&["active"]), "The active controller."),
     ],
 };
 
 /// Schema of a reference to a node by its role.
-pub(super) const REFERENCE: Shape = Shape::Object(&REF);
-pub(super) const WHO: Shape = Shape::Either(
-    &[Shape::Text, REFERENCE],
+pub(super) const REFERENCE: Schema = Schema::Object(&REF);
+pub(super) const TARGET: Schema = Schema::Either(
+    &[Schema::Text, REFERENCE],
     "a node or client name, or a reference such as { \"leader_of\": \"purchases-0\" }",
 );
 
-pub(super) const WHOM: Shape = Shape::Either(
-    &[Shape::Text, REFERENCE, Shape::List(&WHO)],
+pub(super) const TARGETS: Schema = Schema::Either(
+    &[Schema::Text, REFERENCE, Schema::List(&TARGET)],
     "a node or client name, a list of them, or a reference such as { \"leader_of\": \"purchases-0\" }",
 );
 
-pub(super) const SIDE: Shape = WHOM;
+pub(super) const SIDE: Schema = TARGETS;
 
 /// Names that a process of the scenario cannot have.
 pub(super) const RESERVED: [&str; 9] =
@@ -83,13 +83,13 @@ pub(super) struct Names<'a> {
     pub nodes: Vec<String>,
     pub clients: Vec<String>,
     pub topics: Vec<String>,
-    pub kept: SortedSet<String>,
+    pub aliases: SortedSet<String>,
     pub background: SortedSet<String>,
     pub snapshots: SortedSet<String>,
     /// Log directories of each node.
     pub log_dirs: Vec<(String, Vec<String>)>,
     /// Byte offsets of the file's line breaks, in ascending order.
-    pub breaks: Vec<usize>,
+    pub line_breaks: Vec<usize>,
     pub variants: &'a [String],
     pub warnings: Vec<String>,
 }
@@ -110,11 +110,11 @@ impl<'a> Names<'a> {
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
                 .collect(),
             topics: topics.iter().map(|t| t.name.clone()).collect(),
-            kept: SortedSet::new(),
+            aliases: SortedSet::new(),
             background: SortedSet::new(),
             snapshots: SortedSet::new(),
             log_dirs: cluster.nodes.iter().map(|n| (n.name.clone(), cluster.log_dirs(n))).collect(),
-            breaks: text.match_indices('\n').map(|(at, _)| at).collect(),
+            line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             variants,
             warnings: Vec::new(),
         }
@@ -122,16 +122,16 @@ impl<'a> Names<'a> {
 
     /// Checks a reference to a topic. An illegal name is an error. An undeclared name that resembles a
     /// declared one is only a warning, since a command may create the topic.
-    pub(super) fn topic_used(&mut self, topic: &str, span: &Range<usize>) -> Result<(), Problem> {
+    pub(super) fn check_topic(&mut self, topic: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
         if self.topics.iter().any(|t| t == topic) {
             return Ok(());
         }
-        if let Err(why) = topic_name(topic) {
-            let problem = Problem::new(span.clone(), why);
+        if let Err(message) = check_topic_name(topic) {
+            let diagnostic = Diagnostic::new(span.clone(), message);
             let known: Vec<&str> = self.topics.iter().map(String::as_str).collect();
             return Err(match suggestion(topic.trim(), &known) {
-                Some(help) => problem.help(help),
-                None => problem,
+                Some(help) => diagnostic.help(help),
+                None => diagnostic,
             });
         }
         if let Some(near) = nearest(topic, self.topics.iter().map(String::as_str)) {
@@ -144,95 +144,102 @@ impl<'a> Names<'a> {
     }
 
     /// Returns the line number of a byte offset.
-    pub(super) fn line(&self, at: usize) -> usize {
-        self.breaks.partition_point(|line_break| *line_break < at) + 1
+    pub(super) fn line(&self, offset: usize) -> usize {
+        self.line_breaks.partition_point(|line_break| *line_break < offset) + 1
     }
 }
 
-pub(super) fn who(tree: &Tree, names: &mut Names<'_>) -> Result<Who, Problem> {
+pub(super) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
     if let Some(name) = tree.text() {
-        known_name(name, tree, names)?;
-        return Ok(Who::Name(name.to_owned()));
+        check_name(name, tree, names)?;
+        return Ok(Target::Name(name.to_owned()));
     }
     if let Some(id) = tree.integer() {
-        return Ok(Who::Name(id.to_string()));
+        return Ok(Target::Name(id.to_string()));
     }
     let [entry] = tree.entries() else {
-        return Err(Problem::new(tree.span.clone(), "a node reference has exactly one key")
+        return Err(Diagnostic::new(tree.span.clone(), "a node reference has exactly one key")
             .help("one of leader_of, follower_of, coordinator_of, controller"));
     };
     let text = read::text(&entry.value)?;
     Ok(match entry.key.as_str() {
         "leader_of" | "follower_of" => {
-            let (topic, partition) = partition_of(text, &entry.value.span)?;
-            names.topic_used(&topic, &entry.value.span)?;
+            let (topic, partition) = parse_partition(text, &entry.value.span)?;
+            names.check_topic(&topic, &entry.value.span)?;
             if entry.key == "leader_of" {
-                Who::LeaderOf(topic, partition)
+                Target::LeaderOf(topic, partition)
             } else {
-                Who::FollowerOf(topic, partition)
+                Target::FollowerOf(topic, partition)
             }
         }
-        "coordinator_of" => Who::CoordinatorOf(text.to_owned()),
-        _ => Who::ActiveController,
+        "coordinator_of" => Target::CoordinatorOf(text.to_owned()),
+        _ => Target::ActiveController,
     })
 }
 
-fn known_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Problem> {
-    let of_file = names.nodes.iter().chain(&names.clients).chain(&names.kept).chain(&names.background);
-    let known = || of_file.clone().map(String::as_str).chain(["brokers", "controllers"]);
+fn check_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Diagnostic> {
+    let defined = names.nodes.iter().chain(&names.clients).chain(&names.aliases).chain(&names.background);
+    let known = || defined.clone().map(String::as_str).chain(["brokers", "controllers"]);
     if known().any(|known| known == name) {
         return Ok(());
     }
     let known: Vec<&str> = known().collect();
-    let problem = Problem::new(tree.span.clone(), format!("there is no node or client \"{name}\""));
+    let diagnostic = Diagnostic::new(tree.span.clone(), format!("there is no node or client \"{name}\""));
     Err(match suggestion(name, &known) {
-        Some(help) => problem.help(help),
-        None => problem,
+        Some(help) => diagnostic.help(help),
+        None => diagnostic,
     })
 }
 
-pub(super) fn whom(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Who>, Problem> {
-    let all: Vec<Who> = tree.one_or_many().iter().map(|t| who(t, names)).collect::<Result<_, _>>()?;
+pub(super) fn targets(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
+    let all: Vec<Target> = tree.one_or_many().iter().map(|t| target(t, names)).collect::<Result<_, _>>()?;
     if all.is_empty() {
-        return Err(Problem::new(tree.span.clone(), "found an empty list, expected at least one name"));
+        return Err(Diagnostic::new(tree.span.clone(), "found an empty list, expected at least one name"));
     }
     Ok(all)
 }
 
 /// Rejects clients, which have no disk or power supply of their own.
-pub(super) fn only_nodes(all: Vec<Who>, tree: &Tree, names: &Names<'_>) -> Result<Vec<Who>, Problem> {
-    for who in &all {
-        if let Who::Name(name) = who
+pub(super) fn only_nodes(
+    all: Vec<Target>,
+    tree: &Tree,
+    names: &Names<'_>,
+) -> Result<Vec<Target>, Diagnostic> {
+    for target in &all {
+        if let Target::Name(name) = target
             && names.clients.contains(name)
         {
-            return Err(Problem::new(tree.span.clone(), format!("\"{name}\" is a client, expected a node"))
-                .help("to end a client, use kill"));
+            return Err(Diagnostic::new(
+                tree.span.clone(),
+                format!("\"{name}\" is a client, expected a node"),
+            )
+            .help("to end a client, use kill"));
         }
     }
     Ok(all)
 }
 
-pub(super) fn one_node(tree: &Tree, names: &mut Names<'_>) -> Result<Who, Problem> {
-    Ok(only_nodes(vec![who(tree, names)?], tree, names)?.remove(0))
+pub(super) fn one_node(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
+    Ok(only_nodes(vec![target(tree, names)?], tree, names)?.remove(0))
 }
 
 /// Parses one side of a cut or a link, where `lab` and `rest` are also valid.
-pub(super) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Who>, Problem> {
+pub(super) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     tree.one_or_many()
         .iter()
         .map(|t| match t.text() {
-            Some(word @ ("lab" | "rest")) => Ok(Who::Name(word.to_owned())),
-            _ => who(t, names),
+            Some(word @ ("lab" | "rest")) => Ok(Target::Name(word.to_owned())),
+            _ => target(t, names),
         })
         .collect()
 }
 
 /// Rejects a link between a host and itself.
-pub(super) fn not_itself(a: &[Who], b: &[Who], tree: &Tree) -> Result<(), Problem> {
+pub(super) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<(), Diagnostic> {
     let groups = ["brokers", "controllers", "rest"];
     match (a, b) {
-        ([Who::Name(one)], [Who::Name(other)]) if one == other && !groups.contains(&one.as_str()) => {
-            Err(Problem::new(
+        ([Target::Name(one)], [Target::Name(other)]) if one == other && !groups.contains(&one.as_str()) => {
+            Err(Diagnostic::new(
                 tree.span.clone(),
                 format!("both sides are {one}: there is no network between them"),
             )

@@ -15,7 +15,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn near_and_far() {
+    fn suggests_a_similar_word_or_lists_all() {
         assert_eq!(suggestion("kil", &["kill", "stop"]).unwrap(), "did you mean \"kill\"?");
         assert_eq!(suggestion("elephant", &["kill", "stop"]).unwrap(), "valid values: kill, stop");
     }

@@ -1,90 +1,95 @@
 //! Converts the values of a file to typed values. The schema check runs first and gives the best messages. A
 //! value that still does not fit yields a diagnostic, never a panic.
 
-use super::shape::Shape;
+use super::schema::Schema;
 use super::tree::Tree;
 use super::units::{self, Duration, DurationRange};
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
 impl Tree {
     /// Returns the value of a required key.
-    pub(super) fn need(&self, key: &str) -> Result<&Tree, Problem> {
-        let missing =
-            || Problem::new(self.span.start..self.span.start + 1, format!("this object needs the key \"{key}\""));
+    pub(super) fn required(&self, key: &str) -> Result<&Tree, Diagnostic> {
+        let missing = || {
+            Diagnostic::new(
+                self.span.start..self.span.start + 1,
+                format!("this object needs the key \"{key}\""),
+            )
+        };
         self.field(key).ok_or_else(missing)
     }
 
     /// Parses the value of an optional key.
-    pub(super) fn maybe<'t, T>(
+    pub(super) fn optional<'t, T>(
         &'t self,
         key: &str,
-        read: impl FnOnce(&'t Tree) -> Result<T, Problem>,
-    ) -> Result<Option<T>, Problem> {
+        read: impl FnOnce(&'t Tree) -> Result<T, Diagnostic>,
+    ) -> Result<Option<T>, Diagnostic> {
         self.field(key).map(read).transpose()
     }
 }
 
-pub(super) fn text(tree: &Tree) -> Result<&str, Problem> {
-    tree.text().ok_or_else(|| Shape::Text.refuse(tree))
+pub(super) fn text(tree: &Tree) -> Result<&str, Diagnostic> {
+    tree.text().ok_or_else(|| Schema::Text.mismatch(tree))
 }
 
-pub(super) fn string(tree: &Tree) -> Result<String, Problem> {
+pub(super) fn string(tree: &Tree) -> Result<String, Diagnostic> {
     text(tree).map(str::to_owned)
 }
 
 /// Parses a string that is sent in requests. Kafka's protocol allows 32,767 bytes, and clients derive longer
 /// names from some strings.
-pub(super) fn sendable(tree: &Tree) -> Result<String, Problem> {
-    const MOST: usize = 32_700;
-    let text = super::values::scalar_of(tree);
-    if text.len() <= MOST {
+pub(super) fn protocol_string(tree: &Tree) -> Result<String, Diagnostic> {
+    const MAX_BYTES: usize = 32_700;
+    let text = super::values::scalar_to_string(tree);
+    if text.len() <= MAX_BYTES {
         return Ok(text);
     }
-    let why = format!("found a string of {} bytes, expected at most {MOST}", text.len());
-    Err(Problem::new(tree.span.clone(), why).help("shorten it: Kafka's protocol limits the length of strings"))
+    let message = format!("found a string of {} bytes, expected at most {MAX_BYTES}", text.len());
+    Err(Diagnostic::new(tree.span.clone(), message)
+        .help("shorten it: Kafka's protocol limits the length of strings"))
 }
 
 /// Parses an integer that fits in `T`.
-pub(super) fn whole<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Problem> {
+pub(super) fn integer<T: TryFrom<i64>>(tree: &Tree) -> Result<T, Diagnostic> {
     let number = tree.integer().and_then(|n| T::try_from(n).ok());
-    number.ok_or_else(|| Shape::Int(0, i64::MAX).refuse(tree))
+    number.ok_or_else(|| Schema::Int(0, i64::MAX).mismatch(tree))
 }
 
-pub(super) fn duration(tree: &Tree) -> Result<Duration, Problem> {
-    with_unit(tree, Shape::Duration, units::duration)
+pub(super) fn duration(tree: &Tree) -> Result<Duration, Diagnostic> {
+    with_unit(tree, Schema::Duration, units::duration)
 }
 
 /// Parses a duration or a range of durations.
-pub(super) fn durations(tree: &Tree) -> Result<DurationRange, Problem> {
-    with_unit(tree, Shape::DurationRange, units::duration_range)
+pub(super) fn duration_range(tree: &Tree) -> Result<DurationRange, Diagnostic> {
+    with_unit(tree, Schema::DurationRange, units::duration_range)
 }
 
 /// Parses a rate, in events per second.
-pub(super) fn rate(tree: &Tree) -> Result<f64, Problem> {
-    with_unit(tree, Shape::Rate, units::rate)
+pub(super) fn rate(tree: &Tree) -> Result<f64, Diagnostic> {
+    with_unit(tree, Schema::Rate, units::rate)
 }
 
 /// Parses a bandwidth, in bytes per second.
-pub(super) fn bandwidth(tree: &Tree) -> Result<u64, Problem> {
-    with_unit(tree, Shape::Bandwidth, units::bandwidth)
+pub(super) fn bandwidth(tree: &Tree) -> Result<u64, Diagnostic> {
+    with_unit(tree, Schema::Bandwidth, units::bandwidth)
 }
 
 /// Parses a size in bytes, with or without a unit.
-pub(super) fn size(tree: &Tree) -> Result<u64, Problem> {
+pub(super) fn size(tree: &Tree) -> Result<u64, Diagnostic> {
     match tree.integer() {
-        Some(_) => whole(tree),
-        None => with_unit(tree, Shape::Size, units::size),
+        Some(_) => integer(tree),
+        None => with_unit(tree, Schema::Size, units::size),
     }
 }
 
 /// Parses a fraction from 0 to 1.
-pub(super) fn share(tree: &Tree) -> Result<f64, Problem> {
+pub(super) fn share(tree: &Tree) -> Result<f64, Diagnostic> {
     let share = tree.number().and_then(|n| n.parse().ok());
-    share.ok_or_else(|| Shape::Share.refuse(tree))
+    share.ok_or_else(|| Schema::Share.mismatch(tree))
 }
 
-fn with_unit<T>(tree: &Tree, shape: Shape, read: impl FnOnce(&str) -> Option<T>) -> Result<T, Problem> {
-    tree.text().and_then(read).ok_or_else(|| shape.refuse(tree))
+fn with_unit<T>(tree: &Tree, schema: Schema, read: impl FnOnce(&str) -> Option<T>) -> Result<T, Diagnostic> {
+    tree.text().and_then(read).ok_or_else(|| schema.mismatch(tree))
 }
 
 #[cfg(test)]
@@ -93,20 +98,20 @@ mod tests {
     use crate::scenario::tree::parse;
 
     #[test]
-    fn what_does_not_fit_is_told_with_its_place() {
+    fn mismatched_value_is_reported_with_its_span() {
         let tree = parse(r#"{ "count": 300, "span": "10 s", "size": -1, "name": 7 }"#).unwrap();
-        assert_eq!(whole::<u32>(tree.need("count").unwrap()), Ok(300));
-        assert_eq!(tree.maybe("absent", duration), Ok(None));
+        assert_eq!(integer::<u32>(tree.required("count").unwrap()), Ok(300));
+        assert_eq!(tree.optional("absent", duration), Ok(None));
         let refused = [
-            (whole::<u8>(tree.need("count").unwrap()).err(), "300"),
-            (duration(tree.need("span").unwrap()).err(), "\"10 s\""),
-            (size(tree.need("size").unwrap()).err(), "-1"),
-            (text(tree.need("name").unwrap()).err(), "7"),
+            (integer::<u8>(tree.required("count").unwrap()).err(), "300"),
+            (duration(tree.required("span").unwrap()).err(), "\"10 s\""),
+            (size(tree.required("size").unwrap()).err(), "-1"),
+            (text(tree.required("name").unwrap()).err(), "7"),
         ];
-        for (problem, found) in refused {
-            let problem = problem.unwrap();
-            assert!(problem.text.contains(found) && !problem.span.is_empty(), "{problem:?}");
+        for (diagnostic, found) in refused {
+            let diagnostic = diagnostic.unwrap();
+            assert!(diagnostic.text.contains(found) && !diagnostic.span.is_empty(), "{diagnostic:?}");
         }
-        assert!(tree.need("absent").unwrap_err().text.contains("\"absent\""));
+        assert!(tree.required("absent").unwrap_err().text.contains("\"absent\""));
     }
 }

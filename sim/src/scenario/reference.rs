@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use super::format::SCENARIO;
-use super::shape::{Object, Shape};
+use super::schema::{Object, Schema};
 
-const HEAD: &str = "\
+const HEADER: &str = "\
 # The scenario format
 
 Every key of a scenario file. `highwater schema --markdown` prints this page from the description that files are checked
@@ -14,7 +14,7 @@ against. [Scenarios](scenarios.md) explains how to write one. **Bold** keys are 
 
 /// Returns the reference page.
 pub fn markdown() -> String {
-    let mut page = HEAD.to_owned();
+    let mut page = HEADER.to_owned();
     let mut objects = Vec::new();
     collect(&SCENARIO, &mut objects);
     for object in objects {
@@ -24,13 +24,13 @@ pub fn markdown() -> String {
 }
 
 /// Collects the objects of a schema, each once, in the order of their first appearance.
-fn collect(shape: &Shape, objects: &mut Vec<&'static Object>) {
-    match shape {
-        Shape::List(inner) | Shape::Pair(inner) | Shape::Map(inner) => collect(inner, objects),
-        Shape::Either(shapes, _) => shapes.iter().for_each(|shape| collect(shape, objects)),
-        Shape::Object(object) if objects.iter().all(|known| known.id != object.id) => {
+fn collect(schema: &Schema, objects: &mut Vec<&'static Object>) {
+    match schema {
+        Schema::List(inner) | Schema::Pair(inner) | Schema::Map(inner) => collect(inner, objects),
+        Schema::Either(shapes, _) => shapes.iter().for_each(|schema| collect(schema, objects)),
+        Schema::Object(object) if objects.iter().all(|known| known.id != object.id) => {
             objects.push(object);
-            object.fields.iter().for_each(|field| collect(&field.shape, objects));
+            object.fields.iter().for_each(|field| collect(&field.schema, objects));
         }
         _ => {}
     }
@@ -45,6 +45,6 @@ fn section(object: &Object, page: &mut String) {
     for field in object.fields {
         let key = if field.required { format!("**`{}`**", field.name) } else { format!("`{}`", field.name) };
         let cell = |text: &str| text.replace('|', "\\|");
-        writeln!(page, "| {key} | {} | {} |", cell(&field.shape.expected()), cell(field.doc)).expect(write);
+        writeln!(page, "| {key} | {} | {} |", cell(&field.schema.expected()), cell(field.doc)).expect(write);
     }
 }

@@ -5,8 +5,8 @@
 //! offending setting.
 
 use broker_core::config::{
-    ConfigError, NODE_KEYS, NodeConfig, Overrides, TOPIC_KEYS, gone, node_key, topic_key, validate_topic,
-    validate_topic_values, without_effect,
+    ConfigError, NODE_KEYS, NodeConfig, Overrides, TOPIC_KEYS, node_key, removed_setting_hint, topic_key,
+    unsupported_reason, validate_topic, validate_topic_values,
 };
 use client::config::{AdminConfig, ClientKind, ConfigError as ClientError, ProducerConfig};
 use client::workload::{consumer_config, transactional_config};
@@ -15,72 +15,78 @@ use wire::sorted::SortedMap;
 use super::nearest::nearest;
 use super::tree::{Entry, Tree};
 use super::{Client, Commit, NodeDef, Scenario, node_config, read};
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
 /// The component that a `config` object configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Whose {
+pub(super) enum ConfigScope {
     /// One node or all nodes.
     Node,
     Topic,
     Client(ClientKind),
     /// A client with both a producer and a consumer. Each setting goes to the one that supports it.
-    Both,
+    ProducerAndConsumer,
 }
 
 /// Validates each setting and returns the values as strings.
-pub(super) fn settings(tree: Option<&Tree>, whose: Whose) -> Result<SortedMap<String, String>, Problem> {
+pub(super) fn settings(
+    tree: Option<&Tree>,
+    scope: ConfigScope,
+) -> Result<SortedMap<String, String>, Diagnostic> {
     let mut settings = SortedMap::new();
     for entry in tree.map_or(&[][..], Tree::entries) {
-        let value = read::sendable(&entry.value)?;
-        match whose {
-            Whose::Node => node(entry, &value)?,
-            Whose::Topic => topic(entry, &value)?,
+        let value = read::protocol_string(&entry.value)?;
+        match scope {
+            ConfigScope::Node => node(entry, &value)?,
+            ConfigScope::Topic => topic(entry, &value)?,
             // The runner handles `bootstrap.servers` itself.
-            Whose::Client(_) | Whose::Both if entry.key == "bootstrap.servers" => {}
-            Whose::Client(_) | Whose::Both
+            ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer if entry.key == "bootstrap.servers" => {
+            }
+            ConfigScope::Client(_) | ConfigScope::ProducerAndConsumer
                 if entry.key == "interceptor.classes" && !value.trim().is_empty() =>
             {
-                has_effect(entry, Some("Java classes cannot be loaded"))?;
+                reject_if_ineffective(entry, Some("Java classes cannot be loaded"))?;
             }
-            Whose::Client(kind) => client_setting(entry, kind, &value)?,
-            Whose::Both => both_settings(entry, &value)?,
+            ConfigScope::Client(kind) => client_setting(entry, kind, &value)?,
+            ConfigScope::ProducerAndConsumer => transactional_setting(entry, &value)?,
         }
         settings.insert(entry.key.clone(), value);
     }
     Ok(settings)
 }
 
-fn unknown<'a>(entry: &Entry, what: &str, known: impl Iterator<Item = &'a str>) -> Problem {
-    if let Some(instead) = gone(&entry.key) {
+fn unknown<'a>(entry: &Entry, component: &str, known: impl Iterator<Item = &'a str>) -> Diagnostic {
+    if let Some(instead) = removed_setting_hint(&entry.key) {
         let text = format!("Kafka 4 no longer has the setting \"{}\"", entry.key);
-        return Problem::new(entry.key_span.clone(), text).help(instead);
+        return Diagnostic::new(entry.key_span.clone(), text).help(instead);
     }
-    let problem = Problem::new(entry.key_span.clone(), format!("unknown {what} setting \"{}\"", entry.key));
+    let diagnostic =
+        Diagnostic::new(entry.key_span.clone(), format!("unknown {component} setting \"{}\"", entry.key));
     match nearest(&entry.key, known) {
-        Some(near) => problem.help(format!("did you mean \"{near}\"?")),
-        None => problem.help(format!("expected the name of one of Kafka's {what} settings")),
+        Some(near) => diagnostic.help(format!("did you mean \"{near}\"?")),
+        None => diagnostic.help(format!("expected the name of one of Kafka's {component} settings")),
     }
 }
 
-fn node(entry: &Entry, value: &str) -> Result<(), Problem> {
+fn node(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
     let key =
         node_key(&entry.key).ok_or_else(|| unknown(entry, "broker", NODE_KEYS.iter().map(|k| k.name)))?;
-    key.parse(value).map_err(|e| Problem::new(entry.value.span.clone(), e.to_string()))?;
-    has_effect(entry, without_effect(false, &entry.key, value))
+    key.parse(value).map_err(|e| Diagnostic::new(entry.value.span.clone(), e.to_string()))?;
+    reject_if_ineffective(entry, unsupported_reason(false, &entry.key, value))
 }
 
-fn topic(entry: &Entry, value: &str) -> Result<(), Problem> {
+fn topic(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
     topic_key(&entry.key).ok_or_else(|| unknown(entry, "topic", TOPIC_KEYS.iter().map(|k| k.name)))?;
-    validate_topic(&entry.key, value).map_err(|why| Problem::new(entry.value.span.clone(), why))?;
-    has_effect(entry, without_effect(true, &entry.key, value))
+    validate_topic(&entry.key, value)
+        .map_err(|message| Diagnostic::new(entry.value.span.clone(), message))?;
+    reject_if_ineffective(entry, unsupported_reason(true, &entry.key, value))
 }
 
-fn has_effect(entry: &Entry, missing: Option<&str>) -> Result<(), Problem> {
+fn reject_if_ineffective(entry: &Entry, missing: Option<&str>) -> Result<(), Diagnostic> {
     match missing {
-        Some(why) => {
-            let text = format!("\"{}\" has no effect here: {why}", entry.key);
-            Err(Problem::new(entry.value.span.clone(), text).help("remove it"))
+        Some(message) => {
+            let text = format!("\"{}\" has no effect here: {message}", entry.key);
+            Err(Diagnostic::new(entry.value.span.clone(), text).help("remove it"))
         }
         None => Ok(()),
     }
@@ -88,19 +94,19 @@ fn has_effect(entry: &Entry, missing: Option<&str>) -> Result<(), Problem> {
 
 /// Validates each node's complete `server.properties`, and each topic's settings on top of them, as Kafka
 /// does.
-pub(super) fn together(root: &Tree, scenario: &Scenario) -> Result<(), Problem> {
+pub(super) fn check_combined(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> {
     let mut controller = None;
     for node in &scenario.cluster.nodes {
         let given = node_config(scenario, node);
-        own_place(root, node, &given)?;
+        check_identity(root, node, &given)?;
         let config = NodeConfig::parse(&given).map_err(|error| {
             let settings = match error {
                 ConfigError::Conflict { settings, .. } => settings,
                 _ => &[],
             };
-            let place = settings.iter().find_map(|name| place(root, node, name));
-            let place = place.map_or(root.span.start..root.span.start + 1, |value| value.span.clone());
-            Problem::new(place, error.to_string())
+            let location = settings.iter().find_map(|name| find_setting(root, node, name));
+            let location = location.map_or(root.span.start..root.span.start + 1, |value| value.span.clone());
+            Diagnostic::new(location, error.to_string())
                 .help(format!("{} does not start with these settings", node.name))
         })?;
         controller = controller.or(node.controller.then_some(config));
@@ -111,13 +117,13 @@ pub(super) fn together(root: &Tree, scenario: &Scenario) -> Result<(), Problem> 
         let overrides: Overrides =
             topic.config.iter().map(|(name, value)| (name.as_str().into(), value.as_str().into())).collect();
         let span = tree.field("config").unwrap_or(tree).span.clone();
-        validate_topic_values(&config, &overrides).map_err(|why| Problem::new(span, why))?;
+        validate_topic_values(&config, &overrides).map_err(|message| Diagnostic::new(span, message))?;
     }
     Ok(())
 }
 
 /// Rejects a `node.id` or `process.roles` that contradicts the node's definition in `cluster`.
-fn own_place(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>) -> Result<(), Problem> {
+fn check_identity(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>) -> Result<(), Diagnostic> {
     let roles = [(node.broker, "broker"), (node.controller, "controller")];
     let mut roles: Vec<&str> = roles.iter().filter(|(has, _)| *has).map(|(_, role)| *role).collect();
     let mut found: Vec<&str> = given["process.roles"].split(',').map(str::trim).collect();
@@ -125,49 +131,49 @@ fn own_place(root: &Tree, node: &NodeDef, given: &SortedMap<String, String>) -> 
     found.sort_unstable();
     let id_differs = given["node.id"].trim().parse() != Ok(node.id);
     for (name, differs) in [("node.id", id_differs), ("process.roles", found != roles)] {
-        if let Some(value) = place(root, node, name).filter(|_| differs) {
+        if let Some(value) = find_setting(root, node, name).filter(|_| differs) {
             let text = format!("{name} of {} is determined by its entry in \"cluster\"", node.name);
-            return Err(Problem::new(value.span.clone(), text).help("remove it"));
+            return Err(Diagnostic::new(value.span.clone(), text).help("remove it"));
         }
     }
     Ok(())
 }
 
 /// Finds the value of a node's setting in the file: in the node's own `config`, or else in the cluster's.
-pub(super) fn place<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
+pub(super) fn find_setting<'a>(root: &'a Tree, node: &NodeDef, name: &str) -> Option<&'a Tree> {
     let cluster = root.field("cluster")?;
     let id = node.id.to_string();
     let own = ["brokers", "controllers"].iter().find_map(|list| cluster.field(list)?.field(&id));
-    let of = |tree: Option<&'a Tree>| tree?.field("config")?.field(name);
-    of(own).or_else(|| of(Some(cluster)))
+    let lookup = |tree: Option<&'a Tree>| tree?.field("config")?.field(name);
+    lookup(own).or_else(|| lookup(Some(cluster)))
 }
 
-fn both_settings(entry: &Entry, value: &str) -> Result<(), Problem> {
-    let knows = |kind| client::config::names(kind).any(|name| name == entry.key);
-    if knows(ClientKind::Consumer) {
+fn transactional_setting(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
+    let supports = |kind| client::config::names(kind).any(|name| name == entry.key);
+    if supports(ClientKind::Consumer) {
         client_setting(entry, ClientKind::Consumer, value)?;
     }
-    match knows(ClientKind::Producer) || !knows(ClientKind::Consumer) {
+    match supports(ClientKind::Producer) || !supports(ClientKind::Consumer) {
         true => client_setting(entry, ClientKind::Producer, value),
         false => Ok(()),
     }
 }
 
-fn client_setting(entry: &Entry, kind: ClientKind, value: &str) -> Result<(), Problem> {
-    let what = match kind {
+fn client_setting(entry: &Entry, kind: ClientKind, value: &str) -> Result<(), Diagnostic> {
+    let component = match kind {
         ClientKind::Producer => "producer",
         ClientKind::Consumer => "consumer",
         ClientKind::Admin => "admin client",
     };
     client::config::check(kind, &entry.key, value).map_err(|error| match error {
-        ClientError::Unknown { .. } => unknown(entry, what, client::config::names(kind)),
-        ClientError::Unsupported { .. } => Problem::new(entry.key_span.clone(), error.to_string()),
-        error => Problem::new(entry.value.span.clone(), error.to_string()),
+        ClientError::Unknown { .. } => unknown(entry, component, client::config::names(kind)),
+        ClientError::Unsupported { .. } => Diagnostic::new(entry.key_span.clone(), error.to_string()),
+        error => Diagnostic::new(entry.value.span.clone(), error.to_string()),
     })
 }
 
 /// Validates a client's settings as a whole, as the client does when it starts.
-pub(super) fn client_starts(tree: &Tree, client: &Client) -> Result<(), Problem> {
+pub(super) fn check_client_config(tree: &Tree, client: &Client) -> Result<(), Diagnostic> {
     let mut given = client.config.clone();
     given.remove("bootstrap.servers");
     let checked = match &client.kind {
@@ -186,7 +192,7 @@ pub(super) fn client_starts(tree: &Tree, client: &Client) -> Result<(), Problem>
     let entry_of = |name: &str| config.and_then(|config| config.entries().iter().find(|e| e.key == name));
     let Err(error) = checked else {
         return match (&client.kind, entry_of("transactional.id")) {
-            (super::ClientKind::Producer { .. }, Some(id)) => Err(never_begins(id)),
+            (super::ClientKind::Producer { .. }, Some(id)) => Err(transactional_id_error(id)),
             _ => Ok(()),
         };
     };
@@ -196,13 +202,13 @@ pub(super) fn client_starts(tree: &Tree, client: &Client) -> Result<(), Problem>
         (None, Some(config)) => config.span.clone(),
         (None, None) => tree.span.start..tree.span.start + 1,
     };
-    Err(Problem::new(span, error.to_string()).help("Kafka's client does not start with these settings"))
+    Err(Diagnostic::new(span, error.to_string()).help("Kafka's client does not start with these settings"))
 }
 
 /// A producer with a `transactional.id` can send only within a transaction, and a scenario's producer never
 /// starts one.
-fn never_begins(id: &Entry) -> Problem {
+fn transactional_id_error(id: &Entry) -> Diagnostic {
     let text = "a producer with a transactional.id would reject every message: this client never starts a transaction";
-    Problem::new(id.key_span.start..id.value.span.end, text)
+    Diagnostic::new(id.key_span.start..id.value.span.end, text)
         .help("remove it, or use a \"transactional\" client to copy from one topic to another")
 }

@@ -6,11 +6,11 @@ use super::Scenario;
 use super::names::Names;
 use super::nearest::suggestion;
 use super::read;
-use super::shape::{Field, Object, ObjectId, Shape, opt};
+use super::schema::{Field, Object, ObjectId, Schema, opt};
 use super::tree::{self, Entry, Kind, Tree};
-use super::values::texts_of;
-use super::verbs::{Form, VERB_KEYS, VERBS, Verb, Written, keys};
-use crate::problem::Problem;
+use super::values::strings;
+use super::verbs::{VERB_KEYS, VERBS, Verb, VerbInput, VerbSpec, keys};
+use crate::diagnostic::Diagnostic;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Step {
@@ -26,12 +26,12 @@ pub struct Step {
     /// Name of the step in reports.
     pub label: Option<String>,
     /// Alias by which later steps can refer to the node that this step resolved (`as`).
-    pub keep_as: Option<String>,
+    pub alias: Option<String>,
     /// If true, data lost in this step exempts no violation, provided that enough other nodes hold the data.
     pub covered: bool,
 }
 
-pub(super) static STEP: Shape = Shape::Object(&Object {
+pub(super) static STEP: Schema = Schema::Object(&Object {
     id: ObjectId::Step,
     name: "a step",
     doc: "A step has exactly one verb (the keys from wait to repeat), and optionally keys that accompany it.",
@@ -41,45 +41,45 @@ static KEYS: [Field; 44] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 const COMMON: [Field; 7] = [
-    opt("note", Shape::Text, "A remark for the class, shown with the step."),
-    opt("ask", Shape::Text, "A question for the class. A lesson shows it before the step."),
-    opt("section", Shape::Text, "A heading, shown before the step."),
-    opt("label", Shape::Text, "A name for this step in reports."),
-    opt("as", Shape::Text, "An alias for the node that this step applies to, for use in later steps."),
-    opt("only", Shape::List(&Shape::Text), "Run the step only in these variants."),
-    opt("not_in", Shape::List(&Shape::Text), "Skip the step in these variants."),
+    opt("note", Schema::Text, "A remark for the class, shown with the step."),
+    opt("ask", Schema::Text, "A question for the class. A lesson shows it before the step."),
+    opt("section", Schema::Text, "A heading, shown before the step."),
+    opt("label", Schema::Text, "A name for this step in reports."),
+    opt("as", Schema::Text, "An alias for the node that this step applies to, for use in later steps."),
+    opt("only", Schema::List(&Schema::Text), "Run the step only in these variants."),
+    opt("not_in", Schema::List(&Schema::Text), "Skip the step in these variants."),
 ];
 
 pub(super) fn steps(
     trees: &[Tree],
     names: &mut Names<'_>,
     variant: Option<&str>,
-) -> Result<Vec<Step>, Problem> {
+) -> Result<Vec<Step>, Diagnostic> {
     let mut steps = Vec::new();
     for (index, tree) in trees.iter().enumerate() {
         let (only, not_in) = (variants_of(tree, "only", names)?, variants_of(tree, "not_in", names)?);
         let step = step(index, tree, names, variant)?;
-        let here = |list: &[String]| variant.is_some_and(|v| list.iter().any(|l| l == v));
-        if (only.is_empty() || here(&only)) && !here(&not_in) {
+        let lists_variant = |list: &[String]| variant.is_some_and(|v| list.iter().any(|l| l == v));
+        if (only.is_empty() || lists_variant(&only)) && !lists_variant(&not_in) {
             steps.push(step);
         }
     }
     Ok(steps)
 }
 
-fn variants_of(tree: &Tree, key: &str, names: &Names<'_>) -> Result<Vec<String>, Problem> {
+fn variants_of(tree: &Tree, key: &str, names: &Names<'_>) -> Result<Vec<String>, Diagnostic> {
     for item in tree.field(key).map_or(&[][..], Tree::one_or_many) {
         let name = read::text(item)?;
         if !names.variants.iter().any(|v| v == name) {
             let known: Vec<&str> = names.variants.iter().map(String::as_str).collect();
-            let problem = Problem::new(item.span.clone(), format!("there is no variant \"{name}\""));
+            let diagnostic = Diagnostic::new(item.span.clone(), format!("there is no variant \"{name}\""));
             return Err(match suggestion(name, &known) {
-                Some(help) => problem.help(help),
-                None => problem,
+                Some(help) => diagnostic.help(help),
+                None => diagnostic,
             });
         }
     }
-    Ok(texts_of(tree.field(key)))
+    Ok(strings(tree.field(key)))
 }
 
 pub(super) fn step(
@@ -87,25 +87,25 @@ pub(super) fn step(
     tree: &Tree,
     names: &mut Names<'_>,
     variant: Option<&str>,
-) -> Result<Step, Problem> {
-    let (form, value) = verb_of(tree)?;
-    let word = form.word();
+) -> Result<Step, Diagnostic> {
+    let (spec, value) = verb_of(tree)?;
+    let word = spec.word();
     for entry in tree.entries() {
-        let goes = || form.beside.iter().copied().chain(COMMON.iter().map(|key| key.name));
-        if entry.key != word && !goes().any(|key| key == entry.key) {
-            let goes: Vec<&str> = goes().collect();
-            return Err(Problem::new(
+        let allowed = || spec.extra_keys.iter().copied().chain(COMMON.iter().map(|key| key.name));
+        if entry.key != word && !allowed().any(|key| key == entry.key) {
+            let allowed: Vec<&str> = allowed().collect();
+            return Err(Diagnostic::new(
                 entry.key_span.clone(),
                 format!("\"{}\" does not go with \"{word}\"", entry.key),
             )
-            .help(format!("keys that go with \"{word}\": {}", goes.join(", "))));
+            .help(format!("keys that go with \"{word}\": {}", allowed.join(", "))));
         }
     }
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
-    let verb = (form.read)(&Written { value, step: tree, variant }, names)?;
-    let keep_as = text("as");
-    if let Some(name) = &keep_as {
-        names.kept.insert(name.clone());
+    let verb = (spec.parse)(&VerbInput { value, step: tree, variant }, names)?;
+    let alias = text("as");
+    if let Some(name) = &alias {
+        names.aliases.insert(name.clone());
     }
     Ok(Step {
         index,
@@ -114,41 +114,44 @@ pub(super) fn step(
         note: text("note"),
         section: text("section"),
         label: text("label"),
-        keep_as,
+        alias,
         covered: tree.field("covered").and_then(Tree::boolean).unwrap_or(false),
     })
 }
 
 /// Returns the single verb of a step, and its value.
-fn verb_of(tree: &Tree) -> Result<(&'static Form, &Tree), Problem> {
+fn verb_of(tree: &Tree) -> Result<(&'static VerbSpec, &Tree), Diagnostic> {
     let is_companion = |e: &Entry| e.key == "wait" && matches!(e.value.kind, Kind::Bool(_));
     let mut verbs = tree.entries().iter().filter(|e| !is_companion(e)).filter_map(|entry| {
-        let form = VERBS.iter().find(|form| form.word() == entry.key)?;
-        Some((*form, entry))
+        let spec = VERBS.iter().find(|spec| spec.word() == entry.key)?;
+        Some((*spec, entry))
     });
     let start = tree.span.start..tree.span.start + 1;
     match (verbs.next(), verbs.next()) {
-        (Some((form, one)), None) => Ok((form, &one.value)),
-        (Some((_, one)), Some((_, two))) => Err(Problem::new(
-            two.key_span.clone(),
-            format!("this step has two verbs, \"{}\" and \"{}\"; expected exactly one", one.key, two.key),
+        (Some((spec, first)), None) => Ok((spec, &first.value)),
+        (Some((_, first)), Some((_, second))) => Err(Diagnostic::new(
+            second.key_span.clone(),
+            format!(
+                "this step has two verbs, \"{}\" and \"{}\"; expected exactly one",
+                first.key, second.key
+            ),
         )
         .help("write two steps: without a wait between them, they happen at the same moment, in order")),
         (None, _) => {
-            let verbs: Vec<&str> = VERBS.iter().map(|form| form.word()).collect();
-            Err(Problem::new(start, "this step has no verb").help(format!("verbs: {}", verbs.join(", "))))
+            let verbs: Vec<&str> = VERBS.iter().map(|spec| spec.word()).collect();
+            Err(Diagnostic::new(start, "this step has no verb").help(format!("verbs: {}", verbs.join(", "))))
         }
     }
 }
 
 /// Parses a step from JSON in the context of a loaded scenario. Chaos uses this to turn generated faults into
 /// steps. `snapshots` names the snapshots taken so far.
-pub fn step_of(
+pub fn parse_step(
     scenario: &Scenario,
     index: usize,
     json: &serde_json::Value,
     snapshots: &SortedSet<String>,
-) -> Result<Step, Problem> {
+) -> Result<Step, Diagnostic> {
     let text = json.to_string();
     let tree = tree::parse(&text)?;
     STEP.check(&tree)?;

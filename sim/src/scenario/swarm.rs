@@ -7,15 +7,15 @@ use std::sync::Arc;
 
 use super::tree::{Kind, Tree};
 use super::{Scenario, build, format};
-use crate::problem::Problem;
-use crate::world::chance::derive;
+use crate::diagnostic::Diagnostic;
+use crate::world::rng::derive;
 
 /// Maximum number of values in a range.
-const RANGE_LIMIT: i64 = 1_000;
+const MAX_RANGE_LEN: i64 = 1_000;
 
 /// A JSON pointer and the values that may be drawn for it.
 #[derive(Clone, Debug)]
-struct Place {
+struct Parameter {
     pointer: String,
     values: Vec<Tree>,
 }
@@ -29,17 +29,17 @@ pub struct Swarm {
     variant: Option<String>,
     variants: Vec<String>,
     about: Option<String>,
-    places: Vec<Place>,
+    parameters: Vec<Parameter>,
 }
 
 /// Swarms are equal if they draw for the same pointers in the same file.
 impl PartialEq for Swarm {
     fn eq(&self, other: &Swarm) -> bool {
-        let of = |swarm: &Swarm| {
-            let places = swarm.places.iter().map(|p| (p.pointer.clone(), p.values.len()));
-            (swarm.name.clone(), swarm.variant.clone(), places.collect::<Vec<_>>())
+        let key = |swarm: &Swarm| {
+            let parameters = swarm.parameters.iter().map(|p| (p.pointer.clone(), p.values.len()));
+            (swarm.name.clone(), swarm.variant.clone(), parameters.collect::<Vec<_>>())
         };
-        of(self) == of(other) && self.text == other.text
+        key(self) == key(other) && self.text == other.text
     }
 }
 
@@ -49,19 +49,19 @@ pub(super) fn swarm(
     scenario: &Scenario,
     text: &str,
     variants: &[String],
-) -> Result<Option<Arc<Swarm>>, Problem> {
+) -> Result<Option<Arc<Swarm>>, Diagnostic> {
     let Some(tree) = root.field("swarm") else { return Ok(None) };
-    let mut places = Vec::new();
+    let mut parameters = Vec::new();
     for entry in tree.entries() {
         let values = match &entry.value.kind {
             Kind::List(values) if !values.is_empty() => values.clone(),
             Kind::Text(range) => range_of(range, &entry.value)?,
             _ => {
-                return Err(Problem::new(
+                return Err(Diagnostic::new(
                     entry.value.span.clone(),
                     format!(
                         "found {}, expected values to draw from such as [1, 3, 5], or a range such as \"3..5\"",
-                        entry.value.what()
+                        entry.value.describe()
                     ),
                 ));
             }
@@ -72,7 +72,7 @@ pub(super) fn swarm(
             format::SCENARIO.check(&changed)?;
             build::scenario(&changed, &scenario.name, text, scenario.variant.as_deref(), variants)?;
         }
-        places.push(Place { pointer: entry.key.clone(), values });
+        parameters.push(Parameter { pointer: entry.key.clone(), values });
     }
     Ok(Some(Arc::new(Swarm {
         root: root.clone(),
@@ -81,18 +81,18 @@ pub(super) fn swarm(
         variant: scenario.variant.clone(),
         variants: variants.to_vec(),
         about: scenario.about.clone(),
-        places,
+        parameters,
     })))
 }
 
 /// Expands `3..5` to the numbers 3, 4 and 5.
-fn range_of(text: &str, tree: &Tree) -> Result<Vec<Tree>, Problem> {
+fn range_of(text: &str, tree: &Tree) -> Result<Vec<Tree>, Diagnostic> {
     let numbers = text.split_once("..").and_then(|(low, high)| {
         let (low, high): (i64, i64) = (low.parse().ok()?, high.parse().ok()?);
-        (low <= high && high - low < RANGE_LIMIT).then_some(low..=high)
+        (low <= high && high - low < MAX_RANGE_LEN).then_some(low..=high)
     });
     let numbers = numbers.ok_or_else(|| {
-        Problem::new(
+        Diagnostic::new(
             tree.span.clone(),
             format!("\"{text}\" is not a range of whole numbers, expected one such as \"3..5\""),
         )
@@ -103,19 +103,19 @@ fn range_of(text: &str, tree: &Tree) -> Result<Vec<Tree>, Problem> {
 
 impl Scenario {
     /// Returns the scenario that `seed` runs, with the values of `swarm` drawn if there are any.
-    pub fn drawn(&self, seed: u64) -> Result<Scenario, Problem> {
+    pub fn drawn(&self, seed: u64) -> Result<Scenario, Diagnostic> {
         let Some(swarm) = &self.swarm else { return Ok(self.clone()) };
         let mut root = swarm.root.clone();
         let mut drawn = Vec::new();
-        for place in &swarm.places {
-            let mut chance = derive(seed, &format!("swarm{}", place.pointer));
-            let value = &place.values[chance.below(place.values.len() as u64) as usize];
-            drawn.push((place.pointer.clone(), value.to_json().to_string()));
-            root.set(&place.pointer, value.span.clone(), value.clone())?;
+        for parameter in &swarm.parameters {
+            let mut rng = derive(seed, &format!("swarm{}", parameter.pointer));
+            let value = &parameter.values[rng.below(parameter.values.len() as u64) as usize];
+            drawn.push((parameter.pointer.clone(), value.to_json().to_string()));
+            root.set(&parameter.pointer, value.span.clone(), value.clone())?;
         }
         format::SCENARIO.check(&root)?;
-        let made =
+        let scenario =
             build::scenario(&root, &swarm.name, &swarm.text, swarm.variant.as_deref(), &swarm.variants)?;
-        Ok(Scenario { about: swarm.about.clone().or(made.about), drawn, ..made })
+        Ok(Scenario { about: swarm.about.clone().or(scenario.about), drawn, ..scenario })
     }
 }

@@ -7,8 +7,8 @@ use std::ops::Range;
 use jsonc_parser::ast;
 use wire::sorted::SortedSet;
 
-use super::misread;
-use crate::problem::Problem;
+use super::syntax_hints;
+use crate::diagnostic::Diagnostic;
 
 /// A JSON value with its source span.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ pub struct Entry {
 }
 
 /// Parses a text. Objects keep the order of their keys; a duplicate key is an error.
-pub fn parse(text: &str) -> Result<Tree, Problem> {
+pub fn parse(text: &str) -> Result<Tree, Diagnostic> {
     let options = jsonc_parser::ParseOptions {
         allow_comments: true,
         allow_trailing_commas: true,
@@ -55,17 +55,17 @@ pub fn parse(text: &str) -> Result<Tree, Problem> {
         ..Default::default()
     };
     let parsed = jsonc_parser::parse_to_ast(text, &Default::default(), &options)
-        .map_err(|error| misread::problem(text, &error))?;
+        .map_err(|error| syntax_hints::diagnostic(text, &error))?;
     match parsed.value {
         Some(value) => convert(value),
-        None => Err(Problem::new(
+        None => Err(Diagnostic::new(
             0..0,
             "the file is empty, expected a scenario: { \"title\": …, \"cluster\": …, \"steps\": […] }",
         )),
     }
 }
 
-fn convert(value: ast::Value<'_>) -> Result<Tree, Problem> {
+fn convert(value: ast::Value<'_>) -> Result<Tree, Diagnostic> {
     use jsonc_parser::common::Ranged;
     let range = value.range();
     let span = range.start..range.end;
@@ -83,7 +83,7 @@ fn convert(value: ast::Value<'_>) -> Result<Tree, Problem> {
                 let key_span = name.start..name.end;
                 let key = property.name.into_string();
                 if !keys.insert(key.clone()) {
-                    return Err(Problem::new(
+                    return Err(Diagnostic::new(
                         key_span,
                         format!("the key \"{key}\" appears twice in this object"),
                     )
@@ -100,14 +100,14 @@ fn convert(value: ast::Value<'_>) -> Result<Tree, Problem> {
 /// Converts a number for serde_json, without using its parser: that rejects `.5` and `5.`, which are accepted
 /// here, and loses the last digit of some other numbers.
 fn number(text: &str) -> serde_json::Value {
-    let whole = text.parse::<i64>().map(Into::into).or_else(|_| text.parse::<u64>().map(Into::into)).ok();
-    let broken = || text.parse().ok().and_then(serde_json::Number::from_f64);
-    whole.or_else(broken).map_or(serde_json::Value::Null, serde_json::Value::Number)
+    let integer = text.parse::<i64>().map(Into::into).or_else(|_| text.parse::<u64>().map(Into::into)).ok();
+    let float = || text.parse().ok().and_then(serde_json::Number::from_f64);
+    integer.or_else(float).map_or(serde_json::Value::Null, serde_json::Value::Number)
 }
 
 impl Tree {
     /// Describes the value for an error message: `the number 12`, `the string "x"`, `a list`.
-    pub fn what(&self) -> String {
+    pub fn describe(&self) -> String {
         match &self.kind {
             Kind::Null => "null".to_owned(),
             Kind::Bool(b) => format!("{b}"),
@@ -190,14 +190,14 @@ impl Tree {
     }
 
     /// Resets all spans to the start of the file, for a value that did not come from the file.
-    pub fn forget_place(&mut self) {
+    pub fn clear_spans(&mut self) {
         self.span = 0..0;
         match &mut self.kind {
-            Kind::List(items) => items.iter_mut().for_each(Tree::forget_place),
+            Kind::List(items) => items.iter_mut().for_each(Tree::clear_spans),
             Kind::Map(entries) => {
                 for entry in entries {
                     entry.key_span = 0..0;
-                    entry.value.forget_place();
+                    entry.value.clear_spans();
                 }
             }
             _ => {}
@@ -215,23 +215,23 @@ impl Tree {
 
     /// Sets the value at a JSON pointer (RFC 6901). The parent must exist; a missing key of an object is
     /// added.
-    pub fn set(&mut self, pointer: &str, pointer_span: Range<usize>, value: Tree) -> Result<(), Problem> {
-        let bad = |text: String| Problem::new(pointer_span.clone(), text);
+    pub fn set(&mut self, pointer: &str, pointer_span: Range<usize>, value: Tree) -> Result<(), Diagnostic> {
+        let error = |text: String| Diagnostic::new(pointer_span.clone(), text);
         let Some(path) = pointer.strip_prefix('/') else {
-            return Err(bad(format!(
+            return Err(error(format!(
                 "\"{pointer}\" is not a path: expected one such as /topics/0/config/retention.ms"
             )));
         };
-        let mut at = self;
+        let mut node = self;
         let parts: Vec<String> = path.split('/').map(|p| p.replace("~1", "/").replace("~0", "~")).collect();
         for (i, part) in parts.iter().enumerate() {
             let last = i + 1 == parts.len();
-            let what = at.what();
-            at = match &mut at.kind {
+            let parent = node.describe();
+            node = match &mut node.kind {
                 Kind::List(items) => {
                     let len = items.len();
                     part.parse::<usize>().ok().and_then(|n| items.get_mut(n)).ok_or_else(|| {
-                        bad(format!(
+                        error(format!(
                             "\"{pointer}\" does not exist: there is no element \"{part}\" in a list of {len}"
                         ))
                     })?
@@ -243,17 +243,19 @@ impl Tree {
                         return Ok(());
                     }
                     None => {
-                        return Err(bad(format!("\"{pointer}\" does not exist: there is no key \"{part}\"")));
+                        return Err(error(format!(
+                            "\"{pointer}\" does not exist: there is no key \"{part}\""
+                        )));
                     }
                 },
                 _ => {
-                    return Err(bad(format!(
-                        "\"{pointer}\" cannot exist: \"{part}\" would be inside {what}"
+                    return Err(error(format!(
+                        "\"{pointer}\" cannot exist: \"{part}\" would be inside {parent}"
                     )));
                 }
             };
         }
-        *at = value;
+        *node = value;
         Ok(())
     }
 }
@@ -265,8 +267,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_pasted_or_escaped_wrongly_is_named() {
-        for (text, span, told, help) in [
+    fn pasted_text_and_bad_escapes_get_hints() {
+        for (text, span, message, help) in [
             ("{ “title”: 1 }", 2..5, "found the quotation mark “, expected \"", "straight"),
             ("{ \"title”: \"x\" }", 14..15, "not JSON: ", "the quotation mark ” before it"),
             ("```json\n{}\n```", 0..3, "marks code", "remove this line"),
@@ -277,10 +279,10 @@ mod tests {
             (r#"["\ud83d"]"#, 2..4, "not a character", "itself"),
             (r#"["\u00g0"]"#, 2..4, "not a character", "itself"),
         ] {
-            let problem = parse(text).unwrap_err();
-            assert!(problem.text.contains(told), "{text}: {problem}");
-            assert!(problem.help.as_ref().unwrap().contains(help), "{text}: {:?}", problem.help);
-            assert_eq!(problem.span, span, "{text}");
+            let diagnostic = parse(text).unwrap_err();
+            assert!(diagnostic.text.contains(message), "{text}: {diagnostic}");
+            assert!(diagnostic.help.as_ref().unwrap().contains(help), "{text}: {:?}", diagnostic.help);
+            assert_eq!(diagnostic.span, span, "{text}");
         }
         let number = parse("[.5, 5., -7, 12345678901234567890]").unwrap().to_json();
         assert_eq!(number.to_string(), "[0.5,5.0,-7,12345678901234567890]");
@@ -288,18 +290,18 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(text in r#"[ \[\]{}:,"'\\0-9a-fnutrx.+/*\-“é😀\n]{0,40}"#) {
+        fn arbitrary_input_does_not_panic(text in r#"[ \[\]{}:,"'\\0-9a-fnutrx.+/*\-“é😀\n]{0,40}"#) {
             match parse(&text) {
                 Ok(tree) => prop_assert!(text.get(tree.span).is_some()),
-                Err(problem) => {
-                    prop_assert!(text.get(problem.span.clone()).is_some(), "{problem:?}");
-                    problem.render("a.json", &text, false);
+                Err(diagnostic) => {
+                    prop_assert!(text.get(diagnostic.span.clone()).is_some(), "{diagnostic:?}");
+                    diagnostic.render("a.json", &text, false);
                 }
             }
         }
 
         #[test]
-        fn a_document_reads_back(text in "\\PC{0,20}", number in any::<i64>(), share in 0.0..1.0) {
+        fn serialized_document_round_trips(text in "\\PC{0,20}", number in any::<i64>(), share in 0.0..1.0) {
             let document = serde_json::json!({ "a": [text, { text.clone(): number }], "b": share });
             prop_assert_eq!(parse(&document.to_string()).unwrap().to_json(), document);
         }

@@ -109,8 +109,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations() {
-        for (text, want) in [
+    fn parses_durations() {
+        for (text, expected) in [
             ("250us", Some(250_000)),
             ("10ms", Some(10_000_000)),
             ("1.5s", Some(1_500_000_000)),
@@ -125,7 +125,7 @@ mod tests {
             ("1e3s", None),
             ("99999999h", None),
         ] {
-            assert_eq!(duration(text), want.map(Duration), "{text}");
+            assert_eq!(duration(text), expected.map(Duration), "{text}");
         }
         assert_eq!(duration_range("1s..5s").unwrap().high, Duration(5_000_000_000));
         assert_eq!(duration_range("5s..1s"), None);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_sizes_bandwidths() {
+    fn parses_rates_sizes_and_bandwidths() {
         assert_eq!(rate("100/s"), Some(100.0));
         assert_eq!(rate("0.5/s"), Some(0.5));
         assert_eq!(rate("30/m"), Some(0.5));

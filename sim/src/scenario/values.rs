@@ -2,20 +2,20 @@
 
 use std::ops::Range;
 
-use super::build::topic_name;
+use super::build::check_topic_name;
 use super::read;
-use super::shape::{Object, ObjectId, Shape, req};
+use super::schema::{Object, ObjectId, Schema, req};
 use super::tree::{Kind, Tree};
 use super::{Direction, LinkSettings};
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 
-pub(super) fn texts_of(tree: Option<&Tree>) -> Vec<String> {
+pub(super) fn strings(tree: Option<&Tree>) -> Vec<String> {
     tree.map_or_else(Vec::new, |t| {
         t.one_or_many().iter().filter_map(|t| t.text().map(str::to_owned)).collect()
     })
 }
 
-pub(super) fn scalar_of(tree: &Tree) -> String {
+pub(super) fn scalar_to_string(tree: &Tree) -> String {
     match &tree.kind {
         Kind::Text(t) | Kind::Number(t) => t.clone(),
         Kind::Bool(b) => b.to_string(),
@@ -23,7 +23,7 @@ pub(super) fn scalar_of(tree: &Tree) -> String {
     }
 }
 
-pub(super) fn direction_of(tree: Option<&Tree>) -> Direction {
+pub(super) fn parse_direction(tree: Option<&Tree>) -> Direction {
     match tree.and_then(Tree::text) {
         Some("forth") => Direction::Forth,
         Some("back") => Direction::Back,
@@ -32,38 +32,39 @@ pub(super) fn direction_of(tree: Option<&Tree>) -> Direction {
 }
 
 /// Parses `purchases-0` into a topic and a partition.
-pub(super) fn partition_of(text: &str, span: &Range<usize>) -> Result<(String, i32), Problem> {
+pub(super) fn parse_partition(text: &str, span: &Range<usize>) -> Result<(String, i32), Diagnostic> {
     let parts = text.rsplit_once('-').and_then(|(topic, n)| Some((topic, n.parse::<i32>().ok()?)));
     match parts.filter(|(topic, n)| !topic.is_empty() && *n >= 0) {
         Some((topic, n)) => {
-            topic_name(topic).map_err(|why| Problem::new(span.clone(), why))?;
+            check_topic_name(topic).map_err(|message| Diagnostic::new(span.clone(), message))?;
             Ok((topic.to_owned(), n))
         }
         None => {
-            let why = format!("\"{text}\" is not a partition, expected one such as \"purchases-0\"");
-            Err(Problem::new(span.clone(), why))
+            let message = format!("\"{text}\" is not a partition, expected one such as \"purchases-0\"");
+            Err(Diagnostic::new(span.clone(), message))
         }
     }
 }
 
-pub(super) const TAIL: Shape = Shape::Object(&Object {
+pub(super) const TAIL: Schema = Schema::Object(&Object {
     id: ObjectId::LatencyTail,
     name: "a tail of latencies",
     doc: "Tail latency: a different latency for a fraction of the messages.",
     fields: &[
-        req("share", Shape::Share, "The fraction of messages that are affected."),
-        req("latency", Shape::DurationRange, "The latency of these messages."),
+        req("share", Schema::Share, "The fraction of messages that are affected."),
+        req("latency", Schema::DurationRange, "The latency of these messages."),
     ],
 });
 
-pub(super) fn link_settings(tree: Option<&Tree>) -> Result<LinkSettings, Problem> {
+pub(super) fn link_settings(tree: Option<&Tree>) -> Result<LinkSettings, Diagnostic> {
     let Some(tree) = tree else { return Ok(LinkSettings::default()) };
     Ok(LinkSettings {
-        latency: tree.maybe("latency", read::durations)?,
-        bandwidth: tree.maybe("bandwidth", read::bandwidth)?,
-        loss: tree.maybe("loss", read::share)?,
-        tail: tree
-            .maybe("tail", |t| Ok((read::share(t.need("share")?)?, read::durations(t.need("latency")?)?)))?,
-        connect: tree.maybe("connect", read::durations)?,
+        latency: tree.optional("latency", read::duration_range)?,
+        bandwidth: tree.optional("bandwidth", read::bandwidth)?,
+        loss: tree.optional("loss", read::share)?,
+        tail: tree.optional("tail", |t| {
+            Ok((read::share(t.required("share")?)?, read::duration_range(t.required("latency")?)?))
+        })?,
+        connect: tree.optional("connect", read::duration_range)?,
     })
 }

@@ -4,7 +4,7 @@ use reports::{RunReport, Verdict, ViolationReport};
 
 /// The result of running a candidate scenario.
 #[derive(Clone, Debug)]
-pub struct Tried {
+pub struct CandidateRun {
     pub report: RunReport,
     /// The conditions that the cluster was still waiting for, if the run ended early.
     pub waits: Vec<String>,
@@ -26,66 +26,66 @@ pub struct Goal {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
     /// The expected and the actual value, with counts masked.
-    why: String,
+    reason: String,
     /// The conditions that the cluster was waiting for, with counts masked.
     waits: Vec<String>,
     /// The original message of the run.
-    told: String,
+    message: String,
 }
 
 impl Cause {
-    fn of(run: &Tried) -> Cause {
-        let told = run.report.why.clone().unwrap_or_default();
-        let waits = run.waits.iter().map(|text| uncounted(text)).collect();
-        let why = match (run.report.verdict, told.split_once("; found ")) {
+    fn from_run(run: &CandidateRun) -> Cause {
+        let message = run.report.reason.clone().unwrap_or_default();
+        let waits = run.waits.iter().map(|text| mask_counts(text)).collect();
+        let reason = match (run.report.verdict, message.split_once("; found ")) {
             // The expected value comes from the scenario file, so it is not masked.
-            (_, Some((expected, found))) => format!("{expected}; found {}", uncounted(found)),
+            (_, Some((expected, found))) => format!("{expected}; found {}", mask_counts(found)),
             // The pending conditions follow the reason, and are compared separately.
-            (Verdict::Liveness, _) => uncounted(told.split(": ").next().unwrap_or_default()),
-            _ => uncounted(&told),
+            (Verdict::Liveness, _) => mask_counts(message.split(": ").next().unwrap_or_default()),
+            _ => mask_counts(&message),
         };
-        Cause { why, waits, told }
+        Cause { reason, waits, message }
     }
 
     /// Returns true if a smaller run failed for this cause. It may be waiting for fewer conditions, but not
     /// for others.
-    fn is_that_of(&self, run: &Tried) -> bool {
-        let other = Cause::of(run);
+    fn matches(&self, run: &CandidateRun) -> bool {
+        let other = Cause::from_run(run);
         let waits = other.waits.iter().all(|text| self.waits.contains(text));
-        other.why == self.why && waits && other.waits.is_empty() == self.waits.is_empty()
+        other.reason == self.reason && waits && other.waits.is_empty() == self.waits.is_empty()
     }
 }
 
 impl Goal {
     /// Returns the failure of a run: the violation `named` if given, otherwise the one that decided the
     /// verdict, or the verdict itself. Returns `None` if there is no such failure.
-    pub fn of(run: &Tried, named: Option<&str>) -> Option<Goal> {
+    pub fn from_run(run: &CandidateRun, named: Option<&str>) -> Option<Goal> {
         let report = &run.report;
         let verdict = report.verdict;
         let goal = |violation: Option<&ViolationReport>, assertion| {
-            let violation = violation.map(|v| (v.name.clone(), v.promised));
+            let violation = violation.map(|v| (v.name.clone(), v.guaranteed));
             let ended = matches!(verdict, Verdict::Expectation | Verdict::Liveness);
-            let cause = (ended && violation.is_none()).then(|| Cause::of(run));
+            let cause = (ended && violation.is_none()).then(|| Cause::from_run(run));
             Some(Goal { verdict, violation, assertion, cause })
         };
         if let Some(name) = named {
             let found = report.violations.iter().filter(|v| v.name == name);
             let found: Vec<_> = found.collect();
-            let best = found.iter().find(|v| v.promised).or(found.first())?;
+            let best = found.iter().find(|v| v.guaranteed).or(found.first())?;
             return goal(Some(best), None);
         }
         match verdict {
-            Verdict::Crash => goal(None, report.why.as_deref().map(assertion)),
+            Verdict::Crash => goal(None, report.reason.as_deref().map(mask_numbers)),
             Verdict::Violation => {
-                let promised = report.violations.iter().find(|v| v.promised);
+                let promised = report.violations.iter().find(|v| v.guaranteed);
                 goal(promised.or(report.violations.first()), None)
             }
             Verdict::Liveness | Verdict::Expectation => {
                 // A checker's finding is more specific than the point at which the run got stuck.
-                goal(report.violations.iter().find(|v| v.promised), None)
+                goal(report.violations.iter().find(|v| v.guaranteed), None)
             }
             Verdict::Pass | Verdict::Nondeterministic | Verdict::Interrupted => {
-                let promised = report.violations.iter().find(|v| v.promised);
+                let promised = report.violations.iter().find(|v| v.guaranteed);
                 promised.and_then(|found| goal(Some(found), None))
             }
         }
@@ -93,10 +93,10 @@ impl Goal {
 
     /// Returns true if a run reproduces this failure. A violation also counts if it now decides a run that
     /// originally got stuck.
-    pub fn shown_by(&self, run: &Tried) -> bool {
+    pub fn is_reproduced_by(&self, run: &CandidateRun) -> bool {
         let report = &run.report;
         let found = |name: &str, promised: bool| {
-            report.violations.iter().any(|v| v.name == name && v.promised == promised)
+            report.violations.iter().any(|v| v.name == name && v.guaranteed == promised)
         };
         match (&self.violation, &self.assertion) {
             (Some((name, promised)), _) => {
@@ -107,11 +107,10 @@ impl Goal {
             }
             (None, Some(text)) => {
                 report.verdict == Verdict::Crash
-                    && report.why.as_deref().map(assertion).as_ref() == Some(text)
+                    && report.reason.as_deref().map(mask_numbers).as_ref() == Some(text)
             }
             (None, None) => {
-                report.verdict == self.verdict
-                    && self.cause.as_ref().is_none_or(|cause| cause.is_that_of(run))
+                report.verdict == self.verdict && self.cause.as_ref().is_none_or(|cause| cause.matches(run))
             }
         }
     }
@@ -123,16 +122,16 @@ impl std::fmt::Display for Goal {
             (Some((name, true)), ..) => write!(f, "{name} with a broken guarantee"),
             (Some((name, false)), ..) => write!(f, "{name}"),
             (None, Some(text), _) => write!(f, "the assertion \"{text}\""),
-            (None, None, Some(cause)) => write!(f, "this: {}", cause.told),
-            (None, None, None) => write!(f, "the verdict {}", self.verdict.word()),
+            (None, None, Some(cause)) => write!(f, "this: {}", cause.message),
+            (None, None, None) => write!(f, "the verdict {}", self.verdict.name()),
         }
     }
 }
 
 /// Returns the first line with its numbers masked, because nodes, offsets and times change as a scenario
 /// shrinks.
-fn assertion(why: &str) -> String {
-    let line = why.lines().next().unwrap_or_default();
+fn mask_numbers(reason: &str) -> String {
+    let line = reason.lines().next().unwrap_or_default();
     let mut text = String::new();
     for c in line.chars() {
         match c {
@@ -146,7 +145,7 @@ fn assertion(why: &str) -> String {
 
 /// Masks counts, offsets and times, which change as a scenario shrinks. Names and replica lists are kept, and
 /// so is zero, which indicates a different failure than a positive count.
-fn uncounted(text: &str) -> String {
+fn mask_counts(text: &str) -> String {
     let (mut out, mut rest, mut in_list) = (String::new(), text, false);
     while let Some(c) = rest.chars().next() {
         let is_number = |c: char| c.is_ascii_digit() || c == '.';
@@ -179,12 +178,12 @@ mod tests {
     use crate::shrink::reduce::attempt;
 
     #[test]
-    fn numbers_are_no_part_of_an_assertion() {
-        assert_eq!(assertion("broker-2: offset 1234 < 9\nafter"), "broker-#: offset # < #");
+    fn assertion_messages_are_compared_without_numbers() {
+        assert_eq!(mask_numbers("broker-2: offset 1234 < 9\nafter"), "broker-#: offset # < #");
     }
 
     #[test]
-    fn counts_are_no_part_of_a_cause() {
+    fn causes_are_compared_without_counts() {
         for (text, want) in [
             ("ISR [1, 3]", "ISR [1, 3]"),
             ("acked 120, lost 0", "acked #, lost 0"),
@@ -197,15 +196,15 @@ mod tests {
             ("and within 1m it did not", "and within # it did not"),
             ("shop.1 has read", "shop.1 has read"),
         ] {
-            assert_eq!(uncounted(text), want);
+            assert_eq!(mask_counts(text), want);
         }
     }
 
     /// Returns a run with this outcome.
-    fn ended(verdict: Verdict, why: &str, waits: &[&str]) -> Tried {
-        let sheet = json!({ "title": "t", "cluster": { "brokers": 1, "controllers": 1 }, "steps": [{ "wait": "1ms" }] });
-        let mut tried = attempt(&sheet, 1, None).unwrap();
-        (tried.report.verdict, tried.report.why) = (verdict, Some(why.to_owned()));
+    fn ended(verdict: Verdict, reason: &str, waits: &[&str]) -> CandidateRun {
+        let file = json!({ "title": "t", "cluster": { "brokers": 1, "controllers": 1 }, "steps": [{ "wait": "1ms" }] });
+        let mut tried = attempt(&file, 1, None).unwrap();
+        (tried.report.verdict, tried.report.reason) = (verdict, Some(reason.to_owned()));
         tried.waits = waits.iter().map(|text| (*text).to_owned()).collect();
         tried
     }
@@ -217,25 +216,25 @@ mod tests {
         };
         let down =
             ["broker-2 is down", "orders-0 waits for broker-2, which is down", "prices-0 has no leader"];
-        let goal = Goal::of(&expectation("ISR [1, 3]", &down), None).unwrap();
-        assert!(goal.shown_by(&expectation("ISR [1, 3]", &down[..2])));
-        assert!(!goal.shown_by(&expectation("there is no partition orders-0", &down)));
-        assert!(!goal.shown_by(&expectation("ISR [1]", &down)));
-        assert!(!goal.shown_by(&expectation("ISR [1, 3]", &["broker-3 is down"])));
-        assert!(!goal.shown_by(&expectation("ISR [1, 3]", &[])));
+        let goal = Goal::from_run(&expectation("ISR [1, 3]", &down), None).unwrap();
+        assert!(goal.is_reproduced_by(&expectation("ISR [1, 3]", &down[..2])));
+        assert!(!goal.is_reproduced_by(&expectation("there is no partition orders-0", &down)));
+        assert!(!goal.is_reproduced_by(&expectation("ISR [1]", &down)));
+        assert!(!goal.is_reproduced_by(&expectation("ISR [1, 3]", &["broker-3 is down"])));
+        assert!(!goal.is_reproduced_by(&expectation("ISR [1, 3]", &[])));
     }
 
     #[test]
     fn a_cluster_that_waits_for_something_else_is_another_failure() {
         let stuck = |waits: &[&str]| {
-            let why = format!(
+            let reason = format!(
                 "everything was healed, and within 1m the cluster did not come to rest: {}",
                 waits[0]
             );
-            ended(Verdict::Liveness, &why, waits)
+            ended(Verdict::Liveness, &reason, waits)
         };
-        let goal = Goal::of(&stuck(&["group billing has read orders-0 up to 7 of 90"]), None).unwrap();
-        assert!(goal.shown_by(&stuck(&["group billing has read orders-0 up to 1 of 9"])));
-        assert!(!goal.shown_by(&stuck(&["group billing is PreparingRebalance, not Stable"])));
+        let goal = Goal::from_run(&stuck(&["group billing has read orders-0 up to 7 of 90"]), None).unwrap();
+        assert!(goal.is_reproduced_by(&stuck(&["group billing has read orders-0 up to 1 of 9"])));
+        assert!(!goal.is_reproduced_by(&stuck(&["group billing is PreparingRebalance, not Stable"])));
     }
 }

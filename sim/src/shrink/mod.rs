@@ -16,5 +16,5 @@ pub mod parts;
 pub mod reduce;
 pub mod write;
 
-pub use goal::{Goal, Tried};
+pub use goal::{CandidateRun, Goal};
 pub use reduce::{Limits, Progress, Shrunk, shrink};

@@ -7,25 +7,25 @@ use serde_json::{Map, Value, json};
 
 /// Returns the candidates, largest reductions first. `keep_deadline` is for failures in which something does
 /// not happen, since a shorter deadline would reproduce those trivially.
-pub fn candidates(sheet: &Value, patient: bool) -> Vec<Value> {
+pub fn candidates(file: &Value, keep_deadline: bool) -> Vec<Value> {
     let mut all = Vec::new();
-    if !patient {
-        patience(sheet, &mut all);
+    if !keep_deadline {
+        shorter_deadlines(file, &mut all);
     }
-    clients(sheet, &mut all);
-    topics(sheet, &mut all);
-    nodes(sheet, &mut all);
-    workloads(sheet, &mut all);
-    settings(sheet, &mut all);
+    clients(file, &mut all);
+    topics(file, &mut all);
+    nodes(file, &mut all);
+    workloads(file, &mut all);
+    settings(file, &mut all);
     all
 }
 
-fn changed(sheet: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value {
-    let mut sheet = sheet.clone();
-    if let Some(map) = sheet.as_object_mut() {
+fn changed(file: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value {
+    let mut file = file.clone();
+    if let Some(map) = file.as_object_mut() {
         change(map);
     }
-    sheet
+    file
 }
 
 fn keys(value: &Value) -> Vec<String> {
@@ -34,12 +34,12 @@ fn keys(value: &Value) -> Vec<String> {
 
 /// Shortens the final deadline, which dominates the duration of a short scenario and so the cost of every
 /// later attempt.
-fn patience(sheet: &Value, all: &mut Vec<Value>) {
-    let now = sheet["finally"]["within"].as_str().map_or("60s", |text| text);
-    let now = crate::scenario::units::duration(now).unwrap_or_default();
+fn shorter_deadlines(file: &Value, all: &mut Vec<Value>) {
+    let current = file["finally"]["within"].as_str().map_or("60s", |text| text);
+    let current = crate::scenario::units::duration(current).unwrap_or_default();
     for less in ["1s", "5s", "20s"] {
-        if crate::scenario::units::duration(less).unwrap_or_default() < now {
-            all.push(changed(sheet, |map| {
+        if crate::scenario::units::duration(less).unwrap_or_default() < current {
+            all.push(changed(file, |map| {
                 let finally = map.entry("finally").or_insert_with(|| json!({}));
                 finally["within"] = json!(less);
             }));
@@ -47,34 +47,44 @@ fn patience(sheet: &Value, all: &mut Vec<Value>) {
     }
 }
 
-fn clients(sheet: &Value, all: &mut Vec<Value>) {
-    for name in keys(&sheet["clients"]) {
-        all.push(changed(sheet, |map| {
-            map["clients"].as_object_mut().expect("`clients` has keys, so it is an object").shift_remove(&name);
+fn clients(file: &Value, all: &mut Vec<Value>) {
+    for name in keys(&file["clients"]) {
+        all.push(changed(file, |map| {
+            map["clients"]
+                .as_object_mut()
+                .expect("`clients` has keys, so it is an object")
+                .shift_remove(&name);
         }));
     }
     for key in ["sometimes", "limit"] {
-        if sheet.get(key).is_some() {
-            all.push(changed(sheet, |map| drop(map.shift_remove(key))));
+        if file.get(key).is_some() {
+            all.push(changed(file, |map| drop(map.shift_remove(key))));
         }
     }
-    if sheet["finally"].get("expect").is_some() {
-        all.push(changed(sheet, |map| {
-            map["finally"].as_object_mut().expect("`finally` has a key, so it is an object").shift_remove("expect");
+    if file["finally"].get("expect").is_some() {
+        all.push(changed(file, |map| {
+            map["finally"]
+                .as_object_mut()
+                .expect("`finally` has a key, so it is an object")
+                .shift_remove("expect");
         }));
     }
 }
 
-fn topics(sheet: &Value, all: &mut Vec<Value>) {
-    let topics = sheet["topics"].as_array().map_or(&[][..], Vec::as_slice);
-    for at in 0..topics.len() {
-        all.push(changed(sheet, |map| drop(map["topics"].as_array_mut().expect("`topics` has elements, so it is an array").remove(at))));
+fn topics(file: &Value, all: &mut Vec<Value>) {
+    let topics = file["topics"].as_array().map_or(&[][..], Vec::as_slice);
+    for index in 0..topics.len() {
+        all.push(changed(file, |map| {
+            drop(
+                map["topics"].as_array_mut().expect("`topics` has elements, so it is an array").remove(index),
+            )
+        }));
     }
-    for (at, topic) in topics.iter().enumerate() {
-        let set = |key: &str, value: Value| changed(sheet, |map| map["topics"][at][key] = value);
+    for (index, topic) in topics.iter().enumerate() {
+        let set = |key: &str, value: Value| changed(file, |map| map["topics"][index][key] = value);
         for key in ["partitions", "replication_factor"] {
-            let now = topic[key].as_u64().unwrap_or(1);
-            all.extend(smaller(now).into_iter().map(|less| set(key, json!(less))));
+            let current = topic[key].as_u64().unwrap_or(1);
+            all.extend(smaller(current).into_iter().map(|less| set(key, json!(less))));
         }
         let rows = topic["assignment"].as_array().map_or(&[][..], Vec::as_slice);
         if rows.len() > 1 {
@@ -86,36 +96,36 @@ fn topics(sheet: &Value, all: &mut Vec<Value>) {
 }
 
 /// Returns some smaller positive numbers, in ascending order.
-fn smaller(now: u64) -> Vec<u64> {
+fn smaller(current: u64) -> Vec<u64> {
     let mut less: Vec<u64> =
-        [1, now / 2, now.saturating_sub(1)].into_iter().filter(|n| *n > 0 && *n < now).collect();
+        [1, current / 2, current.saturating_sub(1)].into_iter().filter(|n| *n > 0 && *n < current).collect();
     less.dedup();
     less
 }
 
-fn nodes(sheet: &Value, all: &mut Vec<Value>) {
+fn nodes(file: &Value, all: &mut Vec<Value>) {
     for (role, first) in [("controllers", 101), ("brokers", 1)] {
-        let now = &sheet["cluster"][role];
-        match now {
+        let current = &file["cluster"][role];
+        match current {
             Value::Number(count) => {
                 let count = count.as_u64().unwrap_or(1);
                 for less in smaller(count) {
-                    let gone: Vec<u64> = (first + less..first + count).collect();
-                    all.push(without_nodes(sheet, role, json!(less), &gone));
+                    let removed: Vec<u64> = (first + less..first + count).collect();
+                    all.push(without_nodes(file, role, json!(less), &removed));
                 }
             }
             Value::Array(ids) => {
-                for (at, id) in ids.iter().enumerate().rev() {
+                for (index, id) in ids.iter().enumerate().rev() {
                     let mut rest = ids.clone();
-                    rest.remove(at);
-                    all.push(without_nodes(sheet, role, json!(rest), &[id.as_u64().unwrap_or(0)]));
+                    rest.remove(index);
+                    all.push(without_nodes(file, role, json!(rest), &[id.as_u64().unwrap_or(0)]));
                 }
             }
             Value::Object(nodes) => {
-                for id in keys(now).into_iter().rev() {
+                for id in keys(current).into_iter().rev() {
                     let mut rest = nodes.clone();
                     rest.shift_remove(&id);
-                    all.push(without_nodes(sheet, role, json!(rest), &[id.parse().unwrap_or(0)]));
+                    all.push(without_nodes(file, role, json!(rest), &[id.parse().unwrap_or(0)]));
                 }
             }
             _ => {}
@@ -124,19 +134,19 @@ fn nodes(sheet: &Value, all: &mut Vec<Value>) {
 }
 
 /// Removes nodes, and lowers the assignments and replication factors that would need them.
-fn without_nodes(sheet: &Value, role: &str, rest: Value, gone: &[u64]) -> Value {
-    let mut sheet = sheet.clone();
+fn without_nodes(file: &Value, role: &str, rest: Value, removed: &[u64]) -> Value {
+    let mut file = file.clone();
     let left = match &rest {
         Value::Number(n) => n.as_u64().unwrap_or(1),
         Value::Array(list) => list.len() as u64,
         other => keys(other).len() as u64,
     };
-    sheet["cluster"][role] = rest;
+    file["cluster"][role] = rest;
     if role == "brokers" {
-        for topic in sheet.get_mut("topics").and_then(Value::as_array_mut).into_iter().flatten() {
+        for topic in file.get_mut("topics").and_then(Value::as_array_mut).into_iter().flatten() {
             if let Some(rows) = topic.get_mut("assignment").and_then(Value::as_array_mut) {
                 for row in rows.iter_mut().filter_map(Value::as_array_mut) {
-                    row.retain(|id| id.as_u64().is_none_or(|id| !gone.contains(&id)));
+                    row.retain(|id| id.as_u64().is_none_or(|id| !removed.contains(&id)));
                 }
                 // All partitions must have the same number of replicas, even those that lost fewer nodes.
                 let fewest = rows.iter().filter_map(|r| r.as_array().map(Vec::len)).min().unwrap_or(0);
@@ -147,26 +157,29 @@ fn without_nodes(sheet: &Value, role: &str, rest: Value, gone: &[u64]) -> Value 
             }
         }
     }
-    sheet
+    file
 }
 
-fn workloads(sheet: &Value, all: &mut Vec<Value>) {
-    for name in keys(&sheet["clients"]) {
-        for kind in keys(&sheet["clients"][&name]) {
-            let client = &sheet["clients"][&name][&kind];
+fn workloads(file: &Value, all: &mut Vec<Value>) {
+    for name in keys(&file["clients"]) {
+        for kind in keys(&file["clients"][&name]) {
+            let client = &file["clients"][&name][&kind];
             let set =
-                |key: &str, value: Value| changed(sheet, |map| map["clients"][&name][&kind][key] = value);
+                |key: &str, value: Value| changed(file, |map| map["clients"][&name][&kind][key] = value);
             let unset = |key: &str| {
-                changed(sheet, |map| {
-                    map["clients"][&name][&kind].as_object_mut().expect("a client's definition is an object").shift_remove(key);
+                changed(file, |map| {
+                    map["clients"][&name][&kind]
+                        .as_object_mut()
+                        .expect("a client's definition is an object")
+                        .shift_remove(key);
                 })
             };
             for key in ["count", "instances", "keys", "transaction_size"] {
-                if let Some(now) = client[key].as_u64() {
+                if let Some(current) = client[key].as_u64() {
                     if key != "count" {
                         all.push(unset(key));
                     }
-                    all.extend(smaller(now).into_iter().map(|less| set(key, json!(less))));
+                    all.extend(smaller(current).into_iter().map(|less| set(key, json!(less))));
                 }
             }
             if let Some(rate) = client["rate"].as_str().and_then(crate::scenario::units::rate) {
@@ -185,20 +198,26 @@ fn workloads(sheet: &Value, all: &mut Vec<Value>) {
     }
 }
 
-fn settings(sheet: &Value, all: &mut Vec<Value>) {
+fn settings(file: &Value, all: &mut Vec<Value>) {
     for key in ["network", "host", "config"] {
-        if sheet["cluster"].get(key).is_some() {
-            all.push(changed(sheet, |map| {
-                map["cluster"].as_object_mut().expect("`cluster` has a key, so it is an object").shift_remove(key);
+        if file["cluster"].get(key).is_some() {
+            all.push(changed(file, |map| {
+                map["cluster"]
+                    .as_object_mut()
+                    .expect("`cluster` has a key, so it is an object")
+                    .shift_remove(key);
             }));
         }
     }
     let mut paths = Vec::new();
-    configs(sheet, &mut String::new(), &mut paths);
+    configs(file, &mut String::new(), &mut paths);
     for path in paths {
-        for key in keys(sheet.pointer(&path).unwrap_or(&Value::Null)) {
-            let mut less = sheet.clone();
-            let config = less.pointer_mut(&path).and_then(Value::as_object_mut).expect("the pointer was collected from this document");
+        for key in keys(file.pointer(&path).unwrap_or(&Value::Null)) {
+            let mut less = file.clone();
+            let config = less
+                .pointer_mut(&path)
+                .and_then(Value::as_object_mut)
+                .expect("the pointer was collected from this document");
             config.shift_remove(&key);
             if config.is_empty() {
                 let parent = path
@@ -218,7 +237,7 @@ fn configs(value: &Value, path: &mut String, paths: &mut Vec<String>) {
         Value::Object(map) => {
             map.iter().map(|(key, v)| (key.replace('~', "~0").replace('/', "~1"), v)).collect()
         }
-        Value::Array(list) => list.iter().enumerate().map(|(at, v)| (at.to_string(), v)).collect(),
+        Value::Array(list) => list.iter().enumerate().map(|(index, v)| (index.to_string(), v)).collect(),
         _ => return,
     };
     for (key, value) in inner {
@@ -239,13 +258,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brokers_go_with_their_replicas() {
-        let sheet = json!({
+    fn removing_a_broker_removes_its_replicas() {
+        let file = json!({
             "cluster": { "brokers": 3, "controllers": [101, 102] },
             "topics": [{ "name": "t", "assignment": [[1, 2, 3], [2, 3, 1]] }, { "name": "u", "replication_factor": 3 }],
         });
         let mut all = Vec::new();
-        nodes(&sheet, &mut all);
+        nodes(&file, &mut all);
         assert_eq!(all[0]["cluster"]["controllers"], json!([101]));
         let one = all.iter().find(|s| s["cluster"]["brokers"] == 1).unwrap();
         assert_eq!(one["topics"][0]["assignment"], json!([[1], [1]]));
@@ -256,19 +275,19 @@ mod tests {
 
     #[test]
     fn every_candidate_is_smaller() {
-        let sheet = json!({
+        let file = json!({
             "cluster": { "brokers": { "1": {}, "2": { "config": { "a": 1 } } }, "network": {}, "mutants": ["x"] },
             "topics": [{ "name": "t", "partitions": 4, "config": { "a": 1, "b": 2 } }],
             "clients": { "shop": { "producer": { "rate": "100/s", "keys": 5, "count": 100, "config": { "acks": "all" } } } },
             "finally": { "expect": [], "within": "60s" }, "limit": "1h",
         });
-        let all = candidates(&sheet, false);
+        let all = candidates(&file, false);
         let within = |all: &[Value]| all.iter().filter(|s| s["finally"]["within"] != "60s").count();
-        assert_eq!((within(&all), within(&candidates(&sheet, true))), (3, 0));
+        assert_eq!((within(&all), within(&candidates(&file, true))), (3, 0));
         assert!(all.len() > 20, "{}", all.len());
         for one in &all {
-            assert_ne!(one, &sheet);
-            assert!(one.to_string().len() <= sheet.to_string().len(), "{one}");
+            assert_ne!(one, &file);
+            assert!(one.to_string().len() <= file.to_string().len(), "{one}");
             assert_eq!(one["cluster"]["mutants"], json!(["x"]), "what makes the bug stays");
         }
     }

@@ -7,8 +7,8 @@ use reports::{RunReport, Verdict};
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::fixed_steps::{FixedSteps, span};
-use super::goal::{Goal, Tried};
+use super::fixed_steps::{FixedSteps, format_duration};
+use super::goal::{CandidateRun, Goal};
 use super::parts;
 use crate::runner::{self, RunError, RunOptions};
 use crate::scenario::{self, Duration, LoadError, VerbKind};
@@ -34,7 +34,7 @@ pub struct Progress {
     pub clients: usize,
     pub virtual_seconds: f64,
     /// The name of the current phase.
-    pub doing: &'static str,
+    pub phase: &'static str,
 }
 
 /// The result of shrinking.
@@ -62,15 +62,15 @@ pub enum AttemptError {
 }
 
 /// Runs a scenario file. Returns an error if it cannot be run.
-pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<Tried, AttemptError> {
-    let sheet = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
-    let mut scenario = sheet.variant(None)?;
+pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<CandidateRun, AttemptError> {
+    let file = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
+    let mut scenario = file.variant(None)?;
     if let Some(limit) = limit {
         scenario.limit = scenario.limit.min(limit);
     }
     let options = RunOptions::of_seed(seed);
     let outcome = runner::run(&scenario, &options)?;
-    Ok(Tried { report: outcome.report, waits: outcome.waits })
+    Ok(CandidateRun { report: outcome.report, waits: outcome.waits })
 }
 
 /// Shrinks a scenario whose run reproduces `goal`. Returns `None` if the failure disappears once the steps
@@ -81,28 +81,34 @@ pub fn shrink(
     seed: u64,
     goal: &Goal,
     limits: Limits,
-    tell: &mut dyn FnMut(&Progress),
+    on_progress: &mut dyn FnMut(&Progress),
 ) -> Option<Shrunk> {
     let limit = Duration(((report.virtual_seconds * 1.5 + 120.0) * 1e9) as u64);
     let pool = crate::sweep::pool::threads(limits.jobs).ok()?;
-    let limit = Duration(limit.0 + patience(&report));
-    let (best, report) = first_story(document, &report, seed, goal, limit)?;
-    let shown = |story: &FixedSteps| shows(&story.document(), seed, limit, goal).is_some();
-    let quiet = goal.cause.is_some().then(|| best.quiet()).filter(|quiet| !shown(quiet)).is_some();
-    let taken = runner::stopwatch();
+    let limit = Duration(limit.0 + liveness_deadline(&report));
+    let (best, report) = initial_schedule(document, &report, seed, goal, limit)?;
+    let reproduces =
+        |schedule: &FixedSteps| run_if_reproduces(&schedule.document(), seed, limit, goal).is_some();
+    let needs_faults = goal
+        .cause
+        .is_some()
+        .then(|| best.without_faults())
+        .filter(|needs_faults| !reproduces(needs_faults))
+        .is_some();
+    let elapsed = runner::stopwatch();
     let mut reducer = Reducer {
         goal,
         seed,
         limit,
-        quiet,
+        needs_faults,
         pool,
-        out_of_time: Box::new(move || taken() > limits.seconds || interrupted()),
+        out_of_time: Box::new(move || elapsed() > limits.seconds || interrupted()),
         tried: BTreeSet::new(),
         attempts: 0,
         best,
         report,
-        doing: "",
-        tell,
+        phase: "",
+        on_progress,
     };
     let before = reducer.progress();
     let finished = reducer.reduce();
@@ -112,36 +118,36 @@ pub fn shrink(
 
 /// Returns the time, in nanoseconds, to wait for a cluster that does not settle: the length of the original
 /// run, however short the scenario gets.
-fn patience(report: &RunReport) -> u64 {
+fn liveness_deadline(report: &RunReport) -> u64 {
     if report.verdict == Verdict::Liveness { (report.virtual_seconds.ceil() * 1e9) as u64 } else { 0 }
 }
 
 /// Runs a scenario file, and returns the report if it reproduces the goal.
-fn shows(document: &Value, seed: u64, limit: Duration, goal: &Goal) -> Option<RunReport> {
+fn run_if_reproduces(document: &Value, seed: u64, limit: Duration, goal: &Goal) -> Option<RunReport> {
     let tried = attempt(document, seed, Some(limit)).ok()?;
-    goal.shown_by(&tried).then_some(tried.report)
+    goal.is_reproduced_by(&tried).then_some(tried.report)
 }
 
 /// Returns the first fixed schedule that reproduces the goal. It tries exact waits in place of ranges and
 /// expectations, then also keeps the failed expectation. A longer final deadline is tried before the original
 /// one, to distinguish slow progress from none.
-fn first_story(
+fn initial_schedule(
     document: &Value,
     report: &RunReport,
     seed: u64,
     goal: &Goal,
     limit: Duration,
 ) -> Option<(FixedSteps, RunReport)> {
-    let mut patient = document.clone();
-    if goal.cause.is_some() && patience(report) > 0 {
-        patient["finally"]["within"] = json!(span(patience(report)));
+    let mut extended = document.clone();
+    if goal.cause.is_some() && liveness_deadline(report) > 0 {
+        extended["finally"]["within"] = json!(format_duration(liveness_deadline(report)));
     }
-    let sheets = if patient == *document { vec![document] } else { vec![&patient, document] };
-    sheets.into_iter().find_map(|sheet| {
+    let files = if extended == *document { vec![document] } else { vec![&extended, document] };
+    files.into_iter().find_map(|file| {
         [false, true].into_iter().find_map(|keep| {
-            let story = FixedSteps::of(sheet, &report.steps, keep);
-            let report = shows(&story.document(), seed, limit, goal)?;
-            Some((story, report))
+            let schedule = FixedSteps::from_run(file, &report.steps, keep);
+            let report = run_if_reproduces(&schedule.document(), seed, limit, goal)?;
+            Some((schedule, report))
         })
     })
 }
@@ -152,7 +158,7 @@ struct Reducer<'a> {
     limit: Duration,
     /// True if the goal is not reached without faults. Candidates must keep that property, since an
     /// expectation that can never hold is a different failure.
-    quiet: bool,
+    needs_faults: bool,
     pool: rayon::ThreadPool,
     out_of_time: Box<dyn Fn() -> bool>,
     /// Hashes of the files that have been run.
@@ -160,46 +166,46 @@ struct Reducer<'a> {
     attempts: u64,
     best: FixedSteps,
     report: RunReport,
-    doing: &'static str,
-    tell: &'a mut dyn FnMut(&Progress),
+    phase: &'static str,
+    on_progress: &'a mut dyn FnMut(&Progress),
 }
 
 impl Reducer<'_> {
     fn progress(&self) -> Progress {
-        let sheet = &self.best.sheet;
+        let file = &self.best.file;
         let count = |value: &Value| match value {
             Value::Number(n) => n.as_u64().unwrap_or(0) as usize,
             Value::Array(list) => list.len(),
             Value::Object(map) => map.len(),
             _ => 0,
         };
-        let controllers = sheet["cluster"].get("controllers").map_or(1, count);
+        let controllers = file["cluster"].get("controllers").map_or(1, count);
         Progress {
             attempts: self.attempts,
             steps: self.best.steps(),
-            nodes: count(&sheet["cluster"]["brokers"]) + controllers,
-            clients: count(&sheet["clients"]),
+            nodes: count(&file["cluster"]["brokers"]) + controllers,
+            clients: count(&file["clients"]),
             virtual_seconds: self.report.virtual_seconds,
-            doing: self.doing,
+            phase: self.phase,
         }
     }
 
     /// Reduces until nothing more can be removed (returns true) or the time runs out.
     fn reduce(&mut self) -> bool {
-        self.cut_off_after();
+        self.remove_steps_after_violation();
         loop {
             let before = self.best.clone();
-            self.doing = "steps";
-            self.events(true);
-            self.events(false);
-            self.pairs();
-            self.doing = "waits";
-            self.no_waits();
-            self.doing = "nodes, topics, clients";
-            self.parts();
-            self.doing = "durations";
-            self.durations();
-            self.join();
+            self.phase = "steps";
+            self.remove_steps(true);
+            self.remove_steps(false);
+            self.remove_pairs();
+            self.phase = "waits";
+            self.remove_waits();
+            self.phase = "nodes, topics, clients";
+            self.remove_parts();
+            self.phase = "durations";
+            self.round_durations();
+            self.merge_steps();
             if (self.out_of_time)() {
                 return false;
             }
@@ -210,45 +216,49 @@ impl Reducer<'_> {
     }
 
     /// Adopts the first candidate that reaches the goal, and returns its index.
-    fn first(&mut self, candidates: Vec<FixedSteps>) -> Option<usize> {
+    fn adopt_first(&mut self, candidates: Vec<FixedSteps>) -> Option<usize> {
         let jobs = self.pool.current_num_threads();
         let mut fresh = Vec::new();
-        for (at, story) in candidates.into_iter().enumerate() {
-            let document = story.document();
+        for (index, schedule) in candidates.into_iter().enumerate() {
+            let document = schedule.document();
             if self.tried.insert(xxh3_64(document.to_string().as_bytes())) {
-                fresh.push((at, story, document));
+                fresh.push((index, schedule, document));
             }
         }
         let mut fresh = fresh.into_iter();
         loop {
-            let some: Vec<_> = fresh.by_ref().take(jobs).collect();
-            if some.is_empty() || (self.out_of_time)() {
+            let batch: Vec<_> = fresh.by_ref().take(jobs).collect();
+            if batch.is_empty() || (self.out_of_time)() {
                 return None;
             }
-            let (seed, limit, goal, quiet) = (self.seed, self.limit, self.goal, self.quiet);
-            let run = |story: &FixedSteps, document: &Value| {
-                let report = shows(document, seed, limit, goal)?;
-                let by_itself = quiet && shows(&story.quiet().document(), seed, limit, goal).is_some();
-                (!by_itself).then_some(report)
+            let (seed, limit, goal, needs_faults) = (self.seed, self.limit, self.goal, self.needs_faults);
+            let run = |schedule: &FixedSteps, document: &Value| {
+                let report = run_if_reproduces(document, seed, limit, goal)?;
+                let fails_without_faults = needs_faults
+                    && run_if_reproduces(&schedule.without_faults().document(), seed, limit, goal).is_some();
+                (!fails_without_faults).then_some(report)
             };
-            let reports: Vec<Option<RunReport>> = self
-                .pool
-                .install(|| some.par_iter().map(|(_, story, document)| run(story, document)).collect());
-            self.attempts += some.len() as u64;
-            let reached = some.into_iter().zip(reports).find_map(|((at, story, _), r)| Some((at, story, r?)));
-            if let Some((at, story, report)) = reached {
-                (self.best, self.report) = (story, report);
+            let reports: Vec<Option<RunReport>> = self.pool.install(|| {
+                batch.par_iter().map(|(_, schedule, document)| run(schedule, document)).collect()
+            });
+            self.attempts += batch.len() as u64;
+            let reached = batch
+                .into_iter()
+                .zip(reports)
+                .find_map(|((index, schedule, _), r)| Some((index, schedule, r?)));
+            if let Some((index, schedule, report)) = reached {
+                (self.best, self.report) = (schedule, report);
                 let progress = self.progress();
-                (self.tell)(&progress);
-                return Some(at);
+                (self.on_progress)(&progress);
+                return Some(index);
             }
             let progress = self.progress();
-            (self.tell)(&progress);
+            (self.on_progress)(&progress);
         }
     }
 
     /// Removes the steps after the violation, which cannot have caused it.
-    fn cut_off_after(&mut self) {
+    fn remove_steps_after_violation(&mut self) {
         let Some((name, _)) = &self.goal.violation else { return };
         let Some(found) = self.report.violations.iter().find(|v| v.name == *name) else { return };
         let (mut now, until) = (0, (found.at_seconds * 1e9) as u64);
@@ -258,28 +268,28 @@ impl Reducer<'_> {
             now += event.took;
             later
         });
-        if let Some(at) = after {
-            let mut story = self.best.clone();
-            story.events.truncate(at);
-            story.rest = 0;
+        if let Some(index) = after {
+            let mut schedule = self.best.clone();
+            schedule.events.truncate(index);
+            schedule.trailing_gap = 0;
             let with_time = {
-                let mut s = story.clone();
-                s.rest = self.best.gap(at);
+                let mut s = schedule.clone();
+                s.trailing_gap = self.best.gap(index);
                 s
             };
-            self.first(vec![story, with_time]);
+            self.adopt_first(vec![schedule, with_time]);
         }
     }
 
     /// Removes halves, then quarters and so on down to single steps, starting from the end.
-    fn events(&mut self, keep_time: bool) {
+    fn remove_steps(&mut self, keep_time: bool) {
         let mut size = self.best.events.len().div_ceil(2).max(1);
         loop {
             let len = self.best.events.len();
             let starts = (0..len).step_by(size).rev();
             let without = |start: usize| self.best.without(start..(start + size).min(len), keep_time);
             let candidates: Vec<FixedSteps> = starts.map(without).collect();
-            let more = self.first(candidates).is_some();
+            let more = self.adopt_first(candidates).is_some();
             if (self.out_of_time)() || !more && size == 1 {
                 return;
             }
@@ -291,57 +301,57 @@ impl Reducer<'_> {
     }
 
     /// Removes pairs of steps that can only go together, such as a kill and the following start.
-    fn pairs(&mut self) {
+    fn remove_pairs(&mut self) {
         loop {
             let mut candidates = Vec::new();
             for first in 0..self.best.events.len() {
                 let names = names(&self.best.events[first].step);
                 let later = (first + 1..self.best.events.len())
-                    .filter(|at| !names_disjoint(&names, &self.best.events[*at].step));
+                    .filter(|index| !names_disjoint(&names, &self.best.events[*index].step));
                 for second in later.take(3) {
-                    let story = self.best.without(second..second + 1, true);
-                    candidates.push(story.without(first..first + 1, true));
+                    let schedule = self.best.without(second..second + 1, true);
+                    candidates.push(schedule.without(first..first + 1, true));
                 }
             }
-            if self.first(candidates).is_none() {
+            if self.adopt_first(candidates).is_none() {
                 return;
             }
         }
     }
 
     /// Removes delays, which makes the file shorter and the run faster.
-    fn no_waits(&mut self) {
-        let with = |story: &FixedSteps, at: usize| {
-            let mut story = story.clone();
-            *story.gap_mut(at) = 0;
-            story
+    fn remove_waits(&mut self) {
+        let with = |schedule: &FixedSteps, index: usize| {
+            let mut schedule = schedule.clone();
+            *schedule.gap_mut(index) = 0;
+            schedule
         };
         let mut none = self.best.clone();
-        (0..=none.events.len()).for_each(|at| *none.gap_mut(at) = 0);
-        self.first(vec![none]);
-        let mut at = self.best.events.len() + 1;
-        while at > 0 {
-            at -= 1;
-            if self.best.gap(at) > 0 {
-                self.first(vec![with(&self.best, at)]);
+        (0..=none.events.len()).for_each(|index| *none.gap_mut(index) = 0);
+        self.adopt_first(vec![none]);
+        let mut index = self.best.events.len() + 1;
+        while index > 0 {
+            index -= 1;
+            if self.best.gap(index) > 0 {
+                self.adopt_first(vec![with(&self.best, index)]);
             }
         }
     }
 
     /// Reduces the cluster, topics and clients until nothing more can be removed.
-    fn parts(&mut self) {
+    fn remove_parts(&mut self) {
         loop {
-            let (mut at, mut any) = (0, false);
+            let (mut index, mut any) = (0, false);
             loop {
-                let sheets = parts::candidates(&self.best.sheet, self.goal.cause.is_some());
-                if at >= sheets.len() {
+                let files = parts::candidates(&self.best.file, self.goal.cause.is_some());
+                if index >= files.len() {
                     break;
                 }
-                let with = |sheet: Value| FixedSteps { sheet, ..self.best.clone() };
-                match self.first(sheets.into_iter().skip(at).map(with).collect()) {
+                let with = |file: Value| FixedSteps { file, ..self.best.clone() };
+                match self.adopt_first(files.into_iter().skip(index).map(with).collect()) {
                     // Earlier candidates were tried on the larger file, and are tried again in the next
                     // round.
-                    Some(taken) => (at, any) = (at + taken, true),
+                    Some(adopted) => (index, any) = (index + adopted, true),
                     None => break,
                 }
             }
@@ -352,9 +362,9 @@ impl Reducer<'_> {
     }
 
     /// Replaces each delay by the shortest round duration that still reproduces the failure.
-    fn durations(&mut self) {
-        for at in (0..=self.best.events.len()).rev() {
-            let now = self.best.gap(at);
+    fn round_durations(&mut self) {
+        for index in (0..=self.best.events.len()).rev() {
+            let now = self.best.gap(index);
             let round = (6..12).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
             let mut times: Vec<u64> = round.filter(|time| *time < now).collect();
             // If none of these works, round the delay to a second, a tenth of a second, and so on.
@@ -363,28 +373,28 @@ impl Reducer<'_> {
             }
             let simpler = |time: &u64| *time < now || digits(*time) < digits(now);
             let with = |time: u64| {
-                let mut story = self.best.clone();
-                *story.gap_mut(at) = time;
-                story
+                let mut schedule = self.best.clone();
+                *schedule.gap_mut(index) = time;
+                schedule
             };
             let candidates: Vec<FixedSteps> = times.into_iter().filter(simpler).map(with).collect();
-            self.first(candidates);
+            self.adopt_first(candidates);
         }
     }
 
     /// Merges adjacent steps that apply the same verb to different nodes.
-    fn join(&mut self) {
-        let mut at = 1;
-        while at < self.best.events.len() {
-            let joined = joined(&self.best.events[at - 1].step, &self.best.events[at].step);
-            let candidate = joined.map(|step| {
-                let mut story = self.best.clone();
-                story.events.remove(at);
-                story.events[at - 1].step = step;
-                story
+    fn merge_steps(&mut self) {
+        let mut index = 1;
+        while index < self.best.events.len() {
+            let merged = merged(&self.best.events[index - 1].step, &self.best.events[index].step);
+            let candidate = merged.map(|step| {
+                let mut schedule = self.best.clone();
+                schedule.events.remove(index);
+                schedule.events[index - 1].step = step;
+                schedule
             });
-            if self.first(candidate.into_iter().collect()).is_none() {
-                at += 1;
+            if self.adopt_first(candidate.into_iter().collect()).is_none() {
+                index += 1;
             }
         }
     }
@@ -392,7 +402,7 @@ impl Reducer<'_> {
 
 /// Returns the number of digits in a formatted duration.
 fn digits(ns: u64) -> usize {
-    super::fixed_steps::span(ns).chars().filter(char::is_ascii_digit).count()
+    super::fixed_steps::format_duration(ns).chars().filter(char::is_ascii_digit).count()
 }
 
 /// Returns all strings in a step, which include the names of its targets.
@@ -415,7 +425,7 @@ fn names_disjoint(known: &BTreeSet<String>, step: &Value) -> bool {
 }
 
 /// Merges two steps with the same verb on nodes, if they differ only in their targets.
-fn joined(first: &Value, second: &Value) -> Option<Value> {
+fn merged(first: &Value, second: &Value) -> Option<Value> {
     let (a, b) = (first.as_object()?, second.as_object()?);
     let mut verbs = VerbKind::ALL.iter().filter(|verb| verb.takes_processes()).map(|verb| verb.word());
     let verb = verbs.find(|verb| a.contains_key(*verb) && b.contains_key(*verb))?;
@@ -436,17 +446,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_that_join() {
+    fn steps_with_the_same_verb_are_merged() {
         assert_eq!(
-            joined(&json!({ "kill": "a" }), &json!({ "kill": ["b", "c"] })),
+            merged(&json!({ "kill": "a" }), &json!({ "kill": ["b", "c"] })),
             Some(json!({ "kill": ["a", "b", "c"] }))
         );
-        assert_eq!(joined(&json!({ "kill": "a" }), &json!({ "stop": "b" })), None);
-        assert_eq!(joined(&json!({ "stop": "a", "wait": false }), &json!({ "stop": "b" })), None);
+        assert_eq!(merged(&json!({ "kill": "a" }), &json!({ "stop": "b" })), None);
+        assert_eq!(merged(&json!({ "stop": "a", "wait": false }), &json!({ "stop": "b" })), None);
     }
 
     #[test]
-    fn a_step_is_about_whom_it_names() {
+    fn names_returns_the_targets_of_a_step() {
         let names = names(&json!({ "cut": { "between": [["broker-1"], "rest"] } }));
         assert!(!names_disjoint(&names, &json!({ "start": "broker-1" })));
         assert!(names_disjoint(&names, &json!({ "start": "broker-2" })));

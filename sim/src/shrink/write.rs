@@ -7,12 +7,12 @@ const WIDTH: usize = 110;
 /// Returns the formatted document, with a trailing newline.
 pub fn text(document: &Value) -> String {
     let mut text = String::new();
-    put(document, 0, true, &mut text);
+    write_value(document, 0, true, &mut text);
     text.push('\n');
     text
 }
 
-fn put(value: &Value, indent: usize, outermost: bool, text: &mut String) {
+fn write_value(value: &Value, indent: usize, outermost: bool, text: &mut String) {
     let line = one_line(value);
     // The outermost object has a line for each key, however short it is.
     if !outermost && indent + line.chars().count() <= WIDTH {
@@ -25,15 +25,15 @@ fn put(value: &Value, indent: usize, outermost: bool, text: &mut String) {
         _ => return text.push_str(&line),
     };
     text.push(open);
-    for (at, (key, value)) in inner.iter().enumerate() {
-        text.push_str(if at == 0 { "\n" } else { ",\n" });
+    for (index, (key, value)) in inner.iter().enumerate() {
+        text.push_str(if index == 0 { "\n" } else { ",\n" });
         text.push_str(&" ".repeat(indent + 2));
         if let Some(key) = key {
             text.push_str(&format!("{}: ", Value::from(key.as_str())));
         }
         // Top-level arrays, such as the steps, get one element per line.
         let list = outermost && value.as_array().is_some_and(|list| list.len() > 1);
-        put(value, indent + 2, list, text);
+        write_value(value, indent + 2, list, text);
     }
     text.push('\n');
     text.push_str(&" ".repeat(indent));
@@ -60,7 +60,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_file_reads_back() {
+    fn formatted_text_parses_to_the_same_document() {
         let document = json!({ "title": "a \"b\"", "cluster": { "brokers": 1 }, "topics": [], "steps": [{ "wait": "1s" }, { "kill": ["a", "b"] }] });
         let text = super::text(&document);
         let expected = "{\n  \"title\": \"a \\\"b\\\"\",\n  \"cluster\": { \"brokers\": 1 },\n  \"topics\": [],\n  \"steps\": [\n    { \"wait\": \"1s\" },\n    { \"kill\": [\"a\", \"b\"] }\n  ]\n}\n";

@@ -6,11 +6,11 @@ use reports::Verdict;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::fold::{Fold, Tally};
-use super::line::round;
 use super::plan::Plan;
-use super::pool::Ended;
-use super::show::About;
+use super::pool::StopReason;
+use super::show::SweepInfo;
+use super::summary::round;
+use super::totals::{SweepTotals, Tally};
 use crate::coverage::kinds;
 
 #[derive(Serialize)]
@@ -34,7 +34,7 @@ struct VerdictCounts(Vec<(Verdict, u64)>);
 
 impl Serialize for VerdictCounts {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(verdict, runs)| (verdict.word(), runs)))
+        serializer.collect_map(self.0.iter().map(|(verdict, runs)| (verdict.name(), runs)))
     }
 }
 
@@ -70,24 +70,24 @@ struct Coverage<'a> {
 }
 
 /// Returns the keys that follow the list of runs in the document.
-pub fn tail(plan: &Plan, fold: &Fold, about: &About) -> Map<String, Value> {
+pub fn tail(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Map<String, Value> {
     let summary = Summary {
-        done: fold.runs,
-        interrupted: about.ended == Ended::Interrupted,
-        ended: ended(about.ended),
-        digest: fold.digest(),
-        virtual_seconds: round(fold.virtual_ms as f64 / 1e3),
-        wall_seconds: round(about.wall_seconds),
-        verdicts: VerdictCounts(Verdict::ALL.map(|verdict| (verdict, fold.count(verdict))).to_vec()),
-        passed_with_loss: fold.passed_with_loss,
-        passed_with_duplicates: fold.passed_with_duplicates,
-        cases: (0..plan.cases.len()).map(|index| case(plan, fold, index)).collect(),
-        violations: fold.violations.iter().map(|(name, tally)| violation(plan, name, tally)).collect(),
+        done: totals.runs,
+        interrupted: info.ended == StopReason::Interrupted,
+        ended: ended(info.ended),
+        digest: totals.digest(),
+        virtual_seconds: round(totals.virtual_ms as f64 / 1e3),
+        wall_seconds: round(info.wall_seconds),
+        verdicts: VerdictCounts(Verdict::ALL.map(|verdict| (verdict, totals.count(verdict))).to_vec()),
+        passed_with_loss: totals.passed_with_loss,
+        passed_with_duplicates: totals.passed_with_duplicates,
+        cases: (0..plan.cases.len()).map(|index| case(plan, totals, index)).collect(),
+        violations: totals.violations.iter().map(|(name, tally)| violation(plan, name, tally)).collect(),
         coverage: Coverage {
-            states: fold.states.count(),
-            events: &fold.events,
-            events_unseen: kinds().into_iter().filter(|name| !fold.events.contains_key(*name)).collect(),
-            sometimes_missed: fold.sometimes_missed(plan).into_iter().map(Into::into).collect(),
+            states: totals.states.count(),
+            events: &totals.events,
+            events_unseen: kinds().into_iter().filter(|name| !totals.events.contains_key(*name)).collect(),
+            sometimes_missed: totals.sometimes_missed(plan).into_iter().map(Into::into).collect(),
         },
     };
     match reports::json::to_value(&summary) {
@@ -96,7 +96,7 @@ pub fn tail(plan: &Plan, fold: &Fold, about: &About) -> Map<String, Value> {
     }
 }
 
-fn case<'a>(plan: &'a Plan, fold: &Fold, index: usize) -> Case<'a> {
+fn case<'a>(plan: &'a Plan, fold: &SweepTotals, index: usize) -> Case<'a> {
     let counts = fold.verdicts.iter().filter(|((case, _), _)| *case == index);
     let verdicts = VerdictCounts(counts.map(|((_, verdict), runs)| (*verdict, *runs)).collect());
     Case { variant: plan.cases[index].variant.as_deref(), matrix: &plan.cases[index].matrix, verdicts }
@@ -107,15 +107,15 @@ fn violation<'a>(plan: &'a Plan, name: &'a str, tally: &Tally) -> Violation<'a> 
     let case = &plan.cases[index];
     let reproduce = plan.reproduce(seed, index);
     let first = FirstRun { seed, variant: case.variant.as_deref(), matrix: &case.matrix, reproduce };
-    Violation { name, runs: tally.runs, promised: tally.promised, first }
+    Violation { name, runs: tally.runs, promised: tally.broken_guarantees, first }
 }
 
-fn ended(reason: Ended) -> &'static str {
+fn ended(reason: StopReason) -> &'static str {
     match reason {
-        Ended::Done => "done",
-        Ended::Enough => "until-violation",
-        Ended::OutOfTime => "budget",
-        Ended::Interrupted => "interrupted",
-        Ended::Unread => "unread",
+        StopReason::Done => "done",
+        StopReason::Stopped => "until-violation",
+        StopReason::OutOfTime => "budget",
+        StopReason::Interrupted => "interrupted",
+        StopReason::OutputClosed => "unread",
     }
 }

@@ -10,18 +10,18 @@ use std::path::{Path, PathBuf};
 use reports::Verdict;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::fold::Fold;
-use super::line::{Line, LineError};
 use super::plan::Plan;
-use crate::text::{self, NotRead};
+use super::summary::{LineError, RunSummary};
+use super::totals::SweepTotals;
+use crate::text::{self, ReadError};
 
 /// Maximum number of runs in one merge, which takes 2 GiB of memory.
-const MOST: u64 = 1 << 28;
+const MAX_RUNS: u64 = 1 << 28;
 
 /// The combined contents of the files.
 #[derive(Debug, Default)]
 pub struct Merged {
-    pub fold: Fold,
+    pub totals: SweepTotals,
     /// The number of planned runs that are in no file, and the seed of the first.
     pub missing: Option<(u64, u64)>,
     /// The number of runs that appeared more than once.
@@ -36,15 +36,15 @@ const RUN_AGAIN: &str = "run that part again to rewrite its file";
 #[derive(Debug, thiserror::Error)]
 pub enum MergeError {
     #[error(
-        "error: a sweep of {runs} runs cannot be merged, expected at most {MOST}\n  \
+        "error: a sweep of {runs} runs cannot be merged, expected at most {MAX_RUNS}\n  \
          = help: merge a range of --seeds at a time"
     )]
     TooManyRuns { runs: u64 },
-    #[error("error: {}{}: {source}\n  = help: {RUN_AGAIN}", path.display(), source.place())]
-    Open { path: PathBuf, source: NotRead },
+    #[error("error: {}{}: {source}\n  = help: {RUN_AGAIN}", path.display(), source.position_suffix())]
+    Open { path: PathBuf, source: ReadError },
     /// `line` counts from 1.
-    #[error("error: {}:{line}: {source}\n  = help: {}", path.display(), source.help())]
-    Line { path: PathBuf, line: u64, source: BadLine },
+    #[error("error: {}:{summary}: {source}\n  = help: {}", path.display(), source.help())]
+    Line { path: PathBuf, summary: u64, source: BadLine },
 }
 
 /// Why one line of a file cannot be merged.
@@ -83,18 +83,18 @@ const UNNAMED_BUILD: &str = "highwater 0.1.0";
 pub fn merge(plan: &Plan, files: &[PathBuf]) -> Result<Merged, MergeError> {
     let mut merged = Merged::default();
     // Eight bytes per run record whether it was seen, and with which result.
-    let size = plan.whole();
-    if size > MOST {
+    let size = plan.total_runs();
+    if size > MAX_RUNS {
         return Err(MergeError::TooManyRuns { runs: size });
     }
     let mut seen = vec![0_u64; size as usize];
     for path in files {
-        read(plan, path, |line, build| add(plan, &mut merged, &mut seen, line, build))?;
+        read(plan, path, |summary, build| add(plan, &mut merged, &mut seen, summary, build))?;
     }
     let missing = seen.iter().filter(|seen| **seen == 0).count() as u64;
     let first = seen.iter().position(|seen| *seen == 0);
     let cases = plan.cases.len() as u64;
-    merged.missing = first.map(|place| (missing, plan.seeds.0 + place as u64 / cases));
+    merged.missing = first.map(|index| (missing, plan.seeds.0 + index as u64 / cases));
     Ok(merged)
 }
 
@@ -103,7 +103,7 @@ fn add(
     plan: &Plan,
     merged: &mut Merged,
     seen: &mut [u64],
-    mut line: Line,
+    mut summary: RunSummary,
     build: &str,
 ) -> Result<(), BadLine> {
     let index = merged.builds.iter().position(|known| known == build).unwrap_or_else(|| {
@@ -111,9 +111,9 @@ fn add(
         merged.builds.len() - 1
     });
     let index = (index as u64).min(BUILD_BITS);
-    let hash = xxh3_64(format!("{} {}", line.verdict.word(), line.digest).as_bytes());
+    let hash = xxh3_64(format!("{} {}", summary.verdict.name(), summary.digest).as_bytes());
     let hash = hash.max(BUILD_BITS + 1) & !BUILD_BITS;
-    let known = &mut seen[plan.place(line.seed, line.case) as usize];
+    let known = &mut seen[plan.global_index(summary.seed, summary.case) as usize];
     if *known & !BUILD_BITS == hash {
         merged.repeated += 1;
         return Ok(());
@@ -121,27 +121,27 @@ fn add(
     if *known != 0 {
         if *known & BUILD_BITS != index {
             let other = merged.builds[(*known & BUILD_BITS) as usize].clone();
-            return Err(BadLine::BuildsDiffer { seed: line.seed, build: build.to_owned(), other });
+            return Err(BadLine::BuildsDiffer { seed: summary.seed, build: build.to_owned(), other });
         }
         merged.repeated += 1;
-        line.verdict = Verdict::Nondeterministic;
-        line.why = "Two files have this run with different digests.".to_owned();
+        summary.verdict = Verdict::Nondeterministic;
+        summary.reason = "Two files have this run with different digests.".to_owned();
     }
     *known = hash | index;
-    merged.fold.add(plan, &line);
+    merged.totals.add(plan, &summary);
     Ok(())
 }
 
 fn read(
     plan: &Plan,
     path: &Path,
-    mut each: impl FnMut(Line, &str) -> Result<(), BadLine>,
+    mut on_run: impl FnMut(RunSummary, &str) -> Result<(), BadLine>,
 ) -> Result<(), MergeError> {
     let mut reader = text::open(path).map_err(|source| MergeError::Open { path: path.to_owned(), source })?;
     let mut bytes = Vec::new();
     for number in 1.. {
         bytes.clear();
-        let located = |source| MergeError::Line { path: path.to_owned(), line: number, source };
+        let located = |source| MergeError::Line { path: path.to_owned(), summary: number, source };
         if reader.read_until(b'\n', &mut bytes).map_err(|error| located(error.into()))? == 0 {
             break;
         }
@@ -150,12 +150,12 @@ fn read(
         if text.trim().is_empty() {
             continue;
         }
-        let line = Line::parse(text, plan).map_err(|error| {
+        let summary = RunSummary::parse(text, plan).map_err(|error| {
             let is_cut_off = !text.ends_with('\n') && !matches!(error, LineError::OtherScenario);
             located(if is_cut_off { BadLine::Truncated } else { BadLine::Invalid(error) })
         })?;
         let value: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
-        each(line, value["build"].as_str().unwrap_or(UNNAMED_BUILD)).map_err(located)?;
+        on_run(summary, value["build"].as_str().unwrap_or(UNNAMED_BUILD)).map_err(located)?;
     }
     Ok(())
 }

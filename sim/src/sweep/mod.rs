@@ -9,10 +9,10 @@
 //! independent of the order of the runs and of the number of machines, and the digests of shards add up to
 //! that of the whole sweep.
 
-pub mod fold;
 pub mod json;
-pub mod line;
 pub mod merge;
 pub mod plan;
 pub mod pool;
 pub mod show;
+pub mod summary;
+pub mod totals;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use reports::Verdict;
 use serde_json::{Map, Value};
 
-use super::line::Line;
+use super::summary::RunSummary;
 use crate::runner::{self, RunError, RunOptions};
-use crate::scenario::{Scenario, Sheet};
-use crate::text::{file_word, word};
+use crate::scenario::{Scenario, ScenarioFile};
+use crate::text::{shell_quote, shell_quote_path};
 
 /// The runs of a sweep, numbered from 0: by seed, then by case.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub struct Plan {
     /// The 1-based index of this shard and the number of shards. Seeds are assigned round-robin.
     pub shard: (u64, u64),
     /// A hash that identifies the scenario together with its overrides.
-    pub of: String,
+    pub fingerprint: String,
 }
 
 /// A variant with options of the matrix.
@@ -42,14 +42,14 @@ impl Case {
     pub fn name(&self) -> String {
         let mut name = self.variant.clone().unwrap_or_else(|| "(no variant)".to_owned());
         for (pointer, value) in &self.matrix {
-            name.push_str(&format!(" {pointer}={}", plain(value)));
+            name.push_str(&format!(" {pointer}={}", format_value(value)));
         }
         name
     }
 }
 
 /// Formats a value as it is written after `--set POINTER=`.
-fn plain(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -69,7 +69,7 @@ pub struct SeedError {
 }
 
 /// Parses a matrix axis, `POINTER=V1,V2`. Commas inside brackets, braces and quotes belong to a value.
-pub fn axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
+pub fn parse_axis(text: &str) -> Result<(String, Vec<String>), InvalidAxis> {
     let (pointer, values) =
         text.split_once('=').filter(|(p, v)| p.starts_with('/') && !v.is_empty()).ok_or(InvalidAxis)?;
     let (mut parts, mut depth, mut quoted, mut escaped) = (vec![String::new()], 0_i32, false, false);
@@ -108,11 +108,11 @@ fn product(axes: &[(String, Vec<String>)]) -> Vec<Vec<(String, String)>> {
 }
 
 /// Returns the named variant (`none` is the base scenario), or all variants.
-pub fn variants(sheet: &Sheet, named: Option<&str>) -> Vec<Option<String>> {
+pub fn variants(file: &ScenarioFile, named: Option<&str>) -> Vec<Option<String>> {
     match named {
         Some("none") => vec![None],
         Some(name) => vec![Some(name.to_owned())],
-        None => std::iter::once(None).chain(sheet.variants.iter().cloned().map(Some)).collect(),
+        None => std::iter::once(None).chain(file.variants.iter().cloned().map(Some)).collect(),
     }
 }
 
@@ -122,7 +122,7 @@ pub fn cases<E>(
     variants: &[Option<String>],
     overrides: &[String],
     axes: &[(String, Vec<String>)],
-    also: &str,
+    extra_arguments: &str,
     apply: impl Fn(Option<&str>, &[String]) -> Result<Scenario, E>,
 ) -> Result<Vec<Case>, E> {
     let mut cases = Vec::new();
@@ -131,11 +131,12 @@ pub fn cases<E>(
             let set: Vec<String> = cell.iter().map(|(pointer, value)| format!("{pointer}={value}")).collect();
             let all = [overrides, &set].concat();
             let scenario = apply(variant.as_deref(), &all)?;
-            let mut arguments = variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", word(v)));
+            let mut arguments =
+                variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
             for set in &all {
-                arguments.push_str(&format!(" --set {}", word(set)));
+                arguments.push_str(&format!(" --set {}", shell_quote(set)));
             }
-            arguments.push_str(also);
+            arguments.push_str(extra_arguments);
             let value = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
             let matrix = cell.iter().map(|(pointer, text)| (pointer.clone(), value(text))).collect();
             cases.push(Case { scenario: Arc::new(scenario), variant: variant.clone(), matrix, arguments });
@@ -146,19 +147,19 @@ pub fn cases<E>(
 
 impl Plan {
     /// Returns the number of runs in all shards together.
-    pub fn whole(&self) -> u64 {
+    pub fn total_runs(&self) -> u64 {
         (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_mul(self.cases.len() as u64)
     }
 
     /// Returns the number of seeds in this shard.
-    fn own_seeds(&self) -> u64 {
+    fn shard_seeds(&self) -> u64 {
         let (index, parts) = self.shard;
         (self.seeds.1 - self.seeds.0).saturating_add(1).saturating_sub(index - 1).div_ceil(parts)
     }
 
     /// Returns the number of runs in this shard.
     pub fn len(&self) -> u64 {
-        self.own_seeds() * self.cases.len() as u64
+        self.shard_seeds() * self.cases.len() as u64
     }
 
     /// Returns true if this shard has no runs.
@@ -167,31 +168,33 @@ impl Plan {
     }
 
     /// Returns the seed and the case index of a run of this shard.
-    pub fn at(&self, number: u64) -> (u64, usize) {
+    pub fn seed_and_case(&self, number: u64) -> (u64, usize) {
         let cases = self.cases.len() as u64;
         let (index, parts) = self.shard;
         (self.seeds.0 + (index - 1) + number / cases * parts, (number % cases) as usize)
     }
 
     /// Returns the index of a run among those of all shards.
-    pub fn place(&self, seed: u64, case: usize) -> u64 {
+    pub fn global_index(&self, seed: u64, case: usize) -> u64 {
         (seed - self.seeds.0) * self.cases.len() as u64 + case as u64
     }
 
     /// Returns the command line that reproduces a run.
     pub fn reproduce(&self, seed: u64, case: usize) -> String {
-        let file = file_word(self.scenario.as_ref());
+        let file = shell_quote_path(self.scenario.as_ref());
         format!("highwater run {file} --seed {seed}{}", self.cases[case].arguments)
     }
 
     /// Executes a run. Returns an error if its world cannot be built.
-    pub fn run(&self, number: u64) -> Result<Line, SeedError> {
-        let (seed, case) = self.at(number);
+    pub fn run(&self, number: u64) -> Result<RunSummary, SeedError> {
+        let (seed, case) = self.seed_and_case(number);
         let reproduce = self.reproduce(seed, case);
         let options = RunOptions { reproduce, ..RunOptions::of_seed(seed) };
         match runner::run(&self.cases[case].scenario, &options) {
-            Ok(outcome) => Ok(Line::of(case, &outcome.report)),
-            Err(RunError::Crash(crash)) => Ok(Line::failed(case, seed, Verdict::Crash, crash.to_string())),
+            Ok(outcome) => Ok(RunSummary::from_report(case, &outcome.report)),
+            Err(RunError::Crash(crash)) => {
+                Ok(RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()))
+            }
             Err(source) => Err(SeedError { seed, source, reproduce: options.reproduce }),
         }
     }
@@ -202,13 +205,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_of_an_axis() {
-        let of = |text| axis(text).map(|(_, values)| values);
-        assert_eq!(of("/a=1,2"), Ok(vec!["1".to_owned(), "2".to_owned()]));
-        assert_eq!(of("/a=[1,2],{\"b\":3,\"c\":\"x,y\"}").map(|v| v.len()), Ok(2));
-        assert_eq!(of("/a=\"x,y\",z").map(|v| v.len()), Ok(2));
-        assert!(of("a=1").is_err() && of("/a").is_err() && of("/a=").is_err());
-        let axes = [axis("/a=1,2").unwrap(), axis("/b=x,y,z").unwrap()];
+    fn axis_values_are_split_at_top_level_commas() {
+        let fingerprint = |text| parse_axis(text).map(|(_, values)| values);
+        assert_eq!(fingerprint("/a=1,2"), Ok(vec!["1".to_owned(), "2".to_owned()]));
+        assert_eq!(fingerprint("/a=[1,2],{\"b\":3,\"c\":\"x,y\"}").map(|v| v.len()), Ok(2));
+        assert_eq!(fingerprint("/a=\"x,y\",z").map(|v| v.len()), Ok(2));
+        assert!(fingerprint("a=1").is_err() && fingerprint("/a").is_err() && fingerprint("/a=").is_err());
+        let axes = [parse_axis("/a=1,2").unwrap(), parse_axis("/b=x,y,z").unwrap()];
         let cells = product(&axes);
         assert_eq!(cells.len(), 6);
         assert_eq!(cells[1], [("/a".to_owned(), "1".to_owned()), ("/b".to_owned(), "y".to_owned())]);
@@ -216,22 +219,28 @@ mod tests {
     }
 
     #[test]
-    fn parts_have_every_run_once() {
+    fn shards_cover_every_run_once() {
         let text =
             r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {}, "b": {} } }"#;
-        let sheet = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
-        let apply = |variant: Option<&str>, set: &[String]| sheet.with_overrides(variant, set);
-        let cases = cases(&variants(&sheet, None), &[], &[axis("/limit=1h,2h").unwrap()], "", apply).unwrap();
+        let file = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
+        let apply = |variant: Option<&str>, set: &[String]| file.with_overrides(variant, set);
+        let cases =
+            cases(&variants(&file, None), &[], &[parse_axis("/limit=1h,2h").unwrap()], "", apply).unwrap();
         assert_eq!(cases.len(), 6);
         assert_eq!(cases[3].arguments, " --variant a --set '/limit=2h'");
-        let whole = Plan { scenario: "t".into(), seeds: (5, 11), cases, shard: (1, 1), of: String::new() };
+        let whole =
+            Plan { scenario: "t".into(), seeds: (5, 11), cases, shard: (1, 1), fingerprint: String::new() };
         assert_eq!(whole.len(), 42);
-        let mut places = Vec::new();
+        let mut indexes = Vec::new();
         for index in 1..=9 {
             let part = Plan { shard: (index, 9), ..whole.clone() };
-            places.extend((0..part.len()).map(|n| part.at(n)).map(|(seed, case)| part.place(seed, case)));
+            indexes.extend(
+                (0..part.len())
+                    .map(|n| part.seed_and_case(n))
+                    .map(|(seed, case)| part.global_index(seed, case)),
+            );
         }
-        places.sort_unstable();
-        assert_eq!(places, (0..42).collect::<Vec<u64>>());
+        indexes.sort_unstable();
+        assert_eq!(indexes, (0..42).collect::<Vec<u64>>());
     }
 }

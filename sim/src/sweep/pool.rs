@@ -14,21 +14,21 @@ use wire::sorted::SortedMap;
 use crate::runner::stopwatch;
 
 /// Maximum distance by which a run may be ahead of the oldest undelivered one.
-const AHEAD: u64 = 256;
+const MAX_AHEAD: u64 = 256;
 /// Interval between checks for an interrupt and for the time budget.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The reason why a sweep ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum StopReason {
     /// All runs were executed.
     Done,
     /// The consumer of the results asked to stop.
-    Enough,
+    Stopped,
     /// The time budget was spent.
     OutOfTime,
     /// Standard output was closed.
-    Unread,
+    OutputClosed,
     /// The user pressed Ctrl-C.
     Interrupted,
 }
@@ -36,17 +36,17 @@ pub enum Ended {
 static STOP: AtomicBool = AtomicBool::new(false);
 
 /// Installs the Ctrl-C handler: the first signal requests a stop, and a second one exits the process.
-pub fn listen() {
+pub fn install_interrupt_handler() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let heard = || {
+        let on_interrupt = || {
             if STOP.swap(true, Ordering::SeqCst) {
                 std::process::exit(130);
             }
         };
         // If the process already has a handler, it stays in place and sweeps cannot be interrupted.
         #[cfg(not(target_family = "wasm"))]
-        let _ = ctrlc::set_handler(heard);
+        let _ = ctrlc::set_handler(on_interrupt);
         #[cfg(target_family = "wasm")]
         let _ = heard;
     });
@@ -61,30 +61,32 @@ pub fn interrupted() -> bool {
 #[derive(Default)]
 struct Shared {
     next: AtomicU64,
-    handed: Mutex<u64>,
-    moved: Condvar,
-    enough: AtomicBool,
+    delivered: Mutex<u64>,
+    progress: Condvar,
+    stopped: AtomicBool,
 }
 
 impl Shared {
     /// Returns the number of the next run, and blocks while it is too far ahead.
-    fn take(&self, all: u64) -> Option<u64> {
+    fn next_run(&self, count: u64) -> Option<u64> {
         let number = self.next.fetch_add(1, Ordering::SeqCst);
-        let mut handed = self.handed.lock().expect("no thread panics while holding the delivery counter");
-        while number >= *handed + AHEAD && !self.enough.load(Ordering::SeqCst) {
-            handed = self.moved.wait(handed).expect("no thread panics while holding the delivery counter");
+        let mut delivered =
+            self.delivered.lock().expect("no thread panics while holding the delivery counter");
+        while number >= *delivered + MAX_AHEAD && !self.stopped.load(Ordering::SeqCst) {
+            delivered =
+                self.progress.wait(delivered).expect("no thread panics while holding the delivery counter");
         }
-        (number < all && !self.enough.load(Ordering::SeqCst)).then_some(number)
+        (number < count && !self.stopped.load(Ordering::SeqCst)).then_some(number)
     }
 
-    fn handed(&self, count: u64) {
-        *self.handed.lock().expect("no thread panics while holding the delivery counter") = count;
-        self.moved.notify_all();
+    fn set_delivered(&self, count: u64) {
+        *self.delivered.lock().expect("no thread panics while holding the delivery counter") = count;
+        self.progress.notify_all();
     }
 
-    fn enough(&self) {
-        self.enough.store(true, Ordering::SeqCst);
-        self.moved.notify_all();
+    fn stop(&self) {
+        self.stopped.store(true, Ordering::SeqCst);
+        self.progress.notify_all();
     }
 }
 
@@ -102,8 +104,8 @@ pub enum PoolError<E> {
 /// Builds a pool of `jobs` threads, or of one per core if it is 0. The number is capped so as not to exhaust
 /// the system's threads.
 pub fn threads(jobs: usize) -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildError> {
-    const MOST: usize = 512;
-    rayon::ThreadPoolBuilder::new().num_threads(jobs.min(MOST)).build()
+    const MAX_THREADS: usize = 512;
+    rayon::ThreadPoolBuilder::new().num_threads(jobs.min(MAX_THREADS)).build()
 }
 
 /// Executes `count` runs on `jobs` threads (0 means one per core) within `budget` seconds. `on_result`
@@ -111,55 +113,59 @@ pub fn threads(jobs: usize) -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildE
 /// error if a world cannot be built.
 pub fn run<T: Send + 'static, E: Send + 'static>(
     count: u64,
-    make: impl Fn(u64) -> Result<T, E> + Send + Sync + 'static,
+    execute: impl Fn(u64) -> Result<T, E> + Send + Sync + 'static,
     jobs: usize,
     budget: Option<f64>,
-    mut each: impl FnMut(T) -> ControlFlow<()>,
-) -> Result<Ended, PoolError<E>> {
-    listen();
+    mut on_result: impl FnMut(T) -> ControlFlow<()>,
+) -> Result<StopReason, PoolError<E>> {
+    install_interrupt_handler();
     let pool = threads(jobs).map_err(PoolError::Threads)?;
     let (shared, (send, finished)) = (Arc::new(Shared::default()), mpsc::channel());
-    let theirs = shared.clone();
+    let worker_shared = shared.clone();
     // After Ctrl-C the threads are abandoned: their current runs are not awaited.
     pool.spawn_broadcast(move |_| {
-        while let Some(number) = theirs.take(count) {
-            if send.send((number, make(number))).is_err() {
+        while let Some(number) = worker_shared.next_run(count) {
+            if send.send((number, execute(number))).is_err() {
                 return;
             }
         }
     });
-    let taken = stopwatch();
-    let (mut waiting, mut handed, mut late) = (SortedMap::new(), 0, false);
+    let elapsed = stopwatch();
+    let (mut waiting, mut delivered, mut out_of_time) = (SortedMap::new(), 0, false);
     loop {
-        match finished.recv_timeout(LOOK) {
-            Ok((number, line)) => drop(waiting.insert(number, line)),
+        match finished.recv_timeout(POLL_INTERVAL) {
+            Ok((number, result)) => drop(waiting.insert(number, result)),
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => {
-                for line in waiting.into_values().flatten() {
-                    let _ = each(line);
+                for result in waiting.into_values().flatten() {
+                    let _ = on_result(result);
                 }
-                return Ok(if late && handed < count { Ended::OutOfTime } else { Ended::Done });
+                return Ok(if out_of_time && delivered < count {
+                    StopReason::OutOfTime
+                } else {
+                    StopReason::Done
+                });
             }
         }
-        while let Some(line) = waiting.remove(&handed) {
-            handed += 1;
-            let line = line.inspect_err(|_| shared.enough()).map_err(PoolError::Run)?;
-            if each(line).is_break() {
-                shared.enough();
-                return Ok(Ended::Enough);
+        while let Some(result) = waiting.remove(&delivered) {
+            delivered += 1;
+            let result = result.inspect_err(|_| shared.stop()).map_err(PoolError::Run)?;
+            if on_result(result).is_break() {
+                shared.stop();
+                return Ok(StopReason::Stopped);
             }
         }
-        shared.handed(handed);
+        shared.set_delivered(delivered);
         if interrupted() {
-            shared.enough();
-            for line in waiting.into_values().flatten() {
-                let _ = each(line);
+            shared.stop();
+            for result in waiting.into_values().flatten() {
+                let _ = on_result(result);
             }
-            return Ok(Ended::Interrupted);
+            return Ok(StopReason::Interrupted);
         }
-        if !late && budget.is_some_and(|budget| taken() >= budget) {
-            late = true;
-            shared.enough();
+        if !out_of_time && budget.is_some_and(|budget| elapsed() >= budget) {
+            out_of_time = true;
+            shared.stop();
         }
     }
 }

@@ -5,61 +5,61 @@ use std::fmt::Write;
 use reports::ci::{Case as CiCase, Failure, Outcome, Suite};
 use reports::{Verdict, terminal::WIDTH};
 
-use super::fold::{Fold, SHOWN};
-use super::line::Line;
 use super::plan::Plan;
-use super::pool::Ended;
+use super::pool::StopReason;
+use super::summary::RunSummary;
+use super::totals::{MAX_FAILURES_SHOWN, SweepTotals};
 use crate::coverage::kinds;
 
 /// The information about a sweep besides its totals.
 #[derive(Clone, Copy, Debug)]
-pub struct About {
+pub struct SweepInfo {
     /// The number of planned runs.
     pub planned: u64,
-    pub ended: Ended,
+    pub ended: StopReason,
     /// True if the sweep searches for a failing run, and so need not execute all runs.
     pub search: bool,
     /// Elapsed wall-clock time.
     pub wall_seconds: f64,
 }
 
-impl About {
+impl SweepInfo {
     /// Returns true if runs are missing that should have been executed.
-    pub fn lacks_runs(&self, fold: &Fold) -> bool {
+    pub fn lacks_runs(&self, totals: &SweepTotals) -> bool {
         let wanted = match self.ended {
-            Ended::Done | Ended::Interrupted => true,
-            Ended::OutOfTime => !self.search || fold.runs == 0,
-            Ended::Enough | Ended::Unread => false,
+            StopReason::Done | StopReason::Interrupted => true,
+            StopReason::OutOfTime => !self.search || totals.runs == 0,
+            StopReason::Stopped | StopReason::OutputClosed => false,
         };
-        wanted && fold.runs < self.planned
+        wanted && totals.runs < self.planned
     }
 
     /// Describes why the sweep ended before its last run.
-    fn why(&self) -> Option<&'static str> {
+    fn stop_reason(&self) -> Option<&'static str> {
         match self.ended {
-            Ended::Done => None,
-            Ended::Enough => Some("stopped at the first run that did not pass (--until-violation)"),
-            Ended::OutOfTime => Some("stopped early: the time budget (--budget) ran out"),
-            Ended::Interrupted => Some("interrupted"),
-            Ended::Unread => Some("the output was closed"),
+            StopReason::Done => None,
+            StopReason::Stopped => Some("stopped at the first run that did not pass (--until-violation)"),
+            StopReason::OutOfTime => Some("stopped early: the time budget (--budget) ran out"),
+            StopReason::Interrupted => Some("interrupted"),
+            StopReason::OutputClosed => Some("the output was closed"),
         }
     }
 }
 
 /// Renders the summary for the terminal.
-pub fn page(plan: &Plan, fold: &Fold, about: &About) -> String {
+pub fn page(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> String {
     let mut page = String::new();
-    verdicts(&mut page, plan, fold);
-    found(&mut page, plan, fold);
-    coverage(&mut page, plan, fold);
-    failing(&mut page, plan, fold);
-    foot(&mut page, fold, about);
+    verdicts(&mut page, plan, totals);
+    findings(&mut page, plan, totals);
+    coverage(&mut page, plan, totals);
+    failing(&mut page, plan, totals);
+    footer(&mut page, totals, info);
     page
 }
 
 fn wrapped(page: &mut String, indent: &str, text: &str) {
-    for line in textwrap::wrap(text, WIDTH - indent.len()) {
-        let _ = writeln!(page, "{indent}{line}");
+    for row in textwrap::wrap(text, WIDTH - indent.len()) {
+        let _ = writeln!(page, "{indent}{row}");
     }
 }
 
@@ -67,117 +67,125 @@ fn number(n: u64) -> String {
     if n == 0 { "-".to_owned() } else { n.to_string() }
 }
 
-fn verdicts(page: &mut String, plan: &Plan, fold: &Fold) {
+fn verdicts(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     const COLUMN: usize = 13;
     let shown: Vec<Verdict> =
-        Verdict::ALL.into_iter().filter(|v| *v == Verdict::Pass || fold.count(*v) > 0).collect();
+        Verdict::ALL.into_iter().filter(|v| *v == Verdict::Pass || totals.count(*v) > 0).collect();
     // "nondeterministic" is longer than a column.
     let head =
-        |v: &Verdict| format!("{:>COLUMN$}", if v.word().len() >= COLUMN { "differs" } else { v.word() });
+        |v: &Verdict| format!("{:>COLUMN$}", if v.name().len() >= COLUMN { "differs" } else { v.name() });
     let width = WIDTH - shown.len().min(4) * COLUMN;
     let heads: String = shown.iter().take(4).map(head).collect();
     let _ = writeln!(page, "{:<width$}{heads}", "runs");
-    for (place, case) in plan.cases.iter().enumerate() {
-        let count = |v: &Verdict| fold.verdicts.get(&(place, *v)).copied().unwrap_or(0);
+    for (index, case) in plan.cases.iter().enumerate() {
+        let count = |v: &Verdict| totals.verdicts.get(&(index, *v)).copied().unwrap_or(0);
         let counts: String = shown.iter().take(4).map(|v| format!("{:>COLUMN$}", number(count(v)))).collect();
         let name = case.name();
         let mut lines = textwrap::wrap(&name, width.saturating_sub(1)).into_iter();
         let _ = writeln!(page, "{:<width$}{counts}", lines.next().unwrap_or_default());
-        for line in lines {
-            let _ = writeln!(page, "  {line}");
+        for row in lines {
+            let _ = writeln!(page, "  {row}");
         }
         for verdict in shown.iter().skip(4).filter(|v| count(v) > 0) {
-            let _ = writeln!(page, "  {}: {}", verdict.word(), count(verdict));
+            let _ = writeln!(page, "  {}: {}", verdict.name(), count(verdict));
         }
     }
 }
 
-fn found(page: &mut String, plan: &Plan, fold: &Fold) {
-    if fold.violations.is_empty() {
+fn findings(page: &mut String, plan: &Plan, totals: &SweepTotals) {
+    if totals.violations.is_empty() {
         return;
     }
     let _ = writeln!(page, "\n{:<30}{:>8}{:>10}  first seed", "found", "runs", "promised");
-    for (name, tally) in &fold.violations {
+    for (name, tally) in &totals.violations {
         let (seed, case) = tally.first;
         let variant = plan.cases[case].variant.as_ref().map_or(String::new(), |v| format!(" ({v})"));
-        let row =
-            format!("{name:<30}{:>8}{:>10}  {seed}{variant}", number(tally.runs), number(tally.promised));
+        let row = format!(
+            "{name:<30}{:>8}{:>10}  {seed}{variant}",
+            number(tally.runs),
+            number(tally.broken_guarantees)
+        );
         let _ = writeln!(page, "{}", row.chars().take(WIDTH).collect::<String>());
     }
 }
 
-fn coverage(page: &mut String, plan: &Plan, fold: &Fold) {
+fn coverage(page: &mut String, plan: &Plan, totals: &SweepTotals) {
     let all = kinds();
-    let unseen: Vec<&str> = all.iter().copied().filter(|name| !fold.events.contains_key(*name)).collect();
+    let unseen: Vec<&str> = all.iter().copied().filter(|name| !totals.events.contains_key(*name)).collect();
     let seen = all.len() - unseen.len();
     let _ = writeln!(
         page,
         "\nreached {seen} of {} kinds of domain events, about {} states of the cluster",
         all.len(),
-        fold.states.count()
+        totals.states.count()
     );
-    if !unseen.is_empty() && fold.runs > 0 {
+    if !unseen.is_empty() && totals.runs > 0 {
         wrapped(page, "  ", &format!("never seen: {}", unseen.join(", ")));
     }
-    let missed = fold.sometimes_missed(plan);
+    let missed = totals.sometimes_missed(plan);
     if !missed.is_empty() {
         wrapped(page, "", &format!("expected by \"sometimes\", but never reached: {}", missed.join(", ")));
     }
 }
 
-fn failing(page: &mut String, plan: &Plan, fold: &Fold) {
-    for line in fold.failing.values() {
-        let _ = writeln!(page, "\nseed {}: {}", line.seed, line.verdict.word());
-        wrapped(page, "  ", &line.why);
-        let _ = writeln!(page, "  {}", plan.reproduce(line.seed, line.case));
+fn failing(page: &mut String, plan: &Plan, totals: &SweepTotals) {
+    for summary in totals.failing.values() {
+        let _ = writeln!(page, "\nseed {}: {}", summary.seed, summary.verdict.name());
+        wrapped(page, "  ", &summary.reason);
+        let _ = writeln!(page, "  {}", plan.reproduce(summary.seed, summary.case));
     }
-    let more = fold.runs - fold.count(Verdict::Pass) - fold.failing.len() as u64;
+    let more = totals.runs - totals.count(Verdict::Pass) - totals.failing.len() as u64;
     if more > 0 {
         let _ = writeln!(
             page,
-            "\n{more} more runs did not pass; --jsonl FILE writes them all (the first {SHOWN} are shown)"
+            "\n{more} more runs did not pass; --jsonl FILE writes them all (the first {MAX_FAILURES_SHOWN} are shown)"
         );
     }
 }
 
-fn foot(page: &mut String, fold: &Fold, about: &About) {
-    let done = if fold.runs < about.planned {
-        format!("{} of {}", fold.runs, about.planned)
+fn footer(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
+    let done = if totals.runs < info.planned {
+        format!("{} of {}", totals.runs, info.planned)
     } else {
-        about.planned.to_string()
+        info.planned.to_string()
     };
-    let (seconds, wall) = (fold.virtual_ms as f64 / 1e3, about.wall_seconds);
+    let (seconds, wall) = (totals.virtual_ms as f64 / 1e3, info.wall_seconds);
     let _ = writeln!(
         page,
         "\n{done} runs, {seconds:.0} virtual seconds in {wall:.1} s ({:.0}x)",
         seconds / wall.max(1e-9)
     );
-    if let Some(why) = about.why().filter(|_| fold.runs < about.planned) {
-        let _ = writeln!(page, "{why}: the digest covers only the runs that were made");
+    if let Some(reason) = info.stop_reason().filter(|_| totals.runs < info.planned) {
+        let _ = writeln!(page, "{reason}: the digest covers only the runs that were made");
     }
-    let passed = fold.count(Verdict::Pass);
-    for (runs, what) in [
-        (fold.passed_with_loss, "lost acknowledged messages"),
-        (fold.passed_with_duplicates, "wrote duplicates"),
+    let passed = totals.count(Verdict::Pass);
+    for (runs, outcome) in [
+        (totals.passed_with_loss, "lost acknowledged messages"),
+        (totals.passed_with_duplicates, "wrote duplicates"),
     ] {
         if runs > 0 {
             wrapped(
                 page,
                 "",
-                &format!("{runs} of the {passed} runs that passed {what}, as the scenario allows"),
+                &format!("{runs} of the {passed} runs that passed {outcome}, as the scenario allows"),
             );
         }
     }
-    let _ = writeln!(page, "digest of all {}", fold.digest());
+    let _ = writeln!(page, "digest of all {}", totals.digest());
 }
 
 /// Returns the result of a sweep for CI systems: a case for each variant with its options, failed by the runs that are shown.
-pub fn suite(plan: &Plan, fold: &Fold, about: &About, file: String) -> Suite {
-    let cases = plan.cases.iter().enumerate().map(|(at, case)| {
-        let runs: u64 = fold.verdicts.iter().filter(|((c, _), _)| *c == at).map(|(_, count)| count).sum();
-        let failures: Vec<Failure> =
-            fold.failing.values().filter(|line| line.case == at).map(|line| failure(plan, line)).collect();
-        let passed = fold.verdicts.get(&(at, Verdict::Pass)).copied().unwrap_or(0);
+pub fn suite(plan: &Plan, totals: &SweepTotals, info: &SweepInfo, file: String) -> Suite {
+    let cases = plan.cases.iter().enumerate().map(|(index, case)| {
+        let runs: u64 =
+            totals.verdicts.iter().filter(|((c, _), _)| *c == index).map(|(_, count)| count).sum();
+        let failures: Vec<Failure> = totals
+            .failing
+            .values()
+            .filter(|summary| summary.case == index)
+            .map(|summary| failure(plan, summary))
+            .collect();
+        let passed = totals.verdicts.get(&(index, Verdict::Pass)).copied().unwrap_or(0);
         let outcome = match (runs, failures.is_empty()) {
             (0, _) => Outcome::Skipped("no runs were made".to_owned()),
             (_, true) if passed == runs => Outcome::Passed,
@@ -195,20 +203,20 @@ pub fn suite(plan: &Plan, fold: &Fold, about: &About, file: String) -> Suite {
         CiCase { name: format!("{}: {runs} runs", case.name()), seconds: 0.0, line: 1, outcome }
     });
     let mut cases: Vec<CiCase> = cases.collect();
-    if about.lacks_runs(fold) {
-        cases.push(unfinished(fold, about));
+    if info.lacks_runs(totals) {
+        cases.push(unfinished(totals, info));
     }
-    Suite { name: plan.scenario.clone(), file, seconds: about.wall_seconds, cases }
+    Suite { name: plan.scenario.clone(), file, seconds: info.wall_seconds, cases }
 }
 
 /// Returns a failing test case for the missing runs, whose outcome is unknown.
-fn unfinished(fold: &Fold, about: &About) -> CiCase {
-    let why = about.why().unwrap_or("the others are in none of the files");
+fn unfinished(totals: &SweepTotals, info: &SweepInfo) -> CiCase {
+    let reason = info.stop_reason().unwrap_or("the others are in none of the files");
     let failure = Failure {
         rule: "unfinished".to_owned(),
         error: false,
         line: 1,
-        message: format!("{} of {} runs were made: {why}", fold.runs, about.planned),
+        message: format!("{} of {} runs were made: {reason}", totals.runs, info.planned),
         detail: String::new(),
         reproduce: String::new(),
     };
@@ -216,18 +224,18 @@ fn unfinished(fold: &Fold, about: &About) -> CiCase {
     CiCase { name: "all runs were made".to_owned(), seconds: 0.0, line: 1, outcome }
 }
 
-fn failure(plan: &Plan, line: &Line) -> Failure {
-    let promised = line.violations.iter().find(|v| v.promised).or(line.violations.first());
-    let rule = match (line.verdict, promised) {
+fn failure(plan: &Plan, summary: &RunSummary) -> Failure {
+    let promised = summary.violations.iter().find(|v| v.promised).or(summary.violations.first());
+    let rule = match (summary.verdict, promised) {
         (Verdict::Violation, Some(found)) => found.name.clone(),
-        (verdict, _) => verdict.word().to_owned(),
+        (verdict, _) => verdict.name().to_owned(),
     };
     Failure {
-        error: matches!(line.verdict, Verdict::Crash | Verdict::Nondeterministic),
-        line: line.place,
-        message: format!("seed {}: {rule}", line.seed),
+        error: matches!(summary.verdict, Verdict::Crash | Verdict::Nondeterministic),
+        line: summary.source_line,
+        message: format!("seed {}: {rule}", summary.seed),
         rule,
-        detail: line.why.clone(),
-        reproduce: plan.reproduce(line.seed, line.case),
+        detail: summary.reason.clone(),
+        reproduce: plan.reproduce(summary.seed, summary.case),
     }
 }

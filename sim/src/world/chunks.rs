@@ -18,13 +18,13 @@ use wire::Rope;
 pub const CHUNK: usize = 64 * 1024;
 
 /// Shorter pieces are copied without checking whether they are already in a chunk.
-const WORTH_SHARING: usize = 64;
+const MIN_SHARED_BYTES: usize = 64;
 
 /// Up to this many contiguous pieces are not worth coalescing.
-const FEW_PIECES: usize = 128;
+const MAX_UNCOALESCED_PIECES: usize = 128;
 
 /// Number of coalesced chunks whose old pieces stay registered.
-const REMEMBERED: usize = 64;
+const MAX_RETIRED_CHUNKS: usize = 64;
 
 /// Index of a chunk in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ struct Chunk {
     /// Number of extents that refer to the chunk, plus one while a file appends to it.
     refs: u32,
     /// True if the memory for the full chunk was allocated at once.
-    is_whole: bool,
+    is_preallocated: bool,
 }
 
 impl Chunk {
@@ -117,7 +117,7 @@ pub struct ChunkStore {
     free: Vec<u32>,
     regions: Regions,
     /// Old pieces of recently coalesced chunks.
-    remembered: VecDeque<(ChunkId, Vec<(u32, Bytes)>)>,
+    retired: VecDeque<(ChunkId, Vec<(u32, Bytes)>)>,
     zeros: Option<ChunkId>,
 }
 
@@ -139,11 +139,11 @@ impl ChunkStore {
     }
 
     /// Like [`ChunkStore::open`], but preallocates the full chunk.
-    pub fn open_whole(&mut self) -> ChunkId {
+    pub fn open_preallocated(&mut self) -> ChunkId {
         let id = self.open();
         let chunk = &mut self.chunks[id.0 as usize];
-        (chunk.tail, chunk.is_whole) = (BytesMut::with_capacity(CHUNK), true);
-        chunk.pieces.reserve(FEW_PIECES);
+        (chunk.tail, chunk.is_preallocated) = (BytesMut::with_capacity(CHUNK), true);
+        chunk.pieces.reserve(MAX_UNCOALESCED_PIECES);
         id
     }
 
@@ -171,7 +171,7 @@ impl ChunkStore {
 
     /// Fast path of [`ChunkStore::pack`], for when the allocated memory has more room than these bytes need.
     #[inline]
-    pub fn pack_if_roomy(&mut self, id: ChunkId, bytes: &[u8]) -> Option<Extent> {
+    pub fn try_pack_fast(&mut self, id: ChunkId, bytes: &[u8]) -> Option<Extent> {
         let chunk = &mut self.chunks[id.0 as usize];
         if !(1..chunk.tail.capacity() - chunk.tail.len()).contains(&bytes.len()) {
             return None;
@@ -211,19 +211,21 @@ impl ChunkStore {
         self.freeze(id);
         let chunk = &mut self.chunks[id.0 as usize];
         chunk.tail = BytesMut::new();
-        if chunk.refs > 1 && chunk.pieces.len() > if chunk.is_whole { FEW_PIECES } else { 1 } {
-            let mut whole = Vec::with_capacity(chunk.len());
+        if chunk.refs > 1
+            && chunk.pieces.len() > if chunk.is_preallocated { MAX_UNCOALESCED_PIECES } else { 1 }
+        {
+            let mut coalesced = Vec::with_capacity(chunk.len());
             for (_, piece) in &chunk.pieces {
-                whole.extend_from_slice(piece);
+                coalesced.extend_from_slice(piece);
             }
-            let whole = Bytes::from(whole);
-            let address = whole.as_ptr() as usize;
-            self.regions.insert(Region { address, chunk: id, from: 0, len: whole.len() as u32 });
-            let old = std::mem::replace(&mut chunk.pieces, vec![(0, whole)]);
-            self.remembered.push_back((id, old));
-            if self.remembered.len() > REMEMBERED {
-                let (_, oldest) = self.remembered.pop_front().expect("the length was checked above");
-                self.forget(&oldest);
+            let coalesced = Bytes::from(coalesced);
+            let address = coalesced.as_ptr() as usize;
+            self.regions.insert(Region { address, chunk: id, from: 0, len: coalesced.len() as u32 });
+            let old = std::mem::replace(&mut chunk.pieces, vec![(0, coalesced)]);
+            self.retired.push_back((id, old));
+            if self.retired.len() > MAX_RETIRED_CHUNKS {
+                let (_, oldest) = self.retired.pop_front().expect("the length was checked above");
+                self.unregister(&oldest);
             }
         }
         self.chunks[id.0 as usize].pieces.shrink_to_fit();
@@ -259,7 +261,7 @@ impl ChunkStore {
     /// Returns the extent of `bytes`, if they are already part of a chunk.
     #[inline(always)]
     pub fn find(&mut self, bytes: &Bytes) -> Option<Extent> {
-        if bytes.len() < WORTH_SHARING {
+        if bytes.len() < MIN_SHARED_BYTES {
             return None;
         }
         let address = bytes.as_ptr() as usize;
@@ -286,23 +288,23 @@ impl ChunkStore {
             return;
         }
         let chunk = std::mem::take(chunk);
-        self.forget(&chunk.pieces);
-        if let Some(place) = self.remembered.iter().position(|(of, _)| *of == id) {
-            let (_, old) = self.remembered.remove(place).expect("the index was found above");
-            self.forget(&old);
+        self.unregister(&chunk.pieces);
+        if let Some(index) = self.retired.iter().position(|(owner, _)| *owner == id) {
+            let (_, old) = self.retired.remove(index).expect("the index was found above");
+            self.unregister(&old);
         }
         self.free.push(id.0);
     }
 
-    fn forget(&mut self, pieces: &[(u32, Bytes)]) {
+    fn unregister(&mut self, pieces: &[(u32, Bytes)]) {
         let mut end = None;
         for (_, piece) in pieces {
-            let begin = piece.as_ptr() as usize;
+            let start = piece.as_ptr() as usize;
             // A piece that continues the previous one shares its region.
-            if end != Some(begin) {
-                self.regions.remove(begin);
+            if end != Some(start) {
+                self.regions.remove(start);
             }
-            end = Some(begin + piece.len());
+            end = Some(start + piece.len());
         }
     }
 
@@ -399,7 +401,7 @@ mod tests {
         for (extent, _) in extents {
             store.release(extent.chunk);
         }
-        assert!(store.regions.all.is_empty() && store.remembered.is_empty());
+        assert!(store.regions.all.is_empty() && store.retired.is_empty());
         assert_eq!((store.bytes_held(), store.free.len()), (0, 1));
     }
 
@@ -407,8 +409,8 @@ mod tests {
     fn copies_see_the_unfrozen_tail() {
         let mut store = ChunkStore::default();
         let id = store.open();
-        let whole: Vec<u8> = (0..5_000u32).map(|i| (i / 7) as u8).collect();
-        for part in whole.chunks(700) {
+        let coalesced: Vec<u8> = (0..5_000u32).map(|i| (i / 7) as u8).collect();
+        for part in coalesced.chunks(700) {
             store.pack(id, part);
             if part[0] % 2 == 0 {
                 rope_of(&mut store, Extent { chunk: id, from: 0, len: 10 });
@@ -417,12 +419,12 @@ mod tests {
         for (from, len) in [(0, 5_000), (699, 2), (4_999, 1), (1_234, 3_000)] {
             let mut out = vec![0; len];
             store.copy(Extent { chunk: id, from: from as u32, len: len as u32 }, &mut out);
-            assert_eq!(out, whole[from..from + len]);
+            assert_eq!(out, coalesced[from..from + len]);
         }
     }
 
     #[test]
-    fn a_clone_goes_its_own_way() {
+    fn cloned_store_is_independent() {
         let mut store = ChunkStore::default();
         let id = store.open();
         store.pack(id, &[1; 100]);

@@ -1,6 +1,6 @@
 //! A host's wall clock, with offset, drift and steps. The monotonic clock always shows the world's time.
 
-use wire::drive::Now;
+use wire::sans_io::Now;
 
 use super::time::{SimTime, WALL_EPOCH_MS};
 
@@ -18,30 +18,30 @@ impl Clock {
     /// Reads the host's monotonic clock and wall clock.
     #[inline]
     pub fn now(&self, at: SimTime) -> Now {
-        let passed = match self.offset | self.drift_ppm {
+        let elapsed_ms = match self.offset | self.drift_ppm {
             0 => (at.0 / 1_000_000) as i64,
             // Round down as a clock does, even before the world's epoch.
-            _ => (at.0 as i64 + self.ahead(at)).div_euclid(1_000_000),
+            _ => (at.0 as i64 + self.skew(at)).div_euclid(1_000_000),
         };
-        let wall_ms = WALL_EPOCH_MS + passed;
+        let wall_ms = WALL_EPOCH_MS + elapsed_ms;
         Now { mono: at.mono(), wall_ms }
     }
 
     /// Returns how far the wall clock is ahead of the true time, in nanoseconds.
     #[inline(never)]
-    pub fn ahead(&self, at: SimTime) -> i64 {
+    pub fn skew(&self, at: SimTime) -> i64 {
         let drifted = i128::from(at.since(self.since).0) * i128::from(self.drift_ppm) / 1_000_000;
         self.offset + drifted as i64
     }
 
     /// Steps the wall clock by `nanos`.
     pub fn step(&mut self, at: SimTime, nanos: i64) {
-        *self = Clock { offset: self.ahead(at) + nanos, since: at, ..*self };
+        *self = Clock { offset: self.skew(at) + nanos, since: at, ..*self };
     }
 
     /// Sets the drift from `at` on, keeping the offset accumulated so far.
     pub fn drift(&mut self, at: SimTime, ppm: i64) {
-        *self = Clock { offset: self.ahead(at), since: at, drift_ppm: ppm };
+        *self = Clock { offset: self.skew(at), since: at, drift_ppm: ppm };
     }
 
     /// Resets the wall clock to the true time.

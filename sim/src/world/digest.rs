@@ -18,7 +18,7 @@ use super::running_hash::RunningHash;
 use super::time::SimTime;
 
 /// Number of sent frames between two checkpoints.
-pub const FRAMES_A_CHECKPOINT: u64 = 4_096;
+pub const FRAMES_PER_CHECKPOINT: u64 = 4_096;
 
 /// The kind of a digested item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,7 +98,7 @@ pub struct DigestTrail {
 
 /// The interval in which two runs diverge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Parting {
+pub struct Divergence {
     /// Frame count of the last checkpoint on which both runs agree.
     pub same_until_frame: u64,
     /// Time of that checkpoint.
@@ -108,7 +108,7 @@ pub struct Parting {
     pub differs_by_frame: Option<u64>,
 }
 
-impl fmt::Display for Parting {
+impl fmt::Display for Divergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the same until frame {} ({})", self.same_until_frame, self.same_until)?;
         match self.differs_by_frame {
@@ -121,7 +121,7 @@ impl fmt::Display for Parting {
 impl DigestTrail {
     /// Finds where two runs diverge. Bisection works because all checkpoints after a differing one differ
     /// too.
-    pub fn parting(&self, other: &DigestTrail) -> Option<Parting> {
+    pub fn divergence(&self, other: &DigestTrail) -> Option<Divergence> {
         if self == other {
             return None;
         }
@@ -136,7 +136,7 @@ impl DigestTrail {
             }
         }
         let last_same = same.checked_sub(1).map(|i| self.checkpoints[i]);
-        Some(Parting {
+        Some(Divergence {
             same_until_frame: last_same.map_or(0, |c| c.frames),
             same_until: last_same.map_or(SimTime::ZERO, |c| c.at),
             differs_by_frame: self.checkpoints[..both].get(same).map(|c| c.frames),
@@ -159,9 +159,9 @@ pub fn first_difference(a: &[Item], b: &[Item]) -> Option<(usize, Option<Item>, 
 pub struct Digest {
     hash: RunningHash,
     /// Input that has not been hashed yet. Most pieces are small, and cheaper to hash together.
-    gathered: Box<[u8; GATHERED]>,
+    buffer: Box<[u8; BUFFER_SIZE]>,
     /// Number of bytes in `buffer`.
-    waiting: usize,
+    buffered: usize,
     items: u64,
     frames: u64,
     checkpoints: Vec<Checkpoint>,
@@ -179,8 +179,8 @@ impl Default for Digest {
     fn default() -> Digest {
         Digest {
             hash: RunningHash::default(),
-            gathered: Box::new([0; GATHERED]),
-            waiting: 0,
+            buffer: Box::new([0; BUFFER_SIZE]),
+            buffered: 0,
             items: 0,
             frames: 0,
             checkpoints: Vec::new(),
@@ -191,24 +191,24 @@ impl Default for Digest {
 }
 
 /// Size of the input buffer, in bytes.
-const GATHERED: usize = 4_096;
+const BUFFER_SIZE: usize = 4_096;
 
 /// Size of the header that is hashed before each item's bytes.
-const HEADER: usize = 32;
+const HEADER_SIZE: usize = 32;
 
 /// Pieces of at least this size are hashed directly, without buffering.
-const LARGE: usize = 2_048;
+const DIRECT_HASH_SIZE: usize = 2_048;
 
 /// Number of recent items that the livelock error shows.
-const RECENT: usize = 10;
+const RECENT_ITEMS: usize = 10;
 
 impl Digest {
     /// Digests an item without bytes.
     #[inline(always)]
     pub fn item(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64) {
         self.header(kind, at, proc, a, len);
-        if self.listened_to() {
-            self.note(kind, at, proc, a, len, &[]);
+        if self.is_tracing() {
+            self.record(kind, at, proc, a, len, &[]);
         }
     }
 
@@ -216,12 +216,12 @@ impl Digest {
     #[inline]
     pub fn bytes(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, pieces: &[Bytes]) {
         let len = pieces.iter().map(|p| p.len() as u64).sum();
-        self.counted_bytes(kind, at, proc, a, len, pieces);
+        self.bytes_with_len(kind, at, proc, a, len, pieces);
     }
 
     /// Like [`Digest::bytes`], for callers that already know the total length.
     #[inline(always)]
-    pub fn counted_bytes(
+    pub fn bytes_with_len(
         &mut self,
         kind: ItemKind,
         at: SimTime,
@@ -232,14 +232,14 @@ impl Digest {
     ) {
         self.header(kind, at, proc, a, len);
         for piece in pieces {
-            self.gather(piece);
+            self.write(piece);
         }
-        if self.listened_to() {
-            self.note(kind, at, proc, a, len, pieces);
+        if self.is_tracing() {
+            self.record(kind, at, proc, a, len, pieces);
         }
         if kind == ItemKind::FrameSent {
             self.frames += 1;
-            if self.frames.is_multiple_of(FRAMES_A_CHECKPOINT) {
+            if self.frames.is_multiple_of(FRAMES_PER_CHECKPOINT) {
                 self.checkpoint(at);
             }
         }
@@ -254,16 +254,16 @@ impl Digest {
     /// Digests an item with a text, such as a path or a verb.
     pub fn text(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, text: &str) {
         self.header(kind, at, proc, a, text.len() as u64);
-        self.gather(text.as_bytes());
-        if self.listened_to() {
-            self.note(kind, at, proc, a, text.len() as u64, &[Bytes::copy_from_slice(text.as_bytes())]);
+        self.write(text.as_bytes());
+        if self.is_tracing() {
+            self.record(kind, at, proc, a, text.len() as u64, &[Bytes::copy_from_slice(text.as_bytes())]);
         }
     }
 
     #[inline(always)]
     fn header(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64) {
         self.items += 1;
-        let header = self.room(HEADER);
+        let header = self.reserve(HEADER_SIZE);
         header[..8].copy_from_slice(&((u64::from(proc) << 8) | kind as u64).to_le_bytes());
         header[8..16].copy_from_slice(&at.0.to_le_bytes());
         header[16..24].copy_from_slice(&a.to_le_bytes());
@@ -271,12 +271,12 @@ impl Digest {
     }
 
     #[inline(always)]
-    fn gather(&mut self, bytes: &[u8]) {
+    fn write(&mut self, bytes: &[u8]) {
         // Frames with records end with a three-byte piece; copy it without a call to `memcpy`.
         if let Ok(end) = <&[u8; 3]>::try_from(bytes) {
-            self.room(end.len()).copy_from_slice(end);
-        } else if bytes.len() < LARGE {
-            self.room(bytes.len()).copy_from_slice(bytes);
+            self.reserve(end.len()).copy_from_slice(end);
+        } else if bytes.len() < DIRECT_HASH_SIZE {
+            self.reserve(bytes.len()).copy_from_slice(bytes);
         } else {
             self.hash_large(bytes);
         }
@@ -284,42 +284,42 @@ impl Digest {
 
     #[inline(never)]
     fn hash_large(&mut self, bytes: &[u8]) {
-        self.hash_gathered();
+        self.flush();
         self.hash.update(bytes);
     }
 
     /// Reserves the next `len` bytes of the buffer. `len` must be less than `BUFFER_SIZE`.
     #[inline(always)]
-    fn room(&mut self, len: usize) -> &mut [u8] {
-        if self.waiting > GATHERED - len {
-            self.hash_gathered();
-            self.waiting = len;
-            return &mut self.gathered[..len];
+    fn reserve(&mut self, len: usize) -> &mut [u8] {
+        if self.buffered > BUFFER_SIZE - len {
+            self.flush();
+            self.buffered = len;
+            return &mut self.buffer[..len];
         }
-        let from = self.waiting;
-        self.waiting += len;
-        &mut self.gathered[from..][..len]
+        let from = self.buffered;
+        self.buffered += len;
+        &mut self.buffer[from..][..len]
     }
 
     #[inline(never)]
-    fn hash_gathered(&mut self) {
-        self.hash.update(&self.gathered[..self.waiting]);
-        self.waiting = 0;
+    fn flush(&mut self) {
+        self.hash.update(&self.buffer[..self.buffered]);
+        self.buffered = 0;
     }
 
     fn value(&self) -> u128 {
         let mut hash = self.hash.clone();
-        hash.update(&self.gathered[..self.waiting]);
+        hash.update(&self.buffer[..self.buffered]);
         hash.value()
     }
 
     #[inline]
-    fn listened_to(&self) -> bool {
+    fn is_tracing(&self) -> bool {
         self.trace.is_some() || self.recent.is_some()
     }
 
     #[cold]
-    fn note(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64, pieces: &[Bytes]) {
+    fn record(&mut self, kind: ItemKind, at: SimTime, proc: u32, a: u64, len: u64, pieces: &[Bytes]) {
         let mut hash = Xxh3::new();
         for piece in pieces {
             hash.update(piece);
@@ -329,7 +329,7 @@ impl Digest {
             trace.push(item);
         }
         if let Some(recent) = &mut self.recent {
-            if recent.len() == RECENT {
+            if recent.len() == RECENT_ITEMS {
                 recent.pop_front();
             }
             recent.push_back(item);
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn cut_of_the_pieces_does_not_matter() {
+    fn digest_does_not_depend_on_how_bytes_are_split() {
         let whole: Vec<u8> = (0..3_000u32).map(|i| i as u8).collect();
         let digest = |cuts: &[usize]| {
             let mut digest = Digest::default();
@@ -403,15 +403,15 @@ mod tests {
             digest.bytes(ItemKind::FrameSent, SimTime(1), 1, 1, &pieces);
             digest.trail().end
         };
-        let want = digest(&[]);
-        assert!(want.starts_with("b3") && want.len() == 34);
+        let expected = digest(&[]);
+        assert!(expected.starts_with("b3") && expected.len() == 34);
         for cuts in [&[1][..], &[240, 256, 257], &[1_000, 1_000, 2_999]] {
-            assert_eq!(digest(cuts), want);
+            assert_eq!(digest(cuts), expected);
         }
     }
 
     #[test]
-    fn every_field_counts() {
+    fn every_header_field_affects_the_digest() {
         let of = |kind, at, proc, a, len| {
             let mut digest = Digest::default();
             digest.item(kind, SimTime(at), proc, a, len);
@@ -430,19 +430,19 @@ mod tests {
     }
 
     #[test]
-    fn parting_is_found() {
-        let n = 5 * FRAMES_A_CHECKPOINT;
+    fn divergence_is_found_between_checkpoints() {
+        let n = 5 * FRAMES_PER_CHECKPOINT;
         let run = frames(n, None).trail();
         assert_eq!(run.checkpoints.len(), 5);
-        assert_eq!(run.parting(&frames(n, None).trail()), None);
-        for odd in [0, 1, FRAMES_A_CHECKPOINT - 1, FRAMES_A_CHECKPOINT, n - 1] {
-            let parting = run.parting(&frames(n, Some(odd)).trail()).unwrap();
-            let interval = odd / FRAMES_A_CHECKPOINT;
-            assert_eq!(parting.same_until_frame, interval * FRAMES_A_CHECKPOINT);
-            assert_eq!(parting.differs_by_frame, Some((interval + 1) * FRAMES_A_CHECKPOINT));
+        assert_eq!(run.divergence(&frames(n, None).trail()), None);
+        for odd in [0, 1, FRAMES_PER_CHECKPOINT - 1, FRAMES_PER_CHECKPOINT, n - 1] {
+            let divergence = run.divergence(&frames(n, Some(odd)).trail()).unwrap();
+            let interval = odd / FRAMES_PER_CHECKPOINT;
+            assert_eq!(divergence.same_until_frame, interval * FRAMES_PER_CHECKPOINT);
+            assert_eq!(divergence.differs_by_frame, Some((interval + 1) * FRAMES_PER_CHECKPOINT));
         }
-        let shorter = run.parting(&frames(n - 1, None).trail()).unwrap();
-        assert_eq!((shorter.same_until_frame, shorter.differs_by_frame), (4 * FRAMES_A_CHECKPOINT, None));
+        let shorter = run.divergence(&frames(n - 1, None).trail()).unwrap();
+        assert_eq!((shorter.same_until_frame, shorter.differs_by_frame), (4 * FRAMES_PER_CHECKPOINT, None));
     }
 
     #[test]
@@ -456,7 +456,7 @@ mod tests {
             digest.take_trace()
         };
         assert_eq!(first_difference(&trace(99), &trace(99)), None);
-        let (place, a, b) = first_difference(&trace(99), &trace(7)).unwrap();
-        assert_eq!((place, a.unwrap().a, b.unwrap().a), (7, 7, 7));
+        let (index, a, b) = first_difference(&trace(99), &trace(7)).unwrap();
+        assert_eq!((index, a.unwrap().a, b.unwrap().a), (7, 7, 7));
     }
 }

@@ -9,9 +9,9 @@
 //! Links are created on first use, so the cost of idle clients is linear in their number, not quadratic. A
 //! link's random draws depend on its name, not on when it was created.
 
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
-use super::chance::{Chance, derive};
+use super::rng::{SimRng, derive};
 use super::time::{Between, SimTime};
 
 /// Behaviour of a link.
@@ -50,25 +50,25 @@ pub const RTO_MIN: Nanos = Nanos::from_millis(200);
 /// Maximum retransmission timeout.
 pub const RTO_MAX: Nanos = Nanos::from_secs(120);
 /// Time without an acknowledgement after which Linux drops a connection (`tcp_retries2` = 15).
-pub const GIVE_UP: Nanos = Nanos::from_millis(924_600);
+pub const RETRANSMIT_TIMEOUT: Nanos = Nanos::from_millis(924_600);
 
-const SEGMENT: u64 = 1_448;
+const SEGMENT_BYTES: u64 = 1_448;
 
 /// One direction between two hosts.
 #[derive(Clone, Debug)]
 pub struct Link {
     spec: LinkSpec,
-    own: bool,
+    is_loopback: bool,
     /// If true, nothing arrives.
     pub cut: bool,
     /// If true, connections are accepted, but their data does not arrive.
     pub jam: bool,
     free_at: SimTime,
     // Boxed and created lazily: a random stream is large, and a link that was only cut never needs one.
-    latency: Option<Box<Chance>>,
-    loss: Option<Box<Chance>>,
-    tail: Option<Box<Chance>>,
-    connect: Option<Box<Chance>>,
+    latency: Option<Box<SimRng>>,
+    loss: Option<Box<SimRng>>,
+    tail: Option<Box<SimRng>>,
+    connect: Option<Box<SimRng>>,
 }
 
 #[derive(Clone, Debug)]
@@ -78,7 +78,7 @@ pub struct Links {
     names: Vec<String>,
     /// `indexes[from][to]` is the 1-based index of the link in `links`. It is 0 or out of range if the link
     /// does not exist yet.
-    places: Vec<Vec<u32>>,
+    indexes: Vec<Vec<u32>>,
     links: Vec<Link>,
     /// True if no link can be cut or jammed, because none has been borrowed mutably since all cuts ended.
     all_open: bool,
@@ -86,52 +86,52 @@ pub struct Links {
 
 impl Links {
     pub fn new(seed: u64, default: LinkSpec) -> Links {
-        Links { seed, default, names: Vec::new(), places: Vec::new(), links: Vec::new(), all_open: true }
+        Links { seed, default, names: Vec::new(), indexes: Vec::new(), links: Vec::new(), all_open: true }
     }
 
     /// Adds a host, linked to all others and to itself.
     pub fn add_host(&mut self, name: &str) {
         self.names.push(name.to_owned());
-        self.places.push(Vec::new());
+        self.indexes.push(Vec::new());
     }
 
     /// Returns a link if it has been created.
     #[inline]
-    fn known(&self, from: u32, to: u32) -> Option<&Link> {
-        let place = *self.places[from as usize].get(to as usize)?;
-        self.links.get((place as usize).wrapping_sub(1))
+    fn existing(&self, from: u32, to: u32) -> Option<&Link> {
+        let index = *self.indexes[from as usize].get(to as usize)?;
+        self.links.get((index as usize).wrapping_sub(1))
     }
 
     /// Returns the link from one host to another, for modification.
     #[inline]
-    pub fn at(&mut self, from: u32, to: u32) -> &mut Link {
+    pub fn link_mut(&mut self, from: u32, to: u32) -> &mut Link {
         self.all_open = false;
         self.link(from, to)
     }
 
     #[inline]
     fn link(&mut self, from: u32, to: u32) -> &mut Link {
-        let place = self.place(from, to);
-        &mut self.links[place]
+        let index = self.index(from, to);
+        &mut self.links[index]
     }
 
     #[inline]
-    fn place(&mut self, from: u32, to: u32) -> usize {
-        match self.places[from as usize].get(to as usize) {
-            Some(&place) if place != 0 => place as usize - 1,
-            _ => self.make(from, to),
+    fn index(&mut self, from: u32, to: u32) -> usize {
+        match self.indexes[from as usize].get(to as usize) {
+            Some(&index) if index != 0 => index as usize - 1,
+            _ => self.create(from, to),
         }
     }
 
     #[cold]
-    fn make(&mut self, from: u32, to: u32) -> usize {
-        let places = &mut self.places[from as usize];
-        if places.len() <= to as usize {
-            places.resize(to as usize + 1, 0);
+    fn create(&mut self, from: u32, to: u32) -> usize {
+        let indexes = &mut self.indexes[from as usize];
+        if indexes.len() <= to as usize {
+            indexes.resize(to as usize + 1, 0);
         }
         self.links.push(Link {
             spec: if from == to { LOOPBACK } else { self.default },
-            own: from == to,
+            is_loopback: from == to,
             cut: false,
             jam: false,
             free_at: SimTime::ZERO,
@@ -140,20 +140,20 @@ impl Links {
             tail: None,
             connect: None,
         });
-        places[to as usize] = self.links.len() as u32;
+        indexes[to as usize] = self.links.len() as u32;
         self.links.len() - 1
     }
 
     /// Returns true if the link is cut or jammed.
     #[inline]
     pub fn blocked(&self, from: u32, to: u32) -> bool {
-        !self.all_open && self.known(from, to).is_some_and(|link| link.cut | link.jam)
+        !self.all_open && self.existing(from, to).is_some_and(|link| link.cut | link.jam)
     }
 
     /// Returns true if the link is cut.
     #[inline]
     pub fn cut(&self, from: u32, to: u32) -> bool {
-        !self.all_open && self.known(from, to).is_some_and(|link| link.cut)
+        !self.all_open && self.existing(from, to).is_some_and(|link| link.cut)
     }
 
     /// Returns one of a link's random streams, creating it on first use.
@@ -163,10 +163,10 @@ impl Links {
         from: u32,
         to: u32,
         purpose: &str,
-        of: fn(&mut Link) -> &mut Option<Box<Chance>>,
-    ) -> &mut Chance {
-        let place = self.place(from, to);
-        of(&mut self.links[place]).get_or_insert_with(|| {
+        select: fn(&mut Link) -> &mut Option<Box<SimRng>>,
+    ) -> &mut SimRng {
+        let index = self.index(from, to);
+        select(&mut self.links[index]).get_or_insert_with(|| {
             let (a, b) = (&self.names[from as usize], &self.names[to as usize]);
             Box::new(derive(self.seed, &format!("link/{a}/{b}/{purpose}")))
         })
@@ -177,8 +177,8 @@ impl Links {
     fn latency(&mut self, from: u32, to: u32) -> Nanos {
         let link = self.link(from, to);
         let latency = link.spec.latency;
-        if let Some(chance) = &mut link.latency {
-            return chance.between(latency);
+        if let Some(rng) = &mut link.latency {
+            return rng.between(latency);
         }
         self.stream(from, to, "latency", |link| &mut link.latency).between(latency)
     }
@@ -195,42 +195,42 @@ impl Links {
         match self.link(from, to) {
             Link {
                 spec: LinkSpec { bandwidth: None, loss_ppm: 0, tail: None, latency, .. },
-                latency: Some(chance),
+                latency: Some(rng),
                 ..
-            } => now + chance.between(*latency),
-            _ => self.transit_any(now, from, to, len),
+            } => now + rng.between(*latency),
+            _ => self.transit_general(now, from, to, len),
         }
     }
 
     #[inline(never)]
-    fn transit_any(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
+    fn transit_general(&mut self, now: SimTime, from: u32, to: u32, len: usize) -> SimTime {
         let link = self.link(from, to);
-        let mut leaves = now;
+        let mut departure = now;
         if let Some(bandwidth) = link.spec.bandwidth {
             let nanos = u128::from(len as u64) * 1_000_000_000 / u128::from(bandwidth.max(1));
-            leaves = leaves.max(link.free_at) + Nanos(nanos as u64);
-            link.free_at = leaves;
+            departure = departure.max(link.free_at) + Nanos(nanos as u64);
+            link.free_at = departure;
         }
         let plain = link.spec.loss_ppm == 0 && link.spec.tail.is_none();
         let latency = self.latency(from, to);
         if plain {
-            return leaves + latency;
+            return departure + latency;
         }
         let latency = self.tail(from, to).unwrap_or(latency);
-        leaves + latency + self.retransmissions(from, to, len)
+        departure + latency + self.retransmissions(from, to, len)
     }
 
     /// Draws whether a message is in the tail, and if so returns its latency.
     fn tail(&mut self, from: u32, to: u32) -> Option<Nanos> {
         let (share, latency) = self.link(from, to).spec.tail?;
-        let chance = self.stream(from, to, "tail", |link| &mut link.tail);
-        chance.share(share).then(|| chance.between(latency))
+        let rng = self.stream(from, to, "tail", |link| &mut link.tail);
+        rng.bool_ppm(share).then(|| rng.between(latency))
     }
 
     /// Draws the extra time to establish a connection.
-    pub fn connect_takes(&mut self, from: u32, to: u32) -> Nanos {
-        let Some(longer) = self.link(from, to).spec.connect else { return Nanos::ZERO };
-        self.stream(from, to, "connect", |link| &mut link.connect).between(longer)
+    pub fn connect_delay(&mut self, from: u32, to: u32) -> Nanos {
+        let Some(extra) = self.link(from, to).spec.connect else { return Nanos::ZERO };
+        self.stream(from, to, "connect", |link| &mut link.connect).between(extra)
     }
 
     /// Draws the delay caused by lost segments. A short message waits for the retransmission timer. In a
@@ -242,13 +242,13 @@ impl Links {
             return Nanos::ZERO;
         }
         let loss = self.stream(from, to, "loss", |link| &mut link.loss);
-        let segments = (len as u64).div_ceil(SEGMENT).max(1);
+        let segments = (len as u64).div_ceil(SEGMENT_BYTES).max(1);
         let round_trip = Nanos(spec.latency.high.0 * 2);
         let mut delay = Nanos::ZERO;
         for segment in 0..segments {
             let mut timeout = RTO_MIN;
             let mut first = true;
-            while loss.share(spec.loss_ppm) && delay.0 < GIVE_UP.0 {
+            while loss.bool_ppm(spec.loss_ppm) && delay.0 < RETRANSMIT_TIMEOUT.0 {
                 let fast = first && segments - segment > 3;
                 delay = Nanos(delay.0 + if fast { round_trip.0 } else { timeout.0 });
                 timeout = Nanos((timeout.0 * 2).min(RTO_MAX.0));
@@ -262,7 +262,7 @@ impl Links {
     pub fn set(&mut self, from: u32, to: u32, spec: Option<LinkSpec>) {
         let default = self.default;
         let link = self.link(from, to);
-        link.spec = spec.unwrap_or(if link.own { LOOPBACK } else { default });
+        link.spec = spec.unwrap_or(if link.is_loopback { LOOPBACK } else { default });
         if link.spec.bandwidth.is_none() {
             link.free_at = SimTime::ZERO;
         }
@@ -271,14 +271,14 @@ impl Links {
     /// Returns a link's current behaviour.
     pub fn spec(&self, from: u32, to: u32) -> LinkSpec {
         let default = if from == to { LOOPBACK } else { self.default };
-        self.known(from, to).map_or(default, |link| link.spec)
+        self.existing(from, to).map_or(default, |link| link.spec)
     }
 
     /// Ends all cuts and jams, and restores the initial behaviour of every link.
     pub fn heal_all(&mut self) {
         self.end_cuts();
         for link in &mut self.links {
-            link.spec = if link.own { LOOPBACK } else { self.default };
+            link.spec = if link.is_loopback { LOOPBACK } else { self.default };
         }
     }
 
@@ -293,7 +293,7 @@ impl Links {
 
     /// Ends the cut and the jam of one link.
     pub fn heal(&mut self, from: u32, to: u32) {
-        if self.known(from, to).is_some() {
+        if self.existing(from, to).is_some() {
             let link = self.link(from, to);
             link.cut = false;
             link.jam = false;
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn loss_delays_and_leaves_latency_draws_alone() {
+    fn loss_adds_delay_without_changing_latency_draws() {
         let lossy = LinkSpec { loss_ppm: 500_000, ..LinkSpec::default() };
         let (mut with, mut without) = (two_hosts(lossy), two_hosts(LinkSpec::default()));
         let mut delayed = 0;
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tail_takes_its_share_and_leaves_the_other_draws_alone() {
+    fn tail_affects_its_share_without_changing_other_draws() {
         let tail = Between { low: Nanos::from_millis(50), high: Nanos::from_secs(5) };
         let spec = LinkSpec { tail: Some((100_000, tail)), ..LinkSpec::default() };
         let (mut with, mut without) = (two_hosts(spec), two_hosts(LinkSpec::default()));
@@ -364,9 +364,9 @@ mod tests {
         assert_eq!((links.spec(1, 1), links.spec(1, 2)), (LOOPBACK, LinkSpec::default()));
         links.heal(5, 6);
         assert_eq!(links.links.len(), 0);
-        links.at(2_999, 0).cut = true;
+        links.link_mut(2_999, 0).cut = true;
         links.transit(SimTime::ZERO, 0, 2_999, 1);
-        assert_eq!((links.links.len(), links.places.iter().map(Vec::len).sum()), (2, 3_001));
+        assert_eq!((links.links.len(), links.indexes.iter().map(Vec::len).sum()), (2, 3_001));
         assert!(links.blocked(2_999, 0) && !links.blocked(0, 2_999));
         links.heal_all();
         assert!(!links.blocked(2_999, 0));

@@ -10,21 +10,21 @@
 //! - Work takes time. A process is busy for as long as its input costs; only then are its outputs sent and
 //!   its next input taken.
 
-pub mod agenda;
-pub mod chance;
+pub mod capture;
 pub mod chunks;
 pub mod clock;
 pub mod digest;
 pub mod disk;
-pub mod happened;
+pub mod event;
 pub mod link;
 pub mod net;
 mod outputs;
 pub mod process;
+pub mod queue;
+pub mod rng;
 mod running_hash;
 pub mod runtime;
 mod step;
-pub mod tape;
 #[cfg(test)]
 mod tests;
 pub mod time;
@@ -35,31 +35,31 @@ use std::path::Path;
 use std::sync::Arc;
 
 use broker_core::node::Node;
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
+pub use capture::{CapturedFrame, FrameCapture};
 pub use digest::DigestTrail;
-pub use disk::{After, DiskFault, DiskImage, DiskSpec, FaultKind, Rot, SimDisk, Unsynced};
-pub use happened::{Happened, ProcEvent, What};
+pub use disk::{After, CorruptionTarget, DiskFault, DiskImage, DiskSpec, FaultKind, SimDisk, Unsynced};
+pub use event::{ProcEvent, SimEvent, SimEventKind};
 pub use link::LinkSpec;
 pub use process::{
-    Boot, ClientBoot, ClientMaker, Machine, MachineMaker, Make, NODE_START, NodeSetup, ProcId, ProcSpec,
-    ProcState, WorkCost,
+    Boot, ClientBoot, ClientFactory, Machine, MachineFactory, NODE_START_TIME, NodeSetup, ProcId, ProcSpec,
+    ProcState, ProcessFactory, WorkCost,
 };
-pub use runtime::{Crash, Runtime, Stage, run, run_in};
+pub use runtime::{Crash, Runtime, Simulation, run, run_in};
 pub use step::{Step, WorldError};
-pub use tape::{Flight, Tape};
 pub use time::{Between, SimTime};
 pub use traffic::Traffic;
 pub use verbs::{Direction, VerbError};
 
-use agenda::{Agenda, Kind};
 use chunks::ChunkStore;
 use clock::Clock;
 use digest::Digest;
 use link::Links;
 use net::Net;
 use process::Proc;
+use queue::{EventQueue, Kind};
 
 /// Maximum number of steps at one instant, beyond which the world reports a livelock.
 pub const STEPS_AN_INSTANT: u32 = 100_000;
@@ -99,7 +99,7 @@ struct Host {
 pub struct World {
     spec: WorldSpec,
     now: SimTime,
-    agenda: Agenda,
+    queue: EventQueue,
     hosts: Vec<Host>,
     procs: Vec<Proc>,
     by_name: SortedMap<Arc<str>, ProcId>,
@@ -107,19 +107,19 @@ pub struct World {
     chunks: ChunkStore,
     digest: Digest,
     traffic: Traffic,
-    happened: Vec<Happened>,
+    events: Vec<SimEvent>,
     /// Capture of all frames, if a film is being recorded.
-    tape: Option<Box<Tape>>,
+    capture: Option<Box<FrameCapture>>,
     events_wanted: bool,
     counts: Counts,
-    steps_here: u32,
+    steps_at_instant: u32,
     next_alarm: u32,
     /// Disk snapshots, by name.
     snapshots: SortedMap<String, Arc<DiskImage>>,
     /// Processes that have exited by themselves and that the runtime has not reaped yet.
-    ended: Vec<ProcId>,
+    exited: Vec<ProcId>,
     /// Incremented whenever a node starts or exits.
-    comings: u64,
+    process_generation: u64,
     failure: Option<WorldError>,
 }
 
@@ -130,7 +130,7 @@ impl World {
         World {
             spec,
             now: SimTime::ZERO,
-            agenda: Agenda::default(),
+            queue: EventQueue::default(),
             hosts: Vec::new(),
             procs: Vec::new(),
             by_name: SortedMap::new(),
@@ -138,15 +138,15 @@ impl World {
             chunks: ChunkStore::default(),
             digest: Digest::default(),
             traffic: Traffic::default(),
-            happened: Vec::new(),
-            tape: None,
+            events: Vec::new(),
+            capture: None,
             events_wanted: true,
             counts: Counts::default(),
-            steps_here: 0,
+            steps_at_instant: 0,
             next_alarm: 0,
             snapshots: SortedMap::new(),
-            ended: Vec::new(),
-            comings: 0,
+            exited: Vec::new(),
+            process_generation: 0,
             failure: None,
         }
     }
@@ -200,13 +200,13 @@ impl World {
     }
 
     /// Returns how far a host's wall clock is ahead of the true time, in nanoseconds.
-    pub fn clock_ahead(&self, host: u32) -> i64 {
-        self.hosts[host as usize].clock.ahead(self.now)
+    pub fn clock_skew(&self, host: u32) -> i64 {
+        self.hosts[host as usize].clock.skew(self.now)
     }
 
     /// Returns the time of the next queued event, which may have no visible effect.
     pub fn next_at(&self) -> Option<SimTime> {
-        self.agenda.peek().map(|key| key.at())
+        self.queue.peek().map(|key| key.at())
     }
 
     pub fn proc(&self, name: &str) -> Option<ProcId> {
@@ -223,8 +223,8 @@ impl World {
     }
 
     /// Returns true if a host's disk has ever had a `LyingSync` fault.
-    pub fn has_lied(&self, host: u32) -> bool {
-        self.hosts[host as usize].disk.has_lied()
+    pub fn has_faked_sync(&self, host: u32) -> bool {
+        self.hosts[host as usize].disk.has_faked_sync()
     }
 
     pub fn host_of(&self, proc: ProcId) -> u32 {
@@ -273,8 +273,8 @@ impl World {
     }
 
     /// Returns a counter of process starts and exits. While it is unchanged, so is the set of running nodes.
-    pub fn comings(&self) -> u64 {
-        self.comings
+    pub fn process_generation(&self) -> u64 {
+        self.process_generation
     }
 
     /// Returns the state of a client, if it is running.
@@ -308,8 +308,8 @@ impl World {
     }
 
     /// Writes a host's files to the real directory `below`.
-    pub fn keep_disk(&self, host: u32, below: &Path) -> std::io::Result<()> {
-        self.hosts[host as usize].disk.keep(&self.chunks, below)
+    pub fn export_disk(&self, host: u32, below: &Path) -> std::io::Result<()> {
+        self.hosts[host as usize].disk.export(&self.chunks, below)
     }
 
     /// Returns the total bytes on all disks, counting bytes that replicas share only once.
@@ -347,13 +347,13 @@ impl World {
 
     /// Starts capturing every frame and its cause for a film, including the frame's content if `bytes` is
     /// set.
-    pub fn start_tape(&mut self, bytes: bool) {
-        self.tape.get_or_insert_with(|| Box::new(Tape::new(bytes)));
+    pub fn start_capture(&mut self, bytes: bool) {
+        self.capture.get_or_insert_with(|| Box::new(FrameCapture::new(bytes)));
     }
 
     /// Takes the captured frames.
-    pub fn take_tape(&mut self) -> Tape {
-        self.tape.take().map_or_else(Tape::default, |tape| *tape)
+    pub fn take_capture(&mut self) -> FrameCapture {
+        self.capture.take().map_or_else(FrameCapture::default, |capture| *capture)
     }
 
     /// Enables or disables events. While they are disabled, emitting one costs only a branch.
@@ -366,21 +366,21 @@ impl World {
     }
 
     /// Returns true if there are events that have not been taken.
-    pub fn has_happened(&self) -> bool {
-        self.traffic.of.is_some() || !self.happened.is_empty()
+    pub fn has_events(&self) -> bool {
+        self.traffic.source.is_some() || !self.events.is_empty()
     }
 
     /// Takes the events since the last call, in order.
-    pub fn take_happened(&mut self) -> Vec<Happened> {
-        self.spell_out_traffic();
-        std::mem::take(&mut self.happened)
+    pub fn take_events(&mut self) -> Vec<SimEvent> {
+        self.expand_traffic();
+        std::mem::take(&mut self.events)
     }
 
     /// Like `take_events`, but swaps the events into `buffer` to reuse its allocation.
-    pub fn swap_happened(&mut self, happened: &mut Vec<Happened>) {
-        self.spell_out_traffic();
-        happened.clear();
-        std::mem::swap(&mut self.happened, happened);
+    pub fn swap_events(&mut self, buffer: &mut Vec<SimEvent>) {
+        self.expand_traffic();
+        buffer.clear();
+        std::mem::swap(&mut self.events, buffer);
     }
 
     /// Schedules a [`Step::Alarm`] at `at`, after all events already scheduled for that time. Returns its
@@ -388,22 +388,22 @@ impl World {
     pub fn alarm(&mut self, at: SimTime) -> u32 {
         assert!(at >= self.now, "an alarm cannot be set in the past");
         self.next_alarm += 1;
-        self.agenda.push(at, Kind::Alarm, self.next_alarm, 0);
+        self.queue.push(at, Kind::Alarm, self.next_alarm, 0);
         self.next_alarm
     }
 
     #[inline]
-    fn happens(&mut self, proc: Option<ProcId>, what: What) {
+    fn emit(&mut self, proc: Option<ProcId>, kind: SimEventKind) {
         if self.events_wanted {
-            self.note(proc, what);
+            self.push_event(proc, kind);
         }
     }
 
     #[inline]
-    fn note(&mut self, proc: Option<ProcId>, what: What) {
-        let frame = self.tape.as_ref().zip(proc).and_then(|(tape, proc)| tape.handled(proc.0));
+    fn push_event(&mut self, proc: Option<ProcId>, kind: SimEventKind) {
+        let frame = self.capture.as_ref().zip(proc).and_then(|(capture, proc)| capture.handled(proc.0));
         // Lifecycle events are caused from outside, not by a frame.
-        let frame = frame.filter(|_| !matches!(what, What::Proc(_)));
-        self.happened.push(Happened { at: self.now, proc, frame, what });
+        let frame = frame.filter(|_| !matches!(kind, SimEventKind::Proc(_)));
+        self.events.push(SimEvent { at: self.now, proc, frame, kind });
     }
 }

@@ -3,32 +3,32 @@
 use broker_core::io::Output;
 use client::Output as ClientOutput;
 use wire::Rope;
-use wire::drive::ConnId;
+use wire::sans_io::ConnId;
 
 use super::World;
 use super::digest::ItemKind;
-use super::happened::{ProcEvent, What};
-use super::net::{Arrival, Leaving};
-use super::process::{Item, ProcId, ProcState};
+use super::event::{ProcEvent, SimEventKind};
+use super::net::{Arrival, ExitKind};
+use super::process::{InboxItem, ProcId, ProcState};
 
 impl World {
     /// Applies a client's outputs, in order.
     #[inline(never)]
-    fn carry_out_client(&mut self, p: u32) {
+    fn apply_client_outputs(&mut self, p: u32) {
         let mut items = std::mem::take(&mut self.procs[p as usize].client_out.items);
         for output in items.drain(..) {
             match output {
                 ClientOutput::Send { conn, frame } => self.send(p, conn, frame),
-                ClientOutput::Event(event) => self.happens(Some(ProcId(p)), What::Client(event)),
+                ClientOutput::Event(event) => self.emit(Some(ProcId(p)), SimEventKind::Client(event)),
                 ClientOutput::Connect { conn, to } => self.connect(p, conn, &to),
                 ClientOutput::Close { conn } => self.close(p, conn, ""),
                 ClientOutput::Stdout(text) => {
                     self.digest.text(ItemKind::Stdout, self.now, p, 1, &text);
-                    self.note(Some(ProcId(p)), What::Stdout(text));
+                    self.push_event(Some(ProcId(p)), SimEventKind::Stdout(text));
                 }
                 ClientOutput::Stderr(text) => {
                     self.digest.text(ItemKind::Stdout, self.now, p, 2, &text);
-                    self.note(Some(ProcId(p)), What::Stderr(text));
+                    self.push_event(Some(ProcId(p)), SimEventKind::Stderr(text));
                 }
                 ClientOutput::Exit { code } => {
                     self.exit(p, code);
@@ -41,35 +41,35 @@ impl World {
 
     /// Applies a process's outputs, in order.
     #[inline(always)]
-    pub(super) fn carry_out(&mut self, p: u32) {
-        if self.procs[p as usize].has_other_ports() {
-            self.tell_ports(p);
+    pub(super) fn apply_outputs(&mut self, p: u32) {
+        if self.procs[p as usize].ports_changed() {
+            self.register_ports(p);
         }
         let proc = &self.procs[p as usize];
         if !proc.out.items.is_empty() {
-            if !self.carry_traffic::<Output>(p) {
-                self.carry_out_node(p);
+            if !self.try_apply_traffic::<Output>(p) {
+                self.apply_node_outputs(p);
             }
-        } else if !proc.client_out.items.is_empty() && !self.carry_traffic::<ClientOutput>(p) {
-            self.carry_out_client(p);
+        } else if !proc.client_out.items.is_empty() && !self.try_apply_traffic::<ClientOutput>(p) {
+            self.apply_client_outputs(p);
         }
     }
 
     #[inline(never)]
-    fn carry_out_node(&mut self, p: u32) {
+    fn apply_node_outputs(&mut self, p: u32) {
         let mut items = std::mem::take(&mut self.procs[p as usize].out.items);
         for output in items.drain(..) {
             match output {
                 Output::Send { conn, frame } => self.send(p, conn, frame),
-                Output::Event(event) => self.happens(Some(ProcId(p)), What::Node(event)),
+                Output::Event(event) => self.emit(Some(ProcId(p)), SimEventKind::Node(event)),
                 Output::Connect { conn, to } => self.connect(p, conn, &to),
-                Output::Close { conn, why } => self.close(p, conn, &why),
+                Output::Close { conn, reason } => self.close(p, conn, &reason),
                 Output::Pause { conn } => self.net.pause(p, conn),
                 Output::Resume { conn } => self.resume_conn(p, conn),
-                Output::Halt { why } => {
-                    self.digest.text(ItemKind::Exit, self.now, p, 1, &why);
-                    self.end_process(p, ProcState::Halted, Leaving::Killed);
-                    self.happens(Some(ProcId(p)), What::Proc(ProcEvent::Halted { why }));
+                Output::Halt { reason } => {
+                    self.digest.text(ItemKind::Exit, self.now, p, 1, &reason);
+                    self.end_process(p, ProcState::Halted, ExitKind::Killed);
+                    self.emit(Some(ProcId(p)), SimEventKind::Proc(ProcEvent::Halted { reason }));
                     break;
                 }
                 Output::Stopped => {
@@ -84,7 +84,7 @@ impl World {
 
     #[inline(never)]
     pub(super) fn send(&mut self, p: u32, conn: ConnId, frame: Rope) {
-        self.digest.counted_bytes(
+        self.digest.bytes_with_len(
             ItemKind::FrameSent,
             self.now,
             p,
@@ -92,31 +92,31 @@ impl World {
             frame.len() as u64,
             frame.pieces(),
         );
-        if let Some(tape) = &mut self.tape
-            && let Some(to) = self.net.across(p, conn)
+        if let Some(tape) = &mut self.capture
+            && let Some(to) = self.net.peer_of(p, conn)
         {
             tape.sent(self.now, p, to, &frame);
         }
-        if let Some(bytes_left) = self.net.send(&mut self.agenda, self.now, p, conn, frame) {
-            self.procs[p as usize].inbox.push_back(Item::Sent { conn, bytes_left });
+        if let Some(bytes_left) = self.net.send(&mut self.queue, self.now, p, conn, frame) {
+            self.procs[p as usize].inbox.push_back(InboxItem::Sent { conn, bytes_left });
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn connect(&mut self, p: u32, conn: ConnId, to: &wire::drive::Endpoint) {
+    fn connect(&mut self, p: u32, conn: ConnId, to: &wire::sans_io::Endpoint) {
         self.digest.text(ItemKind::Connect, self.now, p, conn.0, &to.host);
         let proc = &self.procs[p as usize];
         let from = (p, proc.incarnation, proc.host);
-        self.net.connect(&mut self.agenda, self.now, from, conn, to);
+        self.net.connect(&mut self.queue, self.now, from, conn, to);
     }
 
     #[cold]
     #[inline(never)]
-    fn close(&mut self, p: u32, conn: ConnId, why: &str) {
-        self.digest.text(ItemKind::Close, self.now, p, conn.0, why);
+    fn close(&mut self, p: u32, conn: ConnId, reason: &str) {
+        self.digest.text(ItemKind::Close, self.now, p, conn.0, reason);
         self.procs[p as usize].inbox.retain(|item| item.conn() != Some(conn));
-        self.net.close(&mut self.agenda, self.now, p, conn);
+        self.net.close(&mut self.queue, self.now, p, conn);
     }
 
     #[cold]
@@ -128,9 +128,9 @@ impl World {
         let mut held = Vec::new();
         self.net.resume(p, conn, |arrival| {
             held.push(match arrival {
-                Arrival::Frame { conn, end, frame } => Item::Frame { conn, end, frame },
-                Arrival::Oversized { conn, announced } => Item::Oversized { conn, announced },
-                Arrival::Closed { conn, why } => Item::Closed { conn, why },
+                Arrival::Frame { conn, end, frame } => InboxItem::Frame { conn, end, frame },
+                Arrival::Oversized { conn, announced } => InboxItem::Oversized { conn, announced },
+                Arrival::Closed { conn, error: reason } => InboxItem::Closed { conn, error: reason },
                 other => unreachable!("{other:?} is never held back"),
             });
         });
@@ -144,7 +144,7 @@ impl World {
     fn exit(&mut self, p: u32, code: i32) {
         self.digest.item(ItemKind::Exit, self.now, p, 0, code as u64);
         self.procs[p as usize].exit_code = Some(code);
-        self.end_process(p, ProcState::Down, Leaving::Exit);
-        self.happens(Some(ProcId(p)), What::Proc(ProcEvent::Exited { code }));
+        self.end_process(p, ProcState::Down, ExitKind::Exit);
+        self.emit(Some(ProcId(p)), SimEventKind::Proc(ProcEvent::Exited { code }));
     }
 }

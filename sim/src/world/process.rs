@@ -11,7 +11,7 @@ use broker_core::io::{Input, Listener, Output, Outputs};
 use broker_core::node::{NewCluster, Node};
 use bytes::Bytes;
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Instant, Nanos, Now};
+use wire::sans_io::{ConnError, ConnId, Instant, Nanos, Now};
 
 use super::net::EndRef;
 use super::time::{Between, SimTime};
@@ -66,7 +66,7 @@ impl WorkCost {
 }
 
 /// Time from the start of a Kafka node until it is listening.
-pub const NODE_START: Between = Between::micros(300_000, 600_000);
+pub const NODE_START_TIME: Between = Between::micros(300_000, 600_000);
 
 /// Context for creating a new incarnation of a [`Machine`].
 pub struct Boot<'a> {
@@ -97,7 +97,7 @@ pub trait Machine: Send {
 }
 
 /// Creates the [`Machine`] of a new incarnation.
-pub type MachineMaker = Arc<dyn Fn(Boot<'_>) -> Box<dyn Machine> + Send + Sync>;
+pub type MachineFactory = Arc<dyn Fn(Boot<'_>) -> Box<dyn Machine> + Send + Sync>;
 
 /// Context for creating a new incarnation of a client.
 #[derive(Clone, Copy)]
@@ -112,7 +112,7 @@ pub struct ClientBoot<'a> {
 }
 
 /// Creates the client process of a new incarnation, or returns an error message.
-pub type ClientMaker = Arc<dyn Fn(ClientBoot<'_>) -> Result<client::Process, String> + Send + Sync>;
+pub type ClientFactory = Arc<dyn Fn(ClientBoot<'_>) -> Result<client::Process, String> + Send + Sync>;
 
 /// Parameters for creating a Kafka node.
 #[derive(Clone)]
@@ -124,12 +124,12 @@ pub struct NodeSetup {
 
 /// Creates the incarnations of a process.
 #[derive(Clone)]
-pub enum Make {
+pub enum ProcessFactory {
     /// A Kafka node, opened from its disk.
     Node(NodeSetup),
-    Client(ClientMaker),
+    Client(ClientFactory),
     /// A state machine of the test harness.
-    Machine(MachineMaker),
+    Machine(MachineFactory),
 }
 
 /// Specification of a process.
@@ -142,26 +142,32 @@ pub struct ProcSpec {
     /// Time from the start until the process is running and listening.
     pub start: Between,
     pub cost: WorkCost,
-    pub make: Make,
+    pub factory: ProcessFactory,
 }
 
 impl ProcSpec {
     /// Specifies a Kafka node with the default costs, on a host of the same name.
     pub fn node(name: &str, setup: NodeSetup) -> ProcSpec {
         let (name, host) = (name.to_owned(), name.to_owned());
-        ProcSpec { name, host, start: NODE_START, cost: WorkCost::NODE, make: Make::Node(setup) }
+        ProcSpec {
+            name,
+            host,
+            start: NODE_START_TIME,
+            cost: WorkCost::NODE,
+            factory: ProcessFactory::Node(setup),
+        }
     }
 
     /// Specifies a client process, which starts immediately and whose work takes no time.
-    pub fn client(name: &str, host: &str, make: ClientMaker) -> ProcSpec {
-        ProcSpec::of_client(name, host, Make::Client(make))
+    pub fn client(name: &str, host: &str, factory: ClientFactory) -> ProcSpec {
+        ProcSpec::with_factory(name, host, ProcessFactory::Client(factory))
     }
 
     /// Like [`ProcSpec::client`], but for any factory.
-    pub fn of_client(name: &str, host: &str, make: Make) -> ProcSpec {
+    pub fn with_factory(name: &str, host: &str, factory: ProcessFactory) -> ProcSpec {
         let (name, host) = (name.to_owned(), host.to_owned());
         let start = Between::exactly(Nanos::ZERO);
-        ProcSpec { name, host, start, cost: WorkCost::NONE, make }
+        ProcSpec { name, host, start, cost: WorkCost::NONE, factory }
     }
 }
 
@@ -206,11 +212,11 @@ impl Slot {
     /// Returns a value that changes whenever a node's open ports change. The ports of other processes never
     /// change.
     #[inline(never)]
-    pub(super) fn ports_mark(&self) -> u64 {
+    pub(super) fn ports_fingerprint(&self) -> u64 {
         match self {
-            Slot::Node(node) => {
-                node.listeners().fold(1, |mark, (_, spec)| mark << 16 | u64::from(spec.endpoint.port))
-            }
+            Slot::Node(node) => node
+                .listeners()
+                .fold(1, |fingerprint, (_, spec)| fingerprint << 16 | u64::from(spec.endpoint.port)),
             Slot::Empty | Slot::Client(_) | Slot::Machine(_) => 0,
         }
     }
@@ -236,15 +242,15 @@ impl Slot {
 
 /// An input that is waiting in a process's inbox.
 #[derive(Clone, Debug)]
-pub(super) enum Item {
+pub(super) enum InboxItem {
     Start,
     Accepted { conn: ConnId, listener: Listener, peer: String },
     Connected { conn: ConnId },
-    ConnectFailed { conn: ConnId, why: ConnError },
+    ConnectFailed { conn: ConnId, error: ConnError },
     Frame { conn: ConnId, end: EndRef, frame: Rope },
     Oversized { conn: ConnId, announced: i32 },
     Sent { conn: ConnId, bytes_left: usize },
-    Closed { conn: ConnId, why: ConnError },
+    Closed { conn: ConnId, error: ConnError },
     Synced { ticket: Ticket, result: Result<(), DiskError> },
     Timer,
     Shutdown,
@@ -252,23 +258,23 @@ pub(super) enum Item {
     StdinClosed,
 }
 
-impl Item {
+impl InboxItem {
     /// Returns the connection that the input belongs to, if any.
     pub(super) fn conn(&self) -> Option<ConnId> {
         match self {
-            Item::Accepted { conn, .. }
-            | Item::Connected { conn }
-            | Item::ConnectFailed { conn, .. }
-            | Item::Frame { conn, .. }
-            | Item::Oversized { conn, .. }
-            | Item::Sent { conn, .. }
-            | Item::Closed { conn, .. } => Some(*conn),
-            Item::Start
-            | Item::Synced { .. }
-            | Item::Timer
-            | Item::Shutdown
-            | Item::Stdin { .. }
-            | Item::StdinClosed => None,
+            InboxItem::Accepted { conn, .. }
+            | InboxItem::Connected { conn }
+            | InboxItem::ConnectFailed { conn, .. }
+            | InboxItem::Frame { conn, .. }
+            | InboxItem::Oversized { conn, .. }
+            | InboxItem::Sent { conn, .. }
+            | InboxItem::Closed { conn, .. } => Some(*conn),
+            InboxItem::Start
+            | InboxItem::Synced { .. }
+            | InboxItem::Timer
+            | InboxItem::Shutdown
+            | InboxItem::Stdin { .. }
+            | InboxItem::StdinClosed => None,
         }
     }
 }
@@ -292,20 +298,23 @@ impl IntoInput for (ConnId, Rope) {
     }
 }
 
-impl IntoInput for Item {
+impl IntoInput for InboxItem {
     fn for_client(self) -> Option<client::Input> {
         Some(match self {
-            Item::Start => client::Input::Start,
-            Item::Connected { conn } => client::Input::Connected { conn },
-            Item::ConnectFailed { conn, why } => client::Input::ConnectFailed { conn, why },
-            Item::Frame { conn, frame, .. } => client::Input::Frame { conn, frame },
-            Item::Closed { conn, why } => client::Input::Closed { conn, why },
-            Item::Timer => client::Input::Timer,
-            Item::Shutdown => client::Input::Stop,
-            Item::Stdin { bytes } => client::Input::Stdin { bytes },
-            Item::StdinClosed => client::Input::StdinClosed,
+            InboxItem::Start => client::Input::Start,
+            InboxItem::Connected { conn } => client::Input::Connected { conn },
+            InboxItem::ConnectFailed { conn, error } => client::Input::ConnectFailed { conn, reason: error },
+            InboxItem::Frame { conn, frame, .. } => client::Input::Frame { conn, frame },
+            InboxItem::Closed { conn, error } => client::Input::Closed { conn, reason: error },
+            InboxItem::Timer => client::Input::Timer,
+            InboxItem::Shutdown => client::Input::Stop,
+            InboxItem::Stdin { bytes } => client::Input::Stdin { bytes },
+            InboxItem::StdinClosed => client::Input::StdinClosed,
             // Clients do not listen, wait for responses instead of filling buffers, and have no disk.
-            Item::Accepted { .. } | Item::Oversized { .. } | Item::Sent { .. } | Item::Synced { .. } => {
+            InboxItem::Accepted { .. }
+            | InboxItem::Oversized { .. }
+            | InboxItem::Sent { .. }
+            | InboxItem::Synced { .. } => {
                 return None;
             }
         })
@@ -313,17 +322,17 @@ impl IntoInput for Item {
 
     fn for_node(self) -> Option<Input> {
         Some(match self {
-            Item::Accepted { conn, listener, peer } => Input::Accepted { conn, listener, peer },
-            Item::Connected { conn } => Input::Connected { conn },
-            Item::ConnectFailed { conn, why } => Input::ConnectFailed { conn, why },
-            Item::Frame { conn, frame, .. } => Input::Frame { conn, frame },
-            Item::Oversized { conn, announced } => Input::Oversized { conn, announced },
-            Item::Sent { conn, bytes_left } => Input::Sent { conn, bytes_left },
-            Item::Closed { conn, why } => Input::Closed { conn, why },
-            Item::Synced { ticket, result } => Input::Synced { ticket, result },
-            Item::Timer => Input::Timer,
-            Item::Shutdown => Input::Shutdown,
-            Item::Start | Item::Stdin { .. } | Item::StdinClosed => return None,
+            InboxItem::Accepted { conn, listener, peer } => Input::Accepted { conn, listener, peer },
+            InboxItem::Connected { conn } => Input::Connected { conn },
+            InboxItem::ConnectFailed { conn, error } => Input::ConnectFailed { conn, reason: error },
+            InboxItem::Frame { conn, frame, .. } => Input::Frame { conn, frame },
+            InboxItem::Oversized { conn, announced } => Input::Oversized { conn, announced },
+            InboxItem::Sent { conn, bytes_left } => Input::Sent { conn, bytes_left },
+            InboxItem::Closed { conn, error } => Input::Closed { conn, reason: error },
+            InboxItem::Synced { ticket, result } => Input::Synced { ticket, result },
+            InboxItem::Timer => Input::Timer,
+            InboxItem::Shutdown => Input::Shutdown,
+            InboxItem::Start | InboxItem::Stdin { .. } | InboxItem::StdinClosed => return None,
         })
     }
 }
@@ -343,10 +352,10 @@ pub(super) struct Proc {
     pub out: Outputs,
     pub client_out: client::Outputs,
     /// `Slot::ports_fingerprint` when the ports were last registered with the network.
-    pub ports_mark: u64,
+    pub ports_fingerprint: u64,
     /// [`Slot::has_all_ports_open`] at that time.
     pub ports_open: bool,
-    pub inbox: VecDeque<Item>,
+    pub inbox: VecDeque<InboxItem>,
     /// Time at which the process's outputs are applied and it takes its next input.
     pub busy_until: Option<SimTime>,
     /// Part of the busy time that was caused by disk stalls.
@@ -358,7 +367,7 @@ pub(super) struct Proc {
     /// event stays queued and is rechecked when it is due. A distant deadline thus needs only one event,
     /// however many nearer ones precede it.
     pub timers: Vec<SimTime>,
-    pub timer_waits: bool,
+    pub timer_pending: bool,
     pub exit_code: Option<i32>,
     /// Number of times that the disk was wiped.
     pub wiped: u32,
@@ -377,7 +386,7 @@ impl Proc {
             slot: Slot::Empty,
             out: Outputs::new(0),
             client_out: client::Outputs::new(0),
-            ports_mark: 0,
+            ports_fingerprint: 0,
             ports_open: false,
             inbox: VecDeque::new(),
             busy_until: None,
@@ -385,14 +394,14 @@ impl Proc {
             missed_wake: false,
             missed_boot: false,
             timers: Vec::new(),
-            timer_waits: false,
+            timer_pending: false,
             exit_code: None,
             wiped: 0,
         }
     }
 
     /// Returns true if the process exists: it is starting, running or stopping.
-    pub fn lives(&self) -> bool {
+    pub fn is_alive(&self) -> bool {
         matches!(self.state, ProcState::Starting | ProcState::Running | ProcState::Stopping)
     }
 
@@ -405,9 +414,9 @@ impl Proc {
     /// Returns true if the open ports differ from those registered with the network. A node closes no port
     /// before it is asked to stop, so the comparison is skipped while a running node has all its ports open.
     #[inline]
-    pub fn has_other_ports(&self) -> bool {
+    pub fn ports_changed(&self) -> bool {
         let stays_open = self.ports_open && self.state == ProcState::Running;
-        !stays_open && self.slot.ports_mark() != self.ports_mark
+        !stays_open && self.slot.ports_fingerprint() != self.ports_fingerprint
     }
 
     /// Allocates a new connection id.
@@ -424,9 +433,9 @@ impl Proc {
 
     /// Returns true if this is the process that uses its host's disk.
     pub fn owns_disk(&self) -> bool {
-        match self.spec.make {
-            Make::Node(_) | Make::Machine(_) => true,
-            Make::Client(_) => false,
+        match self.spec.factory {
+            ProcessFactory::Node(_) | ProcessFactory::Machine(_) => true,
+            ProcessFactory::Client(_) => false,
         }
     }
 
@@ -437,12 +446,12 @@ impl Proc {
         self.slot = Slot::Empty;
         self.out.items.clear();
         self.client_out.items.clear();
-        (self.ports_mark, self.ports_open) = (0, false);
+        (self.ports_fingerprint, self.ports_open) = (0, false);
         self.inbox.clear();
         self.busy_until = None;
         self.missed_wake = false;
         self.missed_boot = false;
         self.timers.clear();
-        self.timer_waits = false;
+        self.timer_pending = false;
     }
 }

@@ -5,13 +5,13 @@
 //! browser.
 
 #[cfg(target_pointer_width = "64")]
-type Library = twox_hash::xxhash3_128::Hasher;
+type Hasher = twox_hash::xxhash3_128::Hasher;
 #[cfg(not(target_pointer_width = "64"))]
 type Library = xxhash_rust::xxh3::Xxh3;
 
 /// The hash of all bytes so far.
 #[derive(Clone, Default)]
-pub struct RunningHash(Library);
+pub struct RunningHash(Hasher);
 
 impl RunningHash {
     /// Adds bytes. The hash does not depend on how they are split into pieces.
@@ -34,16 +34,16 @@ impl RunningHash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::chance::derive;
+    use crate::world::rng::derive;
 
     #[test]
-    fn it_is_the_hash_of_the_other_library() {
-        let mut chance = derive(5, "running hash");
+    fn both_libraries_give_the_same_hash() {
+        let mut rng = derive(5, "running hash");
         for _ in 0..200 {
             let (mut running, mut other) = (RunningHash::default(), xxhash_rust::xxh3::Xxh3::new());
-            for _ in 0..chance.below(12) {
-                let limit = 1 << chance.below(14);
-                let piece: Vec<u8> = (0..chance.below(limit)).map(|_| chance.below(256) as u8).collect();
+            for _ in 0..rng.below(12) {
+                let limit = 1 << rng.below(14);
+                let piece: Vec<u8> = (0..rng.below(limit)).map(|_| rng.below(256) as u8).collect();
                 running.update(&piece);
                 other.update(&piece);
                 assert_eq!(running.value(), other.digest128());

@@ -9,15 +9,15 @@ use broker_core::io::Output;
 use broker_core::node::{NewCluster, Node};
 use codecs::StdCodecs;
 use wire::Rope;
-use wire::drive::{ConnId, Nanos, Now};
+use wire::sans_io::{ConnId, Nanos, Now};
 
-use super::agenda::{Key, Kind};
-use super::chance::derive_seed;
 use super::digest::ItemKind;
 use super::disk::{DiskPort, Unsynced};
-use super::happened::{ProcEvent, What};
-use super::net::{Arrival, Delivery, EndRef, Leaving, Listening};
-use super::process::{Boot, ClientBoot, IntoInput, Item, Make, ProcId, ProcState, Slot};
+use super::event::{ProcEvent, SimEventKind};
+use super::net::{Arrival, Delivery, EndRef, ExitKind, Listening};
+use super::process::{Boot, ClientBoot, InboxItem, IntoInput, ProcId, ProcState, ProcessFactory, Slot};
+use super::queue::{Key, Kind};
+use super::rng::derive_seed;
 use super::runtime::panic_text;
 use super::time::SimTime;
 use super::{STEPS_AN_INSTANT, World};
@@ -28,7 +28,7 @@ pub enum Step {
     /// A process handled an input, or its outputs took effect.
     Ran(ProcId),
     /// An internal event that no process observes.
-    Inside,
+    Internal,
     /// An alarm fired; contains its token.
     Alarm(u32),
 }
@@ -59,7 +59,7 @@ pub enum WorldError {
 const FULL_CHECK_EVERY: u64 = 4096;
 
 /// Number of steps before the livelock limit at which recording of recent items starts.
-const LAST_EVENTS: u32 = 200;
+const LIVELOCK_TRACE_STEPS: u32 = 200;
 
 impl World {
     /// Checks all invariants of every running node. Called at the end of a run.
@@ -67,7 +67,7 @@ impl World {
         for p in 0..self.procs.len() {
             let Slot::Node(node) = &self.procs[p].slot else { continue };
             if let Err(panic) = catch_unwind(AssertUnwindSafe(|| node.check_invariants())) {
-                self.assertion(p as u32, &panic_text(&*panic));
+                self.record_panic(p as u32, &panic_text(&*panic));
             }
         }
         self.check_failure()
@@ -76,18 +76,18 @@ impl World {
     /// Processes the next event. Returns `None` if the event queue is empty.
     pub fn step(&mut self) -> Result<Option<Step>, WorldError> {
         self.check_failure()?;
-        let step = self.agenda.pop().map(|key| self.happen(key));
+        let step = self.queue.pop().map(|key| self.dispatch(key));
         self.check_failure().map(|()| step)
     }
 
     /// Takes at least one step, and continues up to and including `limit`. Stops early if an event is
     /// emitted, a process exits, or a step happens at or after `poll_at`.
-    pub(super) fn step_quietly(&mut self, limit: SimTime, look: SimTime) {
+    pub(super) fn step_until_event(&mut self, limit: SimTime, poll_at: SimTime) {
         while self.failure.is_none()
-            && let Some(key) = self.agenda.pop()
+            && let Some(key) = self.queue.pop()
         {
-            self.happen(key);
-            if self.must_look(limit, look) || !self.ended.is_empty() {
+            self.dispatch(key);
+            if self.must_poll(limit, poll_at) || !self.exited.is_empty() {
                 return;
             }
         }
@@ -96,8 +96,8 @@ impl World {
     /// Returns true if an event is pending, `poll_at` has been reached, or nothing is scheduled up to
     /// `limit`.
     #[inline(always)]
-    pub fn must_look(&self, limit: SimTime, look: SimTime) -> bool {
-        self.has_happened() || self.now >= look || self.next_at().is_none_or(|next| next > limit)
+    pub fn must_poll(&self, limit: SimTime, poll_at: SimTime) -> bool {
+        self.has_events() || self.now >= poll_at || self.next_at().is_none_or(|next| next > limit)
     }
 
     #[inline(always)]
@@ -109,47 +109,47 @@ impl World {
     }
 
     #[inline(always)]
-    fn happen(&mut self, key: Key) -> Step {
+    fn dispatch(&mut self, key: Key) -> Step {
         self.move_to(key.at());
         self.tick();
         if key.is(Kind::Wake) {
             return self.wake(key.a, key.b);
         }
         if key.is(Kind::Arrive)
-            && let Some(delivery) = self.net.frame_due(&mut self.agenda, self.now, key.a, key.b)
+            && let Some(delivery) = self.net.frame_due(&mut self.queue, self.now, key.a, key.b)
         {
-            return self.frame_arrived(delivery);
+            return self.on_frame(delivery);
         }
-        self.happen_any(key)
+        self.dispatch_general(key)
     }
 
     #[inline(never)]
-    fn happen_any(&mut self, key: Key) -> Step {
+    fn dispatch_general(&mut self, key: Key) -> Step {
         match key.kind() {
-            Kind::Timer => self.timer(key.a, key.b),
+            Kind::Timer => self.on_timer(key.a, key.b),
             Kind::Boot => self.boot(key.a, key.b),
-            Kind::SyncDone => self.sync_done(key.a, key.b),
-            Kind::FaultBegins => {
-                self.fault_begins(key.a, key.b);
-                Step::Inside
+            Kind::SyncDone => self.on_sync_done(key.a, key.b),
+            Kind::FaultStarts => {
+                self.start_delayed_fault(key.a, key.b);
+                Step::Internal
             }
             Kind::Alarm => Step::Alarm(key.a),
-            kind => match self.net.due(&mut self.agenda, self.now, kind, key.a, key.b) {
-                Some((proc, incarnation, arrival)) => self.arrived(proc, incarnation, arrival),
-                None => Step::Inside,
+            kind => match self.net.due(&mut self.queue, self.now, kind, key.a, key.b) {
+                Some((proc, incarnation, arrival)) => self.on_arrival(proc, incarnation, arrival),
+                None => Step::Internal,
             },
         }
     }
 
     #[inline(always)]
-    fn frame_arrived(&mut self, delivery: Delivery) -> Step {
+    fn on_frame(&mut self, delivery: Delivery) -> Step {
         let Delivery { proc: p, incarnation, conn, end, frame } = delivery;
         let proc = &self.procs[p as usize];
-        if proc.incarnation != incarnation || !proc.lives() || !proc.is_free() || !proc.inbox.is_empty() {
-            return self.arrived(p, incarnation, Arrival::Frame { conn, end, frame });
+        if proc.incarnation != incarnation || !proc.is_alive() || !proc.is_free() || !proc.inbox.is_empty() {
+            return self.on_arrival(p, incarnation, Arrival::Frame { conn, end, frame });
         }
         self.take_frame(p, conn, end, frame);
-        self.take_waiting(p);
+        self.drain_inbox(p);
         Step::Ran(ProcId(p))
     }
 
@@ -159,28 +159,28 @@ impl World {
         assert!(at >= self.now, "virtual time never goes backwards");
         if at > self.now {
             self.now = at;
-            if self.steps_here + LAST_EVENTS > STEPS_AN_INSTANT {
+            if self.steps_at_instant + LIVELOCK_TRACE_STEPS > STEPS_AN_INSTANT {
                 self.digest.keep_recent(false);
             }
-            self.steps_here = 0;
+            self.steps_at_instant = 0;
         }
     }
 
     /// Counts a step at the current instant, to detect livelocks.
     #[inline]
     fn tick(&mut self) {
-        self.steps_here += 1;
-        if self.steps_here + LAST_EVENTS > STEPS_AN_INSTANT {
+        self.steps_at_instant += 1;
+        if self.steps_at_instant + LIVELOCK_TRACE_STEPS > STEPS_AN_INSTANT {
             self.maybe_livelock();
         }
     }
 
     #[cold]
     fn maybe_livelock(&mut self) {
-        if self.steps_here + LAST_EVENTS == STEPS_AN_INSTANT + 1 {
+        if self.steps_at_instant + LIVELOCK_TRACE_STEPS == STEPS_AN_INSTANT + 1 {
             self.digest.keep_recent(true);
         }
-        if self.steps_here >= STEPS_AN_INSTANT && self.failure.is_none() {
+        if self.steps_at_instant >= STEPS_AN_INSTANT && self.failure.is_none() {
             let line = |item: &super::digest::Item| {
                 item.line(self.procs.get(item.proc as usize).map_or("-", |proc| &proc.name))
             };
@@ -190,24 +190,24 @@ impl World {
     }
 
     #[inline(never)]
-    fn arrived(&mut self, p: u32, incarnation: u32, arrival: Arrival) -> Step {
+    fn on_arrival(&mut self, p: u32, incarnation: u32, arrival: Arrival) -> Step {
         let proc = &mut self.procs[p as usize];
-        if proc.incarnation != incarnation || !proc.lives() {
-            return Step::Inside;
+        if proc.incarnation != incarnation || !proc.is_alive() {
+            return Step::Internal;
         }
         let item = match arrival {
             Arrival::Accepted { end, listener, from_host } => {
                 let conn = proc.next_conn();
                 self.net.bind(end, conn);
                 let peer = self.hosts[from_host as usize].address.clone();
-                Item::Accepted { conn, listener, peer }
+                InboxItem::Accepted { conn, listener, peer }
             }
-            Arrival::Connected { conn } => Item::Connected { conn },
-            Arrival::ConnectFailed { conn, why } => Item::ConnectFailed { conn, why },
-            Arrival::Frame { conn, end, frame } => Item::Frame { conn, end, frame },
-            Arrival::Oversized { conn, announced } => Item::Oversized { conn, announced },
-            Arrival::Sent { conn, bytes_left } => Item::Sent { conn, bytes_left },
-            Arrival::Closed { conn, why } => Item::Closed { conn, why },
+            Arrival::Connected { conn } => InboxItem::Connected { conn },
+            Arrival::ConnectFailed { conn, error } => InboxItem::ConnectFailed { conn, error },
+            Arrival::Frame { conn, end, frame } => InboxItem::Frame { conn, end, frame },
+            Arrival::Oversized { conn, announced } => InboxItem::Oversized { conn, announced },
+            Arrival::Sent { conn, bytes_left } => InboxItem::Sent { conn, bytes_left },
+            Arrival::Closed { conn, error } => InboxItem::Closed { conn, error },
         };
         self.deliver(p, item);
         Step::Ran(ProcId(p))
@@ -215,26 +215,26 @@ impl World {
 
     /// Delivers an input to a process: immediately if the process is free, otherwise through its inbox.
     #[inline]
-    pub(super) fn deliver(&mut self, p: u32, item: Item) {
+    pub(super) fn deliver(&mut self, p: u32, item: InboxItem) {
         let proc = &mut self.procs[p as usize];
         if !proc.is_free() || !proc.inbox.is_empty() {
             proc.inbox.push_back(item);
             return;
         }
         self.take(p, item);
-        self.take_waiting(p);
+        self.drain_inbox(p);
     }
 
     /// Feeds a process from its inbox until it is busy.
     #[inline(always)]
-    fn take_waiting(&mut self, p: u32) {
+    fn drain_inbox(&mut self, p: u32) {
         if !self.procs[p as usize].inbox.is_empty() {
-            self.take_inbox(p);
+            self.drain_inbox_slow(p);
         }
     }
 
     #[inline(never)]
-    fn take_inbox(&mut self, p: u32) {
+    fn drain_inbox_slow(&mut self, p: u32) {
         while self.failure.is_none() {
             let proc = &mut self.procs[p as usize];
             if !proc.is_free() {
@@ -247,22 +247,22 @@ impl World {
     }
 
     /// Passes one input to a process.
-    fn take(&mut self, p: u32, item: Item) {
+    fn take(&mut self, p: u32, item: InboxItem) {
         match item {
-            Item::Frame { conn, end, frame } => {
+            InboxItem::Frame { conn, end, frame } => {
                 if let Some(frame) = self.net.hold_back(end, frame) {
                     self.take_frame(p, conn, end, frame);
                 }
             }
-            Item::Timer => {
+            InboxItem::Timer => {
                 let proc = &mut self.procs[p as usize];
-                proc.timer_waits = false;
+                proc.timer_pending = false;
                 // An earlier input may already have handled the deadline.
                 if proc.slot.deadline().is_none_or(|deadline| deadline > self.now.mono()) {
                     return self.arm_timer(p);
                 }
                 self.digest.item(ItemKind::Timer, self.now, p, 0, 0);
-                self.take_other(p, Item::Timer);
+                self.take_other(p, InboxItem::Timer);
             }
             other => {
                 self.digest_input(p, &other);
@@ -274,12 +274,12 @@ impl World {
     #[inline(always)]
     fn take_frame(&mut self, p: u32, conn: ConnId, end: EndRef, frame: Rope) {
         let bytes = frame.len();
-        self.net.taken(&mut self.agenda, self.now, end, bytes);
+        self.net.taken(&mut self.queue, self.now, end, bytes);
         self.counts.frames += 1;
         self.counts.frame_bytes += bytes as u64;
         self.digest.item(ItemKind::FrameTaken, self.now, p, conn.0, bytes as u64);
         // For the film: this frame is the cause of the process's next outputs.
-        if let Some(tape) = &mut self.tape {
+        if let Some(tape) = &mut self.capture {
             tape.taken(self.now, p, end, self.net.proc_at(end.peer()), bytes);
         }
         if let Some(disk_cost) = self.handle(p, (conn, frame)) {
@@ -287,8 +287,8 @@ impl World {
         }
     }
 
-    fn take_other(&mut self, p: u32, item: Item) {
-        if let Some(tape) = &mut self.tape {
+    fn take_other(&mut self, p: u32, item: InboxItem) {
+        if let Some(tape) = &mut self.capture {
             tape.other_input(p);
         }
         if let Some(disk_cost) = self.handle(p, item) {
@@ -297,23 +297,27 @@ impl World {
     }
 
     #[inline(never)]
-    fn digest_input(&mut self, p: u32, item: &Item) {
+    fn digest_input(&mut self, p: u32, item: &InboxItem) {
         let (kind, a, len) = match item {
-            Item::Accepted { conn, .. } => (ItemKind::Accepted, conn.0, 0),
-            Item::Connected { conn } => (ItemKind::Connected, conn.0, 0),
-            Item::ConnectFailed { conn, why } => (ItemKind::ConnectFailed, conn.0, *why as u64),
-            Item::Oversized { conn, announced } => (ItemKind::Oversized, conn.0, *announced as u64),
-            Item::Sent { conn, bytes_left } => (ItemKind::Sent, conn.0, *bytes_left as u64),
-            Item::Closed { conn, why } => (ItemKind::Closed, conn.0, *why as u64),
-            Item::Synced { ticket, result } => (ItemKind::DiskSynced, ticket.0, u64::from(result.is_err())),
-            Item::Stdin { bytes } => {
+            InboxItem::Accepted { conn, .. } => (ItemKind::Accepted, conn.0, 0),
+            InboxItem::Connected { conn } => (ItemKind::Connected, conn.0, 0),
+            InboxItem::ConnectFailed { conn, error } => (ItemKind::ConnectFailed, conn.0, *error as u64),
+            InboxItem::Oversized { conn, announced } => (ItemKind::Oversized, conn.0, *announced as u64),
+            InboxItem::Sent { conn, bytes_left } => (ItemKind::Sent, conn.0, *bytes_left as u64),
+            InboxItem::Closed { conn, error } => (ItemKind::Closed, conn.0, *error as u64),
+            InboxItem::Synced { ticket, result } => {
+                (ItemKind::DiskSynced, ticket.0, u64::from(result.is_err()))
+            }
+            InboxItem::Stdin { bytes } => {
                 self.digest.bytes(ItemKind::Stdin, self.now, p, 0, std::slice::from_ref(bytes));
                 return;
             }
-            Item::Start => (ItemKind::Verb, 1, 0),
-            Item::Shutdown => (ItemKind::Verb, 2, 0),
-            Item::StdinClosed => (ItemKind::Stdin, 1, 0),
-            Item::Frame { .. } | Item::Timer => unreachable!("frames and timers are digested by take_frame and take"),
+            InboxItem::Start => (ItemKind::Verb, 1, 0),
+            InboxItem::Shutdown => (ItemKind::Verb, 2, 0),
+            InboxItem::StdinClosed => (ItemKind::Stdin, 1, 0),
+            InboxItem::Frame { .. } | InboxItem::Timer => {
+                unreachable!("frames and timers are digested by take_frame and take")
+            }
         };
         self.digest.item(kind, self.now, p, a, len);
     }
@@ -322,14 +326,14 @@ impl World {
     #[inline(always)]
     fn handle(&mut self, p: u32, item: impl IntoInput) -> Option<Nanos> {
         self.counts.events += 1;
-        let World { procs, hosts, chunks, agenda, digest, now, .. } = self;
+        let World { procs, hosts, chunks, queue, digest, now, .. } = self;
         let proc = &mut procs[p as usize];
         let host = &mut hosts[proc.host as usize];
         let clocks = host.clock.now(*now);
         let mut disk = DiskPort {
             disk: &mut host.disk,
             chunks,
-            agenda,
+            queue,
             digest,
             now: *now,
             host: proc.host,
@@ -365,7 +369,7 @@ impl World {
         ));
         let cost = disk.cost;
         if let Err(panic) = handled {
-            self.assertion(p, &panic_text(&*panic));
+            self.record_panic(p, &panic_text(&*panic));
             return None;
         }
         Some(cost)
@@ -373,7 +377,7 @@ impl World {
 
     #[cold]
     #[inline(never)]
-    fn assertion(&mut self, p: u32, text: &str) {
+    fn record_panic(&mut self, p: u32, text: &str) {
         let (at, proc, name) = (self.now, ProcId(p), self.procs[p as usize].name.to_string());
         self.failure = Some(WorldError::Assertion { at, proc, name, text: text.to_owned() });
     }
@@ -391,13 +395,13 @@ impl World {
             nanos += (taken + proc.bytes_to_send()) as u64 * cost.kib.0 / 1024;
         }
         if nanos == 0 {
-            self.carry_out(p);
+            self.apply_outputs(p);
             self.arm_timer(p);
             return;
         }
         let until = self.now + Nanos(nanos);
         (proc.busy_until, proc.stalled) = (Some(until), disk_cost);
-        self.agenda.push(until, Kind::Wake, p, proc.incarnation);
+        self.queue.push(until, Kind::Wake, p, proc.incarnation);
     }
 
     /// Ends a process's busy period.
@@ -405,11 +409,11 @@ impl World {
     fn wake(&mut self, p: u32, incarnation: u32) -> Step {
         let proc = &mut self.procs[p as usize];
         if proc.incarnation != incarnation || proc.busy_until != Some(self.now) {
-            return Step::Inside;
+            return Step::Internal;
         }
         if proc.paused {
             proc.missed_wake = true;
-            return Step::Inside;
+            return Step::Internal;
         }
         self.free(p);
         Step::Ran(ProcId(p))
@@ -419,54 +423,54 @@ impl World {
     #[inline(always)]
     pub(super) fn free(&mut self, p: u32) {
         self.procs[p as usize].busy_until = None;
-        self.carry_out(p);
+        self.apply_outputs(p);
         self.arm_timer(p);
-        self.take_waiting(p);
+        self.drain_inbox(p);
     }
 
     /// Schedules a timer for a process's deadline, unless an earlier one is already scheduled.
     #[inline(always)]
     fn arm_timer(&mut self, p: u32) {
         let proc = &mut self.procs[p as usize];
-        if proc.timer_waits {
+        if proc.timer_pending {
             return;
         }
         let Some(deadline) = proc.slot.deadline() else { return };
         let at = SimTime(deadline.0).max(self.now);
         if proc.timers.last().is_none_or(|soonest| at < *soonest) {
             proc.timers.push(at);
-            self.agenda.push(at, Kind::Timer, p, proc.incarnation);
+            self.queue.push(at, Kind::Timer, p, proc.incarnation);
         }
     }
 
-    fn timer(&mut self, p: u32, incarnation: u32) -> Step {
+    fn on_timer(&mut self, p: u32, incarnation: u32) -> Step {
         let proc = &mut self.procs[p as usize];
         if proc.incarnation != incarnation || proc.timers.is_empty() {
-            return Step::Inside;
+            return Step::Internal;
         }
         let due = proc.timers.pop();
         assert_eq!(due, Some(self.now), "a process's timers fire in order of time");
-        if proc.timer_waits {
-            return Step::Inside;
+        if proc.timer_pending {
+            return Step::Internal;
         }
         if proc.slot.deadline().is_none_or(|deadline| deadline > self.now.mono()) {
             self.arm_timer(p);
-            return Step::Inside;
+            return Step::Internal;
         }
-        proc.timer_waits = true;
-        self.deliver(p, Item::Timer);
+        proc.timer_pending = true;
+        self.deliver(p, InboxItem::Timer);
         Step::Ran(ProcId(p))
     }
 
     #[inline(never)]
-    fn sync_done(&mut self, host: u32, ticket: u32) -> Step {
+    fn on_sync_done(&mut self, host: u32, ticket: u32) -> Step {
         let disk = &mut self.hosts[host as usize].disk;
-        let Some(synced) = disk.sync_done(&mut self.chunks, self.now, ticket) else { return Step::Inside };
+        let Some(synced) = disk.sync_done(&mut self.chunks, self.now, ticket) else { return Step::Internal };
         let proc = &self.procs[synced.proc as usize];
-        if proc.incarnation != synced.incarnation || !proc.lives() {
-            return Step::Inside;
+        if proc.incarnation != synced.incarnation || !proc.is_alive() {
+            return Step::Internal;
         }
-        let item = Item::Synced { ticket: Ticket(u64::from(ticket)), result: synced.result };
+        let item = InboxItem::Synced { ticket: Ticket(u64::from(ticket)), result: synced.result };
         self.deliver(synced.proc, item);
         Step::Ran(ProcId(synced.proc))
     }
@@ -477,35 +481,35 @@ impl World {
     pub(super) fn boot(&mut self, p: u32, incarnation: u32) -> Step {
         let proc = &mut self.procs[p as usize];
         if proc.incarnation != incarnation || proc.state != ProcState::Starting {
-            return Step::Inside;
+            return Step::Internal;
         }
         if proc.paused {
             proc.missed_boot = true;
-            return Step::Inside;
+            return Step::Internal;
         }
         assert_eq!(proc.executed, incarnation, "the runtime executed the process before it runs");
         proc.state = ProcState::Running;
-        if let Some(tape) = &mut self.tape {
+        if let Some(tape) = &mut self.capture {
             tape.other_input(p);
         }
         match self.open(p) {
             Some(Ok(slot)) => {
                 self.procs[p as usize].slot = slot;
-                self.comings += 1;
+                self.process_generation += 1;
             }
-            Some(Err(why)) => {
-                self.digest.text(ItemKind::Exit, self.now, p, 2, &why);
-                self.end_process(p, ProcState::Halted, Leaving::Exit);
-                self.happens(Some(ProcId(p)), What::Proc(ProcEvent::OpenFailed { why }));
+            Some(Err(reason)) => {
+                self.digest.text(ItemKind::Exit, self.now, p, 2, &reason);
+                self.end_process(p, ProcState::Halted, ExitKind::Exit);
+                self.emit(Some(ProcId(p)), SimEventKind::Proc(ProcEvent::OpenFailed { reason }));
                 return Step::Ran(ProcId(p));
             }
             None => return Step::Ran(ProcId(p)),
         }
-        self.tell_ports(p);
-        self.happens(Some(ProcId(p)), What::Proc(ProcEvent::Running));
+        self.register_ports(p);
+        self.emit(Some(ProcId(p)), SimEventKind::Proc(ProcEvent::Running));
         if matches!(self.procs[p as usize].slot, Slot::Client(_)) {
             // `Start` must precede any standard input that arrived in the meantime.
-            self.procs[p as usize].inbox.push_front(Item::Start);
+            self.procs[p as usize].inbox.push_front(InboxItem::Start);
         }
         self.free(p);
         Step::Ran(ProcId(p))
@@ -515,9 +519,10 @@ impl World {
     /// runs. Established connections are not affected.
     #[cold]
     #[inline(never)]
-    pub(super) fn tell_ports(&mut self, p: u32) {
+    pub(super) fn register_ports(&mut self, p: u32) {
         let proc = &mut self.procs[p as usize];
-        (proc.ports_mark, proc.ports_open) = (proc.slot.ports_mark(), proc.slot.has_all_ports_open());
+        (proc.ports_fingerprint, proc.ports_open) =
+            (proc.slot.ports_fingerprint(), proc.slot.has_all_ports_open());
         let (host, incarnation) = (proc.host, proc.incarnation);
         self.net.stop_listening(p);
         for (port, listener, frame_limit) in self.procs[p as usize].slot.listeners() {
@@ -527,7 +532,7 @@ impl World {
 
     /// Creates the state machine of a new incarnation. Returns `None` if that panicked.
     fn open(&mut self, p: u32) -> Option<Result<Slot, String>> {
-        let World { procs, hosts, chunks, agenda, digest, now, spec, net, .. } = self;
+        let World { procs, hosts, chunks, queue, digest, now, spec, net, .. } = self;
         let proc = &mut procs[p as usize];
         let resolves = |name: &str| net.resolve(proc.host, name).is_some();
         let host = &mut hosts[proc.host as usize];
@@ -536,7 +541,7 @@ impl World {
         let mut disk = DiskPort {
             disk: &mut host.disk,
             chunks,
-            agenda,
+            queue,
             digest,
             now: *now,
             host: proc.host,
@@ -545,9 +550,9 @@ impl World {
             cost: Nanos::ZERO,
         };
         let incarnation = proc.incarnation;
-        let make = proc.spec.make.clone();
-        let made = catch_unwind(AssertUnwindSafe(|| match &make {
-            Make::Node(setup) => {
+        let factory = proc.spec.factory.clone();
+        let result = catch_unwind(AssertUnwindSafe(|| match &factory {
+            ProcessFactory::Node(setup) => {
                 let config = NodeConfig::clone(&setup.config);
                 match Node::open(config, seed, clocks, Arc::new(StdCodecs), &mut disk) {
                     Ok(node) => {
@@ -557,34 +562,39 @@ impl World {
                     Err(error) => Err(error.to_string()),
                 }
             }
-            Make::Client(make) => {
+            ProcessFactory::Client(factory) => {
                 let boot = ClientBoot { seed, incarnation, now: clocks, resolves: &resolves };
-                Ok(Slot::Client(Box::new(make(boot)?)))
+                Ok(Slot::Client(Box::new(factory(boot)?)))
             }
-            Make::Machine(make) => {
-                Ok(Slot::Machine(make(Boot { seed, incarnation, now: clocks, disk: &mut disk })))
+            ProcessFactory::Machine(factory) => {
+                Ok(Slot::Machine(factory(Boot { seed, incarnation, now: clocks, disk: &mut disk })))
             }
         }));
-        match made {
-            Ok(made) => Some(made),
+        match result {
+            Ok(result) => Some(result),
             Err(panic) => {
-                self.assertion(p, &panic_text(&*panic));
+                self.record_panic(p, &panic_text(&*panic));
                 None
             }
         }
     }
 
     /// Durably formats the disk of a Kafka node, with new directory ids.
-    pub(super) fn format_disk(&mut self, p: u32, cluster: &NewCluster, times: u32) -> Result<(), String> {
-        let World { procs, hosts, chunks, agenda, digest, now, spec, .. } = self;
+    pub(super) fn format_disk(
+        &mut self,
+        p: u32,
+        cluster: &NewCluster,
+        wipe_count: u32,
+    ) -> Result<(), String> {
+        let World { procs, hosts, chunks, queue, digest, now, spec, .. } = self;
         let proc = &mut procs[p as usize];
-        let Make::Node(setup) = &proc.spec.make else { return Ok(()) };
+        let ProcessFactory::Node(setup) = &proc.spec.factory else { return Ok(()) };
         let host = &mut hosts[proc.host as usize];
         let clocks = host.clock.now(*now);
         let mut disk = DiskPort {
             disk: &mut host.disk,
             chunks,
-            agenda,
+            queue,
             digest,
             now: *now,
             host: proc.host,
@@ -592,7 +602,7 @@ impl World {
             incarnation: proc.incarnation,
             cost: Nanos::ZERO,
         };
-        let seed = derive_seed(spec.seed, &format!("format/{}/{times}", proc.name));
+        let seed = derive_seed(spec.seed, &format!("format/{}/{wipe_count}", proc.name));
         Node::format(&setup.config, cluster, seed, clocks, &StdCodecs, &mut disk)
             .map_err(|e| e.to_string())?;
         // The format tool waits until everything is durable.
@@ -603,29 +613,29 @@ impl World {
     /// Handles a process that exited by itself, and queues it for the runtime to reap.
     #[cold]
     #[inline(never)]
-    pub(super) fn end_process(&mut self, p: u32, state: ProcState, how: Leaving) {
-        self.ended.push(ProcId(p));
-        self.gone(p, state, how);
+    pub(super) fn end_process(&mut self, p: u32, state: ProcState, exit_kind: ExitKind) {
+        self.exited.push(ProcId(p));
+        self.tear_down(p, state, exit_kind);
     }
 
     /// Releases the state, connections and open files of a process that has ended.
-    pub(super) fn gone(&mut self, p: u32, state: ProcState, how: Leaving) {
-        self.tell_of_the_last_step(p);
-        self.comings += 1;
+    pub(super) fn tear_down(&mut self, p: u32, state: ProcState, exit_kind: ExitKind) {
+        self.emit_final_events(p);
+        self.process_generation += 1;
         let proc = &mut self.procs[p as usize];
         proc.clear(state);
-        self.net.process_left(&mut self.agenda, self.now, p, how);
+        self.net.process_exited(&mut self.queue, self.now, p, exit_kind);
         if proc.owns_disk() {
-            self.hosts[proc.host as usize].disk.process_gone(&mut self.chunks);
+            self.hosts[proc.host as usize].disk.close_all_files(&mut self.chunks);
         }
     }
 
     /// Emits the events of a process that dies within a step. Its frames are never sent, but its other
     /// effects have happened and are on its disk.
-    fn tell_of_the_last_step(&mut self, p: u32) {
+    fn emit_final_events(&mut self, p: u32) {
         for output in std::mem::take(&mut self.procs[p as usize].out.items) {
             if let Output::Event(event) = output {
-                self.happens(Some(ProcId(p)), What::Node(event));
+                self.emit(Some(ProcId(p)), SimEventKind::Node(event));
             }
         }
     }

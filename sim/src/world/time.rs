@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::ops::{Add, Sub};
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 /// An instant, in nanoseconds since the start of the world. Every host's monotonic clock shows this time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -8,10 +8,10 @@ use broker_core::event::Event;
 use broker_core::io::Output;
 use client::{ClientEvent, Output as ClientOutput};
 use wire::Rope;
-use wire::drive::ConnId;
+use wire::sans_io::ConnId;
 
 use super::World;
-use super::happened::{Happened, What};
+use super::event::{SimEvent, SimEventKind};
 use super::process::{Proc, ProcId};
 use super::time::SimTime;
 
@@ -19,21 +19,21 @@ use super::time::SimTime;
 #[derive(Clone, Debug, Default)]
 pub struct Traffic {
     /// Process and time of the step, or `None` if no traffic is pending.
-    pub of: Option<(ProcId, SimTime)>,
+    pub source: Option<(ProcId, SimTime)>,
     node: Vec<Output>,
     client: Vec<ClientOutput>,
 }
 
 impl Traffic {
     /// Returns the events, if the process is a node.
-    pub fn of_node(&self) -> impl Iterator<Item = &Event> {
+    pub fn node_events(&self) -> impl Iterator<Item = &Event> {
         self.node
             .iter()
             .filter_map(|output| if let Output::Event(event) = output { Some(event) } else { None })
     }
 
     /// Returns the events, if the process is a client.
-    pub fn of_client(&self) -> impl Iterator<Item = &ClientEvent> {
+    pub fn client_events(&self) -> impl Iterator<Item = &ClientEvent> {
         self.client
             .iter()
             .filter_map(|output| if let ClientOutput::Event(event) = output { Some(event) } else { None })
@@ -41,13 +41,13 @@ impl Traffic {
 }
 
 /// An output of a node or a client.
-pub(super) trait Carried: Sized {
+pub(super) trait TrafficOutput: Sized {
     fn is_traffic(&self) -> bool;
     fn take_frame(&mut self) -> Option<(ConnId, Rope)>;
     fn lists<'a>(proc: &'a mut Proc, traffic: &'a mut Traffic) -> (&'a mut Vec<Self>, &'a mut Vec<Self>);
 }
 
-impl Carried for Output {
+impl TrafficOutput for Output {
     fn is_traffic(&self) -> bool {
         matches!(
             self,
@@ -65,7 +65,7 @@ impl Carried for Output {
     }
 }
 
-impl Carried for ClientOutput {
+impl TrafficOutput for ClientOutput {
     fn is_traffic(&self) -> bool {
         use ClientEvent::{BatchAcked, BatchSent, MessagesMade, Polled};
         matches!(
@@ -92,20 +92,20 @@ impl World {
     /// Applies a process's outputs on the fast path, provided that they are all traffic and no other events
     /// are pending. Returns false if it does not apply.
     #[inline(always)]
-    pub(super) fn carry_traffic<O: Carried>(&mut self, p: u32) -> bool {
-        if self.has_happened() || self.tape.is_some() {
+    pub(super) fn try_apply_traffic<O: TrafficOutput>(&mut self, p: u32) -> bool {
+        if self.has_events() || self.capture.is_some() {
             return false;
         }
-        let (outputs, heard) = O::lists(&mut self.procs[p as usize], &mut self.traffic);
+        let (outputs, spare) = O::lists(&mut self.procs[p as usize], &mut self.traffic);
         if !outputs.iter().all(O::is_traffic) {
             return false;
         }
-        heard.clear();
-        let mut outputs = std::mem::replace(outputs, std::mem::take(heard));
+        spare.clear();
+        let mut outputs = std::mem::replace(outputs, std::mem::take(spare));
         for output in &mut outputs {
             match output.take_frame() {
                 Some((conn, frame)) => self.send(p, conn, frame),
-                None if self.events_wanted => self.traffic.of = Some((ProcId(p), self.now)),
+                None if self.events_wanted => self.traffic.source = Some((ProcId(p), self.now)),
                 None => {}
             }
         }
@@ -119,18 +119,20 @@ impl World {
     }
 
     /// Marks the pending traffic as consumed.
-    pub fn forget_traffic(&mut self) {
-        self.traffic.of = None;
+    pub fn clear_traffic(&mut self) {
+        self.traffic.source = None;
     }
 
     /// Converts pending traffic to ordinary events, at the front of the event list.
-    pub(super) fn spell_out_traffic(&mut self) {
-        let Some((proc, at)) = self.traffic.of.take() else { return };
-        let happened = |what| Happened { at, proc: Some(proc), frame: None, what };
+    pub(super) fn expand_traffic(&mut self) {
+        let Some((proc, at)) = self.traffic.source.take() else { return };
+        let to_event = |kind| SimEvent { at, proc: Some(proc), frame: None, kind };
         if self.procs[proc.0 as usize].owns_disk() {
-            self.happened.splice(..0, self.traffic.of_node().cloned().map(What::Node).map(happened));
+            self.events
+                .splice(..0, self.traffic.node_events().cloned().map(SimEventKind::Node).map(to_event));
         } else {
-            self.happened.splice(..0, self.traffic.of_client().cloned().map(What::Client).map(happened));
+            self.events
+                .splice(..0, self.traffic.client_events().cloned().map(SimEventKind::Client).map(to_event));
         }
     }
 }

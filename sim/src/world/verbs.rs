@@ -6,14 +6,14 @@
 use broker_core::node::NewCluster;
 use bytes::Bytes;
 
-use super::agenda::Kind;
-use super::chance::derive;
 use super::digest::ItemKind;
-use super::disk::{DiskFault, FaultKind, Rot, Unsynced};
-use super::happened::{ProcEvent, What};
+use super::disk::{CorruptionTarget, DiskFault, FaultKind, Unsynced};
+use super::event::{ProcEvent, SimEventKind};
 use super::link::LinkSpec;
-use super::net::{Arrival, Leaving};
-use super::process::{Item, Make, ProcId, ProcState};
+use super::net::{Arrival, ExitKind};
+use super::process::{InboxItem, ProcId, ProcState, ProcessFactory};
+use super::queue::Kind;
+use super::rng::derive;
 use super::{SimTime, World};
 
 /// The reason why a verb was rejected.
@@ -21,13 +21,10 @@ use super::{SimTime, World};
 pub enum VerbError {
     /// A running process cannot be started.
     #[error("{0} is running already")]
-    Runs(String),
+    AlreadyRunning(String),
     /// A process that is down cannot be killed, stopped or paused.
     #[error("{name} is {state}")]
-    NotRunning {
-        name: String,
-        state: ProcState,
-    },
+    NotRunning { name: String, state: ProcState },
     /// Only a paused process can be resumed.
     #[error("{0} is not paused")]
     NotPaused(String),
@@ -57,27 +54,27 @@ pub enum Direction {
 }
 
 impl World {
-    fn verb(&mut self, proc: u32, text: &str) {
+    fn digest_verb(&mut self, proc: u32, text: &str) {
         self.digest.text(ItemKind::Verb, self.now, proc, 0, text);
     }
 
-    pub(super) fn may_start(&self, proc: ProcId) -> Result<(), VerbError> {
-        if self.procs[proc.0 as usize].lives() {
-            return Err(VerbError::Runs(self.name(proc).to_string()));
+    pub(super) fn check_can_start(&self, proc: ProcId) -> Result<(), VerbError> {
+        if self.procs[proc.0 as usize].is_alive() {
+            return Err(VerbError::AlreadyRunning(self.name(proc).to_string()));
         }
         Ok(())
     }
 
-    pub(super) fn must_run(&self, proc: ProcId) -> Result<(), VerbError> {
-        if !self.procs[proc.0 as usize].lives() {
+    pub(super) fn check_alive(&self, proc: ProcId) -> Result<(), VerbError> {
+        if !self.procs[proc.0 as usize].is_alive() {
             return Err(VerbError::NotRunning { name: self.name(proc).to_string(), state: self.state(proc) });
         }
         Ok(())
     }
 
     /// Starts a new incarnation: powers the host on, and schedules the boot after the process's start time.
-    pub(super) fn begin(&mut self, id: ProcId) {
-        self.verb(id.0, "start");
+    pub(super) fn start_incarnation(&mut self, id: ProcId) {
+        self.digest_verb(id.0, "start");
         let proc = &mut self.procs[id.0 as usize];
         proc.clear(ProcState::Starting);
         proc.incarnation += 1;
@@ -85,10 +82,10 @@ impl World {
         proc.out.events_wanted = self.events_wanted;
         proc.client_out.events_wanted = self.events_wanted;
         let (incarnation, host, range) = (proc.incarnation, proc.host, proc.spec.start);
-        let takes = derive(self.spec.seed, &format!("start/{}/{incarnation}", proc.name)).between(range);
+        let start_time = derive(self.spec.seed, &format!("start/{}/{incarnation}", proc.name)).between(range);
         self.net.set_host_on(host, true);
-        self.agenda.push(self.now + takes, Kind::Boot, id.0, incarnation);
-        self.happens(Some(id), What::Proc(ProcEvent::Started { incarnation }));
+        self.queue.push(self.now + start_time, Kind::Boot, id.0, incarnation);
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::Started { incarnation }));
     }
 
     /// Records that the runtime has executed a process.
@@ -98,24 +95,24 @@ impl World {
     }
 
     /// Tears down a process that the runtime has killed.
-    pub(super) fn reset(&mut self, id: ProcId, how: Leaving) {
-        if self.procs[id.0 as usize].lives() {
-            self.gone(id.0, ProcState::Down, how);
+    pub(super) fn reset(&mut self, id: ProcId, exit_kind: ExitKind) {
+        if self.procs[id.0 as usize].is_alive() {
+            self.tear_down(id.0, ProcState::Down, exit_kind);
         }
     }
 
     pub(super) fn kill_verb(&mut self, id: ProcId) {
-        self.verb(id.0, "kill");
+        self.digest_verb(id.0, "kill");
     }
 
     pub(super) fn killed(&mut self, id: ProcId) {
-        self.happens(Some(id), What::Proc(ProcEvent::Killed));
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::Killed));
     }
 
     pub(super) fn paused(&mut self, id: ProcId) {
-        self.verb(id.0, "pause");
+        self.digest_verb(id.0, "pause");
         self.procs[id.0 as usize].paused = true;
-        self.happens(Some(id), What::Proc(ProcEvent::Paused));
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::Paused));
     }
 
     pub(super) fn is_paused(&self, id: ProcId) -> bool {
@@ -124,101 +121,101 @@ impl World {
 
     /// Resumes a paused process. Events that became due in the meantime are handled at this instant.
     pub(super) fn resumed(&mut self, id: ProcId) {
-        self.verb(id.0, "resume");
+        self.digest_verb(id.0, "resume");
         let proc = &mut self.procs[id.0 as usize];
         proc.paused = false;
         let incarnation = proc.incarnation;
-        self.happens(Some(id), What::Proc(ProcEvent::Resumed));
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::Resumed));
         let proc = &mut self.procs[id.0 as usize];
         if std::mem::take(&mut proc.missed_boot) {
-            self.agenda.push(self.now, Kind::Boot, id.0, incarnation);
+            self.queue.push(self.now, Kind::Boot, id.0, incarnation);
         } else if std::mem::take(&mut proc.missed_wake) || proc.busy_until.is_none() {
             proc.busy_until = Some(self.now);
-            self.agenda.push(self.now, Kind::Wake, id.0, incarnation);
+            self.queue.push(self.now, Kind::Wake, id.0, incarnation);
         }
     }
 
     /// SIGTERM. Returns true if the process is still starting, in which case the caller must end it through
     /// the runtime.
-    pub(super) fn ask_to_stop(&mut self, id: ProcId) -> Result<bool, VerbError> {
-        self.must_run(id)?;
-        self.verb(id.0, "stop");
-        self.happens(Some(id), What::Proc(ProcEvent::AskedToStop));
+    pub(super) fn request_stop(&mut self, id: ProcId) -> Result<bool, VerbError> {
+        self.check_alive(id)?;
+        self.digest_verb(id.0, "stop");
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::AskedToStop));
         match self.procs[id.0 as usize].state {
             ProcState::Starting => Ok(true),
             ProcState::Stopping => Ok(false),
             _ => {
                 self.procs[id.0 as usize].state = ProcState::Stopping;
-                self.deliver(id.0, Item::Shutdown);
+                self.deliver(id.0, InboxItem::Shutdown);
                 Ok(false)
             }
         }
     }
 
     /// Returns the processes that are alive on a host.
-    pub(super) fn living_on(&self, host: u32) -> Vec<ProcId> {
-        self.procs().filter(|p| self.host_of(*p) == host && self.procs[p.0 as usize].lives()).collect()
+    pub(super) fn alive_on(&self, host: u32) -> Vec<ProcId> {
+        self.procs().filter(|p| self.host_of(*p) == host && self.procs[p.0 as usize].is_alive()).collect()
     }
 
     /// Applies a power loss to a host whose processes have already ended.
     pub(super) fn power_lost(&mut self, host: u32, procs: &[ProcId], unsynced: Unsynced) {
-        self.verb(host, "power off");
+        self.digest_verb(host, "power off");
         self.net.set_host_on(host, false);
         self.hosts[host as usize].disk.power_loss(&mut self.chunks, self.now, unsynced);
         for proc in procs {
-            self.happens(Some(*proc), What::Proc(ProcEvent::PowerLost { unsynced }));
+            self.emit(Some(*proc), SimEventKind::Proc(ProcEvent::PowerLost { unsynced }));
         }
     }
 
     /// Formats the disk of a Kafka node before its first start, as `kafka-storage format` does.
     pub fn format(&mut self, id: ProcId) -> Result<(), VerbError> {
-        let Make::Node(setup) = &self.procs[id.0 as usize].spec.make else { return Ok(()) };
+        let ProcessFactory::Node(setup) = &self.procs[id.0 as usize].spec.factory else { return Ok(()) };
         let cluster = setup.cluster.clone();
-        self.verb(id.0, "format");
+        self.digest_verb(id.0, "format");
         self.format_disk(id.0, &cluster, 0).map_err(VerbError::Format)
     }
 
     /// Gives a process that is down an empty, healthy disk. A Kafka node's disk is formatted for the same
     /// cluster and node id, with new directory ids.
     pub fn wipe(&mut self, id: ProcId) -> Result<(), VerbError> {
-        if self.procs[id.0 as usize].lives() {
+        if self.procs[id.0 as usize].is_alive() {
             return Err(VerbError::NotDown(self.name(id).to_string()));
         }
-        self.verb(id.0, "wipe");
+        self.digest_verb(id.0, "wipe");
         let proc = &mut self.procs[id.0 as usize];
         proc.wiped += 1;
         let (host, wiped) = (proc.host, proc.wiped);
         self.hosts[host as usize].disk.wipe(&mut self.chunks);
-        if let Make::Node(setup) = &self.procs[id.0 as usize].spec.make {
+        if let ProcessFactory::Node(setup) = &self.procs[id.0 as usize].spec.factory {
             // The quorum already has its voters, and the node learns them from it.
             let cluster = NewCluster { voters: None, ..setup.cluster.clone() };
             self.format_disk(id.0, &cluster, wiped).map_err(VerbError::Format)?;
         }
-        self.happens(Some(id), What::Proc(ProcEvent::Wiped));
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::Wiped));
         Ok(())
     }
 
     /// Sets the factory for the next incarnation of a process.
-    pub fn set_make(&mut self, id: ProcId, make: Make) {
-        self.procs[id.0 as usize].spec.make = make;
+    pub fn set_factory(&mut self, id: ProcId, factory: ProcessFactory) {
+        self.procs[id.0 as usize].spec.factory = factory;
     }
 
     /// Writes to a process's standard input.
     pub fn stdin(&mut self, id: ProcId, bytes: Bytes) -> Result<(), VerbError> {
-        self.must_run(id)?;
-        self.deliver_to_started(id, Item::Stdin { bytes });
+        self.check_alive(id)?;
+        self.deliver_to_started(id, InboxItem::Stdin { bytes });
         Ok(())
     }
 
     /// Closes a process's standard input.
     pub fn close_stdin(&mut self, id: ProcId) -> Result<(), VerbError> {
-        self.must_run(id)?;
-        self.deliver_to_started(id, Item::StdinClosed);
+        self.check_alive(id)?;
+        self.deliver_to_started(id, InboxItem::StdinClosed);
         Ok(())
     }
 
     /// Delivers an input, or queues it if the process is still starting.
-    fn deliver_to_started(&mut self, id: ProcId, item: Item) {
+    fn deliver_to_started(&mut self, id: ProcId, item: InboxItem) {
         let proc = &mut self.procs[id.0 as usize];
         if proc.state == ProcState::Starting {
             proc.inbox.push_back(item);
@@ -247,23 +244,23 @@ impl World {
         hosts.iter().map(|h| &*self.hosts[*h as usize].name).collect::<Vec<_>>().join(", ")
     }
 
-    fn link_happens(&mut self, verb: &str, a: &[u32], b: &[u32], direction: Direction) {
-        let way = match direction {
+    fn record_link_verb(&mut self, verb_name: &str, a: &[u32], b: &[u32], direction: Direction) {
+        let preposition = match direction {
             Direction::Both => "and",
             Direction::Forth => "to",
             Direction::Back => "from",
         };
-        let text = format!("{verb}: {} {way} {}", self.names(a), self.names(b));
-        self.verb(u32::MAX, &text);
-        self.happens(None, What::Link(text));
+        let text = format!("{verb_name}: {} {preposition} {}", self.names(a), self.names(b));
+        self.digest_verb(u32::MAX, &text);
+        self.emit(None, SimEventKind::Link(text));
     }
 
     /// Partitions the network between two sets of hosts. Existing connections are reset only if `reset` is
     /// set.
     pub fn cut(&mut self, a: &[u32], b: &[u32], direction: Direction, reset: bool) {
-        self.link_happens(if reset { "cut with reset" } else { "cut" }, a, b, direction);
+        self.record_link_verb(if reset { "cut with reset" } else { "cut" }, a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
-            self.net.links.at(from, to).cut = true;
+            self.net.links.link_mut(from, to).cut = true;
         }
         if reset {
             self.reset_connections(a, b);
@@ -272,38 +269,38 @@ impl World {
 
     /// Jams the links between two sets of hosts: connections are accepted, but their data is not delivered.
     pub fn jam(&mut self, a: &[u32], b: &[u32], direction: Direction) {
-        self.link_happens("jam", a, b, direction);
+        self.record_link_verb("jam", a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
-            self.net.links.at(from, to).jam = true;
+            self.net.links.link_mut(from, to).jam = true;
         }
     }
 
     /// The `reset` verb: resets all connections between two sets of hosts. New connections still succeed.
     pub fn break_connections(&mut self, a: &[u32], b: &[u32]) {
-        self.link_happens("reset", a, b, Direction::Both);
+        self.record_link_verb("reset", a, b, Direction::Both);
         self.reset_connections(a, b);
     }
 
     /// Resets all connections between two sets of hosts, without recording a verb.
     pub fn reset_connections(&mut self, a: &[u32], b: &[u32]) {
-        let mut heard = Vec::new();
+        let mut notifications = Vec::new();
         // Handle each pair only once, since the two sets may overlap.
         let mut connected = self.net.connected();
         for (x, y) in Self::pairs(a, b, Direction::Forth) {
             if connected.remove(&(x.min(y), x.max(y))) {
                 self.net.reset_between(x, y, |proc, incarnation, arrival| {
-                    heard.push((proc, incarnation, arrival));
+                    notifications.push((proc, incarnation, arrival));
                 });
             }
         }
-        for (p, incarnation, arrival) in heard {
+        for (p, incarnation, arrival) in notifications {
             let item = match arrival {
-                Arrival::Closed { conn, why } => Item::Closed { conn, why },
-                Arrival::ConnectFailed { conn, why } => Item::ConnectFailed { conn, why },
+                Arrival::Closed { conn, error } => InboxItem::Closed { conn, error },
+                Arrival::ConnectFailed { conn, error } => InboxItem::ConnectFailed { conn, error },
                 other => unreachable!("a reset cannot produce {other:?}"),
             };
             let proc = &self.procs[p as usize];
-            if proc.incarnation == incarnation && proc.lives() {
+            if proc.incarnation == incarnation && proc.is_alive() {
                 self.deliver(p, item);
             }
         }
@@ -311,7 +308,7 @@ impl World {
 
     /// Ends cuts and jams.
     pub fn heal(&mut self, a: &[u32], b: &[u32], direction: Direction) {
-        self.link_happens("heal", a, b, direction);
+        self.record_link_verb("heal", a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
             self.net.links.heal(from, to);
         }
@@ -319,29 +316,29 @@ impl World {
 
     /// Ends all cuts and jams.
     pub fn heal_cuts(&mut self) {
-        self.verb(u32::MAX, "heal all cuts");
+        self.digest_verb(u32::MAX, "heal all cuts");
         self.net.links.end_cuts();
-        self.happens(None, What::Link("heal: all cuts".into()));
+        self.emit(None, SimEventKind::Link("heal: all cuts".into()));
     }
 
     /// Ends all network, disk and clock faults.
     pub fn heal_everything(&mut self) {
-        self.verb(u32::MAX, "heal everything");
+        self.digest_verb(u32::MAX, "heal everything");
         self.net.links.heal_all();
         self.net.resolve_all();
         for host in &mut self.hosts {
-            host.disk.end_faults(&[]);
+            host.disk.remove_faults(&[]);
             host.clock.heal();
         }
         (0..self.hosts.len()).for_each(|host| self.end_stalls(host as u32));
-        self.happens(None, What::Link("heal: everything".into()));
+        self.emit(None, SimEventKind::Link("heal: everything".into()));
     }
 
     /// Sets whether the hosts `at` can resolve the names of the hosts `of`. Established connections are not
     /// affected.
     pub fn set_resolved(&mut self, at: &[u32], of: &[u32], resolved: bool) {
-        let verb = if resolved { "names are found" } else { "names are not found" };
-        self.link_happens(verb, at, of, Direction::Forth);
+        let verb_name = if resolved { "names are found" } else { "names are not found" };
+        self.record_link_verb(verb_name, at, of, Direction::Forth);
         for (at, of) in Self::pairs(at, of, Direction::Forth) {
             self.net.set_resolved(at, of, resolved);
         }
@@ -349,7 +346,7 @@ impl World {
 
     /// Changes the behaviour of links; `None` restores the initial one.
     pub fn set_link(&mut self, a: &[u32], b: &[u32], direction: Direction, spec: Option<LinkSpec>) {
-        self.link_happens(&format!("link {spec:?}"), a, b, direction);
+        self.record_link_verb(&format!("link {spec:?}"), a, b, direction);
         for (from, to) in Self::pairs(a, b, direction) {
             self.net.links.set(from, to, spec);
         }
@@ -358,36 +355,36 @@ impl World {
     /// Adds a disk fault, which starts now or after its delay.
     pub fn disk_fault(&mut self, host: u32, fault: DiskFault) {
         let text = format!("{}: {fault}", self.hosts[host as usize].name);
-        self.verb(host, &text);
-        let id = self.hosts[host as usize].disk.add_fault(&mut self.agenda, self.now, host, fault);
-        self.happens(None, What::Disk(text));
-        self.flip_now(host, id);
+        self.digest_verb(host, &text);
+        let id = self.hosts[host as usize].disk.add_fault(&mut self.queue, self.now, host, fault);
+        self.emit(None, SimEventKind::Disk(text));
+        self.apply_bit_flips(host, id);
     }
 
     /// Starts a delayed disk fault.
-    pub(super) fn fault_begins(&mut self, host: u32, id: u32) {
-        let Some(fault) = self.hosts[host as usize].disk.fault_begins(id) else { return };
-        self.verb(host, &format!("{fault}"));
+    pub(super) fn start_delayed_fault(&mut self, host: u32, id: u32) {
+        let Some(fault) = self.hosts[host as usize].disk.start_fault(id) else { return };
+        self.digest_verb(host, &format!("{fault}"));
         if !matches!(fault.kind, FaultKind::BitFlip(..)) {
-            self.happens(self.disk_owner(host), What::Disk(format!("the disk fails: {fault}")));
+            self.emit(self.disk_owner(host), SimEventKind::Disk(format!("the disk fails: {fault}")));
         }
-        self.flip_now(host, id);
+        self.apply_bit_flips(host, id);
     }
 
     /// If the fault is a bit flip that has started, flips its bits at random positions and removes it.
-    fn flip_now(&mut self, host: u32, id: u32) {
-        let Some(fault) = self.hosts[host as usize].disk.begun(id) else { return };
-        let FaultKind::BitFlip(bits, rot) = fault.kind else { return };
-        self.hosts[host as usize].disk.end_fault(id);
+    fn apply_bit_flips(&mut self, host: u32, id: u32) {
+        let Some(fault) = self.hosts[host as usize].disk.started_fault(id) else { return };
+        let FaultKind::BitFlip(bits, target) = fault.kind else { return };
+        self.hosts[host as usize].disk.remove_fault(id);
         for _ in 0..bits {
-            let drawn = self.hosts[host as usize].disk.draw_bit(&fault.under, rot);
+            let drawn = self.hosts[host as usize].disk.draw_bit(&fault.under, target);
             match drawn {
                 Some((path, offset, bit)) => self
-                    .flip_bit(host, &path, offset, bit, rot)
+                    .flip_bit(host, &path, offset, bit, target)
                     .expect("the drawn position is within a file"),
-                None => self.happens(
+                None => self.emit(
                     self.disk_owner(host),
-                    What::Disk("no bit flips: there is not a byte there".to_owned()),
+                    SimEventKind::Disk("no bit flips: there is not a byte there".to_owned()),
                 ),
             }
         }
@@ -400,10 +397,10 @@ impl World {
 
     /// Ends the faults of a disk: all of them, or only those confined to the paths `under`.
     pub fn heal_disk(&mut self, host: u32, under: &[String]) {
-        self.verb(host, "heal disk");
-        self.hosts[host as usize].disk.end_faults(under);
+        self.digest_verb(host, "heal disk");
+        self.hosts[host as usize].disk.remove_faults(under);
         self.end_stalls(host);
-        self.happens(None, What::Disk(format!("{}: healthy", self.hosts[host as usize].name)));
+        self.emit(None, SimEventKind::Disk(format!("{}: healthy", self.hosts[host as usize].name)));
     }
 
     /// Cancels the remaining stall time once a disk is no longer slow. This is needed because a process is
@@ -419,7 +416,7 @@ impl World {
             let sooner = SimTime(until.0.saturating_sub(stalled.0)).max(self.now);
             if sooner < until {
                 proc.busy_until = Some(sooner);
-                self.agenda.push(sooner, Kind::Wake, p as u32, proc.incarnation);
+                self.queue.push(sooner, Kind::Wake, p as u32, proc.incarnation);
             }
         }
     }
@@ -431,18 +428,18 @@ impl World {
         path: &str,
         offset: u64,
         bit: u8,
-        rot: Rot,
+        target: CorruptionTarget,
     ) -> Result<(), VerbError> {
-        let text = format!("bit {bit} of byte {offset} of /{path} flips {rot}");
-        self.verb(host, &text);
-        self.hosts[host as usize].disk.flip_bit(&mut self.chunks, path, offset, bit, rot)?;
-        self.happens(self.disk_owner(host), What::BitFlipped { path: path.to_owned(), text });
+        let text = format!("bit {bit} of byte {offset} of /{path} flips {target}");
+        self.digest_verb(host, &text);
+        self.hosts[host as usize].disk.flip_bit(&mut self.chunks, path, offset, bit, target)?;
+        self.emit(self.disk_owner(host), SimEventKind::BitFlipped { path: path.to_owned(), text });
         Ok(())
     }
 
     /// Saves the current content of a host's disk under `name`.
     pub fn snapshot(&mut self, host: u32, name: &str) {
-        self.verb(host, &format!("snapshot {name}"));
+        self.digest_verb(host, &format!("snapshot {name}"));
         let image = self.hosts[host as usize].disk.image(&self.chunks);
         self.snapshots.insert(name.to_owned(), std::sync::Arc::new(image));
     }
@@ -455,15 +452,15 @@ impl World {
     /// Gives a process that is down a healthy disk with a snapshot's content. The content is not adapted: the
     /// node itself must detect a disk that belonged to another node.
     pub fn restore(&mut self, id: ProcId, snapshot: &str) -> Result<(), VerbError> {
-        if self.procs[id.0 as usize].lives() {
+        if self.procs[id.0 as usize].is_alive() {
             return Err(VerbError::NotDown(self.name(id).to_string()));
         }
         let image = self.snapshots.get(snapshot).cloned();
         let image = image.ok_or_else(|| VerbError::NoSnapshot(snapshot.to_owned()))?;
-        self.verb(id.0, &format!("restore {snapshot}"));
+        self.digest_verb(id.0, &format!("restore {snapshot}"));
         let host = self.procs[id.0 as usize].host;
         self.hosts[host as usize].disk.restore(&mut self.chunks, &image)?;
-        self.happens(Some(id), What::Proc(ProcEvent::Restored { snapshot: snapshot.to_owned() }));
+        self.emit(Some(id), SimEventKind::Proc(ProcEvent::Restored { snapshot: snapshot.to_owned() }));
         Ok(())
     }
 
@@ -484,25 +481,25 @@ impl World {
     pub fn step_clock(&mut self, host: u32, nanos: i64) {
         let text =
             format!("{}: the wall clock steps by {} ms", self.hosts[host as usize].name, nanos / 1_000_000);
-        self.verb(host, &text);
+        self.digest_verb(host, &text);
         self.hosts[host as usize].clock.step(self.now, nanos);
-        self.happens(None, What::Clock(text));
+        self.emit(None, SimEventKind::Clock(text));
     }
 
     /// Makes a host's wall clock run fast or slow.
     pub fn drift_clock(&mut self, host: u32, ppm: i64) {
         let text = format!("{}: the wall clock drifts by {ppm} ppm", self.hosts[host as usize].name);
-        self.verb(host, &text);
+        self.digest_verb(host, &text);
         self.hosts[host as usize].clock.drift(self.now, ppm);
-        self.happens(None, What::Clock(text));
+        self.emit(None, SimEventKind::Clock(text));
     }
 
     /// Resets a host's wall clock to the true time.
     pub fn heal_clock(&mut self, host: u32) {
         let text = format!("{}: the wall clock is put right", self.hosts[host as usize].name);
-        self.verb(host, &text);
+        self.digest_verb(host, &text);
         self.hosts[host as usize].clock.heal();
-        self.happens(None, What::Clock(text));
+        self.emit(None, SimEventKind::Clock(text));
     }
 
     /// Advances virtual time to `at`. No event may be due by then.

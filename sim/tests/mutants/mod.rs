@@ -20,7 +20,7 @@ use unrelated::ProvingRun;
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Maps `work` over `items` on all cores, and returns the results in order.
-fn all<T: Send + Sync, R: Send>(things: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+fn parallel_map<T: Send + Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = Mutex::new(0);
     let done = Mutex::new(SortedMap::new());
     let jobs = std::thread::available_parallelism().map_or(2, usize::from);
@@ -33,8 +33,8 @@ fn all<T: Send + Sync, R: Send>(things: &[T], work: impl Fn(&T) -> R + Sync) -> 
                         *next += 1;
                         *next - 1
                     };
-                    let Some(thing) = things.get(at) else { return };
-                    let result = work(thing);
+                    let Some(item) = items.get(at) else { return };
+                    let result = work(item);
                     done.lock().unwrap().insert(at, result);
                 }
             });
@@ -45,7 +45,7 @@ fn all<T: Send + Sync, R: Send>(things: &[T], work: impl Fn(&T) -> R + Sync) -> 
 
 #[test]
 fn mutants_are_each_caught_by_the_checker_named_for_it() {
-    let missed: Vec<String> = all(CATALOGUE, |entry| {
+    let missed: Vec<String> = parallel_map(CATALOGUE, |entry| {
         let mutant = Mutant::find(entry.mutant).expect("a mutant of the catalogue exists");
         let (name, seed) = entry.run;
         let found = hunt::findings(&hunt::scenario(name, Some(mutant)), seed);
@@ -64,7 +64,7 @@ fn mutants_are_each_caught_by_the_checker_named_for_it() {
 const DRAWS: u64 = 20;
 /// Maximum number of draws for a mutant. A draw changes the timing, so a mutant that needs a race shows in
 /// few of them.
-const MOST_DRAWS: u64 = 3_000;
+const MAX_DRAWS: u64 = 3_000;
 
 /// Runs a mutant's scenario with unrelated faults. Returns whether the bug showed, or how it was exempted.
 fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64) -> Result<bool, String> {
@@ -76,8 +76,8 @@ fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64
     let is_own =
         |v: &&ViolationReport| ["scrap-", unrelated::SIDE_TOPIC].iter().all(|t| !v.subject.starts_with(t));
     let by_checker = outcome.report.violations.iter().filter(|v| entry.is_caught_by(&v.name));
-    let broken = by_checker.clone().any(|v| v.promised);
-    match by_checker.filter(is_own).find(|v| !v.promised) {
+    let broken = by_checker.clone().any(|v| v.guaranteed);
+    match by_checker.filter(is_own).find(|v| !v.guaranteed) {
         _ if broken && outcome.report.verdict != Verdict::Pass => Ok(true),
         None if !broken => Ok(false),
         exempt => Err(format!("{}, seed {}: {exempt:?}\n{document}", entry.mutant, seed)),
@@ -89,11 +89,11 @@ fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64
 #[expect(clippy::disallowed_methods, reason = "the number of draws is no part of a run")]
 fn unrelated_faults_and_clients_exempt_no_mutant() {
     let wanted: u64 = std::env::var("MUTANTS_SHOWN").map_or(1, |count| count.parse().unwrap());
-    let results = all(CATALOGUE, |entry| {
+    let results = parallel_map(CATALOGUE, |entry| {
         let mut proving = ProvingRun::of(entry, entry.run.1);
         let (mut draws, mut shown) = (0, 0);
         while draws < DRAWS || shown < wanted {
-            if draws == MOST_DRAWS {
+            if draws == MAX_DRAWS {
                 return Err(format!("{} showed in only {shown} of {draws} draws", entry.mutant));
             }
             // A race of milliseconds does not survive any draw, and other seeds have other races.
@@ -111,20 +111,20 @@ fn unrelated_faults_and_clients_exempt_no_mutant() {
 }
 
 #[test]
-fn mutants_off_there_is_silence() {
+fn no_checker_fires_without_a_mutant() {
     let scenarios: SortedMap<&str, Scenario> =
         hunt::SCENARIOS.iter().map(|name| (*name, hunt::scenario(name, None))).collect();
     // Use the same runs in which the mutants are caught.
     let runs: SortedSet<(&str, u64)> = CATALOGUE.iter().map(|entry| entry.run).collect();
     let runs: Vec<(&str, u64)> = runs.into_iter().collect();
-    let loud: Vec<String> = all(&runs, |(name, seed)| {
+    let false_alarms: Vec<String> = parallel_map(&runs, |(name, seed)| {
         let found = hunt::findings(&scenarios[name], *seed);
         (!found.is_empty()).then(|| format!("{name} seed {seed}: {found:?}"))
     })
     .into_iter()
     .flatten()
     .collect();
-    assert!(loud.is_empty(), "found without a mutant:\n{}", loud.join("\n"));
+    assert!(false_alarms.is_empty(), "found without a mutant:\n{}", false_alarms.join("\n"));
 }
 
 #[test]

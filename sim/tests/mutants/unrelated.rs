@@ -32,8 +32,8 @@ pub struct ProvingRun {
 struct Assignment(BTreeMap<String, Vec<Vec<i32>>>);
 
 impl Script for Assignment {
-    fn after_run(&mut self, player: &ScenarioRunner, _: &World) {
-        for ((topic, _), state) in player.observer.cluster.partitions.iter() {
+    fn after_run(&mut self, runner: &ScenarioRunner, _: &World) {
+        for ((topic, _), state) in runner.observer.cluster.partitions.iter() {
             self.0.entry(topic.clone()).or_default().push(state.replicas.clone());
         }
     }
@@ -47,7 +47,8 @@ impl ProvingRun {
         let mut run = ProvingRun { seed, path, document };
         if run.document["steps"].as_array().unwrap().iter().any(|step| step.get("chaos").is_some()) {
             let report = runner::run(&run.scenario(&run.document), &options).unwrap().report;
-            run.document = chaos::fixed(&chaos::settled(&run.document, &report), &report.schedule).unwrap();
+            run.document =
+                chaos::fixed(&chaos::with_drawn_options(&run.document, &report), &report.schedule).unwrap();
         }
 
         let mut start = run.document.clone();
@@ -66,8 +67,8 @@ impl ProvingRun {
     }
 
     pub fn scenario(&self, document: &Value) -> Scenario {
-        let sheet = scenario::parse(&self.path, document.to_string());
-        sheet.and_then(|sheet| sheet.variant(None)).unwrap_or_else(|error| panic!("{error}"))
+        let file = scenario::parse(&self.path, document.to_string());
+        file.and_then(|file| file.variant(None)).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Returns the scenario with unrelated faults and clients drawn from `seed`.

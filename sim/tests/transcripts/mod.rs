@@ -59,10 +59,10 @@ fn session(name: &str) -> Session {
             head.push_str(text);
         } else if let Some(step) = line.strip_prefix("! ") {
             items.push(Item::Step(
-                serde_json::from_str(&here(step)).unwrap_or_else(|e| panic!("{line}: {e}")),
+                serde_json::from_str(&translate_hosts(step)).unwrap_or_else(|e| panic!("{line}: {e}")),
             ));
         } else if let Some(command) = line.strip_prefix("$ ") {
-            let (line, run) = (command.to_owned(), here(command));
+            let (line, run) = (command.to_owned(), translate_hosts(command));
             items.push(Item::Command(Command { line, run, ..Command::default() }));
         } else if !line.starts_with("# ")
             && let Some(Item::Command(command)) = items.last_mut()
@@ -74,7 +74,7 @@ fn session(name: &str) -> Session {
 }
 
 /// Translates the transcript's server names to those of the simulated cluster.
-fn here(line: &str) -> String {
+fn translate_hosts(line: &str) -> String {
     let all = "broker-1:9092,broker-2:9092,broker-3:9092";
     let line = line.replace("--bootstrap-server B", &format!("--bootstrap-server {all}"));
     (1..=3).fold(line, |line, id| {
@@ -86,7 +86,7 @@ impl Command {
     fn read(&mut self, line: &str) {
         let printed = |text: &str| text.replace('⇥', "\t");
         if let Some(run) = line.strip_prefix("= ") {
-            self.run = here(run);
+            self.run = translate_hosts(run);
         } else if let Some(text) = line.strip_prefix("< ") {
             self.stdin.push(text.to_owned());
         } else if let Some((path, text)) = line.strip_prefix("@ ").and_then(|rest| rest.split_once(' ')) {
@@ -131,8 +131,8 @@ impl Command {
 /// An unexpected exit status ends a run, so the actual status is adopted and the session is replayed.
 fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
     let session = session(name);
-    let mut sheet = session.head.clone();
-    sheet["steps"] = session
+    let mut file = session.head.clone();
+    file["steps"] = session
         .items
         .iter()
         .map(|item| match item {
@@ -140,9 +140,8 @@ fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
             Item::Command(command) => command.step(),
         })
         .collect();
-    let sheet =
-        scenario::parse(Path::new("session.json"), sheet.to_string()).unwrap_or_else(|e| panic!("{e}"));
-    let mut scenario = sheet.variant(None).unwrap_or_else(|e| panic!("{e}"));
+    let file = scenario::parse(Path::new("session.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
+    let mut scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
     let report = loop {
         let report = runner::run(&scenario, &options).unwrap().report;
@@ -174,17 +173,17 @@ fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
 }
 
 /// Returns the commands of each session that may differ, with the reason.
-fn known() -> BTreeMap<String, BTreeMap<usize, String>> {
-    let mut known: BTreeMap<String, BTreeMap<usize, String>> = BTreeMap::new();
+fn known_differences() -> BTreeMap<String, BTreeMap<usize, String>> {
+    let mut known_differences: BTreeMap<String, BTreeMap<usize, String>> = BTreeMap::new();
     for line in text_of("different.txt").lines().filter(|line| !line.starts_with('#') && !line.is_empty()) {
         let mut words = line.splitn(3, ' ');
         let (session, number) = (words.next().unwrap(), words.next().unwrap().parse().expect("a number"));
-        known
+        known_differences
             .entry(session.to_owned())
             .or_default()
             .insert(number, words.next().expect("a reason").to_owned());
     }
-    known
+    known_differences
 }
 
 /// Returns the number of matching commands and the total number.
@@ -197,7 +196,7 @@ fn check(name: &str) -> (usize, usize) {
         }
         println!("{name}: {equal} of {commands} commands are equal");
     }
-    let known = known().remove(name).unwrap_or_default();
+    let known = known_differences().remove(name).unwrap_or_default();
     for (number, text) in &different {
         assert!(known.contains_key(number), "{name}, command {number} differs from Kafka's:\n{text}");
     }
@@ -208,7 +207,7 @@ fn check(name: &str) -> (usize, usize) {
 }
 
 #[test]
-fn the_tools_print_what_kafkas_tools_printed() {
+fn tool_output_matches_kafka_transcripts() {
     let (mut equal, mut commands) = (0, 0);
     for name in ["session-1", "session-2", "session-3"] {
         let (e, c) = check(name);

@@ -32,11 +32,11 @@ const MASKS: &[(&str, &str, bool)] = &[
 ];
 
 /// Describes how two outputs differ, if they do.
-pub fn compare(command: &str, what: &str, expected: &[String], ours: &[String]) -> Option<String> {
+pub fn compare(command: &str, stream: &str, expected: &[String], ours: &[String]) -> Option<String> {
     let (mut theirs, mut ours) = (trimmed(expected), trimmed(ours));
     // Warnings, stack frames and empty lines on standard error were not recorded.
     theirs.retain(|line| !line.trim_start().starts_with("... "));
-    if what == "stderr" {
+    if stream == "stderr" {
         ours.retain(|line| !line.is_empty() && !line.contains("] WARN "));
     }
     // The option table was not recorded.
@@ -57,11 +57,11 @@ pub fn compare(command: &str, what: &str, expected: &[String], ours: &[String]) 
                     *line = mask.replace_all(line, *with).into_owned();
                 }
             }
-            *line = special(command, line);
+            *line = mask_tool_output(command, line);
         }
     }
     for lines in [&mut theirs, &mut ours] {
-        lines.retain(|line| !left_out(command, line));
+        lines.retain(|line| !is_omitted(command, line));
         // Repeated lines were recorded only once.
         lines.dedup();
     }
@@ -83,7 +83,7 @@ pub fn compare(command: &str, what: &str, expected: &[String], ours: &[String]) 
                 let show =
                     |line: Option<&String>| line.map_or("(nothing)".to_owned(), |line| format!("{line:?}"));
                 told.push(format!(
-                    "{what} {}: Kafka {}\n{what} {}:  ours {}",
+                    "{stream} {}: Kafka {}\n{stream} {}:  ours {}",
                     i + 1,
                     show(kafka),
                     i + 1,
@@ -120,13 +120,13 @@ fn unordered(command: &str) -> bool {
 
 /// The placement of the many partitions of `__consumer_offsets` is random, and most of their rows were not
 /// recorded.
-fn left_out(command: &str, line: &str) -> bool {
+fn is_omitted(command: &str, line: &str) -> bool {
     command.starts_with("kafka-topics") && line.starts_with("\tTopic: __consumer_offsets\t")
         || command.starts_with("kafka-leader-election") && line.contains("partition: __consumer_offsets-")
 }
 
 /// Masks the nondeterministic output of particular tools.
-fn special(command: &str, line: &str) -> String {
+fn mask_tool_output(command: &str, line: &str) -> String {
     let tool = command.split(' ').next().unwrap_or_default();
     let replace = |pattern: &str, with: &str| {
         Regex::new(pattern).expect("a pattern").replace_all(line, with).into_owned()

@@ -29,7 +29,7 @@ pub fn error_response(
     version: i16,
     error: &ApiError,
 ) -> Option<AnyResponse<'static>> {
-    let (error_code, error_message) = (error.code.0, error.text());
+    let (error_code, error_message) = (error.code.0, error.response_message());
     macro_rules! code {
         ($api:ident, $response:ident) => {
             AnyResponse::$api($response { error_code, ..Default::default() })
@@ -67,19 +67,19 @@ pub fn error_response(
         AnyRequest::ListPartitionReassignments(_) => {
             code_and_message!(ListPartitionReassignments, ListPartitionReassignmentsResponse)
         }
-        _ => return error_of_each(request, error),
+        _ => return per_item_error_response(request, error),
     })
 }
 
 /// Builds the response for APIs without a top-level error code: every requested item gets the error.
-fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyResponse<'static>> {
+fn per_item_error_response(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyResponse<'static>> {
     let error_code = error.code.0;
     Some(match request {
         AnyRequest::CreateTopics(r) => {
             let topics = r.topics.iter().map(|t| create_topics_response::CreatableTopicResult {
                 name: owned(&t.name),
                 error_code,
-                error_message: error.text(),
+                error_message: error.response_message(),
                 ..Default::default()
             });
             AnyResponse::CreateTopics(CreateTopicsResponse { topics: topics.collect(), ..Default::default() })
@@ -88,7 +88,7 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
             let by_name = r.topic_names.iter().map(|name| (Some(owned(name)), Uuid::ZERO));
             let by_either = r.topics.iter().map(|t| (t.name.as_deref().map(owned), t.topic_id));
             let topics = by_name.chain(by_either).map(|(name, topic_id)| {
-                let error_message = error.text();
+                let error_message = error.response_message();
                 delete_topics_response::DeletableTopicResult { name, topic_id, error_code, error_message }
             });
             AnyResponse::DeleteTopics(DeleteTopicsResponse {
@@ -100,7 +100,7 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
             let topics = r.topics.iter().map(|t| create_partitions_response::CreatePartitionsTopicResult {
                 name: owned(&t.name),
                 error_code,
-                error_message: error.text(),
+                error_message: error.response_message(),
             });
             let response = CreatePartitionsResponse { results: topics.collect(), ..Default::default() };
             AnyResponse::CreatePartitions(response)
@@ -109,7 +109,7 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
             let resources =
                 r.resources.iter().map(|r| alter_configs_response::AlterConfigsResourceResponse {
                     error_code,
-                    error_message: error.text(),
+                    error_message: error.response_message(),
                     resource_type: r.resource_type,
                     resource_name: owned(&r.resource_name),
                 });
@@ -120,7 +120,7 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
             let resource = |r: &incremental_alter_configs_request::AlterConfigsResource<'_>| {
                 incremental_alter_configs_response::AlterConfigsResourceResponse {
                     error_code,
-                    error_message: error.text(),
+                    error_message: error.response_message(),
                     resource_type: r.resource_type,
                     resource_name: owned(&r.resource_name),
                 }
@@ -132,8 +132,8 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
         AnyRequest::AlterClientQuotas(r) => {
             let entry = |entry| alter_client_quotas_response::EntryData {
                 error_code,
-                error_message: error.text(),
-                ..entry_of(entry)
+                error_message: error.response_message(),
+                ..response_entry(entry)
             };
             let entries = r.entries.iter().map(entry).collect();
             AnyResponse::AlterClientQuotas(AlterClientQuotasResponse { entries, ..Default::default() })
@@ -143,7 +143,7 @@ fn error_of_each(request: &AnyRequest<'_>, error: &ApiError) -> Option<AnyRespon
 }
 
 /// Returns the response entry for a request entry, without an error.
-pub(crate) fn entry_of(entry: &EntryData<'_>) -> alter_client_quotas_response::EntryData<'static> {
+pub(crate) fn response_entry(entry: &EntryData<'_>) -> alter_client_quotas_response::EntryData<'static> {
     let part = |part: &EntityData<'_>| alter_client_quotas_response::EntityData {
         entity_type: owned(&part.entity_type),
         entity_name: part.entity_name.as_deref().map(owned),

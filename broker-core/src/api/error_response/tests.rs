@@ -38,12 +38,12 @@ fn requests() -> alloc::vec::Vec<AnyRequest<'static>> {
 }
 
 #[test]
-fn whoever_asks_the_controller_can_be_told_in_every_version_that_it_failed() {
-    let error = ApiError::standard(ErrorCode::REQUEST_TIMED_OUT);
+fn every_controller_api_has_an_error_response_in_every_version() {
+    let error = ApiError::with_default_message(ErrorCode::REQUEST_TIMED_OUT);
     let requests = requests();
     for key in (0..i16::MAX).filter_map(ApiKey::from_i16) {
         let by_broker = advertised(key, Listener::Broker).filter(|_| key.info().forwardable);
-        let by_controller = advertised(key, Listener::Controller).filter(|_| Controller::serves(key));
+        let by_controller = advertised(key, Listener::Controller).filter(|_| Controller::handles(key));
         let Some(versions) = by_broker.or(by_controller) else { continue };
         let request = requests.iter().find(|r| r.key() == key);
         let request =
@@ -57,7 +57,7 @@ fn whoever_asks_the_controller_can_be_told_in_every_version_that_it_failed() {
 }
 
 #[test]
-fn each_entity_of_a_quota_request_is_told_of_the_failure() {
+fn quota_error_response_lists_every_entity() {
     let part = alter_client_quotas_request::EntityData {
         entity_type: "client-id".into(),
         entity_name: Some("shop".into()),
@@ -65,7 +65,7 @@ fn each_entity_of_a_quota_request_is_told_of_the_failure() {
     let entry = alter_client_quotas_request::EntryData { entity: alloc::vec![part], ..Default::default() };
     let entries = alloc::vec![entry.clone(), entry];
     let request = AnyRequest::AlterClientQuotas(AlterClientQuotasRequest { entries, validate_only: false });
-    let error = ApiError::standard(ErrorCode::REQUEST_TIMED_OUT);
+    let error = ApiError::with_default_message(ErrorCode::REQUEST_TIMED_OUT);
     let Some(AnyResponse::AlterClientQuotas(response)) = error_response(&request, 1, &error) else {
         panic!()
     };

@@ -39,7 +39,7 @@ pub enum Election {
 /// fields, and call [`build`].
 ///
 /// [`build`]: PartitionChangeBuilder::build
-pub struct PartitionChange<'a> {
+pub struct PartitionChangeBuilder<'a> {
     /// The current registration.
     pub partition: &'a PartitionRegistration,
     pub id: TopicIdPartition,
@@ -72,20 +72,20 @@ pub struct PartitionChange<'a> {
 
 /// The elected leader, and whether the election may lose records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Elected {
+struct ElectionResult {
     leader: i32,
     unclean: bool,
 }
 
-impl<'a> PartitionChange<'a> {
+impl<'a> PartitionChangeBuilder<'a> {
     /// Creates a builder that changes nothing, except that it elects a leader if one is needed and available.
-    pub fn of(
+    pub fn new(
         partition: &'a PartitionRegistration,
         id: TopicIdPartition,
         is_acceptable_leader: &'a dyn Fn(i32) -> bool,
         default_directory: &'a dyn Fn(i32) -> Uuid,
-    ) -> PartitionChange<'a> {
-        PartitionChange {
+    ) -> PartitionChangeBuilder<'a> {
+        PartitionChangeBuilder {
             partition,
             id,
             is_acceptable_leader,
@@ -126,7 +126,7 @@ impl<'a> PartitionChange<'a> {
         if self.leader_recovery_state != self.partition.leader_recovery_state {
             record.leader_recovery_state = self.leader_recovery_state.value();
         }
-        (!says_nothing(&record)).then_some(record)
+        (!is_noop(&record)).then_some(record)
     }
 
     /// Completes a reassignment once the ISR contains all added replicas. If more replicas are removed than
@@ -167,7 +167,7 @@ impl<'a> PartitionChange<'a> {
     }
 
     fn elect(&mut self, elr: &mut Replicas, record: &mut PartitionChangeRecord) {
-        let Elected { leader, unclean } = match self.election {
+        let ElectionResult { leader, unclean } = match self.election {
             Election::Preferred => self.elect_preferred(elr),
             Election::Online | Election::Unclean => self.elect_any(elr),
         };
@@ -187,9 +187,9 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    fn elect_preferred(&self, elr: &[i32]) -> Elected {
+    fn elect_preferred(&self, elr: &[i32]) -> ElectionResult {
         let may_lead = |r: i32| self.may_lead(r, elr);
-        let clean = |leader| Elected { leader, unclean: false };
+        let clean = |leader| ElectionResult { leader, unclean: false };
         let preferred = self.replicas.first().copied().filter(|&r| may_lead(r));
         let current = Some(self.partition.leader).filter(|&r| may_lead(r));
         let online = || self.replicas.iter().skip(1).copied().find(|&r| may_lead(r));
@@ -199,8 +199,8 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    fn elect_any(&self, elr: &[i32]) -> Elected {
-        let clean = |leader| Elected { leader, unclean: false };
+    fn elect_any(&self, elr: &[i32]) -> ElectionResult {
+        let clean = |leader| ElectionResult { leader, unclean: false };
         if self.may_lead(self.partition.leader, elr) {
             return clean(self.partition.leader);
         }
@@ -213,19 +213,19 @@ impl<'a> PartitionChange<'a> {
         if self.election == Election::Unclean {
             let alive = self.replicas.iter().copied().find(|&r| (self.is_acceptable_leader)(r));
             if let Some(leader) = alive {
-                return Elected { leader, unclean: true };
+                return ElectionResult { leader, unclean: true };
             }
         }
         clean(NO_LEADER)
     }
 
     /// Elects the last known leader as a last resort, once both the ISR and the ELR are empty.
-    fn last_known_leader(&self, elr: &[i32]) -> Option<Elected> {
+    fn last_known_leader(&self, elr: &[i32]) -> Option<ElectionResult> {
         if !self.elr_enabled || !self.isr.is_empty() || !elr.is_empty() {
             return None;
         }
         match self.partition.last_known_elr[..] {
-            [leader] if (self.is_acceptable_leader)(leader) => Some(Elected { leader, unclean: true }),
+            [leader] if (self.is_acceptable_leader)(leader) => Some(ElectionResult { leader, unclean: true }),
             _ => None,
         }
     }
@@ -298,7 +298,7 @@ impl<'a> PartitionChange<'a> {
     }
 }
 
-fn says_nothing(record: &PartitionChangeRecord) -> bool {
+fn is_noop(record: &PartitionChangeRecord) -> bool {
     record.isr.is_none()
         && record.eligible_leader_replicas.is_none()
         && record.last_known_elr.is_none()
@@ -314,8 +314,8 @@ fn contains_all(all: &[i32], some: &[i32]) -> bool {
     some.iter().all(|r| all.contains(r))
 }
 
-fn without(replicas: &[i32], gone: &[i32]) -> Replicas {
-    replicas.iter().copied().filter(|r| !gone.contains(r)).collect()
+fn without(replicas: &[i32], removed: &[i32]) -> Replicas {
+    replicas.iter().copied().filter(|r| !removed.contains(r)).collect()
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ fn directory(broker: i32) -> Uuid {
 /// Parses `replicas=1,2,3 isr=1 leader=1 …`. Omitted lists are empty; the leader defaults to the first ISR
 /// member, or -1.
 fn partition(text: &str) -> PartitionRegistration {
-    let mut p = PartitionRegistration::created(ids("1"), Directories::from_slice(&[directory(1)]), ids("1"));
+    let mut p = PartitionRegistration::new(ids("1"), Directories::from_slice(&[directory(1)]), ids("1"));
     p.leader_epoch = 4;
     p.partition_epoch = 9;
     for word in text.split_whitespace() {
@@ -46,12 +46,12 @@ fn partition(text: &str) -> PartitionRegistration {
 }
 
 /// Applies `dead=… min=… isr=… unclean_shutdown=… election=… noelr= replicas=… removing=… adding=… recovered=`.
-fn built(partition: &PartitionRegistration, what: &str) -> String {
+fn build_change(partition: &PartitionRegistration, changes: &str) -> String {
     let id = TopicIdPartition { topic_id: TOPIC, partition: 0 };
-    let words = || what.split_whitespace().map(|w| w.split_once('=').unwrap());
+    let words = || changes.split_whitespace().map(|w| w.split_once('=').unwrap());
     let dead = words().find(|w| w.0 == "dead").map(|w| ids(w.1)).unwrap_or_default();
     let may_lead = |r: i32| !dead.contains(&r);
-    let mut change = PartitionChange::of(partition, id, &may_lead, &directory);
+    let mut change = PartitionChangeBuilder::new(partition, id, &may_lead, &directory);
     change.elr_enabled = true;
     change.min_isr = 2;
     for (name, value) in words() {
@@ -87,17 +87,17 @@ fn built(partition: &PartitionRegistration, what: &str) -> String {
 fn show(record: &PartitionChangeRecord) -> String {
     let mut out = String::new();
     let list = |ids: &[i32]| ids.iter().map(|r| r.to_string()).collect::<Vec<_>>().join(",");
-    let mut say = |name: &str, value: &Option<Vec<i32>>| {
+    let mut add_field = |name: &str, value: &Option<Vec<i32>>| {
         if let Some(value) = value {
             write!(out, "{name}=[{}] ", list(value)).unwrap();
         }
     };
-    say("isr", &record.isr);
-    say("replicas", &record.replicas);
-    say("removing", &record.removing_replicas);
-    say("adding", &record.adding_replicas);
-    say("elr", &record.eligible_leader_replicas);
-    say("last", &record.last_known_elr);
+    add_field("isr", &record.isr);
+    add_field("replicas", &record.replicas);
+    add_field("removing", &record.removing_replicas);
+    add_field("adding", &record.adding_replicas);
+    add_field("elr", &record.eligible_leader_replicas);
+    add_field("last", &record.last_known_elr);
     if record.leader != NO_LEADER_CHANGE {
         write!(out, "leader={} ", record.leader).unwrap();
     }
@@ -111,14 +111,14 @@ fn show(record: &PartitionChangeRecord) -> String {
 }
 
 fn check(cases: &[(&str, &str, &str)]) {
-    for (before, what, expected) in cases {
+    for (before, changes, expected) in cases {
         let partition = partition(before);
-        assert_eq!(built(&partition, what), *expected, "{before}: {what}");
+        assert_eq!(build_change(&partition, changes), *expected, "{before}: {changes}");
     }
 }
 
 #[test]
-fn a_broker_is_fenced() {
+fn fencing_shrinks_the_isr_and_moves_leadership() {
     check(&[
         // The leader is fenced: the next replica in assignment order takes over.
         ("replicas=1,2,3", "dead=1", "isr=[2,3] leader=2"),
@@ -134,7 +134,7 @@ fn a_broker_is_fenced() {
 }
 
 #[test]
-fn the_last_member_of_the_isr_leaves() {
+fn last_isr_member_leaves_the_partition_leaderless() {
     check(&[
         // Killed or shut down: no leader, an empty ISR, and the replica is in the ELR and the last known ELR.
         ("replicas=2,1 isr=2", "dead=2 min=1", "isr=[] elr=[2] last=[2] leader=-1"),
@@ -145,7 +145,7 @@ fn the_last_member_of_the_isr_leaves() {
 }
 
 #[test]
-fn a_broker_is_unfenced() {
+fn unfencing_elects_an_eligible_replica() {
     check(&[
         // An ELR member becomes the leader and the only ISR member.
         ("replicas=2,1 isr= elr=2 last=2", "dead= min=1", "isr=[2] elr=[] last=[] leader=2"),
@@ -255,7 +255,7 @@ fn reassignments() {
 }
 
 #[test]
-fn without_elr_what_was_eligible_is_forgotten() {
+fn disabling_elr_clears_it() {
     check(&[("replicas=1,2 isr=1 elr=2", "noelr= min=1", "elr=[]")]);
 }
 
@@ -264,7 +264,7 @@ fn a_directory_is_assigned() {
     let partition = partition("replicas=1,2");
     let id = TopicIdPartition { topic_id: TOPIC, partition: 0 };
     let all = |_| true;
-    let mut change = PartitionChange::of(&partition, id, &all, &directory);
+    let mut change = PartitionChangeBuilder::new(&partition, id, &all, &directory);
     change.directory = Some((2, Uuid([9; 16])));
     let record = change.build().unwrap();
     assert_eq!(record.directories, Some(alloc::vec![directory(1), Uuid([9; 16])]));

@@ -11,22 +11,22 @@ use wire::records::{MetadataRecord, PartitionChangeRecord};
 use super::harness::Cluster;
 use crate::metadata::{ImageDelta, TopicIdPartition};
 
-struct Story {
+struct Fixture {
     cluster: Cluster,
     topic_id: Uuid,
 }
 
 /// Broker 1 leads `t-0` in leader epoch 1, partition epoch 3; 1, 2, 3 are its replicas, 4 is another broker.
-fn story() -> Story {
+fn fixture() -> Fixture {
     let mut cluster = Cluster::with_brokers(4, &[]);
     cluster.topic("t", &[&[1, 2, 3]], "");
     let topic_id = cluster.committed.topics.id_of("t").unwrap();
     assert_eq!(cluster.alter_isr("t", 0, &[1, 2]).error_code, 0);
     cluster.alter_isr("t", 0, &[1, 2, 3]);
-    Story { cluster, topic_id }
+    Fixture { cluster, topic_id }
 }
 
-impl Story {
+impl Fixture {
     fn request(&self) -> AlterPartitionRequest {
         let p = self.cluster.partition("t", 0);
         let member = |&broker_id: &i32| BrokerState {
@@ -48,101 +48,103 @@ impl Story {
     }
 
     /// Returns the top-level error and the partition's error.
-    fn ask(
+    fn send(
         &mut self,
         version: i16,
         change: impl FnOnce(&mut AlterPartitionRequest),
     ) -> (ErrorCode, ErrorCode) {
         let mut request = self.request();
         change(&mut request);
-        let asked = self.cluster.send(&request, version);
+        let pending = self.cluster.send(&request, version);
         self.cluster.commit();
-        let answer: AlterPartitionResponse = self.cluster.answer(&asked);
-        let of_partition = answer.topics.first().map_or(0, |t| t.partitions[0].error_code);
-        (ErrorCode(answer.error_code), ErrorCode(of_partition))
+        let response: AlterPartitionResponse = self.cluster.response(&pending);
+        let partition_error = response.topics.first().map_or(0, |t| t.partitions[0].error_code);
+        (ErrorCode(response.error_code), ErrorCode(partition_error))
     }
 
-    fn refuses(&mut self, what: &str, code: ErrorCode, change: impl FnOnce(&mut PartitionData)) {
+    fn assert_rejected(&mut self, label: &str, code: ErrorCode, change: impl FnOnce(&mut PartitionData)) {
         let before = self.cluster.partition("t", 0).clone();
-        let answer = self.ask(3, |r| change(&mut r.topics[0].partitions[0]));
-        assert_eq!(answer, (ErrorCode::NONE, code), "{what}");
-        assert_eq!(*self.cluster.partition("t", 0), before, "{what}: nothing changed");
+        let response = self.send(3, |r| change(&mut r.topics[0].partitions[0]));
+        assert_eq!(response, (ErrorCode::NONE, code), "{label}");
+        assert_eq!(*self.cluster.partition("t", 0), before, "{label}: nothing changed");
     }
 }
 
 #[test]
-fn the_first_objection_is_the_answer() {
-    let mut s = story();
-    let stale = s.ask(3, |r| r.broker_epoch -= 1);
+fn first_failed_check_determines_the_error() {
+    let mut s = fixture();
+    let stale = s.send(3, |r| r.broker_epoch -= 1);
     assert_eq!(stale.0, ErrorCode::STALE_BROKER_EPOCH);
-    let unknown = s.ask(3, |r| r.topics[0].topic_id = Uuid([9; 16]));
+    let unknown = s.send(3, |r| r.topics[0].topic_id = Uuid([9; 16]));
     assert_eq!(unknown, (ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_ID));
-    s.refuses("partition", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, |p| p.partition_index = 7);
+    s.assert_rejected("partition", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, |p| p.partition_index = 7);
 
     // Each case also fails every later check.
     let later = |p: &mut PartitionData| {
         p.new_isr_with_epochs.clear();
         p.leader_recovery_state = 1;
     };
-    s.refuses("leader epoch ahead", ErrorCode::NOT_CONTROLLER, |p| {
+    s.assert_rejected("leader epoch ahead", ErrorCode::NOT_CONTROLLER, |p| {
         later(p);
         (p.leader_epoch, p.partition_epoch) = (p.leader_epoch + 1, 0);
     });
-    s.refuses("partition epoch ahead", ErrorCode::NOT_CONTROLLER, |p| {
+    s.assert_rejected("partition epoch ahead", ErrorCode::NOT_CONTROLLER, |p| {
         later(p);
         (p.leader_epoch, p.partition_epoch) = (p.leader_epoch - 1, p.partition_epoch + 1);
     });
-    s.refuses("leader epoch behind", ErrorCode::FENCED_LEADER_EPOCH, |p| {
+    s.assert_rejected("leader epoch behind", ErrorCode::FENCED_LEADER_EPOCH, |p| {
         later(p);
         (p.leader_epoch, p.partition_epoch) = (p.leader_epoch - 1, 0);
     });
     let epoch = s.cluster.broker_epochs[&2];
-    let not_leader = s.ask(3, |r| {
+    let not_leader = s.send(3, |r| {
         (r.broker_id, r.broker_epoch) = (2, epoch);
         r.topics[0].partitions[0].partition_epoch = 0;
     });
     assert_eq!(not_leader.1, ErrorCode::INVALID_REQUEST);
-    s.refuses("partition epoch behind", ErrorCode::INVALID_UPDATE_VERSION, |p| {
+    s.assert_rejected("partition epoch behind", ErrorCode::INVALID_UPDATE_VERSION, |p| {
         later(p);
         p.partition_epoch = 0;
     });
     let member = |broker_id| BrokerState { broker_id, broker_epoch: -1 };
-    s.refuses("nobody", ErrorCode::INVALID_REQUEST, |p| p.new_isr_with_epochs.clear());
-    s.refuses("twice", ErrorCode::INVALID_REQUEST, |p| p.new_isr_with_epochs.push(member(2)));
-    s.refuses("no replica", ErrorCode::INVALID_REQUEST, |p| p.new_isr_with_epochs.push(member(4)));
-    s.refuses("not itself", ErrorCode::INVALID_REQUEST, |p| {
+    s.assert_rejected("nobody", ErrorCode::INVALID_REQUEST, |p| p.new_isr_with_epochs.clear());
+    s.assert_rejected("twice", ErrorCode::INVALID_REQUEST, |p| p.new_isr_with_epochs.push(member(2)));
+    s.assert_rejected("no replica", ErrorCode::INVALID_REQUEST, |p| p.new_isr_with_epochs.push(member(4)));
+    s.assert_rejected("not itself", ErrorCode::INVALID_REQUEST, |p| {
         p.new_isr_with_epochs.remove(0);
     });
-    s.refuses("recovering with two", ErrorCode::INVALID_REQUEST, |p| p.leader_recovery_state = 1);
-    s.refuses("recovered to recovering", ErrorCode::INVALID_REQUEST, |p| {
+    s.assert_rejected("recovering with two", ErrorCode::INVALID_REQUEST, |p| p.leader_recovery_state = 1);
+    s.assert_rejected("recovered to recovering", ErrorCode::INVALID_REQUEST, |p| {
         p.new_isr_with_epochs.truncate(1);
         p.leader_recovery_state = 1;
     });
-    s.refuses("no such state", ErrorCode::INVALID_REQUEST, |p| p.leader_recovery_state = 2);
-    s.refuses("another epoch", ErrorCode::INELIGIBLE_REPLICA, |p| p.new_isr_with_epochs[1].broker_epoch -= 1);
-    assert_eq!(s.ask(3, |_| {}), (ErrorCode::NONE, ErrorCode::NONE));
+    s.assert_rejected("no such state", ErrorCode::INVALID_REQUEST, |p| p.leader_recovery_state = 2);
+    s.assert_rejected("another epoch", ErrorCode::INELIGIBLE_REPLICA, |p| {
+        p.new_isr_with_epochs[1].broker_epoch -= 1
+    });
+    assert_eq!(s.send(3, |_| {}), (ErrorCode::NONE, ErrorCode::NONE));
 }
 
 #[test]
 fn members_must_be_unfenced_and_not_shutting_down() {
-    let mut s = story();
+    let mut s = fixture();
     s.cluster.alter_isr("t", 0, &[1]);
-    s.cluster.beat(2, |r| r.want_fence = true);
-    s.refuses("fenced", ErrorCode::INELIGIBLE_REPLICA, |_| {});
-    s.cluster.beat(2, |_| {});
+    s.cluster.heartbeat(2, |r| r.want_fence = true);
+    s.assert_rejected("fenced", ErrorCode::INELIGIBLE_REPLICA, |_| {});
+    s.cluster.heartbeat(2, |_| {});
     s.cluster.topic("led-by-2", &[&[2, 3]], "");
-    s.cluster.beat(2, |r| r.want_shut_down = true);
+    s.cluster.heartbeat(2, |r| r.want_shut_down = true);
     assert!(s.cluster.committed.broker(2).unwrap().in_controlled_shutdown);
-    s.refuses("shutting down", ErrorCode::INELIGIBLE_REPLICA, |_| {});
+    s.assert_rejected("shutting down", ErrorCode::INELIGIBLE_REPLICA, |_| {});
     // An unknown epoch is not compared, and version 2 has none.
     s.cluster.stop(2, &[1, 3, 4]);
-    s.cluster.pass_with_heartbeats(10_000, &[1, 3, 4]);
+    s.cluster.advance_with_heartbeats(10_000, &[1, 3, 4]);
     let epoch = s.cluster.broker_epochs[&2];
     s.cluster.register(2, epoch).unwrap();
-    s.cluster.beat(2, |_| {});
-    let unknown = s.ask(3, |r| r.topics[0].partitions[0].new_isr_with_epochs[1].broker_epoch = -1);
+    s.cluster.heartbeat(2, |_| {});
+    let unknown = s.send(3, |r| r.topics[0].partitions[0].new_isr_with_epochs[1].broker_epoch = -1);
     assert_eq!(unknown, (ErrorCode::NONE, ErrorCode::NONE));
-    let version_2 = s.ask(2, |r| {
+    let version_2 = s.send(2, |r| {
         let partition = &mut r.topics[0].partitions[0];
         partition.new_isr_with_epochs.clear();
         partition.new_isr = vec![1, 2];
@@ -154,9 +156,9 @@ fn members_must_be_unfenced_and_not_shutting_down() {
 fn the_isr_shrinks_into_the_elr_and_grows_out_of_it() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("t", &[&[1, 2, 3]], "min.insync.replicas=2");
-    let answer = cluster.alter_isr("t", 0, &[1]);
+    let response = cluster.alter_isr("t", 0, &[1]);
     assert_eq!(
-        (answer.leader_id, answer.leader_epoch, answer.partition_epoch, answer.isr),
+        (response.leader_id, response.leader_epoch, response.partition_epoch, response.isr),
         (1, 0, 1, vec![1])
     );
     assert_eq!(cluster.show("t", 0), "leader 1 epoch 0 isr [1] elr [2,3] last []");
@@ -169,7 +171,7 @@ fn the_isr_shrinks_into_the_elr_and_grows_out_of_it() {
 }
 
 #[test]
-fn the_end_of_a_reassignment_may_depose_the_leader() {
+fn completing_a_reassignment_may_replace_the_leader() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("p2", &[&[1, 2], &[1, 2]], "");
     cluster.reassign("p2", 0, Some(&[3, 1])).unwrap();
@@ -196,7 +198,7 @@ fn the_end_of_a_reassignment_may_depose_the_leader() {
 }
 
 #[test]
-fn a_reassignment_is_taken_back() {
+fn reassignment_can_be_cancelled() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("t", &[&[1, 2]], "");
     assert_eq!(cluster.reassign("t", 0, None), Err(ErrorCode::NO_REASSIGNMENT_IN_PROGRESS));
@@ -226,7 +228,7 @@ fn a_removed_replica_that_is_still_eligible_cannot_return_to_a_partition_without
 
 /// The records of Kafka 4.3.1 in the failover session, for a partition of two replicas and min.insync.replicas 1.
 #[test]
-fn kafkas_own_records_give_kafkas_own_states() {
+fn kafka_records_produce_kafka_partition_states() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("p2", &[&[1, 2]], "min.insync.replicas=1");
     let topic_id = cluster.committed.topics.id_of("p2").unwrap();
@@ -247,18 +249,18 @@ fn kafkas_own_records_give_kafkas_own_states() {
             (r.eligible_leader_replicas, r.last_known_elr) = (Some(vec![]), Some(vec![]));
         }),
     ];
-    let mut kafkas = cluster.committed.clone();
+    let mut expected = cluster.committed.clone();
     let from = cluster.log.next_offset_for_test();
     cluster.kill(1);
     cluster.stop(2, &[3]);
-    cluster.pass_with_heartbeats(10_000, &[3]);
+    cluster.advance_with_heartbeats(10_000, &[3]);
     let epoch = cluster.broker_epochs[&2];
     cluster.register(2, epoch).unwrap();
-    cluster.beat(2, |_| {});
+    cluster.heartbeat(2, |_| {});
     let ours: Vec<MetadataRecord> = cluster.changes_since(from);
     assert_eq!(ours, captured);
     for record in &captured {
-        kafkas.apply(record, 1000, &mut ImageDelta::default()).unwrap();
+        expected.apply(record, 1000, &mut ImageDelta::default()).unwrap();
     }
-    assert_eq!(kafkas.partition(id), cluster.committed.partition(id));
+    assert_eq!(expected.partition(id), cluster.committed.partition(id));
 }

@@ -27,9 +27,9 @@ fn resource<'a>(
 
 fn alter(cluster: &mut Cluster, changes: &[Change<'_>]) -> Vec<(ErrorCode, String)> {
     let resources = changes.iter().map(resource).collect();
-    let asked = cluster.send(&IncrementalAlterConfigsRequest { resources, validate_only: false }, 1);
+    let pending = cluster.send(&IncrementalAlterConfigsRequest { resources, validate_only: false }, 1);
     cluster.commit();
-    cluster.answer_to::<IncrementalAlterConfigsRequest<'_>, _>(&asked, |r| {
+    cluster.inspect_response::<IncrementalAlterConfigsRequest<'_>, _>(&pending, |r| {
         let results = r.responses.iter();
         results
             .map(|t| (ErrorCode(t.error_code), t.error_message.as_deref().unwrap_or("").to_string()))
@@ -37,14 +37,14 @@ fn alter(cluster: &mut Cluster, changes: &[Change<'_>]) -> Vec<(ErrorCode, Strin
     })
 }
 
-fn one(cluster: &mut Cluster, change: Change<'_>) -> (ErrorCode, String) {
+fn alter_one(cluster: &mut Cluster, change: Change<'_>) -> (ErrorCode, String) {
     alter(cluster, &[change]).remove(0)
 }
 
 impl Cluster {
     /// Sets one setting of a topic.
     pub fn set(&mut self, topic: &str, name: &str, value: &str) {
-        assert_eq!(one(self, (2, topic, name, SET, Some(value))), (ErrorCode::NONE, String::new()));
+        assert_eq!(alter_one(self, (2, topic, name, SET, Some(value))), (ErrorCode::NONE, String::new()));
     }
 }
 
@@ -70,13 +70,13 @@ fn settings_of_topics_brokers_and_the_cluster() {
     cluster.set("orders", "retention.ms", "60000");
     assert_eq!(cluster.log.records.len(), before);
     for _ in 0..2 {
-        one(&mut cluster, (4, "1", "log.cleaner.threads", SET, Some("2")));
+        alter_one(&mut cluster, (4, "1", "log.cleaner.threads", SET, Some("2")));
     }
     assert_eq!(cluster.log.records.len(), before + 2);
-    assert_eq!(one(&mut cluster, (4, "", "log.retention.ms", SET, Some("5"))).0, ErrorCode::NONE);
+    assert_eq!(alter_one(&mut cluster, (4, "", "log.retention.ms", SET, Some("5"))).0, ErrorCode::NONE);
     assert_eq!(value(&cluster, ResourceType::Broker, "", "log.retention.ms").as_deref(), Some("5"));
 
-    one(&mut cluster, (2, "orders", "retention.ms", DELETE, None));
+    alter_one(&mut cluster, (2, "orders", "retention.ms", DELETE, None));
     assert_eq!(value(&cluster, ResourceType::Topic, "orders", "retention.ms"), None);
 }
 
@@ -86,17 +86,17 @@ fn lists_grow_and_shrink() {
     cluster.topic("t", &[&[1]], "");
     let value =
         |cluster: &Cluster| cluster.committed.configs.topic_value("t", "cleanup.policy").unwrap().to_string();
-    one(&mut cluster, (2, "t", "cleanup.policy", APPEND, Some("compact")));
+    alter_one(&mut cluster, (2, "t", "cleanup.policy", APPEND, Some("compact")));
     assert_eq!(value(&cluster), "delete,compact");
-    one(&mut cluster, (2, "t", "cleanup.policy", SUBTRACT, Some("delete")));
+    alter_one(&mut cluster, (2, "t", "cleanup.policy", SUBTRACT, Some("delete")));
     assert_eq!(value(&cluster), "compact");
     let text = "Can't APPEND to key retention.ms because its type is not LIST.";
-    let refused = one(&mut cluster, (2, "t", "retention.ms", APPEND, Some("1")));
+    let refused = alter_one(&mut cluster, (2, "t", "retention.ms", APPEND, Some("1")));
     assert_eq!(refused, (ErrorCode::INVALID_CONFIG, text.into()));
 }
 
 #[test]
-fn a_value_that_no_record_takes_is_refused() {
+fn value_too_long_for_a_record_is_rejected() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     cluster.topic("t", &[&[1]], "");
     // A request cannot carry a longer string either, so the value can only get too long by appending.
@@ -105,18 +105,18 @@ fn a_value_that_no_record_takes_is_refused() {
     };
     let name = "leader.replication.throttled.replicas";
     let fits = list(10_000..14_000);
-    assert_eq!(one(&mut cluster, (2, "t", name, SET, Some(&fits))).0, ErrorCode::NONE);
+    assert_eq!(alter_one(&mut cluster, (2, "t", name, SET, Some(&fits))).0, ErrorCode::NONE);
     let more = list(14_000..14_200);
     let text =
         "The configuration value cannot be added because it exceeds the maximum value size of 32767 bytes.";
     assert_eq!(
-        one(&mut cluster, (2, "t", name, APPEND, Some(&more))),
+        alter_one(&mut cluster, (2, "t", name, APPEND, Some(&more))),
         (ErrorCode::INVALID_CONFIG, text.into())
     );
 }
 
 #[test]
-fn settings_that_are_refused() {
+fn invalid_settings_are_rejected() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     cluster.topic("orders", &[&[1]], "");
     let config = ErrorCode::INVALID_CONFIG;
@@ -175,7 +175,7 @@ fn settings_that_are_refused() {
     ];
     let before = cluster.log.records.len();
     for (change, code, text) in cases {
-        assert_eq!(one(&mut cluster, *change), (*code, text.to_string()));
+        assert_eq!(alter_one(&mut cluster, *change), (*code, text.to_string()));
     }
     let set = (2, "orders", "retention.ms", SET, Some("2"));
     let twice = alter(&mut cluster, &[set, set]);
@@ -184,7 +184,7 @@ fn settings_that_are_refused() {
 }
 
 #[test]
-fn a_changed_min_insync_replicas_forgets_the_elr() {
+fn changing_min_insync_replicas_clears_the_elr() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("t", &[&[1, 2, 3]], "min.insync.replicas=2");
     cluster.topic("other", &[&[1, 2, 3]], "min.insync.replicas=3");
@@ -196,12 +196,12 @@ fn a_changed_min_insync_replicas_forgets_the_elr() {
     assert_eq!(cluster.partition("t", 0).partition_epoch, epoch + 1);
     assert_eq!(cluster.show("other", 0), "leader 1 epoch 0 isr [1] elr [2,3] last []");
     // The cluster-wide value affects all topics.
-    assert_eq!(one(&mut cluster, (4, "", "min.insync.replicas", SET, Some("2"))).0, ErrorCode::NONE);
+    assert_eq!(alter_one(&mut cluster, (4, "", "min.insync.replicas", SET, Some("2"))).0, ErrorCode::NONE);
     assert_eq!(cluster.show("other", 0), "leader 1 epoch 0 isr [1] elr [] last []");
 }
 
 #[test]
-fn alter_configs_removes_what_it_does_not_name() {
+fn alter_configs_removes_unnamed_overrides() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     cluster.topic("t", &[&[1]], "retention.ms=5 segment.ms=7");
     let config =
@@ -211,16 +211,19 @@ fn alter_configs_removes_what_it_does_not_name() {
         resource_name: "t".into(),
         configs: vec![config],
     };
-    let asked = cluster.send(&AlterConfigsRequest { resources: vec![resource], validate_only: false }, 2);
+    let pending = cluster.send(&AlterConfigsRequest { resources: vec![resource], validate_only: false }, 2);
     cluster.commit();
-    assert_eq!(cluster.answer_to::<AlterConfigsRequest<'_>, _>(&asked, |r| r.responses[0].error_code), 0);
+    assert_eq!(
+        cluster.inspect_response::<AlterConfigsRequest<'_>, _>(&pending, |r| r.responses[0].error_code),
+        0
+    );
     let all: Vec<_> = cluster.committed.configs.settings(ResourceType::Topic, "t").collect();
     assert_eq!(all.len(), 1);
     assert_eq!(&**all[0].1, "9");
 }
 
 #[test]
-fn features_are_updated_if_everybody_supports_them() {
+fn feature_update_requires_support_on_all_nodes() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     let mut update = |feature: &str, level: i16, upgrade_type: i8| {
         let update = update_features_request::FeatureUpdateKey {
@@ -230,12 +233,12 @@ fn features_are_updated_if_everybody_supports_them() {
             ..Default::default()
         };
         let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-        let asked = cluster.send(&request, 2);
+        let pending = cluster.send(&request, 2);
         cluster.commit();
-        let answer = cluster.answer_to::<UpdateFeaturesRequest<'_>, _>(&asked, |r| {
+        let response = cluster.inspect_response::<UpdateFeaturesRequest<'_>, _>(&pending, |r| {
             (ErrorCode(r.error_code), r.error_message.as_deref().unwrap_or("").to_string())
         });
-        (answer, cluster.committed.features.level(feature))
+        (response, cluster.committed.features.level(feature))
     };
     let ok = (ErrorCode::NONE, String::new());
     assert_eq!(update("group.version", 0, 2), (ok.clone(), 0));

@@ -9,9 +9,9 @@ use rand_core::SeedableRng as _;
 use wire::Rope;
 use wire::batch::Batches;
 use wire::codec::Reader;
-use wire::drive::Now;
 use wire::messages::BrokerHeartbeatRequest;
 use wire::records::{BrokerRegistrationChangeRecord, MetadataRecord};
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::super::state::{Env, State};
@@ -60,7 +60,7 @@ fn every_record_is_written_in_kafkas_version() {
 }
 
 #[test]
-fn kafkas_decisions_are_ours() {
+fn controller_generates_the_same_records_as_kafka() {
     let cluster = Cluster::new(&[]);
     let config = &cluster.config;
     let now = Now::default();
@@ -79,15 +79,15 @@ fn kafkas_decisions_are_ours() {
         if let (Some(change), None) = (changes().next(), changes().nth(1)) {
             let mutations = MutationQuota::UNBOUNDED;
             let mut env = Env { now, config, rng: &mut rng, next_offset: base_offset, mutations };
-            if let Some((what, ours)) = decide(&mut state, &mut env, change) {
-                let kafkas = sorted(batch.iter().filter(|r| r.name() != "NoOpRecord").cloned());
+            if let Some((operation, actual)) = decide(&mut state, &mut env, change) {
+                let expected = sorted(batch.iter().filter(|r| r.name() != "NoOpRecord").cloned());
                 assert_eq!(
-                    sorted(ours.into_iter()),
-                    kafkas,
-                    "{what} of broker {} at {base_offset}",
+                    sorted(actual.into_iter()),
+                    expected,
+                    "{operation} of broker {} at {base_offset}",
                     change.broker_id
                 );
-                *decided.entry(what).or_default() += 1;
+                *decided.entry(operation).or_default() += 1;
             }
         }
         for (offset, record) in (base_offset..).zip(&batch) {
@@ -95,7 +95,8 @@ fn kafkas_decisions_are_ours() {
         }
         state.check_invariants();
     }
-    let decided: Vec<String> = decided.iter().map(|(what, n)| alloc::format!("{what} {n}")).collect();
+    let decided: Vec<String> =
+        decided.iter().map(|(operation, n)| alloc::format!("{operation} {n}")).collect();
     assert_eq!(decided.join(", "), "controlled shutdown 2, fencing 6, unfencing 7");
     assert_eq!(state.image.topics.topic_named("purchases").unwrap().partitions.len(), 3);
 }

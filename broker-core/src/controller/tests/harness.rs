@@ -7,9 +7,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use rand_core::SeedableRng as _;
 use wire::codec::{Message, Reader, Request, Writer};
-use wire::drive::{ConnId, Now};
 use wire::messages::*;
 use wire::records::MetadataRecord;
+use wire::sans_io::{ConnId, Now};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Rope, Uuid};
 
@@ -24,7 +24,7 @@ use crate::testing::MemDisk;
 pub struct FakeLog {
     pub records: Vec<MetadataRecord>,
     pub first_offset: i64,
-    pub leads: bool,
+    pub is_leader: bool,
 }
 
 impl FakeLog {
@@ -39,7 +39,7 @@ impl MetadataLog for FakeLog {
     }
 
     fn append(&mut self, _: &mut Ctx<'_>, records: &[MetadataRecord]) -> Result<AppendedAt, AppendError> {
-        if !self.leads {
+        if !self.is_leader {
             return Err(AppendError::NotLeader);
         }
         let base_offset = self.next_offset();
@@ -49,7 +49,7 @@ impl MetadataLog for FakeLog {
 }
 
 /// Handle to a request whose response may not have arrived yet.
-pub struct Asked {
+pub struct RequestHandle {
     conn: ConnId,
     version: i16,
 }
@@ -66,7 +66,7 @@ pub struct Cluster {
     /// The externally visible image: committed records only.
     pub committed: MetadataImage,
     pub events: Vec<Event>,
-    answers: SortedMap<ConnId, Rope>,
+    responses: SortedMap<ConnId, Rope>,
     pub broker_epochs: SortedMap<i32, i64>,
     incarnations: u8,
 }
@@ -90,7 +90,7 @@ impl Cluster {
         let config = NodeConfig::parse(&given).unwrap();
         let mut cluster = Cluster {
             controller: Controller::new(&config, Arc::from(CLUSTER_ID), Vec::new()),
-            log: FakeLog { records: Vec::new(), first_offset: 1, leads: true },
+            log: FakeLog { records: Vec::new(), first_offset: 1, is_leader: true },
             net: Net::new(&config),
             config,
             out: Outputs::new(0),
@@ -99,7 +99,7 @@ impl Cluster {
             disk: MemDisk::new(),
             committed: MetadataImage::default(),
             events: Vec::new(),
-            answers: SortedMap::new(),
+            responses: SortedMap::new(),
             broker_epochs: SortedMap::new(),
             incarnations: 0,
         };
@@ -117,7 +117,7 @@ impl Cluster {
         cluster
     }
 
-    fn with<T>(&mut self, act: impl FnOnce(&mut Controller, &mut Ctx<'_>, &mut FakeLog) -> T) -> T {
+    fn with<T>(&mut self, f: impl FnOnce(&mut Controller, &mut Ctx<'_>, &mut FakeLog) -> T) -> T {
         let mut ctx = Ctx {
             now: self.now,
             disk: &mut self.disk,
@@ -128,14 +128,14 @@ impl Cluster {
             config: &self.config,
             coordinators: Default::default(),
         };
-        let result = act(&mut self.controller, &mut ctx, &mut self.log);
+        let result = f(&mut self.controller, &mut ctx, &mut self.log);
         self.controller.check_invariants();
         for output in core::mem::take(&mut self.out.items) {
             match output {
                 Output::Event(event) => self.events.push(event),
                 Output::Send { conn, frame } => {
                     let payload = frame.slice(4, frame.len() - 4);
-                    assert!(self.answers.insert(conn, payload).is_none(), "answered twice");
+                    assert!(self.responses.insert(conn, payload).is_none(), "answered twice");
                 }
                 other => panic!("{other:?}"),
             }
@@ -160,14 +160,14 @@ impl Cluster {
             self.committed.apply(record, offset, &mut delta).unwrap();
         }
         let up_to = self.log.next_offset() - 1;
-        self.with(|controller, ctx, _| controller.committed(ctx, up_to));
+        self.with(|controller, ctx, _| controller.on_commit(ctx, up_to));
         if let Some(image) = self.controller.image() {
             assert_eq!(*image, self.committed, "what is committed is what the controller thought");
         }
     }
 
     /// Advances time, firing timers and committing their records.
-    pub fn pass(&mut self, ms: u64) {
+    pub fn advance(&mut self, ms: u64) {
         let end = self.now.mono.plus_millis(ms);
         while let Some(due) = self.controller.deadline().filter(|due| *due <= end) {
             self.now.mono = self.now.mono.max(due);
@@ -178,23 +178,23 @@ impl Cluster {
     }
 
     /// Advances time while `brokers` send heartbeats.
-    pub fn pass_with_heartbeats(&mut self, ms: u64, brokers: &[i32]) {
+    pub fn advance_with_heartbeats(&mut self, ms: u64, brokers: &[i32]) {
         for _ in 0..ms / 500 {
-            self.pass(500);
+            self.advance(500);
             for &id in brokers {
-                self.beat(id, |_| {});
+                self.heartbeat(id, |_| {});
             }
         }
     }
 
     /// Sends a request; the response may be deferred.
-    pub fn send<'a, R: Request<'a>>(&mut self, request: &R, version: i16) -> Asked {
+    pub fn send<'a, R: Request<'a>>(&mut self, request: &R, version: i16) -> RequestHandle {
         let token = self.token(R::KEY, version);
         self.send_as(token, request)
     }
 
     /// Sends a request with the given token.
-    pub fn send_as<'a, R: Request<'a>>(&mut self, token: RequestToken, request: &R) -> Asked {
+    pub fn send_as<'a, R: Request<'a>>(&mut self, token: RequestToken, request: &R) -> RequestHandle {
         let mut w = Writer::with_capacity(64);
         request.encode(&mut w, token.version).unwrap();
         let bytes = w.into_bytes().unwrap();
@@ -202,7 +202,7 @@ impl Cluster {
             controller.handle_request(ctx, log, token, &mut Reader::from_slice(&bytes))
         });
         handled.unwrap();
-        Asked { conn: token.conn, version: token.version }
+        RequestHandle { conn: token.conn, version: token.version }
     }
 
     /// Sends bytes as a request.
@@ -222,37 +222,41 @@ impl Cluster {
     /// Returns a request token for a new connection.
     pub fn token(&mut self, key: ApiKey, version: i16) -> RequestToken {
         let conn = self.out.next_conn();
-        self.net.accepted(self.now, conn, Listener::Controller, "10.0.0.1".to_string());
+        self.net.on_accepted(self.now, conn, Listener::Controller, "10.0.0.1".to_string());
         let _ = self.net.frame(self.now, &mut self.out, conn, &mut Rope::new());
         RequestToken { conn, listener: Listener::Controller, key, version, correlation_id: 1, envelope: None }
     }
 
-    pub fn is_answered(&self, asked: &Asked) -> bool {
-        self.answers.contains_key(&asked.conn)
+    pub fn has_response(&self, handle: &RequestHandle) -> bool {
+        self.responses.contains_key(&handle.conn)
     }
 
     /// Returns the response to a request, which must have arrived.
-    pub fn answer<R>(&mut self, asked: &Asked) -> R
+    pub fn response<R>(&mut self, handle: &RequestHandle) -> R
     where
         R: for<'r> Message<'r>,
     {
-        let frame = self.answers.remove(&asked.conn).expect("the request has a response");
+        let frame = self.responses.remove(&handle.conn).expect("the request has a response");
         let mut reader = body(&frame);
-        let answer = R::decode(&mut reader, asked.version).unwrap();
+        let response = R::decode(&mut reader, handle.version).unwrap();
         reader.finish().unwrap();
-        answer
+        response
     }
 
     /// Passes the response to a request, which must have arrived, to `inspect`.
-    pub fn answer_to<R, T>(&mut self, asked: &Asked, look: impl for<'r> FnOnce(&R::Response<'r>) -> T) -> T
+    pub fn inspect_response<R, T>(
+        &mut self,
+        handle: &RequestHandle,
+        inspect: impl for<'r> FnOnce(&R::Response<'r>) -> T,
+    ) -> T
     where
         R: Request<'static>,
     {
-        let frame = self.answers.remove(&asked.conn).expect("the request has a response");
+        let frame = self.responses.remove(&handle.conn).expect("the request has a response");
         let mut reader = body(&frame);
-        let answer = R::Response::decode(&mut reader, asked.version).unwrap();
+        let response = R::Response::decode(&mut reader, handle.version).unwrap();
         reader.finish().unwrap();
-        look(&answer)
+        inspect(&response)
     }
 
     // --- brokers
@@ -287,25 +291,25 @@ impl Cluster {
     /// epoch.
     pub fn register(&mut self, id: i32, previous_epoch: i64) -> Result<i64, ErrorCode> {
         let request = self.registration(id, previous_epoch);
-        let asked = self.send(&request, 4);
+        let handle = self.send(&request, 4);
         self.commit();
-        let answer: BrokerRegistrationResponse = self.answer(&asked);
-        if answer.error_code != 0 {
-            return Err(ErrorCode(answer.error_code));
+        let response: BrokerRegistrationResponse = self.response(&handle);
+        if response.error_code != 0 {
+            return Err(ErrorCode(response.error_code));
         }
-        self.broker_epochs.insert(id, answer.broker_epoch);
-        Ok(answer.broker_epoch)
+        self.broker_epochs.insert(id, response.broker_epoch);
+        Ok(response.broker_epoch)
     }
 
     /// Registers a broker and unfences it.
     pub fn start(&mut self, id: i32) {
         self.register(id, -1).unwrap();
-        let answer = self.beat(id, |_| {});
-        assert!(!answer.is_fenced, "broker {id} is unfenced");
+        let response = self.heartbeat(id, |_| {});
+        assert!(!response.is_fenced, "broker {id} is unfenced");
     }
 
     /// Sends one heartbeat from a broker that has replayed all committed records.
-    pub fn beat(
+    pub fn heartbeat(
         &mut self,
         id: i32,
         set: impl FnOnce(&mut BrokerHeartbeatRequest),
@@ -317,19 +321,19 @@ impl Cluster {
             ..Default::default()
         };
         set(&mut request);
-        let asked = self.send(&request, 2);
+        let handle = self.send(&request, 2);
         self.commit();
-        self.answer(&asked)
+        self.response(&handle)
     }
 
     /// SIGTERM: sends heartbeats until the broker may shut down.
     pub fn stop(&mut self, id: i32, others: &[i32]) {
         for _ in 0..4 {
-            if self.beat(id, |r| r.want_shut_down = true).should_shut_down {
+            if self.heartbeat(id, |r| r.want_shut_down = true).should_shut_down {
                 return;
             }
             for &other in others {
-                self.beat(other, |_| {});
+                self.heartbeat(other, |_| {});
             }
         }
         panic!("broker {id} is not let go");
@@ -339,7 +343,7 @@ impl Cluster {
     pub fn kill(&mut self, id: i32) {
         let others: Vec<i32> =
             self.committed.brokers.values().filter(|b| !b.fenced && b.id != id).map(|b| b.id).collect();
-        self.pass_with_heartbeats(10_500, &others);
+        self.advance_with_heartbeats(10_500, &others);
         assert!(self.committed.broker(id).is_none_or(|b| b.fenced), "broker {id} is fenced");
     }
 
@@ -366,9 +370,9 @@ impl Cluster {
         topics: Vec<create_topics_request::CreatableTopic<'_>>,
     ) -> Vec<(ErrorCode, String)> {
         let request = CreateTopicsRequest { topics, timeout_ms: 30_000, validate_only: false };
-        let asked = self.send(&request, 7);
+        let handle = self.send(&request, 7);
         self.commit();
-        self.answer_to::<CreateTopicsRequest<'_>, _>(&asked, |r| {
+        self.inspect_response::<CreateTopicsRequest<'_>, _>(&handle, |r| {
             let results = r.topics.iter();
             results
                 .map(|t| (ErrorCode(t.error_code), t.error_message.as_deref().unwrap_or("").to_string()))
@@ -389,14 +393,14 @@ impl Cluster {
         assert_eq!(results, [(ErrorCode::NONE, String::new())]);
     }
 
-    pub fn partition(&self, name: &str, number: i32) -> &PartitionRegistration {
+    pub fn partition(&self, name: &str, partition_id: i32) -> &PartitionRegistration {
         let topic_id = self.committed.topics.id_of(name).unwrap();
-        self.committed.partition(TopicIdPartition { topic_id, partition: number }).unwrap()
+        self.committed.partition(TopicIdPartition { topic_id, partition: partition_id }).unwrap()
     }
 
     /// Formats a committed partition as `leader 1 epoch 0 isr 1,2,3 elr  last `.
-    pub fn show(&self, name: &str, number: i32) -> String {
-        let p = self.partition(name, number);
+    pub fn show(&self, name: &str, partition_id: i32) -> String {
+        let p = self.partition(name, partition_id);
         let list = |ids: &[i32]| ids.iter().map(|r| r.to_string()).collect::<Vec<_>>().join(",");
         let (isr, elr, last) = (list(&p.isr), list(&p.elr), list(&p.last_known_elr));
         alloc::format!("leader {} epoch {} isr [{isr}] elr [{elr}] last [{last}]", p.leader, p.leader_epoch)
@@ -406,17 +410,17 @@ impl Cluster {
     pub fn alter_isr(
         &mut self,
         name: &str,
-        number: i32,
+        partition_id: i32,
         isr: &[i32],
     ) -> alter_partition_response::PartitionData {
-        let p = self.partition(name, number).clone();
+        let p = self.partition(name, partition_id).clone();
         let topic_id = self.committed.topics.id_of(name).unwrap();
         let member = |&broker_id: &i32| alter_partition_request::BrokerState {
             broker_id,
             broker_epoch: self.broker_epochs[&broker_id],
         };
         let partition = alter_partition_request::PartitionData {
-            partition_index: number,
+            partition_index: partition_id,
             leader_epoch: p.leader_epoch,
             partition_epoch: p.partition_epoch,
             new_isr_with_epochs: isr.iter().map(member).collect(),
@@ -427,17 +431,22 @@ impl Cluster {
             broker_epoch: self.broker_epochs[&p.leader],
             topics: vec![alter_partition_request::TopicData { topic_id, partitions: vec![partition] }],
         };
-        let asked = self.send(&request, 3);
+        let handle = self.send(&request, 3);
         self.commit();
-        let answer: AlterPartitionResponse = self.answer(&asked);
-        assert_eq!(answer.error_code, 0);
-        answer.topics[0].partitions[0].clone()
+        let response: AlterPartitionResponse = self.response(&handle);
+        assert_eq!(response.error_code, 0);
+        response.topics[0].partitions[0].clone()
     }
 
     /// Starts a reassignment, or cancels it if `replicas` is `None`.
-    pub fn reassign(&mut self, name: &str, number: i32, replicas: Option<&[i32]>) -> Result<(), ErrorCode> {
+    pub fn reassign(
+        &mut self,
+        name: &str,
+        partition_id: i32,
+        replicas: Option<&[i32]>,
+    ) -> Result<(), ErrorCode> {
         let partition = alter_partition_reassignments_request::ReassignablePartition {
-            partition_index: number,
+            partition_index: partition_id,
             replicas: replicas.map(<[i32]>::to_vec),
         };
         let topic = alter_partition_reassignments_request::ReassignableTopic {
@@ -449,9 +458,9 @@ impl Cluster {
             topics: vec![topic],
             ..Default::default()
         };
-        let asked = self.send(&request, 1);
+        let handle = self.send(&request, 1);
         self.commit();
-        let code = self.answer_to::<AlterPartitionReassignmentsRequest<'_>, _>(&asked, |r| {
+        let code = self.inspect_response::<AlterPartitionReassignmentsRequest<'_>, _>(&handle, |r| {
             ErrorCode(r.responses[0].partitions[0].error_code)
         });
         if code.is_none() { Ok(()) } else { Err(code) }
@@ -459,8 +468,8 @@ impl Cluster {
 
     /// Partitions that are being reassigned, with their replicas.
     pub fn ongoing(&mut self) -> Vec<(i32, Vec<i32>)> {
-        let asked = self.send(&ListPartitionReassignmentsRequest { topics: None, ..Default::default() }, 0);
-        self.answer_to::<ListPartitionReassignmentsRequest<'_>, _>(&asked, |r| {
+        let handle = self.send(&ListPartitionReassignmentsRequest { topics: None, ..Default::default() }, 0);
+        self.inspect_response::<ListPartitionReassignmentsRequest<'_>, _>(&handle, |r| {
             let partitions = r.topics.iter().flat_map(|t| &t.partitions);
             partitions.map(|p| (p.partition_index, p.replicas.clone())).collect()
         })

@@ -22,12 +22,12 @@ fn alter(cluster: &mut Cluster, parts: Parts<'_>, changes: &[Change<'_>]) -> (Er
         remove: value.is_none(),
     });
     let entries = alloc::vec![EntryData { entity: entity.collect(), ops: ops.collect() }];
-    let asked = cluster.send(&AlterClientQuotasRequest { entries, validate_only: false }, 1);
+    let pending = cluster.send(&AlterClientQuotasRequest { entries, validate_only: false }, 1);
     cluster.commit();
-    cluster.answer_to::<AlterClientQuotasRequest<'_>, _>(&asked, |r| {
-        let told = &r.entries[0];
-        assert_eq!(told.entity.len(), parts.len());
-        (ErrorCode(told.error_code), told.error_message.as_deref().unwrap_or("").to_string())
+    cluster.inspect_response::<AlterClientQuotasRequest<'_>, _>(&pending, |r| {
+        let reported = &r.entries[0];
+        assert_eq!(reported.entity.len(), parts.len());
+        (ErrorCode(reported.error_code), reported.error_message.as_deref().unwrap_or("").to_string())
     })
 }
 
@@ -38,7 +38,7 @@ fn quotas(cluster: &Cluster) -> Vec<(String, f64)> {
 }
 
 #[test]
-fn quotas_are_set_changed_and_taken_away() {
+fn quotas_are_set_changed_and_removed() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     let billing: Parts<'_> = &[("client-id", Some("billing"))];
     let ok = (ErrorCode::NONE, String::new());
@@ -56,7 +56,7 @@ fn quotas_are_set_changed_and_taken_away() {
 }
 
 #[test]
-fn quotas_that_are_refused() {
+fn invalid_quotas_are_rejected() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     let before = cluster.log.records.len();
     let cases: &[(Parts<'_>, Change<'_>, &str)] = &[
@@ -107,10 +107,10 @@ fn create(cluster: &mut Cluster, name: &str, partitions: i32, version: i16) -> (
     let request =
         CreateTopicsRequest { topics: alloc::vec![topic], timeout_ms: 30_000, validate_only: false };
     let token = cluster.token(ApiKey::CreateTopics, version);
-    cluster.net.note_client(token.conn, "billing", 0);
-    let asked = cluster.send_as(token, &request);
+    cluster.net.set_client(token.conn, "billing", 0);
+    let pending = cluster.send_as(token, &request);
     cluster.commit();
-    cluster.answer_to::<CreateTopicsRequest<'_>, _>(&asked, |r| {
+    cluster.inspect_response::<CreateTopicsRequest<'_>, _>(&pending, |r| {
         (ErrorCode(r.topics[0].error_code), r.throttle_time_ms)
     })
 }
@@ -125,7 +125,7 @@ fn limited() -> Cluster {
 }
 
 #[test]
-fn an_exhausted_quota_refuses_partitions_until_it_has_filled_up() {
+fn exhausted_quota_rejects_mutations_until_it_refills() {
     let mut cluster = limited();
     assert_eq!(
         create(&mut cluster, "a", 12, 7),
@@ -143,23 +143,23 @@ fn an_exhausted_quota_refuses_partitions_until_it_has_filled_up() {
         ..Default::default()
     };
     let token = cluster.token(ApiKey::DeleteTopics, 6);
-    cluster.net.note_client(token.conn, "billing", 0);
-    let asked = cluster.send_as(token, &delete);
+    cluster.net.set_client(token.conn, "billing", 0);
+    let pending = cluster.send_as(token, &delete);
     cluster.commit();
-    cluster.answer_to::<DeleteTopicsRequest<'_>, _>(&asked, |r| {
-        let told = &r.responses[0];
-        assert_eq!(ErrorCode(told.error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
-        assert_eq!(told.error_message, None, "clients show the code's own text");
-        assert!(told.name.as_deref() == Some("a") && !told.topic_id.is_zero());
+    cluster.inspect_response::<DeleteTopicsRequest<'_>, _>(&pending, |r| {
+        let reported = &r.responses[0];
+        assert_eq!(ErrorCode(reported.error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
+        assert_eq!(reported.error_message, None, "clients show the code's own text");
+        assert!(reported.name.as_deref() == Some("a") && !reported.topic_id.is_zero());
     });
     let topic =
         create_partitions_request::CreatePartitionsTopic { name: "a".into(), count: 13, assignments: None };
     let more = CreatePartitionsRequest { topics: alloc::vec![topic], ..Default::default() };
     let token = cluster.token(ApiKey::CreatePartitions, 3);
-    cluster.net.note_client(token.conn, "billing", 0);
-    let asked = cluster.send_as(token, &more);
+    cluster.net.set_client(token.conn, "billing", 0);
+    let pending = cluster.send_as(token, &more);
     cluster.commit();
-    cluster.answer_to::<CreatePartitionsRequest<'_>, _>(&asked, |r| {
+    cluster.inspect_response::<CreatePartitionsRequest<'_>, _>(&pending, |r| {
         assert_eq!(ErrorCode(r.results[0].error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
         assert_eq!(r.throttle_time_ms, 1_000);
     });
@@ -169,7 +169,7 @@ fn an_exhausted_quota_refuses_partitions_until_it_has_filled_up() {
 }
 
 #[test]
-fn clients_of_old_versions_are_served_and_made_to_wait() {
+fn old_clients_are_served_and_throttled() {
     let mut cluster = limited();
     assert_eq!(create(&mut cluster, "a", 20, 5), (ErrorCode::NONE, 9_000));
     assert_eq!(create(&mut cluster, "b", 1, 5), (ErrorCode::NONE, 10_000));

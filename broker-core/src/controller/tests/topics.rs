@@ -60,14 +60,14 @@ fn replicas_are_placed_and_fenced_brokers_are_not_in_the_isr() {
 }
 
 #[test]
-fn the_answer_tells_what_was_made() {
+fn response_describes_the_created_topic() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     let mut topic = sized("t", -1, -1);
     let value = Some("60000".into());
     topic.configs.push(CreatableTopicConfig { name: "retention.ms".into(), value });
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 0, validate_only: true };
-    let asked = cluster.send(&request, 7);
-    cluster.answer_to::<CreateTopicsRequest<'_>, _>(&asked, |r| {
+    let pending = cluster.send(&request, 7);
+    cluster.inspect_response::<CreateTopicsRequest<'_>, _>(&pending, |r| {
         let t = &r.topics[0];
         assert_eq!((t.num_partitions, t.replication_factor, t.error_code), (1, 1, 0));
         let configs = t.configs.as_ref().unwrap();
@@ -86,7 +86,7 @@ fn the_answer_tells_what_was_made() {
 }
 
 #[test]
-fn topics_that_are_refused() {
+fn invalid_topics_are_rejected() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("a.b", &[&[1]], "");
     let invalid = ErrorCode::INVALID_TOPIC_EXCEPTION;
@@ -181,20 +181,20 @@ fn too_many_partitions_for_one_request() {
 }
 
 #[test]
-fn names() {
-    let why = |name: &str| validate_topic_name(name).unwrap_err().message.unwrap();
-    assert_eq!(why(""), "Topic name is invalid: the empty string is not allowed");
-    assert_eq!(why(".."), "Topic name is invalid: '..' is not allowed");
+fn topic_names_are_validated() {
+    let reason = |name: &str| validate_topic_name(name).unwrap_err().message.unwrap();
+    assert_eq!(reason(""), "Topic name is invalid: the empty string is not allowed");
+    assert_eq!(reason(".."), "Topic name is invalid: '..' is not allowed");
     let long = "x".repeat(250);
     let text = alloc::format!(
         "Topic name is invalid: the length of '{long}' is longer than the max allowed length 249"
     );
-    assert_eq!(why(&long), text);
+    assert_eq!(reason(&long), text);
     assert_eq!(validate_topic_name(&long[1..]), Ok(()));
 }
 
 #[test]
-fn nobody_alive_no_topic() {
+fn creation_fails_without_live_brokers() {
     let mut cluster = Cluster::with_brokers(1, &[]);
     cluster.kill(1);
     let text = "Unable to replicate the partition 1 time(s): All brokers are currently fenced.";
@@ -211,9 +211,9 @@ fn delete(cluster: &mut Cluster, states: &[(Option<&str>, Uuid)]) -> Vec<(ErrorC
         topic_id,
     };
     let request = DeleteTopicsRequest { topics: states.iter().map(state).collect(), ..Default::default() };
-    let asked = cluster.send(&request, 6);
+    let pending = cluster.send(&request, 6);
     cluster.commit();
-    cluster.answer_to::<DeleteTopicsRequest<'_>, _>(&asked, |r| {
+    cluster.inspect_response::<DeleteTopicsRequest<'_>, _>(&pending, |r| {
         let result = |t: &delete_topics_response::DeletableTopicResult<'_>| {
             (ErrorCode(t.error_code), t.error_message.as_deref().unwrap_or("").to_string())
         };
@@ -267,16 +267,16 @@ fn grow(
         assignments: assignments.map(|a| a.into_iter().map(assigned).collect()),
     };
     let request = CreatePartitionsRequest { topics: vec![topic], ..Default::default() };
-    let asked = cluster.send(&request, 3);
+    let pending = cluster.send(&request, 3);
     cluster.commit();
-    cluster.answer_to::<CreatePartitionsRequest<'_>, _>(&asked, |r| {
+    cluster.inspect_response::<CreatePartitionsRequest<'_>, _>(&pending, |r| {
         let result = &r.results[0];
         (ErrorCode(result.error_code), result.error_message.as_deref().unwrap_or("").to_string())
     })
 }
 
 #[test]
-fn a_topic_grows() {
+fn create_partitions_expands_a_topic() {
     let mut cluster = Cluster::with_brokers(3, &[]);
     cluster.topic("orders", &[&[1, 2], &[2, 3]], "");
     assert_eq!(grow(&mut cluster, "orders", 4, None).0, ErrorCode::NONE);
@@ -297,29 +297,29 @@ fn a_topic_grows() {
 }
 
 fn elect(cluster: &mut Cluster, election_type: i8, partitions: Option<&[i32]>) -> Vec<(i32, ErrorCode)> {
-    let of_topic =
+    let for_topic =
         |p: &[i32]| elect_leaders_request::TopicPartitions { topic: "t".into(), partitions: p.to_vec() };
     let request = ElectLeadersRequest {
         election_type,
-        topic_partitions: partitions.map(|p| vec![of_topic(p)]),
+        topic_partitions: partitions.map(|p| vec![for_topic(p)]),
         ..Default::default()
     };
-    let asked = cluster.send(&request, 2);
+    let pending = cluster.send(&request, 2);
     cluster.commit();
-    cluster.answer_to::<ElectLeadersRequest<'_>, _>(&asked, |r| {
+    cluster.inspect_response::<ElectLeadersRequest<'_>, _>(&pending, |r| {
         let results = r.replica_election_results.iter().flat_map(|t| &t.partition_result);
         results.map(|p| (p.partition_id, ErrorCode(p.error_code))).collect()
     })
 }
 
 #[test]
-fn preferred_leaders_come_back_when_asked_or_after_five_minutes() {
+fn preferred_leaders_are_elected_on_request_or_after_five_minutes() {
     for by_request in [true, false] {
         let mut cluster = Cluster::with_brokers(2, &[]);
         cluster.topic("t", &[&[1, 2], &[2, 1]], "");
         cluster.stop(1, &[2]);
         assert_eq!(elect(&mut cluster, 0, Some(&[0])), [(0, ErrorCode::PREFERRED_LEADER_NOT_AVAILABLE)]);
-        cluster.pass_with_heartbeats(10_000, &[2]);
+        cluster.advance_with_heartbeats(10_000, &[2]);
         cluster.start(1);
         cluster.alter_isr("t", 0, &[2, 1]);
         cluster.alter_isr("t", 1, &[2, 1]);
@@ -335,7 +335,7 @@ fn preferred_leaders_come_back_when_asked_or_after_five_minutes() {
                 ]
             );
         } else {
-            cluster.pass_with_heartbeats(301_000, &[1, 2]);
+            cluster.advance_with_heartbeats(301_000, &[1, 2]);
         }
         assert_eq!(cluster.show("t", 0), "leader 1 epoch 2 isr [2,1] elr [] last []");
     }
@@ -370,6 +370,6 @@ fn unclean_elections_by_request_by_config_and_by_timer() {
     cluster.start(2);
     cluster.set("t", "unclean.leader.election.enable", "true");
     assert_eq!(cluster.partition("t", 0).leader, -1, "not at once");
-    cluster.pass_with_heartbeats(301_000, &[2]);
+    cluster.advance_with_heartbeats(301_000, &[2]);
     assert_eq!(cluster.show("t", 0), "leader 2 epoch 2 isr [2] elr [] last []");
 }

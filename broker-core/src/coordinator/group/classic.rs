@@ -8,9 +8,9 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::ErrorCode;
-use wire::drive::{Instant, Nanos};
 use wire::framing::decode_versioned_or_later;
 use wire::records::ConsumerProtocolSubscription;
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::net::RequestToken;
@@ -78,7 +78,7 @@ pub struct Member {
     /// True until the member has completed its first rebalance.
     pub is_new: bool,
     /// Session deadline: the member is removed unless it makes contact before then.
-    pub session_until: Instant,
+    pub session_deadline: Instant,
 }
 
 impl Member {
@@ -111,11 +111,11 @@ pub struct InitialDelay {
 }
 
 #[derive(Clone, Debug)]
-pub struct Classic {
+pub struct ClassicGroup {
     pub id: Arc<str>,
     pub state: State,
     /// Wall-clock time of the last state change, in milliseconds.
-    pub since_ms: i64,
+    pub state_timestamp_ms: i64,
     /// Incremented by each rebalance.
     pub generation: i32,
     /// `consumer`, `connect`, …
@@ -126,39 +126,39 @@ pub struct Classic {
     pub leader: Option<Arc<str>>,
     pub members: SortedMap<Arc<str>, Member>,
     /// Current member id of each `group.instance.id`.
-    pub statics: SortedMap<Arc<str>, Arc<str>>,
+    pub static_members: SortedMap<Arc<str>, Arc<str>>,
     /// Member ids that were issued but not used yet, with their expiry times.
     pub pending_joins: SortedMap<Arc<str>, Instant>,
     /// Members that have not sent SyncGroup yet.
     pub pending_syncs: SortedSet<Arc<str>>,
     /// Deadline of the current rebalance phase.
-    pub phase_until: Option<Instant>,
+    pub phase_deadline: Option<Instant>,
     /// Set while the first rebalance waits for more members.
-    pub initial: Option<InitialDelay>,
+    pub initial_delay: Option<InitialDelay>,
     /// Lower bound on the group's next deadline.
     pub due: Option<Instant>,
     /// Members in join order. The first one becomes the leader.
-    pub arrivals: Vec<Arc<str>>,
+    pub join_order: Vec<Arc<str>>,
 }
 
-impl Classic {
-    pub fn new(id: Arc<str>, now_ms: i64) -> Classic {
-        Classic {
+impl ClassicGroup {
+    pub fn new(id: Arc<str>, now_ms: i64) -> ClassicGroup {
+        ClassicGroup {
             id,
             state: State::Empty,
-            since_ms: now_ms,
+            state_timestamp_ms: now_ms,
             generation: 0,
             protocol_type: None,
             protocol: None,
             leader: None,
             members: SortedMap::new(),
-            statics: SortedMap::new(),
+            static_members: SortedMap::new(),
             pending_joins: SortedMap::new(),
             pending_syncs: SortedSet::new(),
-            phase_until: None,
-            initial: None,
+            phase_deadline: None,
+            initial_delay: None,
             due: None,
-            arrivals: Vec::new(),
+            join_order: Vec::new(),
         }
     }
 
@@ -232,7 +232,7 @@ impl Classic {
     /// Checks that a request comes from a member and, if it is static, from its current incarnation.
     pub fn check_member(&self, member: &str, instance: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance) = instance {
-            return match self.statics.get(instance) {
+            return match self.static_members.get(instance) {
                 None => Err(ErrorCode::UNKNOWN_MEMBER_ID),
                 Some(known) if **known != *member => Err(ErrorCode::FENCED_INSTANCE_ID),
                 Some(_) => Ok(()),
@@ -282,9 +282,9 @@ impl Classic {
         }
         self.pending_joins.remove(&member.id);
         if let Some(instance) = &member.instance {
-            self.statics.insert(instance.clone(), member.id.clone());
+            self.static_members.insert(instance.clone(), member.id.clone());
         }
-        self.arrivals.push(member.id.clone());
+        self.join_order.push(member.id.clone());
         self.members.insert(member.id.clone(), member);
     }
 
@@ -292,14 +292,14 @@ impl Classic {
     pub fn remove(&mut self, id: &str) -> Option<Member> {
         let member = self.members.remove(id)?;
         self.pending_syncs.remove(id);
-        self.arrivals.retain(|arrived| **arrived != *id);
+        self.join_order.retain(|arrived| **arrived != *id);
         if let Some(instance) = &member.instance
-            && self.statics.get(instance).is_some_and(|known| **known == *id)
+            && self.static_members.get(instance).is_some_and(|known| **known == *id)
         {
-            self.statics.remove(instance);
+            self.static_members.remove(instance);
         }
         if self.leader.as_deref() == Some(id) {
-            self.leader = self.arrivals.first().cloned();
+            self.leader = self.join_order.first().cloned();
         }
         Some(member)
     }
@@ -311,7 +311,7 @@ impl Classic {
         if self.leader.as_ref().is_some_and(joined) {
             return true;
         }
-        match self.arrivals.iter().find(|id| joined(id)).cloned() {
+        match self.join_order.iter().find(|id| joined(id)).cloned() {
             Some(id) => {
                 self.leader = Some(id);
                 true
@@ -327,15 +327,16 @@ impl Classic {
 
     /// Computes the exact next deadline.
     pub fn next_due(&self) -> Option<Instant> {
-        let sessions = self.members.values().filter(|m| !m.is_parked() || m.is_new).map(|m| m.session_until);
-        sessions.chain(self.pending_joins.values().copied()).chain(self.phase_until).min()
+        let sessions =
+            self.members.values().filter(|m| !m.is_parked() || m.is_new).map(|m| m.session_deadline);
+        sessions.chain(self.pending_joins.values().copied()).chain(self.phase_deadline).min()
     }
 
     /// Restarts a member's session timeout.
-    pub fn heard_of(&mut self, member: &str, now: Instant) {
+    pub fn renew_session(&mut self, member: &str, now: Instant) {
         if let Some(member) = self.members.get_mut(member) {
-            member.session_until = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
-            let until = member.session_until;
+            member.session_deadline = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
+            let until = member.session_deadline;
             self.arm(until);
         }
     }
@@ -346,9 +347,12 @@ impl Classic {
         let is_member = |member: &Arc<str>| self.members.contains_key(member);
         assert!(self.leader.as_ref().is_none_or(is_member), "{id}: the leader must be a member");
         assert!(self.pending_syncs.iter().all(is_member), "{id}: pending syncs must be members");
-        assert!(self.arrivals.iter().all(is_member), "{id}: the join order must list only members");
-        assert!(self.statics.values().all(is_member), "{id}: every instance id must map to a member");
-        assert!(state != State::Empty || self.members.is_empty(), "{id}: an Empty group must have no members");
+        assert!(self.join_order.iter().all(is_member), "{id}: the join order must list only members");
+        assert!(self.static_members.values().all(is_member), "{id}: every instance id must map to a member");
+        assert!(
+            state != State::Empty || self.members.is_empty(),
+            "{id}: an Empty group must have no members"
+        );
         for member in self.members.values() {
             let (joins, syncs) = (member.joining.is_some(), member.syncing.is_some());
             assert!(!joins || state == State::PreparingRebalance, "{id}: {} joins in {state:?}", member.id);

@@ -10,18 +10,18 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::ErrorCode;
-use wire::drive::{Instant, Nanos};
 use wire::messages::leave_group_response::MemberResponse;
 use wire::messages::*;
 use wire::records::{GroupMetadataKey, GroupMetadataValue};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 
 use super::Cx;
-use super::answers::{
-    respond_join_error, respond_joined, respond_left_unknown, respond_sync, tell_assignments,
+use super::classic::{ClassicGroup, Member, State};
+use super::rebalance::{self, JoinParams};
+use super::responses::{
+    emit_assignments, respond_join_error, respond_joined, respond_leave_unknown_group, respond_sync,
 };
-use super::classic::{Classic, Member, State};
-use super::rebalance::{self, Join};
 use crate::event::Event;
 use crate::net::RequestToken;
 
@@ -36,7 +36,7 @@ pub struct Sender<'a> {
 /// The classic groups of one `__consumer_offsets` partition.
 #[derive(Clone, Debug, Default)]
 pub struct ClassicGroups {
-    groups: BTreeMap<Arc<str>, Classic>,
+    groups: BTreeMap<Arc<str>, ClassicGroup>,
     /// Lower bound on the earliest deadline of all groups.
     due: Option<Instant>,
 }
@@ -44,36 +44,36 @@ pub struct ClassicGroups {
 impl ClassicGroups {
     // --- queries
 
-    pub fn get(&self, group: &str) -> Option<&Classic> {
+    pub fn get(&self, group: &str) -> Option<&ClassicGroup> {
         self.groups.get(group)
     }
 
     /// Iterates over the groups in id order.
-    pub fn iter(&self) -> impl Iterator<Item = &Classic> {
+    pub fn iter(&self) -> impl Iterator<Item = &ClassicGroup> {
         self.groups.values()
     }
 
-    pub fn get_mut(&mut self, group: &str) -> Option<&mut Classic> {
+    pub fn get_mut(&mut self, group: &str) -> Option<&mut ClassicGroup> {
         self.groups.get_mut(group)
     }
 
     /// Removes a group that was deleted or upgraded.
-    pub fn remove(&mut self, group: &str) -> Option<Classic> {
+    pub fn remove(&mut self, group: &str) -> Option<ClassicGroup> {
         self.groups.remove(group)
     }
 
     /// Inserts a group that was downgraded.
-    pub fn insert(&mut self, group: Classic) {
+    pub fn insert(&mut self, group: ClassicGroup) {
         if let Some(at) = group.next_due() {
             self.arm(at);
         }
         self.groups.insert(group.id.clone(), group);
     }
 
-    pub fn get_or_create(&mut self, cx: &mut Cx<'_, '_>, group: &str) -> &mut Classic {
+    pub fn get_or_create(&mut self, cx: &mut Cx<'_, '_>, group: &str) -> &mut ClassicGroup {
         if !self.groups.contains_key(group) {
             let id: Arc<str> = Arc::from(group);
-            self.groups.insert(id.clone(), Classic::new(id.clone(), cx.now_ms()));
+            self.groups.insert(id.clone(), ClassicGroup::new(id.clone(), cx.now_ms()));
             cx.event(|| Event::GroupStateChanged { group: id, from: None, to: "Empty", generation: 0 });
         }
         self.groups.get_mut(group).expect("the group was inserted above")
@@ -93,7 +93,7 @@ impl ClassicGroups {
 
     /// JoinGroup (11).
     pub fn join(&mut self, cx: &mut Cx<'_, '_>, sender: Sender<'_>, request: &JoinGroupRequest<'_>) {
-        let join = Join::of(sender.token, sender.client_id, sender.host, request);
+        let join = JoinParams::new(sender.token, sender.client_id, sender.host, request);
         let member: &str = &request.member_id;
         if let Err(error) = self.try_join(cx, &request.group_id, member, &join) {
             respond_join_error(cx, join.token, member, error);
@@ -106,7 +106,7 @@ impl ClassicGroups {
         cx: &mut Cx<'_, '_>,
         group: &str,
         member: &str,
-        join: &Join,
+        join: &JoinParams,
     ) -> Result<(), ErrorCode> {
         let (low, high) = (
             cx.ctx.config.static_number("group.min.session.timeout.ms"),
@@ -143,7 +143,7 @@ impl ClassicGroups {
     }
 
     /// Completes the write of the leader's assignment.
-    pub fn assignment_stored(
+    pub fn on_assignment_stored(
         &mut self,
         cx: &mut Cx<'_, '_>,
         group: &str,
@@ -152,7 +152,7 @@ impl ClassicGroups {
         result: Result<(), ErrorCode>,
     ) {
         let Some(group) = self.groups.get_mut(group) else { return };
-        rebalance::assignment_stored(cx, group, generation, assignments, result);
+        rebalance::on_assignment_stored(cx, group, generation, assignments, result);
         let id = group.id.clone();
         self.rearm(&id);
     }
@@ -173,7 +173,7 @@ impl ClassicGroups {
         if group.generation != request.generation_id {
             return ErrorCode::ILLEGAL_GENERATION;
         }
-        group.heard_of(&request.member_id, cx.now());
+        group.renew_session(&request.member_id, cx.now());
         match group.state {
             State::Empty | State::Dead => ErrorCode::UNKNOWN_MEMBER_ID,
             State::PreparingRebalance => ErrorCode::REBALANCE_IN_PROGRESS,
@@ -182,16 +182,16 @@ impl ClassicGroups {
     }
 
     /// Renews a member's session after an offset commit, which counts as a heartbeat.
-    pub fn heard_of(&mut self, cx: &Cx<'_, '_>, group: &str, member: &str) {
+    pub fn renew_session(&mut self, cx: &Cx<'_, '_>, group: &str, member: &str) {
         if let Some(group) = self.groups.get_mut(group) {
-            group.heard_of(member, cx.now());
+            group.renew_session(member, cx.now());
         }
     }
 
     /// LeaveGroup (13).
     pub fn leave(&mut self, cx: &mut Cx<'_, '_>, token: RequestToken, request: &LeaveGroupRequest<'_>) {
         let Some(group) = self.groups.get_mut(&*request.group_id) else {
-            return respond_left_unknown(cx, token, request);
+            return respond_leave_unknown_group(cx, token, request);
         };
         if group.state == State::Dead {
             let error_code = ErrorCode::COORDINATOR_NOT_AVAILABLE.0;
@@ -199,15 +199,15 @@ impl ClassicGroups {
         }
         let before = group.members.len();
         if token.version < 3 {
-            let error = rebalance::leave_one(cx, group, &request.member_id, None, "the member left");
+            let error = rebalance::remove_member(cx, group, &request.member_id, None, "the member left");
             let error_code = error.0;
             cx.respond(token, &LeaveGroupResponse { error_code, ..LeaveGroupResponse::default() });
         } else {
             let members = (request.members.iter())
                 .map(|m| {
-                    let why = m.reason.as_deref().unwrap_or("the member left");
+                    let reason = m.reason.as_deref().unwrap_or("the member left");
                     let instance = m.group_instance_id.as_deref();
-                    let error = rebalance::leave_one(cx, group, &m.member_id, instance, why);
+                    let error = rebalance::remove_member(cx, group, &m.member_id, instance, reason);
                     MemberResponse {
                         member_id: m.member_id.clone(),
                         group_instance_id: m.group_instance_id.clone(),
@@ -217,7 +217,7 @@ impl ClassicGroups {
                 .collect();
             cx.respond(token, &LeaveGroupResponse { members, ..LeaveGroupResponse::default() });
         }
-        rebalance::go_on_without(cx, group, group.members.len() < before);
+        rebalance::continue_after_leave(cx, group, group.members.len() < before);
         self.rearm(&request.group_id);
     }
 
@@ -249,7 +249,7 @@ impl ClassicGroups {
             self.groups.remove(&*key.group);
             return;
         };
-        let mut group = Classic::new(Arc::from(&*key.group), value.current_state_timestamp);
+        let mut group = ClassicGroup::new(Arc::from(&*key.group), value.current_state_timestamp);
         group.generation = value.generation;
         group.protocol_type =
             Some(Arc::from(&*value.protocol_type)).filter(|_| !value.protocol_type.is_empty());
@@ -275,7 +275,7 @@ impl ClassicGroups {
                 joining: None,
                 syncing: None,
                 is_new: false,
-                session_until: Instant(u64::MAX),
+                session_deadline: Instant(u64::MAX),
             };
             group.add(member, &value.protocol_type);
         }
@@ -284,14 +284,14 @@ impl ClassicGroups {
     }
 
     /// Starts all members' session timers once loading is complete.
-    pub fn loaded(&mut self, cx: &mut Cx<'_, '_>) {
+    pub fn on_loaded(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         for group in self.groups.values_mut() {
             for member in group.members.values_mut() {
-                member.session_until = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
+                member.session_deadline = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
             }
             group.due = group.next_due();
-            tell_assignments(cx, group);
+            emit_assignments(cx, group);
         }
         self.due = self.groups.values().filter_map(|g| g.due).min();
     }
@@ -300,12 +300,12 @@ impl ClassicGroups {
     pub fn unload(&mut self, cx: &mut Cx<'_, '_>) {
         let groups: Vec<Arc<str>> = self.groups.keys().cloned().collect();
         for group in groups {
-            self.answer_all(cx, &group, ErrorCode::NOT_COORDINATOR);
+            self.fail_parked_requests(cx, &group, ErrorCode::NOT_COORDINATOR);
         }
     }
 
     /// Fails all parked requests of a group with `error`.
-    pub fn answer_all(&mut self, cx: &mut Cx<'_, '_>, group: &str, error: ErrorCode) {
+    pub fn fail_parked_requests(&mut self, cx: &mut Cx<'_, '_>, group: &str, error: ErrorCode) {
         let Some(group) = self.groups.get_mut(group) else { return };
         for member in group.members.values_mut() {
             if let Some(token) = member.joining.take() {
@@ -318,11 +318,11 @@ impl ClassicGroups {
     }
 
     /// Starts the session timers of a downgraded group, and optionally a rebalance.
-    pub fn adopted(&mut self, cx: &mut Cx<'_, '_>, group: &str, rebalance: bool) {
+    pub fn on_downgraded(&mut self, cx: &mut Cx<'_, '_>, group: &str, rebalance: bool) {
         let now = cx.now();
         let Some(group) = self.groups.get_mut(group) else { return };
         for member in group.members.values_mut() {
-            member.session_until = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
+            member.session_deadline = now + Nanos::from_millis(member.session_timeout_ms.max(0) as u64);
         }
         group.due = group.next_due();
         if rebalance && group.can_rebalance() {
@@ -333,7 +333,7 @@ impl ClassicGroups {
     }
 
     /// Completes the write for a static member that rejoined.
-    pub fn static_stored(
+    pub fn on_static_member_stored(
         &mut self,
         cx: &mut Cx<'_, '_>,
         group: &str,
@@ -345,7 +345,7 @@ impl ClassicGroups {
             return respond_join_error(cx, token, member, ErrorCode::UNKNOWN_MEMBER_ID);
         };
         if let Err(error) = result {
-            return respond_join_error(cx, token, member, rebalance::error_of_append(error));
+            return respond_join_error(cx, token, member, rebalance::map_append_error(error));
         }
         let is_leader = group.leader.as_deref() == Some(member);
         let leader = group.leader.clone().unwrap_or_default();

@@ -5,7 +5,6 @@
 //! consumer-protocol groups ([`consumer`]). Follows Kafka's `GroupCoordinatorService` and
 //! `GroupCoordinatorShard`.
 
-mod answers;
 pub mod classic;
 pub mod consumer;
 pub mod membership;
@@ -13,6 +12,7 @@ mod offset_requests;
 pub mod offsets;
 mod rebalance;
 mod requests;
+mod responses;
 #[cfg(test)]
 mod tests;
 
@@ -22,12 +22,12 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::codec::{DecodeError, Record as _};
-use wire::drive::{Instant, Nanos};
 use wire::records::{GroupKey, GroupValue, OffsetCommitKey};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{Compression, ErrorCode, Uuid};
 
-use super::runtime::{BatchInfo, Parts, Runtime, Shard, ShardCx};
+use super::runtime::{BatchInfo, BrokerParts, Runtime, Shard, ShardCx};
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::event::{Event, GroupAssignment, TopicPartition};
@@ -39,21 +39,17 @@ use membership::ClassicGroups;
 use offset_requests::{PendingCommit, PendingFetch};
 use offsets::{OffsetKey, OffsetWriter, Offsets, push_tombstone};
 
-type Cx<'c, 'n> = ShardCx<'c, 'n, Later>;
+type Cx<'c, 'n> = ShardCx<'c, 'n, DeferredEvent>;
 
 /// Continuation of a write to a `__consumer_offsets` partition.
 #[derive(Clone, Debug)]
-pub enum Later {
+pub enum DeferredEvent {
     /// The response to an OffsetCommit or TxnOffsetCommit.
     Committed(alloc::boxed::Box<PendingCommit>),
     /// The response to an OffsetFetch that requires stable offsets.
     Fetched(alloc::boxed::Box<PendingFetch>),
     /// The leader's assignment of a classic group.
-    AssignmentStored {
-        group: Arc<str>,
-        generation: i32,
-        assignments: SortedMap<Arc<str>, Bytes>,
-    },
+    AssignmentStored { group: Arc<str>, generation: i32, assignments: SortedMap<Arc<str>, Bytes> },
     /// A static member that rejoined.
     StaticStored {
         group: Arc<str>,
@@ -62,9 +58,7 @@ pub enum Later {
         token: RequestToken,
     },
     /// A group without members.
-    EmptyStored {
-        group: Arc<str>,
-    },
+    EmptyStored { group: Arc<str> },
     /// The response to an OffsetDelete.
     Deleted {
         token: RequestToken,
@@ -81,7 +75,7 @@ pub enum Later {
     /// A write that no request waits for, such as the removal of expired offsets.
     Expired,
     /// A write to a consumer-protocol group.
-    Consumer(alloc::boxed::Box<consumer::Pending>),
+    Consumer(alloc::boxed::Box<consumer::PendingWrite>),
 }
 
 /// State of one `__consumer_offsets` partition.
@@ -93,20 +87,20 @@ pub struct GroupShard {
     loaded: bool,
     expire_at: Option<Instant>,
     /// DeleteGroups results for the coordinator to collect, since one request can span shards.
-    ended: Vec<Ended>,
+    delete_results: Vec<DeleteGroupResult>,
     mutants: Mutants,
 }
 
 /// Result of deleting one group of a DeleteGroups request.
 #[derive(Clone, Debug)]
-struct Ended {
+struct DeleteGroupResult {
     request: u64,
     group: Arc<str>,
     error: ErrorCode,
 }
 
 impl Shard for GroupShard {
-    type Later = Later;
+    type DeferredEvent = DeferredEvent;
 
     fn new(ctx: &Ctx<'_>, _partition: i32) -> GroupShard {
         GroupShard { mutants: ctx.config.mutants, ..GroupShard::empty() }
@@ -142,44 +136,49 @@ impl Shard for GroupShard {
         self.offsets.end_transaction(producer_id, commit, offset);
     }
 
-    fn committed(&mut self, high_watermark: i64) {
-        self.offsets.committed(high_watermark);
+    fn on_commit(&mut self, high_watermark: i64) {
+        self.offsets.on_commit(high_watermark);
     }
 
-    fn loaded(&mut self, cx: &mut ShardCx<'_, '_, Later>) {
+    fn on_loaded(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>) {
         self.loaded = true;
         // Offsets without a group belong to consumers that use manual assignment.
         let groups: Vec<Arc<str>> = self.offsets.groups().cloned().collect();
         for group in groups.iter().filter(|group| self.consumer.get(group).is_none()) {
             self.classic.get_or_create(cx, group);
         }
-        self.classic.loaded(cx);
-        self.consumer.loaded(cx);
+        self.classic.on_loaded(cx);
+        self.consumer.on_loaded(cx);
         self.expire_at = Some(cx.now() + check_interval(cx.ctx.config));
     }
 
-    fn completed(&mut self, cx: &mut ShardCx<'_, '_, Later>, later: Later, result: Result<(), ErrorCode>) {
-        match later {
-            Later::Committed(pending) => pending.answer(cx, result),
-            Later::Fetched(pending) => pending.answer(cx, result),
-            Later::AssignmentStored { group, generation, assignments } => {
-                self.classic.assignment_stored(cx, &group, generation, &assignments, result);
+    fn on_write_complete(
+        &mut self,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
+        deferred: DeferredEvent,
+        result: Result<(), ErrorCode>,
+    ) {
+        match deferred {
+            DeferredEvent::Committed(pending) => pending.complete(cx, result),
+            DeferredEvent::Fetched(pending) => pending.complete(cx, result),
+            DeferredEvent::AssignmentStored { group, generation, assignments } => {
+                self.classic.on_assignment_stored(cx, &group, generation, &assignments, result);
             }
-            Later::StaticStored { group, member, token } => {
-                self.classic.static_stored(cx, &group, &member, token, result);
+            DeferredEvent::StaticStored { group, member, token } => {
+                self.classic.on_static_member_stored(cx, &group, &member, token, result);
             }
-            Later::Deleted { token, group, results } => {
-                offset_requests::answer_offset_delete(cx, token, &group, results, result);
+            DeferredEvent::Deleted { token, group, results } => {
+                offset_requests::respond_offset_delete(cx, token, &group, results, result);
             }
-            Later::GroupDeleted { request, group } => {
-                let error = result.map_or_else(rebalance::error_of_append, |()| ErrorCode::NONE);
+            DeferredEvent::GroupDeleted { request, group } => {
+                let error = result.map_or_else(rebalance::map_append_error, |()| ErrorCode::NONE);
                 if error.is_none() {
                     cx.event(|| Event::GroupDeleted { group: group.clone() });
                 }
-                self.ended.push(Ended { request, group, error });
+                self.delete_results.push(DeleteGroupResult { request, group, error });
             }
-            Later::Consumer(pending) => self.consumer_stored(cx, *pending, result),
-            Later::EmptyStored { .. } | Later::Expired => {}
+            DeferredEvent::Consumer(pending) => self.on_consumer_write(cx, *pending, result),
+            DeferredEvent::EmptyStored { .. } | DeferredEvent::Expired => {}
         }
     }
 
@@ -187,7 +186,7 @@ impl Shard for GroupShard {
         Instant::soonest([self.classic.deadline(), self.consumer.deadline(), self.expire_at])
     }
 
-    fn on_timer(&mut self, cx: &mut ShardCx<'_, '_, Later>) {
+    fn on_timer(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>) {
         let now = cx.now();
         if self.classic.deadline().is_some_and(|at| at <= now) {
             self.classic.on_timer(cx);
@@ -201,24 +200,24 @@ impl Shard for GroupShard {
         }
     }
 
-    fn on_metadata(&mut self, cx: &mut ShardCx<'_, '_, Later>, delta: &ImageDelta) {
+    fn on_metadata(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>, delta: &ImageDelta) {
         let topics = !delta.topics_created.is_empty() || !delta.topics_deleted.is_empty();
         if topics || delta.everything || !delta.partitions.is_empty() || !delta.brokers.is_empty() {
-            self.consumer.topics_changed();
+            self.consumer.on_topics_changed();
         }
         if !delta.topics_deleted.is_empty() && !self.mutants.has(Mutant::OffsetsOutliveTopic) {
             let deleted: Vec<(Arc<str>, Uuid)> =
                 delta.topics_deleted.iter().map(|(id, topic)| (topic.name.clone(), *id)).collect();
-            self.topics_deleted(cx, &deleted);
+            self.on_topics_deleted(cx, &deleted);
         }
     }
 
-    fn unload(&mut self, cx: &mut ShardCx<'_, '_, Later>) {
+    fn unload(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>) {
         self.classic.unload(cx);
     }
 
     fn check_invariants(&self) {
-        self.classic.iter().for_each(classic::Classic::check_invariants);
+        self.classic.iter().for_each(classic::ClassicGroup::check_invariants);
         self.consumer.iter().for_each(consumer::state::ConsumerGroup::check_invariants);
     }
 }
@@ -235,7 +234,7 @@ impl GroupShard {
             consumer: consumer::ConsumerGroups::default(),
             loaded: false,
             expire_at: None,
-            ended: Vec::new(),
+            delete_results: Vec::new(),
             mutants: Mutants::NONE,
         }
     }
@@ -255,14 +254,14 @@ impl GroupShard {
     }
 
     /// Removes unused offsets after `offsets.retention.minutes` (KIP-211), and empty groups without offsets.
-    fn expire(&mut self, cx: &mut ShardCx<'_, '_, Later>) {
+    fn expire(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>) {
         let retention_ms = cx.ctx.config.static_number("offsets.retention.minutes") * 60_000;
         let now_ms = cx.now_ms();
         let groups: Vec<Arc<str>> = self.offsets.groups().cloned().collect();
         for group in groups {
-            let expired = self.expired_of(&group, now_ms, retention_ms);
+            let expired = self.expired_offsets(&group, now_ms, retention_ms);
             if !expired.is_empty() {
-                self.remove_offsets(cx, &group, &expired, Later::Expired);
+                self.remove_offsets(cx, &group, &expired, DeferredEvent::Expired);
             }
         }
         let empty: Vec<Arc<str>> = (self.classic.iter())
@@ -270,16 +269,19 @@ impl GroupShard {
             .filter(|g| !self.offsets.has_offsets(&g.id) && !self.offsets.has_pending(&g.id))
             .map(|g| g.id.clone())
             .collect();
-        let gone = |id: &str| !self.offsets.has_offsets(id) && !self.offsets.has_pending(id);
-        let modern =
-            self.consumer.iter().filter(|g| g.members.is_empty() && gone(&g.id)).map(|g| g.id.clone());
-        let empty: Vec<Arc<str>> = empty.into_iter().chain(modern).collect();
+        let has_no_offsets = |id: &str| !self.offsets.has_offsets(id) && !self.offsets.has_pending(id);
+        let consumer_groups = self
+            .consumer
+            .iter()
+            .filter(|g| g.members.is_empty() && has_no_offsets(&g.id))
+            .map(|g| g.id.clone());
+        let empty: Vec<Arc<str>> = empty.into_iter().chain(consumer_groups).collect();
         for group in empty {
-            self.delete_group(cx, &group, Later::Expired);
+            self.delete_group(cx, &group, DeferredEvent::Expired);
         }
     }
 
-    fn expired_of(&self, group: &str, now_ms: i64, retention_ms: i64) -> Vec<TopicPartition> {
+    fn expired_offsets(&self, group: &str, now_ms: i64, retention_ms: i64) -> Vec<TopicPartition> {
         let is_expired = |topic: &str, committed: &offsets::Committed| {
             let unused_since = self.unused_since(group, topic, committed);
             unused_since.is_some_and(|since| match committed.expire_timestamp {
@@ -308,7 +310,7 @@ impl GroupShard {
         };
         match group.state {
             // Count from when the group became empty, regardless of later commits by an administrator.
-            classic::State::Empty if group.since_ms >= 0 => Some(group.since_ms),
+            classic::State::Empty if group.state_timestamp_ms >= 0 => Some(group.state_timestamp_ms),
             classic::State::Empty => Some(committed_at),
             classic::State::Stable => {
                 let topics = group.subscribed_topics()?;
@@ -320,29 +322,29 @@ impl GroupShard {
 
     /// Removes the offsets of deleted topics, including those in open transactions. Offsets committed for a
     /// recreated topic of the same name are kept.
-    fn topics_deleted(&mut self, cx: &mut ShardCx<'_, '_, Later>, deleted: &[(Arc<str>, Uuid)]) {
-        let is_of = |topic: &Arc<str>, committed: &offsets::Committed| {
-            deleted.iter().any(|(name, id)| name == topic && !committed.is_of_another_topic(*id))
+    fn on_topics_deleted(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>, deleted: &[(Arc<str>, Uuid)]) {
+        let is_deleted = |topic: &Arc<str>, committed: &offsets::Committed| {
+            deleted.iter().any(|(name, id)| name == topic && !committed.is_mismatched_topic_id(*id))
         };
         for group in self.offsets.all_groups() {
-            let gone: SortedSet<TopicPartition> = (self.offsets.latest(&group))
+            let removed: SortedSet<TopicPartition> = (self.offsets.latest(&group))
                 .chain(self.offsets.pending(&group))
-                .filter(|(topic, _, committed)| is_of(topic, committed))
+                .filter(|(topic, _, committed)| is_deleted(topic, committed))
                 .map(|(topic, partition, _)| TopicPartition { topic: topic.clone(), partition })
                 .collect();
-            let gone: Vec<TopicPartition> = gone.into_iter().collect();
-            if !gone.is_empty() {
-                self.remove_offsets(cx, &group, &gone, Later::Expired);
+            let removed: Vec<TopicPartition> = removed.into_iter().collect();
+            if !removed.is_empty() {
+                self.remove_offsets(cx, &group, &removed, DeferredEvent::Expired);
             }
         }
     }
 
     fn remove_offsets(
         &mut self,
-        cx: &mut ShardCx<'_, '_, Later>,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
         group: &Arc<str>,
         partitions: &[TopicPartition],
-        later: Later,
+        deferred: DeferredEvent,
     ) {
         let mut records = cx.records();
         let mut writer = OffsetWriter::default();
@@ -351,11 +353,16 @@ impl GroupShard {
         }
         let (group, partitions) = (group.clone(), partitions.to_vec());
         cx.event(|| Event::OffsetsRemoved { group, partitions });
-        cx.write(records, later);
+        cx.write(records, deferred);
     }
 
     /// Writes tombstones for a group and all its offsets.
-    fn delete_group(&mut self, cx: &mut ShardCx<'_, '_, Later>, group: &Arc<str>, later: Later) {
+    fn delete_group(
+        &mut self,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
+        group: &Arc<str>,
+        deferred: DeferredEvent,
+    ) {
         let mut records = cx.records();
         let mut writer = OffsetWriter::default();
         let offsets = self.offsets.latest(group).chain(self.offsets.pending(group));
@@ -364,13 +371,13 @@ impl GroupShard {
             push_tombstone(&mut records, &mut writer, group, topic, partition);
         }
         if let Some(known) = self.consumer.get(group) {
-            known.push_gone(&mut records);
-            return cx.write(records, later);
+            known.push_tombstones(&mut records);
+            return cx.write(records, deferred);
         }
         let key = wire::records::GroupMetadataKey { group: String::from(&**group) };
         let key = GroupKey::GroupMetadata(key).encode().expect("a group id fits in a record key");
         records.push(&key, None);
-        cx.write(records, later);
+        cx.write(records, deferred);
     }
 }
 
@@ -390,8 +397,8 @@ pub struct GroupView {
 #[derive(Clone, Debug)]
 pub struct GroupCoordinator {
     runtime: Runtime<GroupShard>,
-    deletions: SortedMap<u64, requests::Deletion>,
-    verifying: SortedMap<u64, offset_requests::Verifying>,
+    deletions: SortedMap<u64, requests::PendingDeletion>,
+    verifying: SortedMap<u64, offset_requests::UnverifiedCommit>,
     stopped: bool,
     next_request: u64,
 }
@@ -433,7 +440,7 @@ impl GroupCoordinator {
         let view = GroupView {
             state: known.map_or(classic::State::Dead, |group| group.state).name(),
             generation: known.map_or(0, |group| group.generation),
-            members: known.map_or_else(Vec::new, answers::assignments),
+            members: known.map_or_else(Vec::new, responses::assignments),
             committed: shard.offsets.all_stable(id),
         };
         Some((epoch, view))
@@ -446,11 +453,11 @@ impl GroupCoordinator {
 
     /// Processes pending signals from the replicas: leadership changes and commits of `__consumer_offsets`
     /// partitions, transaction verifications, and transaction markers. Returns true if there were any.
-    pub fn advance(&mut self, parts: &mut Parts<'_, '_>) -> bool {
-        if !parts.replicas.has_group_news() {
+    pub fn advance(&mut self, parts: &mut BrokerParts<'_, '_>) -> bool {
+        if !parts.replicas.has_group_events() {
             return false;
         }
-        let signals = parts.replicas.take_state_signals();
+        let signals = parts.replicas.take_state_events();
         let markers = parts.replicas.take_offsets_markers();
         let verified = parts.replicas.take_offsets_verified();
         if self.stopped || signals.is_empty() && markers.is_empty() && verified.is_empty() {
@@ -461,14 +468,14 @@ impl GroupCoordinator {
         for marker in &markers {
             let producer = (marker.producer_id, marker.producer_epoch);
             let now = parts.ctx.now.mono;
-            self.runtime.marker_appended(now, marker.partition, producer, marker.commit, marker.offset);
+            self.runtime.on_marker_appended(now, marker.partition, producer, marker.commit, marker.offset);
         }
         for signal in signals.iter().filter(|signal| *signal.topic == *super::GROUP_TOPIC) {
             self.runtime.on_signal(parts, signal);
-            self.take_ended(parts, signal.partition);
+            self.collect_delete_results(parts, signal.partition);
         }
         for verified in verified {
-            self.offsets_verified(parts, verified);
+            self.on_offsets_verified(parts, verified);
         }
         true
     }
@@ -483,7 +490,7 @@ impl GroupCoordinator {
         self.stopped = true;
     }
 
-    pub fn on_metadata(&mut self, parts: &mut Parts<'_, '_>, delta: &ImageDelta) {
+    pub fn on_metadata(&mut self, parts: &mut BrokerParts<'_, '_>, delta: &ImageDelta) {
         self.runtime.on_metadata(parts, delta);
     }
 
@@ -493,11 +500,11 @@ impl GroupCoordinator {
         self.runtime.deadline().filter(|_| !self.stopped)
     }
 
-    pub fn on_timer(&mut self, parts: &mut Parts<'_, '_>) {
+    pub fn on_timer(&mut self, parts: &mut BrokerParts<'_, '_>) {
         self.runtime.on_timer(parts);
         if !self.deletions.is_empty() {
             for partition in self.runtime.active().collect::<Vec<_>>() {
-                self.take_ended(parts, partition);
+                self.collect_delete_results(parts, partition);
             }
         }
     }

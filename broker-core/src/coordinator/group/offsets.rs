@@ -41,7 +41,7 @@ pub struct Committed {
 impl Committed {
     /// Returns true if this offset was committed for a deleted topic of the same name
     /// (`isMismatchedTopicId`). Always false if either id is zero.
-    pub fn is_of_another_topic(&self, id: Uuid) -> bool {
+    pub fn is_mismatched_topic_id(&self, id: Uuid) -> bool {
         !id.is_zero() && !self.topic_id.is_zero() && self.topic_id != id
     }
 }
@@ -55,9 +55,9 @@ type Version = (i64, Option<Committed>);
 struct Versions(SmallVec<[Version; 2]>);
 
 impl Versions {
-    fn put(&mut self, at: i64, value: Option<Committed>, committed_to: i64) {
-        self.0.push((at, value));
-        if let Some(newest) = self.0.iter().rposition(|(at, _)| *at < committed_to) {
+    fn put(&mut self, log_offset: i64, value: Option<Committed>, committed_to: i64) {
+        self.0.push((log_offset, value));
+        if let Some(newest) = self.0.iter().rposition(|(log_offset, _)| *log_offset < committed_to) {
             self.0.drain(..newest);
         }
     }
@@ -67,10 +67,14 @@ impl Versions {
     }
 
     fn stable(&self, committed_to: i64) -> Option<&Committed> {
-        self.0.iter().rev().find(|(at, _)| *at < committed_to).and_then(|(_, value)| value.as_ref())
+        self.0
+            .iter()
+            .rev()
+            .find(|(log_offset, _)| *log_offset < committed_to)
+            .and_then(|(_, value)| value.as_ref())
     }
 
-    fn is_gone(&self, committed_to: i64) -> bool {
+    fn is_deleted(&self, committed_to: i64) -> bool {
         self.latest().is_none() && self.stable(committed_to).is_none()
     }
 }
@@ -92,7 +96,7 @@ pub struct Offsets {
 
 impl Offsets {
     /// Marks everything below `high_watermark` as committed.
-    pub fn committed(&mut self, high_watermark: i64) {
+    pub fn on_commit(&mut self, high_watermark: i64) {
         self.committed_to = self.committed_to.max(high_watermark);
     }
 
@@ -130,15 +134,19 @@ impl Offsets {
     }
 
     /// Returns true if the partition's newest offset is not below the high watermark yet.
-    pub fn is_on_its_way(&self, group: &str, topic: &str, partition: i32) -> bool {
+    pub fn has_uncommitted(&self, group: &str, topic: &str, partition: i32) -> bool {
         let known = self.by_group.get(group).and_then(|topics| topics.get(topic)?.get(&partition));
-        known.is_some_and(|versions| versions.0.last().is_some_and(|(at, _)| *at >= self.committed_to))
+        known.is_some_and(|versions| {
+            versions.0.last().is_some_and(|(log_offset, _)| *log_offset >= self.committed_to)
+        })
     }
 
     /// Returns true if an open transaction has an offset for this partition.
     pub fn is_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
-        let of = |offsets: &PendingOffsets| offsets.get(topic).is_some_and(|of| of.contains_key(&partition));
-        self.pending.values().any(|groups| groups.get(group).is_some_and(of))
+        let partitions = |offsets: &PendingOffsets| {
+            offsets.get(topic).is_some_and(|partitions| partitions.contains_key(&partition))
+        };
+        self.pending.values().any(|groups| groups.get(group).is_some_and(partitions))
     }
 
     /// Returns, in order, the partitions for which a group has a committed offset or one in an open
@@ -153,21 +161,23 @@ impl Offsets {
             );
         }
         for offsets in self.pending.values().filter_map(|groups| groups.get(group)) {
-            all.extend(offsets.iter().flat_map(|(topic, of)| of.keys().map(|p| (topic.clone(), *p))));
+            all.extend(
+                offsets.iter().flat_map(|(topic, partitions)| partitions.keys().map(|p| (topic.clone(), *p))),
+            );
         }
         all.into_iter().collect()
     }
 
     /// Returns all of a group's offsets below the high watermark.
     pub fn all_stable(&self, group: &str) -> SortedMap<TopicPartition, i64> {
-        let of_topic = |(topic, partitions): (&Arc<str>, &SortedMap<i32, Versions>)| {
-            let one = |(partition, versions): (&i32, &Versions)| {
+        let topic_offsets = |(topic, partitions): (&Arc<str>, &SortedMap<i32, Versions>)| {
+            let entry = |(partition, versions): (&i32, &Versions)| {
                 let offset = versions.stable(self.committed_to)?.offset;
                 Some((TopicPartition { topic: topic.clone(), partition: *partition }, offset))
             };
-            partitions.iter().filter_map(one).collect::<Vec<_>>()
+            partitions.iter().filter_map(entry).collect::<Vec<_>>()
         };
-        self.by_group.get(group).into_iter().flatten().flat_map(of_topic).collect()
+        self.by_group.get(group).into_iter().flatten().flat_map(topic_offsets).collect()
     }
 
     /// Iterates in order over the latest value of each of a group's offsets, committed or not.
@@ -179,8 +189,10 @@ impl Offsets {
 
     /// Iterates over a group's offsets in open transactions.
     pub fn pending(&self, group: &str) -> impl Iterator<Item = (&Arc<str>, i32, &Committed)> {
-        let of_group = self.pending.values().filter_map(move |groups| groups.get(group));
-        of_group.flatten().flat_map(|(topic, of)| of.iter().map(move |(p, committed)| (topic, *p, committed)))
+        let group_offsets = self.pending.values().filter_map(move |groups| groups.get(group));
+        group_offsets.flatten().flat_map(|(topic, partitions)| {
+            partitions.iter().map(move |(p, committed)| (topic, *p, committed))
+        })
     }
 
     // --- records
@@ -190,12 +202,12 @@ impl Offsets {
         let value = value.map(|value| Committed {
             offset: value.offset,
             leader_epoch: value.leader_epoch,
-            metadata: shared(&value.metadata),
+            metadata: intern_metadata(&value.metadata),
             commit_timestamp: value.commit_timestamp,
             expire_timestamp: (value.expire_timestamp >= 0).then_some(value.expire_timestamp),
             topic_id: value.topic_id,
         });
-        let (group, topic) = self.names(batch.producer_id, &key.group, &key.topic);
+        let (group, topic) = self.intern_names(batch.producer_id, &key.group, &key.topic);
         match value {
             Some(value) if batch.transactional => {
                 let topics = self.pending.entry(batch.producer_id).or_default().entry(group).or_default();
@@ -203,13 +215,13 @@ impl Offsets {
             }
             Some(value) => self.put(&group, topic, key.partition, batch.offset, Some(value)),
             None => {
-                self.forget_pending(&group, &topic, key.partition);
+                self.remove_pending(&group, &topic, key.partition);
                 self.put(&group, topic, key.partition, batch.offset, None);
             }
         }
     }
 
-    fn forget_pending(&mut self, group: &str, topic: &str, partition: i32) {
+    fn remove_pending(&mut self, group: &str, topic: &str, partition: i32) {
         for groups in self.pending.values_mut() {
             let Some(topics) = groups.get_mut(group) else { continue };
             if let Some(partitions) = topics.get_mut(topic) {
@@ -221,26 +233,34 @@ impl Offsets {
     }
 
     /// Returns the group and topic names, reusing existing allocations where possible.
-    fn names(&self, producer_id: i64, group: &str, topic: &str) -> (Arc<str>, Arc<str>) {
+    fn intern_names(&self, producer_id: i64, group: &str, topic: &str) -> (Arc<str>, Arc<str>) {
         let committed = self.by_group.get_key_value(group);
         let pending = self.pending.get(&producer_id).and_then(|groups| groups.get_key_value(group));
         let known_group = committed.map(|(name, _)| name).or(pending.map(|(name, _)| name));
-        let of_committed =
+        let committed_topic =
             committed.and_then(|(_, topics)| topics.get_key_value(topic)).map(|(name, _)| name);
-        let of_pending = || pending.and_then(|(_, topics)| topics.get_key_value(topic)).map(|(name, _)| name);
-        let known_topic = of_committed.or_else(of_pending);
+        let pending_topic =
+            || pending.and_then(|(_, topics)| topics.get_key_value(topic)).map(|(name, _)| name);
+        let known_topic = committed_topic.or_else(pending_topic);
         let name = |known: Option<&Arc<str>>, text: &str| known.cloned().unwrap_or_else(|| Arc::from(text));
         (name(known_group, group), name(known_topic, topic))
     }
 
-    fn put(&mut self, group: &Arc<str>, topic: Arc<str>, partition: i32, at: i64, value: Option<Committed>) {
+    fn put(
+        &mut self,
+        group: &Arc<str>,
+        topic: Arc<str>,
+        partition: i32,
+        log_offset: i64,
+        value: Option<Committed>,
+    ) {
         let committed_to = self.committed_to;
-        let gone = value.is_none();
+        let is_tombstone = value.is_none();
         let topics = self.by_group.entry(group.clone()).or_default();
         let partitions = topics.entry(topic.clone()).or_default();
-        partitions.entry(partition).or_default().put(at, value, committed_to);
-        if gone {
-            partitions.retain(|_, versions| !versions.is_gone(committed_to));
+        partitions.entry(partition).or_default().put(log_offset, value, committed_to);
+        if is_tombstone {
+            partitions.retain(|_, versions| !versions.is_deleted(committed_to));
             if partitions.is_empty() {
                 topics.remove(&topic);
             }
@@ -251,7 +271,7 @@ impl Offsets {
     }
 
     /// Applies a transaction's offsets if it committed, and discards them otherwise.
-    pub fn end_transaction(&mut self, producer_id: i64, commit: bool, at: i64) {
+    pub fn end_transaction(&mut self, producer_id: i64, commit: bool, log_offset: i64) {
         let Some(groups) = self.pending.remove(&producer_id) else { return };
         if !commit {
             return;
@@ -259,7 +279,7 @@ impl Offsets {
         for (group, offsets) in groups {
             for (topic, partitions) in offsets {
                 for (partition, value) in partitions {
-                    self.put(&group, topic.clone(), partition, at, Some(value));
+                    self.put(&group, topic.clone(), partition, log_offset, Some(value));
                 }
             }
         }
@@ -267,7 +287,7 @@ impl Offsets {
 }
 
 /// Converts offset metadata to an `Arc<str>`, without allocating in the usual case that it is empty.
-pub fn shared(metadata: &str) -> Arc<str> {
+pub fn intern_metadata(metadata: &str) -> Arc<str> {
     if metadata.is_empty() { Arc::default() } else { Arc::from(metadata) }
 }
 
@@ -311,8 +331,8 @@ impl OffsetKey<'_> {
             Ok(OffsetKey { group, topic, partition })
         };
         // Before Kafka 0.9 the key had another type number but the same fields (`LegacyOffsetCommitKey`).
-        let number = key.first_chunk().map(|number| i16::from_be_bytes(*number));
-        number.is_some_and(|number| [LEGACY_OFFSET_KEY, OFFSET_KEY].contains(&number)).then(read)
+        let key_type = key.first_chunk().map(|key_type| i16::from_be_bytes(*key_type));
+        key_type.is_some_and(|key_type| [LEGACY_OFFSET_KEY, OFFSET_KEY].contains(&key_type)).then(read)
     }
 }
 

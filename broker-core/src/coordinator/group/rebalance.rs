@@ -12,16 +12,18 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use rand_core::Rng as _;
-use wire::drive::{Instant, Nanos};
 use wire::messages::*;
 use wire::records::group::group_metadata_value::MemberMetadata;
 use wire::records::{GroupKey, GroupMetadataKey, GroupMetadataValue, GroupValue};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Uuid};
 
-use super::answers::{change, respond_join_error, respond_joined, respond_sync, tell_assignments, tell_left};
-use super::classic::{Classic, InitialDelay, Member, State};
-use super::{Cx, Later};
+use super::classic::{ClassicGroup, InitialDelay, Member, State};
+use super::responses::{
+    emit_assignments, emit_member_left, respond_join_error, respond_joined, respond_sync, transition_to,
+};
+use super::{Cx, DeferredEvent};
 use crate::event::{Event, SESSION_EXPIRED};
 use crate::net::RequestToken;
 
@@ -33,7 +35,7 @@ const GROUP_METADATA_VERSION: i16 = 3;
 const NEW_MEMBER_JOIN_TIMEOUT: Nanos = Nanos::from_secs(300);
 
 /// Owned copy of a JoinGroup request.
-pub(super) struct Join {
+pub(super) struct JoinParams {
     pub(super) instance: Option<Arc<str>>,
     pub(super) protocol_type: Arc<str>,
     pub(super) protocols: Vec<(Arc<str>, Bytes)>,
@@ -44,17 +46,17 @@ pub(super) struct Join {
     pub(super) token: RequestToken,
 }
 
-impl Join {
-    pub(super) fn of(
+impl JoinParams {
+    pub(super) fn new(
         token: RequestToken,
         client_id: &str,
         host: &str,
         request: &JoinGroupRequest<'_>,
-    ) -> Join {
+    ) -> JoinParams {
         let protocols = (request.protocols.iter())
             .map(|p| (Arc::from(&*p.name), Bytes::copy_from_slice(&p.metadata)))
             .collect();
-        Join {
+        JoinParams {
             instance: request.group_instance_id.as_deref().map(Arc::from),
             protocol_type: Arc::from(&*request.protocol_type),
             protocols,
@@ -83,7 +85,7 @@ impl Join {
             joining: Some(self.token),
             syncing: None,
             is_new: true,
-            session_until: now + NEW_MEMBER_JOIN_TIMEOUT,
+            session_deadline: now + NEW_MEMBER_JOIN_TIMEOUT,
         }
     }
 }
@@ -93,9 +95,9 @@ impl Join {
 /// Handles a joining or rejoining member. An empty id means a new member.
 pub(super) fn join(
     cx: &mut Cx<'_, '_>,
-    group: &mut Classic,
+    group: &mut ClassicGroup,
     member: &str,
-    join: &Join,
+    join: &JoinParams,
 ) -> Result<(), ErrorCode> {
     if !may_join(group, member, cx.ctx.config.static_number("group.max.size")) {
         group.remove(member);
@@ -110,7 +112,7 @@ pub(super) fn join(
     if member.is_empty() { join_as_new(cx, group, join) } else { join_as_known(cx, group, member, join) }
 }
 
-fn may_join(group: &Classic, member: &str, max_size: i64) -> bool {
+fn may_join(group: &ClassicGroup, member: &str, max_size: i64) -> bool {
     match group.state {
         State::Empty | State::Dead => true,
         State::PreparingRebalance => {
@@ -123,18 +125,18 @@ fn may_join(group: &Classic, member: &str, max_size: i64) -> bool {
     }
 }
 
-fn new_member_id(cx: &mut Cx<'_, '_>, join: &Join) -> Arc<str> {
+fn new_member_id(cx: &mut Cx<'_, '_>, join: &JoinParams) -> Arc<str> {
     let mut bytes = [0; 16];
     cx.ctx.rng.fill_bytes(&mut bytes);
     let prefix = join.instance.as_ref().unwrap_or(&join.client_id);
-    Arc::from(format!("{prefix}-{}", uuid_text(&Uuid::from_random(bytes))))
+    Arc::from(format!("{prefix}-{}", java_uuid_string(&Uuid::from_random(bytes))))
 }
 
 /// Formats a UUID like Java's `UUID.toString`.
-pub(super) fn uuid_text(id: &Uuid) -> String {
+pub(super) fn java_uuid_string(id: &Uuid) -> String {
     let mut text = String::with_capacity(36);
-    for (at, byte) in id.0.iter().enumerate() {
-        if matches!(at, 4 | 6 | 8 | 10) {
+    for (index, byte) in id.0.iter().enumerate() {
+        if matches!(index, 4 | 6 | 8 | 10) {
             text.push('-');
         }
         text.push_str(&format!("{byte:02x}"));
@@ -142,14 +144,14 @@ pub(super) fn uuid_text(id: &Uuid) -> String {
     text
 }
 
-fn join_as_new(cx: &mut Cx<'_, '_>, group: &mut Classic, join: &Join) -> Result<(), ErrorCode> {
+fn join_as_new(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, join: &JoinParams) -> Result<(), ErrorCode> {
     let id = new_member_id(cx, join);
     // The id would fit in neither a response nor the group's record.
     if id.len() > i16::MAX as usize {
         return Err(ErrorCode::UNKNOWN_SERVER_ERROR);
     }
     if let Some(instance) = &join.instance {
-        return match group.statics.get(instance).cloned() {
+        return match group.static_members.get(instance).cloned() {
             Some(old) => replace_static(cx, group, &old, id, join),
             None => {
                 add_and_rebalance(cx, group, id, join);
@@ -172,9 +174,9 @@ fn join_as_new(cx: &mut Cx<'_, '_>, group: &mut Classic, join: &Join) -> Result<
 
 fn join_as_known(
     cx: &mut Cx<'_, '_>,
-    group: &mut Classic,
+    group: &mut ClassicGroup,
     member: &str,
-    join: &Join,
+    join: &JoinParams,
 ) -> Result<(), ErrorCode> {
     if group.pending_joins.contains_key(member) {
         if join.instance.is_some() {
@@ -186,20 +188,20 @@ fn join_as_known(
     group.check_member(member, join.instance.as_deref())?;
     let known = &group.members[member];
     let same = known.matches(&join.protocols);
-    let leads = group.leader.as_deref() == Some(member);
+    let is_leader = group.leader.as_deref() == Some(member);
     match group.state {
         State::PreparingRebalance => update_and_rebalance(cx, group, member, join),
         State::CompletingRebalance if same => {
             let leader = group.leader.clone().unwrap_or_default();
-            group.heard_of(member, cx.now());
+            group.renew_session(member, cx.now());
             respond_joined(cx, group, join.token, member, &leader, false);
         }
         State::CompletingRebalance => update_and_rebalance(cx, group, member, join),
         // The leader triggers a new assignment by rejoining.
-        State::Stable if leads || !same => update_and_rebalance(cx, group, member, join),
+        State::Stable if is_leader || !same => update_and_rebalance(cx, group, member, join),
         State::Stable => {
             let leader = group.leader.clone().unwrap_or_default();
-            group.heard_of(member, cx.now());
+            group.renew_session(member, cx.now());
             respond_joined(cx, group, join.token, member, &leader, false);
         }
         State::Empty | State::Dead => return Err(ErrorCode::UNKNOWN_MEMBER_ID),
@@ -207,10 +209,10 @@ fn join_as_known(
     Ok(())
 }
 
-fn add_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, id: Arc<str>, join: &Join) {
+fn add_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, id: Arc<str>, join: &JoinParams) {
     let member = join.member(id.clone(), cx.now());
-    group.arm(member.session_until);
-    if let Some(initial) = &mut group.initial {
+    group.arm(member.session_deadline);
+    if let Some(initial) = &mut group.initial_delay {
         initial.new_member = true;
     }
     group.add(member, &join.protocol_type);
@@ -224,7 +226,7 @@ fn add_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, id: Arc<str>, joi
     rebalance_or_complete(cx, group);
 }
 
-fn update_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, member: &str, join: &Join) {
+fn update_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, member: &str, join: &JoinParams) {
     let now = cx.now();
     let known = group.members.get_mut(member).expect("the caller checked that the member exists");
     known.protocols = join.protocols.clone();
@@ -234,7 +236,7 @@ fn update_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, member: &str, 
         // The member has abandoned its earlier JoinGroup.
         respond_join_error(cx, before, member, ErrorCode::UNKNOWN_MEMBER_ID);
     }
-    group.heard_of(member, now);
+    group.renew_session(member, now);
     rebalance_or_complete(cx, group);
 }
 
@@ -242,13 +244,13 @@ fn update_and_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic, member: &str, 
 /// nothing changes for the other members (KIP-345).
 fn replace_static(
     cx: &mut Cx<'_, '_>,
-    group: &mut Classic,
+    group: &mut ClassicGroup,
     old: &str,
     id: Arc<str>,
-    join: &Join,
+    join: &JoinParams,
 ) -> Result<(), ErrorCode> {
     let mut member = group.members.get(old).cloned().ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?;
-    let led = group.leader.as_deref() == Some(old);
+    let was_leader = group.leader.as_deref() == Some(old);
     if let Some(token) = member.joining.take() {
         respond_join_error(cx, token, old, ErrorCode::FENCED_INSTANCE_ID);
     }
@@ -263,27 +265,30 @@ fn replace_static(
     member.session_timeout_ms = join.session_timeout_ms;
     let same = member.matches(&join.protocols);
     member.protocols = join.protocols.clone();
-    member.session_until = now + Nanos::from_millis(join.session_timeout_ms as u64);
-    group.arm(member.session_until);
-    let position = group.arrivals.iter().position(|a| **a == *old);
+    member.session_deadline = now + Nanos::from_millis(join.session_timeout_ms as u64);
+    group.arm(member.session_deadline);
+    let position = group.join_order.iter().position(|a| **a == *old);
     group.members.remove(old);
     group.members.insert(id.clone(), member);
-    if let Some(at) = position {
-        group.arrivals[at] = id.clone();
+    if let Some(index) = position {
+        group.join_order[index] = id.clone();
     }
     if group.pending_syncs.remove(old) {
         group.pending_syncs.insert(id.clone());
     }
-    group.statics.insert(join.instance.clone().expect("a static member has an instance id"), id.clone());
-    if led {
+    group
+        .static_members
+        .insert(join.instance.clone().expect("a static member has an instance id"), id.clone());
+    if was_leader {
         group.leader = Some(id.clone());
     }
     match group.state {
         State::Stable if same || group.select_protocol() == group.protocol => {
             let assignments = group.members.iter().map(|(id, m)| (id.clone(), m.assignment.clone()));
             let assignments: SortedMap<_, _> = assignments.collect();
-            let later = Later::StaticStored { group: group.id.clone(), member: id, token: join.token };
-            write_group(cx, group, &assignments, later);
+            let deferred =
+                DeferredEvent::StaticStored { group: group.id.clone(), member: id, token: join.token };
+            write_group(cx, group, &assignments, deferred);
         }
         State::Stable | State::CompletingRebalance => {
             group.members.get_mut(&id).expect("the member was inserted above").joining = Some(join.token);
@@ -291,7 +296,7 @@ fn replace_static(
         }
         State::PreparingRebalance => {
             group.members.get_mut(&id).expect("the member was inserted above").joining = Some(join.token);
-            complete_join_if_all_are_here(cx, group);
+            maybe_complete_join(cx, group);
         }
         State::Empty | State::Dead => return Err(ErrorCode::UNKNOWN_MEMBER_ID),
     }
@@ -300,126 +305,126 @@ fn replace_static(
 
 // --- rebalance phases
 
-fn rebalance_or_complete(cx: &mut Cx<'_, '_>, group: &mut Classic) {
+fn rebalance_or_complete(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
     if group.can_rebalance() {
         prepare_rebalance(cx, group);
     } else {
-        complete_join_if_all_are_here(cx, group);
+        maybe_complete_join(cx, group);
     }
 }
 
 /// Starts the first phase, in which all members must rejoin.
-pub(super) fn prepare_rebalance(cx: &mut Cx<'_, '_>, group: &mut Classic) {
+pub(super) fn prepare_rebalance(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
     if group.state == State::CompletingRebalance {
-        answer_syncs(cx, group, Err(ErrorCode::REBALANCE_IN_PROGRESS));
+        respond_to_parked_syncs(cx, group, Err(ErrorCode::REBALANCE_IN_PROGRESS));
     }
     group.pending_syncs.clear();
     let now = cx.now();
     let first = group.state == State::Empty;
-    change(cx, group, State::PreparingRebalance);
+    transition_to(cx, group, State::PreparingRebalance);
     if first {
         let delay = cx.ctx.config.static_number("group.initial.rebalance.delay.ms").max(0);
         let delay = Nanos::from_millis(delay as u64);
         let timeout = group.rebalance_timeout();
         let remaining = Nanos(timeout.0.saturating_sub(delay.0));
-        group.initial = Some(InitialDelay { remaining, new_member: false });
+        group.initial_delay = Some(InitialDelay { remaining, new_member: false });
         let until = now + delay;
-        group.phase_until = Some(until);
+        group.phase_deadline = Some(until);
         group.arm(until);
         if delay == Nanos::ZERO {
-            phase_over(cx, group);
+            on_phase_timeout(cx, group);
         }
         return;
     }
-    group.initial = None;
+    group.initial_delay = None;
     let until = now + group.rebalance_timeout();
-    group.phase_until = Some(until);
+    group.phase_deadline = Some(until);
     group.arm(until);
-    complete_join_if_all_are_here(cx, group);
+    maybe_complete_join(cx, group);
 }
 
-fn complete_join_if_all_are_here(cx: &mut Cx<'_, '_>, group: &mut Classic) {
-    if group.state == State::PreparingRebalance && group.initial.is_none() && group.all_joined() {
+fn maybe_complete_join(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
+    if group.state == State::PreparingRebalance && group.initial_delay.is_none() && group.all_joined() {
         complete_join(cx, group);
     }
 }
 
 /// Handles the expiry of the current phase's deadline.
-fn phase_over(cx: &mut Cx<'_, '_>, group: &mut Classic) {
+fn on_phase_timeout(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
     let now = cx.now();
-    match (group.state, group.initial) {
+    match (group.state, group.initial_delay) {
         (State::PreparingRebalance, Some(initial))
             if initial.new_member && initial.remaining > Nanos::ZERO =>
         {
             let delay = cx.ctx.config.static_number("group.initial.rebalance.delay.ms").max(0);
             let delay = Nanos::from_millis(delay as u64).min(initial.remaining);
             let remaining = Nanos(initial.remaining.0 - delay.0);
-            group.initial = Some(InitialDelay { remaining, new_member: false });
-            group.phase_until = Some(now + delay);
+            group.initial_delay = Some(InitialDelay { remaining, new_member: false });
+            group.phase_deadline = Some(now + delay);
             group.arm(now + delay);
         }
         (State::PreparingRebalance, _) => complete_join(cx, group),
         (State::CompletingRebalance | State::Stable, _) => expire_pending_syncs(cx, group),
-        (State::Empty | State::Dead, _) => group.phase_until = None,
+        (State::Empty | State::Dead, _) => group.phase_deadline = None,
     }
 }
 
 /// Removes the members that joined but never sent SyncGroup.
-fn expire_pending_syncs(cx: &mut Cx<'_, '_>, group: &mut Classic) {
-    group.phase_until = None;
+fn expire_pending_syncs(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
+    group.phase_deadline = None;
     let missing = core::mem::take(&mut group.pending_syncs);
     if missing.is_empty() {
         return;
     }
     for id in missing {
         if let Some(member) = group.remove(&id) {
-            tell_left(cx, group, &member, "it did not ask for its assignment");
+            emit_member_left(cx, group, &member, "it did not ask for its assignment");
         }
     }
     prepare_rebalance(cx, group);
 }
 
 /// Ends the first phase and starts a new generation with the members that have joined.
-fn complete_join(cx: &mut Cx<'_, '_>, group: &mut Classic) {
-    group.phase_until = None;
-    group.initial = None;
+fn complete_join(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
+    group.phase_deadline = None;
+    group.initial_delay = None;
     let absent: Vec<Arc<str>> = (group.members.values())
         .filter(|m| m.joining.is_none() && m.instance.is_none())
         .map(|m| m.id.clone())
         .collect();
     for id in absent {
         if let Some(member) = group.remove(&id) {
-            tell_left(cx, group, &member, "it did not join again");
+            emit_member_left(cx, group, &member, "it did not join again");
         }
     }
     if group.members.is_empty() {
         group.generation += 1;
         group.protocol = None;
         group.leader = None;
-        change(cx, group, State::Empty);
-        tell_assignments(cx, group);
+        transition_to(cx, group, State::Empty);
+        emit_assignments(cx, group);
         return store_empty(cx, group);
     }
     if !group.elect_joined_leader() {
         // Only static members are left and none has rejoined: wait for them or for their sessions to expire.
         let until = cx.now() + group.rebalance_timeout();
-        group.phase_until = Some(until);
+        group.phase_deadline = Some(until);
         return group.arm(until);
     }
     group.generation += 1;
     group.protocol = group.select_protocol();
-    change(cx, group, State::CompletingRebalance);
+    transition_to(cx, group, State::CompletingRebalance);
     group.pending_syncs = group.members.keys().cloned().collect();
     let now = cx.now();
     let until = now + group.rebalance_timeout();
-    group.phase_until = Some(until);
+    group.phase_deadline = Some(until);
     group.arm(until);
     let leader = group.leader.clone().expect("a leader was elected above");
     let joined: Vec<(Arc<str>, Option<RequestToken>)> =
         group.members.values_mut().map(|m| (m.id.clone(), m.joining.take())).collect();
     for (id, token) in joined {
         group.members.get_mut(&id).expect("the id was collected from the members above").is_new = false;
-        group.heard_of(&id, now);
+        group.renew_session(&id, now);
         if let Some(token) = token {
             respond_joined(cx, group, token, &id, &leader, false);
         }
@@ -431,28 +436,29 @@ fn complete_join(cx: &mut Cx<'_, '_>, group: &mut Classic) {
 /// Handles SyncGroup. The leader's request carries the assignments of all members.
 pub(super) fn sync(
     cx: &mut Cx<'_, '_>,
-    group: &mut Classic,
+    group: &mut ClassicGroup,
     token: RequestToken,
     request: &SyncGroupRequest<'_>,
 ) {
     if let Err(error) = check_sync(group, request) {
         return respond_sync(cx, token, None, Err(error));
     }
-    synced(group, &request.member_id);
+    mark_synced(group, &request.member_id);
     if group.state == State::Stable {
         let assignment = group.members[&*request.member_id].assignment.clone();
         return respond_sync(cx, token, Some(group), Ok(&assignment));
     }
-    group.members.get_mut(&*request.member_id).expect("check_sync verified that the member exists").syncing = Some(token);
+    group.members.get_mut(&*request.member_id).expect("check_sync verified that the member exists").syncing =
+        Some(token);
     if group.leader.as_deref() == Some(&*request.member_id) {
         store_assignment(cx, group, request);
     }
 }
 
 /// Completes the write of the leader's assignment.
-pub(super) fn assignment_stored(
+pub(super) fn on_assignment_stored(
     cx: &mut Cx<'_, '_>,
-    group: &mut Classic,
+    group: &mut ClassicGroup,
     generation: i32,
     assignments: &SortedMap<Arc<str>, Bytes>,
     result: Result<(), ErrorCode>,
@@ -461,7 +467,7 @@ pub(super) fn assignment_stored(
         return;
     }
     if let Err(error) = result {
-        answer_syncs(cx, group, Err(error_of_append(error)));
+        respond_to_parked_syncs(cx, group, Err(map_append_error(error)));
         return prepare_rebalance(cx, group);
     }
     for (id, assignment) in assignments {
@@ -469,33 +475,33 @@ pub(super) fn assignment_stored(
             member.assignment = assignment.clone();
         }
     }
-    tell_assignments(cx, group);
-    answer_syncs(cx, group, Ok(()));
+    emit_assignments(cx, group);
+    respond_to_parked_syncs(cx, group, Ok(()));
     // Members that have not synced yet get their assignment when they do, but the phase deadline still
     // applies to them.
-    change(cx, group, State::Stable);
+    transition_to(cx, group, State::Stable);
 }
 
-fn answer_syncs(cx: &mut Cx<'_, '_>, group: &mut Classic, result: Result<(), ErrorCode>) {
+fn respond_to_parked_syncs(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, result: Result<(), ErrorCode>) {
     let now = cx.now();
     let waiting: Vec<(Arc<str>, RequestToken)> =
         group.members.values_mut().filter_map(|m| Some((m.id.clone(), m.syncing.take()?))).collect();
     for (id, token) in waiting {
-        group.heard_of(&id, now);
+        group.renew_session(&id, now);
         let assignment = group.members[&id].assignment.clone();
         respond_sync(cx, token, Some(group), result.map(|()| &assignment));
     }
 }
 
 /// Records a member's SyncGroup, and cancels the phase deadline once all members have synced.
-fn synced(group: &mut Classic, member: &str) {
+fn mark_synced(group: &mut ClassicGroup, member: &str) {
     group.pending_syncs.remove(member);
     if group.pending_syncs.is_empty() {
-        group.phase_until = None;
+        group.phase_deadline = None;
     }
 }
 
-fn check_sync(group: &Classic, request: &SyncGroupRequest<'_>) -> Result<(), ErrorCode> {
+fn check_sync(group: &ClassicGroup, request: &SyncGroupRequest<'_>) -> Result<(), ErrorCode> {
     if group.state == State::Dead {
         return Err(ErrorCode::COORDINATOR_NOT_AVAILABLE);
     }
@@ -503,8 +509,10 @@ fn check_sync(group: &Classic, request: &SyncGroupRequest<'_>) -> Result<(), Err
     if group.generation != request.generation_id {
         return Err(ErrorCode::ILLEGAL_GENERATION);
     }
-    let differs = |asked: &Option<Cow<'_, str>>, is: &Option<Arc<str>>| {
-        asked.as_ref().is_some_and(|asked| is.as_ref().is_none_or(|is| **is != **asked))
+    let differs = |requested: &Option<Cow<'_, str>>, current: &Option<Arc<str>>| {
+        requested
+            .as_ref()
+            .is_some_and(|requested| current.as_ref().is_none_or(|current| **current != **requested))
     };
     if differs(&request.protocol_type, &group.protocol_type)
         || differs(&request.protocol_name, &group.protocol)
@@ -520,7 +528,7 @@ fn check_sync(group: &Classic, request: &SyncGroupRequest<'_>) -> Result<(), Err
 
 /// Writes the leader's assignment to the log before any member gets it. Members that it omits get an empty
 /// assignment.
-fn store_assignment(cx: &mut Cx<'_, '_>, group: &mut Classic, request: &SyncGroupRequest<'_>) {
+fn store_assignment(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, request: &SyncGroupRequest<'_>) {
     let mut assignments: SortedMap<Arc<str>, Bytes> =
         group.members.keys().map(|id| (id.clone(), Bytes::new())).collect();
     for given in &request.assignments {
@@ -528,21 +536,26 @@ fn store_assignment(cx: &mut Cx<'_, '_>, group: &mut Classic, request: &SyncGrou
             *assignment = Bytes::copy_from_slice(&given.assignment);
         }
     }
-    let later = Later::AssignmentStored {
+    let deferred = DeferredEvent::AssignmentStored {
         group: group.id.clone(),
         generation: group.generation,
         assignments: assignments.clone(),
     };
-    write_group(cx, group, &assignments, later);
+    write_group(cx, group, &assignments, deferred);
 }
 
 /// Persists a group without members, so that the next coordinator knows it.
-pub(super) fn store_empty(cx: &mut Cx<'_, '_>, group: &Classic) {
-    let later = Later::EmptyStored { group: group.id.clone() };
-    write_group(cx, group, &SortedMap::new(), later);
+pub(super) fn store_empty(cx: &mut Cx<'_, '_>, group: &ClassicGroup) {
+    let deferred = DeferredEvent::EmptyStored { group: group.id.clone() };
+    write_group(cx, group, &SortedMap::new(), deferred);
 }
 
-fn write_group(cx: &mut Cx<'_, '_>, group: &Classic, assignments: &SortedMap<Arc<str>, Bytes>, later: Later) {
+fn write_group(
+    cx: &mut Cx<'_, '_>,
+    group: &ClassicGroup,
+    assignments: &SortedMap<Arc<str>, Bytes>,
+    deferred: DeferredEvent,
+) {
     let mut records = cx.records();
     let key = GroupKey::GroupMetadata(GroupMetadataKey { group: String::from(&*group.id) });
     let text = |text: &Arc<str>| String::from(&**text);
@@ -564,18 +577,18 @@ fn write_group(cx: &mut Cx<'_, '_>, group: &Classic, assignments: &SortedMap<Arc
         generation: group.generation,
         protocol: group.protocol.as_ref().map(text),
         leader: group.leader.as_ref().map(text),
-        current_state_timestamp: group.since_ms,
+        current_state_timestamp: group.state_timestamp_ms,
         members,
     });
     let (Ok(key), Ok(value)) = (key.encode(), value.encode(GROUP_METADATA_VERSION)) else {
         unreachable!("strings from a request are short enough to be encoded in a record");
     };
     records.push(&key, Some(&value));
-    cx.write(records, later);
+    cx.write(records, deferred);
 }
 
 /// Maps an append error to the one that the client gets (`appendGroupMetadataErrorToResponseError`).
-pub(super) fn error_of_append(error: ErrorCode) -> ErrorCode {
+pub(super) fn map_append_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
         | ErrorCode::NOT_ENOUGH_REPLICAS
@@ -588,16 +601,16 @@ pub(super) fn error_of_append(error: ErrorCode) -> ErrorCode {
 
 // --- leaving
 
-pub(super) fn leave_one(
+pub(super) fn remove_member(
     cx: &mut Cx<'_, '_>,
-    group: &mut Classic,
+    group: &mut ClassicGroup,
     member: &str,
     instance: Option<&str>,
-    why: &str,
+    reason: &str,
 ) -> ErrorCode {
     let id: Arc<str> = match instance {
         // An administrator may give the instance id alone.
-        Some(instance) => match group.statics.get(instance) {
+        Some(instance) => match group.static_members.get(instance) {
             None => return ErrorCode::UNKNOWN_MEMBER_ID,
             Some(known) if !member.is_empty() && **known != *member => return ErrorCode::FENCED_INSTANCE_ID,
             Some(known) => known.clone(),
@@ -607,51 +620,51 @@ pub(super) fn leave_one(
     if group.pending_joins.remove(&id).is_some() {
         return ErrorCode::NONE;
     }
-    let Some(mut gone) = group.remove(&id) else { return ErrorCode::UNKNOWN_MEMBER_ID };
-    if let Some(token) = gone.joining.take() {
+    let Some(mut removed) = group.remove(&id) else { return ErrorCode::UNKNOWN_MEMBER_ID };
+    if let Some(token) = removed.joining.take() {
         respond_join_error(cx, token, &id, ErrorCode::UNKNOWN_MEMBER_ID);
     }
-    if let Some(token) = gone.syncing.take() {
+    if let Some(token) = removed.syncing.take() {
         respond_sync(cx, token, None, Err(ErrorCode::UNKNOWN_MEMBER_ID));
     }
-    tell_left(cx, group, &gone, why);
+    emit_member_left(cx, group, &removed, reason);
     ErrorCode::NONE
 }
 
 /// Continues after a LeaveGroup, which may have removed members or only pending member ids.
-pub(super) fn go_on_without(cx: &mut Cx<'_, '_>, group: &mut Classic, members_left: bool) {
-    if members_left { after_leaving(cx, group) } else { complete_join_if_all_are_here(cx, group) }
+pub(super) fn continue_after_leave(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, members_left: bool) {
+    if members_left { rebalance_after_leave(cx, group) } else { maybe_complete_join(cx, group) }
 }
 
 /// Rebalances the remaining members after one has left.
-fn after_leaving(cx: &mut Cx<'_, '_>, group: &mut Classic) {
+fn rebalance_after_leave(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup) {
     match group.state {
         State::Stable | State::CompletingRebalance => {
             prepare_rebalance(cx, group);
         }
-        State::PreparingRebalance => complete_join_if_all_are_here(cx, group),
+        State::PreparingRebalance => maybe_complete_join(cx, group),
         State::Empty | State::Dead => {}
     }
 }
 
-pub(super) fn expire(cx: &mut Cx<'_, '_>, group: &mut Classic, now: Instant) {
+pub(super) fn expire(cx: &mut Cx<'_, '_>, group: &mut ClassicGroup, now: Instant) {
     let mut left = false;
     let before = group.pending_joins.len();
     group.pending_joins.retain(|_, until| *until > now);
-    let forgot = group.pending_joins.len() < before;
+    let pending_expired = group.pending_joins.len() < before;
     let expired: Vec<Arc<str>> = (group.members.values())
-        .filter(|m| m.session_until <= now && (!m.is_parked() || m.is_new))
+        .filter(|m| m.session_deadline <= now && (!m.is_parked() || m.is_new))
         .map(|m| m.id.clone())
         .collect();
     for id in expired {
-        left |= leave_one(cx, group, &id, None, SESSION_EXPIRED).is_none();
+        left |= remove_member(cx, group, &id, None, SESSION_EXPIRED).is_none();
     }
     if left {
-        after_leaving(cx, group);
-    } else if forgot {
-        complete_join_if_all_are_here(cx, group);
+        rebalance_after_leave(cx, group);
+    } else if pending_expired {
+        maybe_complete_join(cx, group);
     }
-    if group.phase_until.is_some_and(|until| until <= now) {
-        phase_over(cx, group);
+    if group.phase_deadline.is_some_and(|until| until <= now) {
+        on_phase_timeout(cx, group);
     }
 }

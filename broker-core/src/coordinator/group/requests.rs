@@ -16,12 +16,12 @@ use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::*;
 use wire::{ApiKey, ErrorCode};
 
-use super::answers::{respond_join_error, respond_sync};
 use super::classic::State;
 use super::consumer;
 use super::membership::Sender;
-use super::{Ended, GroupCoordinator, GroupShard, Later};
-use crate::coordinator::runtime::{Parts, ShardCx};
+use super::responses::{respond_join_error, respond_sync};
+use super::{DeferredEvent, DeleteGroupResult, GroupCoordinator, GroupShard};
+use crate::coordinator::runtime::{BrokerParts, ShardCx};
 use crate::ctx::Ctx;
 use crate::net::RequestToken;
 
@@ -30,45 +30,46 @@ const NO_OPERATIONS: i32 = i32::MIN;
 
 /// A DeleteGroups request with deletions still in progress.
 #[derive(Clone, Debug)]
-pub(super) struct Deletion {
+pub(super) struct PendingDeletion {
     token: RequestToken,
     results: Vec<(Arc<str>, Option<ErrorCode>)>,
 }
 
 impl GroupCoordinator {
     /// Returns true if the group coordinator handles this API.
-    pub fn serves(key: ApiKey) -> bool {
+    pub fn handles(key: ApiKey) -> bool {
         use ApiKey::*;
         let offsets = matches!(key, OffsetCommit | OffsetFetch | OffsetDelete | TxnOffsetCommit);
         let members = matches!(key, JoinGroup | SyncGroup | Heartbeat | LeaveGroup);
-        let modern = matches!(key, ConsumerGroupHeartbeat | ConsumerGroupDescribe);
-        offsets || members || modern || matches!(key, DescribeGroups | ListGroups | DeleteGroups)
+        let consumer_protocol = matches!(key, ConsumerGroupHeartbeat | ConsumerGroupDescribe);
+        offsets || members || consumer_protocol || matches!(key, DescribeGroups | ListGroups | DeleteGroups)
     }
 
     /// Returns a group's partition if this broker coordinates it. Fails with COORDINATOR_NOT_AVAILABLE while
     /// the offsets topic does not exist.
-    pub(super) fn partition_led(&self, ctx: &Ctx<'_>, group: &str) -> Result<i32, ErrorCode> {
+    pub(super) fn coordinated_partition(&self, ctx: &Ctx<'_>, group: &str) -> Result<i32, ErrorCode> {
         if group.is_empty() {
             return Err(ErrorCode::INVALID_GROUP_ID);
         }
-        let partition = ctx.coordinators.of_group(group).ok_or(ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
+        let partition =
+            ctx.coordinators.group_partition(group).ok_or(ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
         self.runtime.epoch(partition).map(|_| partition).ok_or(ErrorCode::NOT_COORDINATOR)
     }
 
     /// Returns a group's shard for reading.
-    pub(super) fn shard_of(&self, ctx: &Ctx<'_>, group: &str) -> Result<&GroupShard, ErrorCode> {
-        let partition = self.partition_led(ctx, group)?;
+    pub(super) fn shard_for(&self, ctx: &Ctx<'_>, group: &str) -> Result<&GroupShard, ErrorCode> {
+        let partition = self.coordinated_partition(ctx, group)?;
         self.runtime.shard(partition).ok_or(ErrorCode::NOT_COORDINATOR)
     }
 
     /// Calls the shard that a group belongs to.
     pub(super) fn with_group<R>(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         group: &str,
-        call: impl FnOnce(&mut GroupShard, &mut ShardCx<'_, '_, Later>) -> R,
+        call: impl FnOnce(&mut GroupShard, &mut ShardCx<'_, '_, DeferredEvent>) -> R,
     ) -> Result<R, ErrorCode> {
-        let partition = self.partition_led(parts.ctx, group)?;
+        let partition = self.coordinated_partition(parts.ctx, group)?;
         self.runtime.with(parts, partition, call)
     }
 
@@ -77,41 +78,42 @@ impl GroupCoordinator {
     /// DeleteGroups (42).
     pub fn handle_delete_groups(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &DeleteGroupsRequest<'_>,
     ) {
-        let number = self.next_request;
+        let request_id = self.next_request;
         self.next_request += 1;
-        let mut deletion = Deletion { token, results: Vec::new() };
+        let mut deletion = PendingDeletion { token, results: Vec::new() };
         for group in &request.groups_names {
             let name: Arc<str> = Arc::from(&**group);
             let result = match &**group {
                 "" => Err(ErrorCode::INVALID_GROUP_ID),
-                id => (self.shard_of(parts.ctx, id)).and_then(|shard| shard.check_delete(id)),
+                id => (self.shard_for(parts.ctx, id)).and_then(|shard| shard.check_delete(id)),
             };
             deletion.results.push((name, result.err()));
         }
         let accepted: Vec<Arc<str>> =
             deletion.results.iter().filter(|(_, e)| e.is_none()).map(|(g, _)| g.clone()).collect();
-        self.deletions.insert(number, deletion);
+        self.deletions.insert(request_id, deletion);
         for group in accepted {
-            let later = Later::GroupDeleted { request: number, group: group.clone() };
-            let _ = self.with_group(parts, &group, |shard, cx| shard.delete_group(cx, &group, later));
+            let deferred = DeferredEvent::GroupDeleted { request: request_id, group: group.clone() };
+            let _ = self.with_group(parts, &group, |shard, cx| shard.delete_group(cx, &group, deferred));
         }
         for partition in self.runtime.active().collect::<Vec<_>>() {
-            self.take_ended(parts, partition);
+            self.collect_delete_results(parts, partition);
         }
-        self.answer_deletions(parts);
+        self.respond_to_finished_deletions(parts);
     }
 
     /// Collects a shard's DeleteGroups results and sends the responses that are complete.
-    pub(super) fn take_ended(&mut self, parts: &mut Parts<'_, '_>, partition: i32) {
+    pub(super) fn collect_delete_results(&mut self, parts: &mut BrokerParts<'_, '_>, partition: i32) {
         if self.deletions.is_empty() {
             return;
         }
-        let ended = self.runtime.with(parts, partition, |shard, _| core::mem::take(&mut shard.ended));
-        for Ended { request, group, error } in ended.unwrap_or_default() {
+        let ended =
+            self.runtime.with(parts, partition, |shard, _| core::mem::take(&mut shard.delete_results));
+        for DeleteGroupResult { request, group, error } in ended.unwrap_or_default() {
             if let Some(deletion) = self.deletions.get_mut(&request) {
                 let open =
                     deletion.results.iter_mut().find(|(name, result)| *name == group && result.is_none());
@@ -120,14 +122,15 @@ impl GroupCoordinator {
                 }
             }
         }
-        self.answer_deletions(parts);
+        self.respond_to_finished_deletions(parts);
     }
 
-    fn answer_deletions(&mut self, parts: &mut Parts<'_, '_>) {
-        let done = |deletion: &Deletion| deletion.results.iter().all(|(_, result)| result.is_some());
-        let numbers: Vec<u64> = self.deletions.iter().filter(|(_, d)| done(d)).map(|(n, _)| *n).collect();
-        for number in numbers {
-            let deletion = self.deletions.remove(&number).expect("the id was collected from the deletions above");
+    fn respond_to_finished_deletions(&mut self, parts: &mut BrokerParts<'_, '_>) {
+        let done = |deletion: &PendingDeletion| deletion.results.iter().all(|(_, result)| result.is_some());
+        let request_ids: Vec<u64> = self.deletions.iter().filter(|(_, d)| done(d)).map(|(n, _)| *n).collect();
+        for request_id in request_ids {
+            let deletion =
+                self.deletions.remove(&request_id).expect("the id was collected from the deletions above");
             let results = (deletion.results.iter())
                 .map(|(group, error)| DeletableGroupResult {
                     group_id: Cow::Borrowed(&**group),
@@ -143,18 +146,18 @@ impl GroupCoordinator {
     /// ListGroups (16).
     pub fn handle_list_groups(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &ListGroupsRequest<'_>,
     ) {
-        let wanted = |filter: &[Cow<'_, str>], is: &str| {
-            filter.is_empty() || filter.iter().any(|f| f.eq_ignore_ascii_case(is))
+        let passes = |filter: &[Cow<'_, str>], value: &str| {
+            filter.is_empty() || filter.iter().any(|f| f.eq_ignore_ascii_case(value))
         };
         let mut groups: Vec<ListedGroup<'_>> = Vec::new();
         for (_, shard) in self.runtime.shards() {
             for group in shard.classic.iter() {
-                if wanted(&request.states_filter, group.state.name())
-                    && wanted(&request.types_filter, "classic")
+                if passes(&request.states_filter, group.state.name())
+                    && passes(&request.types_filter, "classic")
                 {
                     groups.push(ListedGroup {
                         group_id: Cow::Borrowed(&*group.id),
@@ -166,7 +169,7 @@ impl GroupCoordinator {
             }
             for group in shard.consumer.iter() {
                 let state = group.state();
-                if wanted(&request.states_filter, state) && wanted(&request.types_filter, "consumer") {
+                if passes(&request.states_filter, state) && passes(&request.types_filter, "consumer") {
                     groups.push(ListedGroup {
                         group_id: Cow::Borrowed(&*group.id),
                         protocol_type: Cow::Borrowed("consumer"),
@@ -183,7 +186,7 @@ impl GroupCoordinator {
     /// DescribeGroups (15).
     pub fn handle_describe_groups(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &DescribeGroupsRequest<'_>,
     ) {
@@ -193,35 +196,35 @@ impl GroupCoordinator {
     }
 
     fn describe<'s>(&'s self, ctx: &Ctx<'_>, version: i16, id: &'s str) -> DescribedGroup<'s> {
-        let mut answer = DescribedGroup {
+        let mut described = DescribedGroup {
             group_id: Cow::Borrowed(id),
             authorized_operations: NO_OPERATIONS,
             error_message: (version >= 6).then_some(Cow::Borrowed("")),
             ..DescribedGroup::default()
         };
-        let (group, modern) = match self.shard_of(ctx, id) {
+        let (group, is_consumer_group) = match self.shard_for(ctx, id) {
             Err(error) => {
-                answer.error_code = error.0;
-                return answer;
+                described.error_code = error.0;
+                return described;
             }
             Ok(shard) => (shard.classic.get(id), shard.consumer.get(id).is_some()),
         };
-        let Some(group) = group.filter(|_| !modern) else {
-            answer.group_state = Cow::Borrowed(State::Dead.name());
+        let Some(group) = group.filter(|_| !is_consumer_group) else {
+            described.group_state = Cow::Borrowed(State::Dead.name());
             if version >= 6 {
-                let what = if modern { "is not a classic group." } else { "not found." };
-                answer.error_code = ErrorCode::GROUP_ID_NOT_FOUND.0;
-                answer.error_message = Some(Cow::Owned(format!("Group {id} {what}")));
+                let problem = if is_consumer_group { "is not a classic group." } else { "not found." };
+                described.error_code = ErrorCode::GROUP_ID_NOT_FOUND.0;
+                described.error_message = Some(Cow::Owned(format!("Group {id} {problem}")));
             }
-            return answer;
+            return described;
         };
-        answer.error_message = None;
-        answer.group_state = Cow::Borrowed(group.state.name());
-        answer.protocol_type = Cow::Borrowed(group.protocol_type.as_deref().unwrap_or(""));
+        described.error_message = None;
+        described.group_state = Cow::Borrowed(group.state.name());
+        described.protocol_type = Cow::Borrowed(group.protocol_type.as_deref().unwrap_or(""));
         let stable = group.state == State::Stable;
         let protocol = group.protocol.as_deref().filter(|_| stable).unwrap_or("");
-        answer.protocol_data = Cow::Borrowed(protocol);
-        answer.members = (group.members.values())
+        described.protocol_data = Cow::Borrowed(protocol);
+        described.members = (group.members.values())
             .map(|m| DescribedGroupMember {
                 member_id: Cow::Borrowed(&*m.id),
                 group_instance_id: m.instance.as_deref().map(Cow::Borrowed),
@@ -231,7 +234,7 @@ impl GroupCoordinator {
                 member_assignment: Cow::Owned(if stable { m.assignment.to_vec() } else { Vec::new() }),
             })
             .collect();
-        answer
+        described
     }
 
     // --- consumer protocol
@@ -239,14 +242,14 @@ impl GroupCoordinator {
     /// ConsumerGroupHeartbeat (68).
     pub fn handle_consumer_group_heartbeat(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         sender: Sender<'_>,
         request: &ConsumerGroupHeartbeatRequest<'_>,
     ) {
         let result = match consumer::is_enabled(parts.ctx.config, parts.image) {
             false => Err(ErrorCode::UNSUPPORTED_VERSION),
             true if request.group_id.is_empty() => Err(ErrorCode::INVALID_REQUEST),
-            true => self.partition_led(parts.ctx, &request.group_id),
+            true => self.coordinated_partition(parts.ctx, &request.group_id),
         };
         let result = result.and_then(|partition| {
             (self.runtime).with(parts, partition, |shard, cx| shard.consumer_heartbeat(cx, sender, request))
@@ -265,37 +268,37 @@ impl GroupCoordinator {
     /// ConsumerGroupDescribe (69).
     pub fn handle_consumer_group_describe(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &ConsumerGroupDescribeRequest<'_>,
     ) {
         use wire::messages::consumer_group_describe_response::DescribedGroup;
         let enabled = consumer::is_enabled(parts.ctx.config, parts.image);
-        let refused = |id: &str, error: ErrorCode, message: Option<String>| DescribedGroup {
+        let error_entry = |id: &str, error: ErrorCode, message: Option<String>| DescribedGroup {
             error_code: error.0,
             error_message: message.map(Cow::Owned),
             group_id: Cow::Owned(id.to_string()),
             authorized_operations: NO_OPERATIONS,
             ..DescribedGroup::default()
         };
-        let one = |id: &Cow<'_, str>| {
+        let describe_group = |id: &Cow<'_, str>| {
             if !enabled {
-                return refused(id, ErrorCode::UNSUPPORTED_VERSION, None);
+                return error_entry(id, ErrorCode::UNSUPPORTED_VERSION, None);
             }
-            let shard = match self.shard_of(parts.ctx, id) {
+            let shard = match self.shard_for(parts.ctx, id) {
                 Ok(shard) => shard,
-                Err(error) => return refused(id, error, None),
+                Err(error) => return error_entry(id, error, None),
             };
             if let Some(group) = shard.consumer.get(id) {
                 let mut described = consumer::describe(parts.ctx.config, parts.image, group);
                 described.authorized_operations = NO_OPERATIONS;
                 return described;
             }
-            let what =
+            let problem =
                 if shard.classic.get(id).is_some() { "is not a consumer group." } else { "not found." };
-            refused(id, ErrorCode::GROUP_ID_NOT_FOUND, Some(format!("Group {id} {what}")))
+            error_entry(id, ErrorCode::GROUP_ID_NOT_FOUND, Some(format!("Group {id} {problem}")))
         };
-        let groups = request.group_ids.iter().map(one).collect();
+        let groups = request.group_ids.iter().map(describe_group).collect();
         let response = ConsumerGroupDescribeResponse { groups, ..ConsumerGroupDescribeResponse::default() };
         parts.ctx.net.respond(parts.ctx.out, token, &response);
     }
@@ -305,7 +308,7 @@ impl GroupCoordinator {
     /// JoinGroup (11).
     pub fn handle_join_group(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         sender: Sender<'_>,
         request: &JoinGroupRequest<'_>,
     ) {
@@ -316,7 +319,7 @@ impl GroupCoordinator {
         });
         if let Err(error) = result {
             let mut writes = Vec::new();
-            let mut cx = ShardCx::outside(parts, &mut writes);
+            let mut cx = ShardCx::without_shard(parts, &mut writes);
             respond_join_error(&mut cx, sender.token, &request.member_id, error);
         }
     }
@@ -324,7 +327,7 @@ impl GroupCoordinator {
     /// SyncGroup (14).
     pub fn handle_sync_group(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &SyncGroupRequest<'_>,
     ) {
@@ -343,7 +346,7 @@ impl GroupCoordinator {
         };
         if let Err(error) = result {
             let mut writes = Vec::new();
-            let mut cx = ShardCx::outside(parts, &mut writes);
+            let mut cx = ShardCx::without_shard(parts, &mut writes);
             respond_sync(&mut cx, token, None, Err(error));
         }
     }
@@ -351,13 +354,13 @@ impl GroupCoordinator {
     /// Heartbeat (12).
     pub fn handle_heartbeat(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &HeartbeatRequest<'_>,
     ) {
         let result = self.with_group(parts, &request.group_id, |shard, cx| {
-            let answer = shard.consumer_classic_heartbeat(cx, request);
-            answer.unwrap_or_else(|| shard.classic.heartbeat(cx, request))
+            let handled = shard.consumer_classic_heartbeat(cx, request);
+            handled.unwrap_or_else(|| shard.classic.heartbeat(cx, request))
         });
         let error_code = match result {
             Ok(error) => error.0,
@@ -372,7 +375,7 @@ impl GroupCoordinator {
     /// LeaveGroup (13).
     pub fn handle_leave_group(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &LeaveGroupRequest<'_>,
     ) {

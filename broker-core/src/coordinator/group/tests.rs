@@ -18,11 +18,11 @@ use crate::event::TopicPartition;
 /// The log comes from a session with a Java consumer of each protocol, a perf test, librdkafka and the admin
 /// tools. Deleted groups are absent; empty groups keep their generation and offsets.
 #[test]
-fn the_groups_of_kafka_are_there() {
+fn groups_written_by_kafka_are_loaded() {
     let log = test_data::file("coordinators/broker-2/__consumer_offsets-0/00000000000000000000.log");
     let mut shard = GroupShard::empty();
     assert_eq!(replay(&mut shard, &StdCodecs, &Rope::from(Bytes::from(log)), None), Some(31));
-    shard.offsets.committed(31);
+    shard.offsets.on_commit(31);
     let classic: Vec<(&str, State, i32)> =
         shard.classic.iter().map(|group| (&*group.id, group.state, group.generation)).collect();
     assert_eq!(classic, [("kg", State::Empty, 2), ("perf-consumer-26498", State::Empty, 2)]);
@@ -36,7 +36,7 @@ fn the_groups_of_kafka_are_there() {
 
 /// Both offset key types have the same fields. A group's key is not an offset key.
 #[test]
-fn keys_of_offsets_are_read_whatever_their_kind() {
+fn both_offset_key_types_are_parsed() {
     let bytes = |kind: u8| [&[0, kind][..], b"\0\x01g\0\x01t\0\0\0\x07"].concat();
     let key = OffsetKey { group: "g".into(), topic: "t".into(), partition: 7 };
     for kind in [0, 1] {
@@ -50,7 +50,7 @@ fn keys_of_offsets_are_read_whatever_their_kind() {
 /// A transaction's offset is applied when the marker is appended, and becomes visible when the marker is
 /// committed.
 #[test]
-fn between_marker_and_commit_an_offset_is_on_its_way() {
+fn transactional_offset_is_uncommitted_until_its_marker_commits() {
     let mut offsets = Offsets::default();
     let key = OffsetKey { group: "g".into(), topic: "t".into(), partition: 0 };
     let put = |offsets: &mut Offsets, at: i64, offset: i64, transactional: bool| {
@@ -58,28 +58,29 @@ fn between_marker_and_commit_an_offset_is_on_its_way() {
         let batch = BatchInfo { producer_id, producer_epoch, transactional, offset: at, timestamp: 0 };
         offsets.replay(&batch, &key, Some(&OffsetCommitValue { offset, ..OffsetCommitValue::default() }));
     };
-    let told = |offsets: &Offsets| {
+    let visible = |offsets: &Offsets| {
         let offset = |found: Option<&super::offsets::Committed>| found.map(|found| found.offset);
         let (stable, newest) = (offsets.stable("g", "t", 0), offsets.newest("g", "t", 0));
-        let (unstable, coming) = (offsets.is_unstable("g", "t", 0), offsets.is_on_its_way("g", "t", 0));
-        (offset(stable), offset(newest), unstable, coming)
+        let (unstable, uncommitted) =
+            (offsets.is_unstable("g", "t", 0), offsets.has_uncommitted("g", "t", 0));
+        (offset(stable), offset(newest), unstable, uncommitted)
     };
     put(&mut offsets, 0, 4, false);
-    assert_eq!(told(&offsets), (None, Some(4), false, true));
-    offsets.committed(1);
-    assert_eq!(told(&offsets), (Some(4), Some(4), false, false));
+    assert_eq!(visible(&offsets), (None, Some(4), false, true));
+    offsets.on_commit(1);
+    assert_eq!(visible(&offsets), (Some(4), Some(4), false, false));
     put(&mut offsets, 1, 7, true);
-    offsets.committed(2);
-    assert_eq!(told(&offsets), (Some(4), Some(4), true, false));
+    offsets.on_commit(2);
+    assert_eq!(visible(&offsets), (Some(4), Some(4), true, false));
     offsets.end_transaction(9, true, 2);
-    assert_eq!(told(&offsets), (Some(4), Some(7), false, true));
-    offsets.committed(3);
-    assert_eq!(told(&offsets), (Some(7), Some(7), false, false));
+    assert_eq!(visible(&offsets), (Some(4), Some(7), false, true));
+    offsets.on_commit(3);
+    assert_eq!(visible(&offsets), (Some(7), Some(7), false, false));
 }
 
 /// Deleting a topic removes all its offsets, and a transaction that commits afterwards does not restore them.
 #[test]
-fn a_tombstone_takes_back_what_an_open_transaction_has_committed() {
+fn tombstone_removes_offsets_of_open_transactions() {
     let mut offsets = Offsets::default();
     let key = OffsetKey { group: "g".into(), topic: "t".into(), partition: 0 };
     let batch = |producer_id: i64, offset: i64| BatchInfo {
@@ -98,6 +99,6 @@ fn a_tombstone_takes_back_what_an_open_transaction_has_committed() {
     offsets.replay(&batch(-1, 1), &key, None);
     assert!(!offsets.has_pending("g"));
     offsets.end_transaction(9, true, 2);
-    offsets.committed(3);
+    offsets.on_commit(3);
     assert_eq!((offsets.stable("g", "t", 0), offsets.has_offsets("g")), (None, false));
 }

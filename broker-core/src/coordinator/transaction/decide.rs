@@ -8,15 +8,15 @@ use crate::mutant::{Mutant, Mutants};
 use wire::ErrorCode;
 
 use super::state::{
-    Claim, EPOCH_BUMP_VERSION, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, Partition, Transaction, TransactionState,
-    is_exhausted,
+    EPOCH_BUMP_VERSION, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, Partition, ProducerIdAndEpoch, Transaction,
+    TransactionState, is_exhausted,
 };
 
 /// The coordinator's entry for one transactional id.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     /// The committed state.
-    pub now: Transaction,
+    pub current: Transaction,
     /// Target state of the change that is being written.
     pub pending: Option<TransactionState>,
     /// True if the epoch in `current` was bumped to fence the producer but is not written yet, so it must not
@@ -28,18 +28,18 @@ pub(super) struct Entry {
 
 /// Decision for an InitProducerId request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Init {
+pub(super) enum InitDecision {
     /// Write this new state.
-    Become(Transaction),
+    Transition(Transaction),
     /// Abort the open transaction first; the producer retries.
     Abort,
 }
 
 /// Decision for an EndTxn request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum EndDecision {
     /// A retry of a completed request: repeat the response.
-    Again(Claim),
+    Retry(ProducerIdAndEpoch),
     /// Write this commit or abort decision.
     Decide(Transaction),
 }
@@ -47,7 +47,7 @@ pub(super) enum End {
 /// An EndTxn request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EndRequest {
-    pub claim: Claim,
+    pub claim: ProducerIdAndEpoch,
     pub commit: bool,
     /// Transaction version that the client uses.
     pub client_version: i16,
@@ -57,49 +57,54 @@ pub(super) struct EndRequest {
 pub(super) type NextId<'a> = &'a mut dyn FnMut() -> Result<i64, ErrorCode>;
 
 impl Entry {
-    pub fn new(now: Transaction, is_new: bool) -> Entry {
-        Entry { now, pending: None, fenced: false, is_new }
+    pub fn new(current: Transaction, is_new: bool) -> Entry {
+        Entry { current, pending: None, fenced: false, is_new }
     }
 
     pub fn init(
         &self,
         timeout_ms: i32,
-        claim: Option<Claim>,
+        claim: Option<ProducerIdAndEpoch>,
         now_ms: i64,
         next_id: NextId<'_>,
-    ) -> Result<Init, ErrorCode> {
-        let now = &self.now;
+    ) -> Result<InitDecision, ErrorCode> {
+        let current = &self.current;
         if self.pending.is_some() {
             return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
         }
-        let is_its = |claim: Claim| {
-            now.producer_epoch == NO_PRODUCER_EPOCH
-                || claim.producer_id == now.producer_id
-                || claim.producer_id == now.previous_producer_id && is_exhausted(claim.epoch)
+        let is_valid = |claim: ProducerIdAndEpoch| {
+            current.producer_epoch == NO_PRODUCER_EPOCH
+                || claim.producer_id == current.producer_id
+                || claim.producer_id == current.previous_producer_id && is_exhausted(claim.epoch)
         };
-        if !claim.is_none_or(is_its) {
+        if !claim.is_none_or(is_valid) {
             return Err(ErrorCode::PRODUCER_FENCED);
         }
-        match now.state {
+        match current.state {
             TransactionState::PrepareAbort | TransactionState::PrepareCommit => {
                 Err(ErrorCode::CONCURRENT_TRANSACTIONS)
             }
-            TransactionState::Ongoing => Ok(Init::Abort),
-            _ if is_exhausted(now.producer_epoch)
-                && claim.is_none_or(|claim| claim.epoch == now.producer_epoch) =>
+            TransactionState::Ongoing => Ok(InitDecision::Abort),
+            _ if is_exhausted(current.producer_epoch)
+                && claim.is_none_or(|claim| claim.epoch == current.producer_epoch) =>
             {
                 let id = next_id()?;
-                Ok(Init::Become(now.with_producer_id(id, timeout_ms, claim.is_some(), now_ms)))
+                Ok(InitDecision::Transition(current.with_producer_id(
+                    id,
+                    timeout_ms,
+                    claim.is_some(),
+                    now_ms,
+                )))
             }
-            _ if is_exhausted(now.producer_epoch) => Err(ErrorCode::PRODUCER_FENCED),
-            _ => now.with_next_epoch(timeout_ms, claim, now_ms).map(Init::Become),
+            _ if is_exhausted(current.producer_epoch) => Err(ErrorCode::PRODUCER_FENCED),
+            _ => current.with_next_epoch(timeout_ms, claim, now_ms).map(InitDecision::Transition),
         }
     }
 
     /// Handles AddPartitionsToTxn and AddOffsetsToTxn. Returns `None` if nothing changes.
     pub fn add_partitions(
         &self,
-        claim: Claim,
+        claim: ProducerIdAndEpoch,
         partitions: &[Partition],
         client_version: i16,
         now_ms: i64,
@@ -108,59 +113,66 @@ impl Entry {
             return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
         }
         self.check_claim(claim)?;
-        let now = &self.now;
-        if now.state.is_prepared() {
+        let current = &self.current;
+        if current.state.is_prepared() {
             return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
         }
-        let all_known = partitions.iter().all(|p| now.partitions.contains(p));
-        if now.state == TransactionState::Ongoing && all_known {
+        let all_known = partitions.iter().all(|p| current.partitions.contains(p));
+        if current.state == TransactionState::Ongoing && all_known {
             return Ok(None);
         }
-        Ok(Some(now.with_partitions(partitions.iter().cloned(), client_version, now_ms)))
+        Ok(Some(current.with_partitions(partitions.iter().cloned(), client_version, now_ms)))
     }
 
     /// Checks that a partition is part of the producer's transaction.
-    pub fn verify(&self, claim: Claim, partition: &Partition) -> Result<(), ErrorCode> {
+    pub fn verify(&self, claim: ProducerIdAndEpoch, partition: &Partition) -> Result<(), ErrorCode> {
         self.check_claim(claim)?;
-        if self.now.state.is_prepared() {
+        if self.current.state.is_prepared() {
             return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
         }
-        let takes_part = self.now.partitions.contains(partition);
-        if takes_part { Ok(()) } else { Err(ErrorCode::TRANSACTION_ABORTABLE) }
+        let is_added = self.current.partitions.contains(partition);
+        if is_added { Ok(()) } else { Err(ErrorCode::TRANSACTION_ABORTABLE) }
     }
 
     /// Returns `claim` unchanged, unless the mutant `ZombieNotFenced` replaces its epoch with the current
     /// one.
-    pub fn believed(&self, claim: Claim, mutants: Mutants) -> Claim {
+    pub fn effective_claim(&self, claim: ProducerIdAndEpoch, mutants: Mutants) -> ProducerIdAndEpoch {
         match mutants.has(Mutant::ZombieNotFenced) {
-            true => Claim { epoch: self.now.producer_epoch, ..claim },
+            true => ProducerIdAndEpoch { epoch: self.current.producer_epoch, ..claim },
             false => claim,
         }
     }
 
     /// Returns `request` unchanged, unless the mutant `LateEndAccepted` moves a late request to the current
     /// epoch.
-    pub fn believed_end(&self, request: EndRequest, mutants: Mutants) -> EndRequest {
-        let (now, claim) = (&self.now, request.claim);
-        let late =
-            now.state == TransactionState::Ongoing && now.producer_epoch == claim.epoch.saturating_add(1);
+    pub fn effective_end_request(&self, request: EndRequest, mutants: Mutants) -> EndRequest {
+        let (current, claim) = (&self.current, request.claim);
+        let late = current.state == TransactionState::Ongoing
+            && current.producer_epoch == claim.epoch.saturating_add(1);
         match late && mutants.has(Mutant::LateEndAccepted) {
-            true => EndRequest { claim: Claim { epoch: now.producer_epoch, ..claim }, ..request },
+            true => {
+                EndRequest { claim: ProducerIdAndEpoch { epoch: current.producer_epoch, ..claim }, ..request }
+            }
             false => request,
         }
     }
 
-    fn check_claim(&self, claim: Claim) -> Result<(), ErrorCode> {
-        if self.now.producer_id != claim.producer_id {
+    fn check_claim(&self, claim: ProducerIdAndEpoch) -> Result<(), ErrorCode> {
+        if self.current.producer_id != claim.producer_id {
             return Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING);
         }
-        if self.now.producer_epoch != claim.epoch {
+        if self.current.producer_epoch != claim.epoch {
             return Err(ErrorCode::PRODUCER_FENCED);
         }
         Ok(())
     }
 
-    pub fn end(&self, request: EndRequest, now_ms: i64, next_id: NextId<'_>) -> Result<End, ErrorCode> {
+    pub fn end(
+        &self,
+        request: EndRequest,
+        now_ms: i64,
+        next_id: NextId<'_>,
+    ) -> Result<EndDecision, ErrorCode> {
         match request.client_version {
             EPOCH_BUMP_VERSION.. => self.end_with_bump(request, now_ms, next_id),
             _ => self.end_without_bump(request, now_ms),
@@ -168,21 +180,26 @@ impl Entry {
     }
 
     /// Transaction version 2: the epoch distinguishes a retry from the next transaction's request.
-    fn end_with_bump(&self, request: EndRequest, now_ms: i64, next_id: NextId<'_>) -> Result<End, ErrorCode> {
+    fn end_with_bump(
+        &self,
+        request: EndRequest,
+        now_ms: i64,
+        next_id: NextId<'_>,
+    ) -> Result<EndDecision, ErrorCode> {
         use TransactionState::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
-        let (now, EndRequest { claim, commit, .. }) = (&self.now, request);
+        let (current, EndRequest { claim, commit, .. }) = (&self.current, request);
         if self.pending.is_some() {
             return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
         }
-        let overflowed = now.previous_producer_id == claim.producer_id
+        let overflowed = current.previous_producer_id == claim.producer_id
             && claim.epoch == i16::MAX - 1
-            && now.producer_epoch == 0;
-        let bumped = i32::from(now.producer_epoch) == i32::from(claim.epoch) + 1;
-        if now.producer_id != claim.producer_id && !overflowed {
+            && current.producer_epoch == 0;
+        let bumped = i32::from(current.producer_epoch) == i32::from(claim.epoch) + 1;
+        if current.producer_id != claim.producer_id && !overflowed {
             return Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING);
         }
-        let same = claim.epoch == now.producer_epoch;
-        let valid = match now.state {
+        let same = claim.epoch == current.producer_epoch;
+        let valid = match current.state {
             PrepareCommit | PrepareAbort => bumped,
             CompleteCommit | CompleteAbort => bumped || overflowed || same,
             _ => same,
@@ -190,43 +207,46 @@ impl Entry {
         if !valid {
             return Err(ErrorCode::PRODUCER_FENCED);
         }
-        let again = bumped || overflowed;
-        let nothing_added = match (now.state, commit) {
+        let is_retry = bumped || overflowed;
+        let nothing_added = match (current.state, commit) {
             (Ongoing, _) => false,
-            (CompleteCommit, true) | (CompleteAbort, false) if again => {
-                return Ok(End::Again(Claim { producer_id: now.producer_id, epoch: now.producer_epoch }));
+            (CompleteCommit, true) | (CompleteAbort, false) if is_retry => {
+                return Ok(EndDecision::Retry(ProducerIdAndEpoch {
+                    producer_id: current.producer_id,
+                    epoch: current.producer_epoch,
+                }));
             }
             // The transaction being aborted has no partitions yet.
-            (CompleteCommit | CompleteAbort, false) if !again => true,
+            (CompleteCommit | CompleteAbort, false) if !is_retry => true,
             (Empty, false) => true,
             (PrepareCommit, true) | (PrepareAbort, false) => return Err(ErrorCode::CONCURRENT_TRANSACTIONS),
             _ => return Err(ErrorCode::INVALID_TXN_STATE),
         };
-        let next = self.id_after_this_epoch(next_id)?;
-        Ok(End::Decide(now.decided(commit, request.client_version, next, nothing_added, now_ms)))
+        let next = self.next_producer_id_if_exhausted(next_id)?;
+        Ok(EndDecision::Decide(current.decided(commit, request.client_version, next, nothing_added, now_ms)))
     }
 
     /// Returns the producer id that takes over if this epoch bump exhausts the epochs, otherwise
     /// `NO_PRODUCER_ID`.
-    fn id_after_this_epoch(&self, next_id: NextId<'_>) -> Result<i64, ErrorCode> {
-        if is_exhausted(self.now.producer_epoch) { next_id() } else { Ok(NO_PRODUCER_ID) }
+    fn next_producer_id_if_exhausted(&self, next_id: NextId<'_>) -> Result<i64, ErrorCode> {
+        if is_exhausted(self.current.producer_epoch) { next_id() } else { Ok(NO_PRODUCER_ID) }
     }
 
-    fn end_without_bump(&self, request: EndRequest, now_ms: i64) -> Result<End, ErrorCode> {
+    fn end_without_bump(&self, request: EndRequest, now_ms: i64) -> Result<EndDecision, ErrorCode> {
         use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
         self.check_claim(request.claim)?;
         if self.pending.is_some() {
             return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
         }
-        match (self.now.state, request.commit) {
-            (Ongoing, commit) => Ok(End::Decide(self.now.decided(
+        match (self.current.state, request.commit) {
+            (Ongoing, commit) => Ok(EndDecision::Decide(self.current.decided(
                 commit,
                 request.client_version,
                 NO_PRODUCER_ID,
                 false,
                 now_ms,
             ))),
-            (CompleteCommit, true) | (CompleteAbort, false) => Ok(End::Again(request.claim)),
+            (CompleteCommit, true) | (CompleteAbort, false) => Ok(EndDecision::Retry(request.claim)),
             (PrepareCommit, true) | (PrepareAbort, false) => Err(ErrorCode::CONCURRENT_TRANSACTIONS),
             _ => Err(ErrorCode::INVALID_TXN_STATE),
         }
@@ -243,30 +263,30 @@ impl Entry {
         now_ms: i64,
         next_id: NextId<'_>,
     ) -> Result<Transaction, ErrorCode> {
-        assert!(self.now.state == TransactionState::Ongoing && self.pending.is_none());
+        assert!(self.current.state == TransactionState::Ongoing && self.pending.is_none());
         if server_version >= EPOCH_BUMP_VERSION {
-            let next = self.id_after_this_epoch(next_id)?;
-            return Ok(self.now.decided(false, server_version, next, false, now_ms));
+            let next = self.next_producer_id_if_exhausted(next_id)?;
+            return Ok(self.current.decided(false, server_version, next, false, now_ms));
         }
         if !self.fenced {
-            self.now.producer_epoch = self.now.producer_epoch.saturating_add(1);
+            self.current.producer_epoch = self.current.producer_epoch.saturating_add(1);
             self.fenced = true;
         }
-        self.now.last_producer_epoch = NO_PRODUCER_EPOCH;
-        Ok(self.now.decided(false, server_version, NO_PRODUCER_ID, false, now_ms))
+        self.current.last_producer_epoch = NO_PRODUCER_EPOCH;
+        Ok(self.current.decided(false, server_version, NO_PRODUCER_ID, false, now_ms))
     }
 
     /// Returns true if the open transaction has exceeded its producer's timeout.
     pub fn has_timed_out(&self, now_ms: i64) -> bool {
         self.pending.is_none()
-            && self.now.state == TransactionState::Ongoing
-            && self.now.start_ms.saturating_add(i64::from(self.now.timeout_ms)) < now_ms
+            && self.current.state == TransactionState::Ongoing
+            && self.current.start_ms.saturating_add(i64::from(self.current.timeout_ms)) < now_ms
     }
 
     /// Returns true if the id has been idle for `expiration_ms`.
     pub fn has_expired(&self, now_ms: i64, expiration_ms: i64) -> bool {
         self.pending.is_none()
-            && self.now.state.may_expire()
-            && self.now.update_ms <= now_ms.saturating_sub(expiration_ms)
+            && self.current.state.may_expire()
+            && self.current.update_ms <= now_ms.saturating_sub(expiration_ms)
     }
 }

@@ -26,14 +26,14 @@ struct Filter {
 }
 
 impl Filter {
-    fn admits(&self, id: &str, transaction: &Transaction) -> bool {
-        let its_producer =
+    fn matches(&self, id: &str, transaction: &Transaction) -> bool {
+        let producer_matches =
             self.producer_ids.is_empty() || self.producer_ids.contains(&transaction.producer_id);
-        let its_state = self.any_state || self.states.contains(&transaction.state);
-        let its_age =
+        let state_matches = self.any_state || self.states.contains(&transaction.state);
+        let age_matches =
             self.duration_ms < 0 || self.now_ms.saturating_sub(transaction.start_ms) > self.duration_ms;
-        let its_name = self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(id));
-        its_producer && its_state && its_age && its_name
+        let id_matches = self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(id));
+        producer_matches && state_matches && age_matches && id_matches
     }
 }
 
@@ -76,11 +76,11 @@ impl TransactionCoordinator {
             now_ms: ctx.now.wall_ms,
         };
         for (id, entry) in self.shards.values().flat_map(|shard| &shard.entries) {
-            if filter.admits(id, &entry.now) {
+            if filter.matches(id, &entry.current) {
                 response.transaction_states.push(Listed {
                     transactional_id: Cow::Borrowed(id),
-                    producer_id: entry.now.producer_id,
-                    transaction_state: Cow::Borrowed(entry.now.state.name()),
+                    producer_id: entry.current.producer_id,
+                    transaction_state: Cow::Borrowed(entry.current.state.name()),
                 });
             }
         }
@@ -109,15 +109,15 @@ impl TransactionCoordinator {
         if id.is_empty() {
             return Err(ErrorCode::INVALID_REQUEST);
         }
-        let shard = self.shard_of(ctx, id)?;
+        let shard = self.shard_for(ctx, id)?;
         let entry = shard.entries.get(id).ok_or(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND)?;
-        let now = &entry.now;
-        described.transaction_state = Cow::Borrowed(now.state.name());
-        described.transaction_timeout_ms = now.timeout_ms;
-        described.transaction_start_time_ms = now.start_ms;
-        described.producer_id = now.producer_id;
-        described.producer_epoch = now.producer_epoch;
-        for (topic, partition) in &now.partitions {
+        let current = &entry.current;
+        described.transaction_state = Cow::Borrowed(current.state.name());
+        described.transaction_timeout_ms = current.timeout_ms;
+        described.transaction_start_time_ms = current.start_ms;
+        described.producer_id = current.producer_id;
+        described.producer_epoch = current.producer_epoch;
+        for (topic, partition) in &current.partitions {
             match described.topics.last_mut().filter(|last| *last.topic == **topic) {
                 Some(last) => last.partitions.push(*partition),
                 None => described.topics.push(TopicData {

@@ -8,9 +8,9 @@ use alloc::borrow::Cow;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use wire::drive::{Instant, Nanos};
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Message as _, Reader};
 
@@ -38,7 +38,7 @@ struct Marker {
 
 /// Final result of a marker.
 #[derive(Clone, Debug)]
-pub(super) struct Written {
+pub(super) struct MarkerResult {
     pub id: Arc<str>,
     pub partition: Partition,
     /// [`ErrorCode::NONE`] if it was written or the partition was deleted. Any other code means that a later
@@ -49,7 +49,7 @@ pub(super) struct Written {
 #[derive(Clone, Debug, Default)]
 struct Queue {
     waiting: VecDeque<Marker>,
-    under_way: Vec<Marker>,
+    in_flight: Vec<Marker>,
 }
 
 /// The pending markers of one coordinator partition.
@@ -57,7 +57,7 @@ struct Queue {
 pub(super) struct Markers {
     by_leader: SortedMap<i32, Queue>,
     /// Markers that have no leader or were rejected, retried at `retry_at`.
-    again: Vec<Marker>,
+    retries: Vec<Marker>,
     pub retry_at: Option<Instant>,
 }
 
@@ -69,7 +69,7 @@ impl Markers {
         id: &Arc<str>,
         decided: &Transaction,
         now: Instant,
-    ) -> Vec<Written> {
+    ) -> Vec<MarkerResult> {
         let markers = decided.partitions.iter().map(|partition| Marker {
             id: id.clone(),
             producer_id: decided.producer_id,
@@ -83,47 +83,49 @@ impl Markers {
     }
 
     /// Queues markers by leader. Returns those of deleted partitions, which count as written.
-    fn route(&mut self, image: &MetadataImage, markers: Vec<Marker>, now: Instant) -> Vec<Written> {
-        let mut gone = Vec::new();
+    fn route(&mut self, image: &MetadataImage, markers: Vec<Marker>, now: Instant) -> Vec<MarkerResult> {
+        let mut deleted = Vec::new();
         for marker in markers {
             let (topic, partition) = &marker.partition;
             let registration = image.topics.topic_named(topic).and_then(|t| t.partitions.get(partition));
             match registration.map(|r| r.leader) {
-                None => {
-                    gone.push(Written { id: marker.id, partition: marker.partition, error: ErrorCode::NONE })
-                }
+                None => deleted.push(MarkerResult {
+                    id: marker.id,
+                    partition: marker.partition,
+                    error: ErrorCode::NONE,
+                }),
                 Some(leader) if image.broker(leader).is_some_and(|broker| !broker.fenced) => {
                     self.by_leader.entry(leader).or_default().waiting.push_back(marker);
                 }
-                Some(_) => self.later(marker, now),
+                Some(_) => self.schedule_retry(marker, now),
             }
         }
-        gone
+        deleted
     }
 
-    fn later(&mut self, marker: Marker, now: Instant) {
-        self.again.push(marker);
+    fn schedule_retry(&mut self, marker: Marker, now: Instant) {
+        self.retries.push(marker);
         self.retry_at = Some(self.retry_at.unwrap_or(now + RETRY_BACKOFF));
     }
 
     /// Routes the retries again if their backoff has elapsed.
-    pub fn on_timer(&mut self, image: &MetadataImage, now: Instant) -> Vec<Written> {
+    pub fn on_timer(&mut self, image: &MetadataImage, now: Instant) -> Vec<MarkerResult> {
         if self.retry_at.is_none_or(|at| at > now) {
             return Vec::new();
         }
         self.retry_at = None;
-        let again = core::mem::take(&mut self.again);
-        self.route(image, again, now)
+        let retries = core::mem::take(&mut self.retries);
+        self.route(image, retries, now)
     }
 
     /// Sends the queued markers to each leader that has no request in flight.
     pub fn send(&mut self, ctx: &mut Ctx<'_>, partition: i32, coordinator_epoch: i32) {
         for (&leader, queue) in &mut self.by_leader {
-            if !queue.under_way.is_empty() || queue.waiting.is_empty() {
+            if !queue.in_flight.is_empty() || queue.waiting.is_empty() {
                 continue;
             }
-            queue.under_way = queue.waiting.drain(..).collect();
-            let request = request_of(&queue.under_way, coordinator_epoch);
+            queue.in_flight = queue.waiting.drain(..).collect();
+            let request = build_request(&queue.in_flight, coordinator_epoch);
             let timeout = ctx.config.lifecycle.request_timeout;
             let call = Call::Transaction(TransactionCall { partition, coordinator_epoch, leader });
             ctx.net.call(ctx.now, ctx.out, Peer::Broker(leader), &request, VERSION, timeout, call);
@@ -131,14 +133,14 @@ impl Markers {
     }
 
     /// Handles a leader's response or its absence. Returns the markers that need no retry.
-    pub fn answered(&mut self, leader: i32, outcome: CallOutcome, now: Instant) -> Vec<Written> {
+    pub fn on_response(&mut self, leader: i32, outcome: CallOutcome, now: Instant) -> Vec<MarkerResult> {
         let Some(queue) = self.by_leader.get_mut(&leader) else { return Vec::new() };
-        let sent = core::mem::take(&mut queue.under_way);
+        let sent = core::mem::take(&mut queue.in_flight);
         if queue.waiting.is_empty() {
             self.by_leader.remove(&leader);
         }
         let response = match &outcome {
-            CallOutcome::Answered { body, version } => {
+            CallOutcome::Response { body, version } => {
                 WriteTxnMarkersResponse::decode(&mut Reader::new(body), *version).ok()
             }
             CallOutcome::TimedOut | CallOutcome::Disconnected(_) => None,
@@ -147,35 +149,37 @@ impl Markers {
         for marker in sent {
             let error = match &response {
                 None => ErrorCode::NETWORK_EXCEPTION,
-                Some(response) => error_of(response, &marker),
+                Some(response) => marker_error(response, &marker),
             };
             match error {
                 // Final results: the marker counts as written, or a later epoch owns the transaction.
                 ErrorCode::NONE
                 | ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT
-                | ErrorCode::UNSUPPORTED_VERSION => {
-                    done.push(Written { id: marker.id, partition: marker.partition, error: ErrorCode::NONE })
-                }
+                | ErrorCode::UNSUPPORTED_VERSION => done.push(MarkerResult {
+                    id: marker.id,
+                    partition: marker.partition,
+                    error: ErrorCode::NONE,
+                }),
                 ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::TRANSACTION_COORDINATOR_FENCED => {
-                    done.push(Written { id: marker.id, partition: marker.partition, error });
+                    done.push(MarkerResult { id: marker.id, partition: marker.partition, error });
                 }
-                _ => self.later(marker, now),
+                _ => self.schedule_retry(marker, now),
             }
         }
         done
     }
 
     /// Drops a transaction's queued markers.
-    pub fn forget(&mut self, id: &str) {
+    pub fn cancel(&mut self, id: &str) {
         for queue in self.by_leader.values_mut() {
             queue.waiting.retain(|marker| *marker.id != *id);
         }
-        self.again.retain(|marker| *marker.id != *id);
+        self.retries.retain(|marker| *marker.id != *id);
     }
 }
 
 /// Builds a request with one marker per transaction, its partitions grouped by topic.
-fn request_of(markers: &[Marker], coordinator_epoch: i32) -> WriteTxnMarkersRequest<'_> {
+fn build_request(markers: &[Marker], coordinator_epoch: i32) -> WriteTxnMarkersRequest<'_> {
     let mut request = WriteTxnMarkersRequest::default();
     let mut last: Option<&Marker> = None;
     for marker in markers {
@@ -195,7 +199,8 @@ fn request_of(markers: &[Marker], coordinator_epoch: i32) -> WriteTxnMarkersRequ
             });
         }
         last = Some(marker);
-        let topics = &mut request.markers.last_mut().expect("the request has a marker for this transaction").topics;
+        let topics =
+            &mut request.markers.last_mut().expect("the request has a marker for this transaction").topics;
         let (topic, partition) = &marker.partition;
         if topics.last().is_none_or(|last| *last.name != **topic) {
             topics.push(WritableTxnMarkerTopic { name: Cow::Borrowed(topic), partition_indexes: Vec::new() });
@@ -205,7 +210,7 @@ fn request_of(markers: &[Marker], coordinator_epoch: i32) -> WriteTxnMarkersRequ
     request
 }
 
-fn error_of(response: &WriteTxnMarkersResponse<'_>, marker: &Marker) -> ErrorCode {
+fn marker_error(response: &WriteTxnMarkersResponse<'_>, marker: &Marker) -> ErrorCode {
     let (topic, partition) = &marker.partition;
     let results = response.markers.iter().filter(|result| result.producer_id == marker.producer_id);
     let mut found = results

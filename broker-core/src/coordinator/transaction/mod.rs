@@ -21,7 +21,6 @@ use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use wire::drive::Instant;
 use wire::error::ErrorCode;
 use wire::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use wire::messages::add_partitions_to_txn_response::{
@@ -31,6 +30,7 @@ use wire::messages::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     EndTxnRequest, EndTxnResponse, InitProducerIdRequest, InitProducerIdResponse,
 };
+use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::{GROUP_TOPIC, TRANSACTION_TOPIC};
@@ -40,12 +40,13 @@ use crate::net::{CallOutcome, RequestToken};
 use crate::producer_ids::{self, ProducerIds};
 use crate::replica::{ReplicaManager, StatePartition};
 use decide::EndRequest;
-use shard::{AddAnswer, Cx, Ids, TransactionShard};
-use state::{Claim, EPOCH_BUMP_VERSION, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, Partition};
+use shard::{AddWaiter, Cx, IdSource, TransactionShard};
+use state::{EPOCH_BUMP_VERSION, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, Partition, ProducerIdAndEpoch};
 
 pub use state::TransactionState;
 
-const NO_CLAIM: Claim = Claim { producer_id: NO_PRODUCER_ID, epoch: NO_PRODUCER_EPOCH };
+const NO_CLAIM: ProducerIdAndEpoch =
+    ProducerIdAndEpoch { producer_id: NO_PRODUCER_ID, epoch: NO_PRODUCER_EPOCH };
 
 /// Context of an in-flight WriteTxnMarkers request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,9 +60,9 @@ pub struct TransactionCall {
 
 /// Result of one transaction of an AddPartitionsToTxn request.
 #[derive(Clone, Copy, Debug)]
-struct Added {
+struct AddResult {
     request: u64,
-    at: usize,
+    index: usize,
     error: ErrorCode,
 }
 
@@ -71,7 +72,7 @@ struct AddRequest {
     token: RequestToken,
     /// Each transactional id with its partitions and their results.
     transactions: Vec<(String, Vec<(Partition, ErrorCode)>)>,
-    left: usize,
+    remaining: usize,
 }
 
 /// The coordinator of the transactional ids whose partitions this broker leads.
@@ -120,7 +121,7 @@ impl TransactionCoordinator {
         self.waiting.remove(&partition);
         let mut added = Vec::new();
         shard.unload(&mut Cx { ctx, image, replicas, added: &mut added });
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     /// Loads the partitions that have become writable and completes committed writes. Returns true if
@@ -135,29 +136,29 @@ impl TransactionCoordinator {
             return false;
         }
         let mut added = Vec::new();
-        let mut moved = false;
+        let mut progressed = false;
         for partition in self.loading.clone() {
-            let of = StatePartition { topic: TRANSACTION_TOPIC, partition };
-            let Some(epoch) = replicas.leads_state(of) else { continue };
+            let state_partition = StatePartition { topic: TRANSACTION_TOPIC, partition };
+            let Some(epoch) = replicas.state_leader_epoch(state_partition) else { continue };
             let mut cx = Cx { ctx, image, replicas, added: &mut added };
             self.loading.remove(&partition);
             if let Ok(shard) = TransactionShard::load(&mut cx, partition, epoch) {
                 self.shards.insert(partition, shard);
                 self.waiting.insert(partition);
-                moved = true;
+                progressed = true;
             }
         }
         for partition in self.waiting.clone() {
             let shard = self.shards.get_mut(&partition).expect("every waiting partition has a shard");
-            moved |= shard.advance(&mut Cx { ctx, image, replicas, added: &mut added });
-            if !shard.waits() {
+            progressed |= shard.advance(&mut Cx { ctx, image, replicas, added: &mut added });
+            if !shard.has_pending_writes() {
                 self.waiting.remove(&partition);
             }
         }
-        if moved {
-            self.settle(ctx, added);
+        if progressed {
+            self.finish_call(ctx, added);
         }
-        moved
+        progressed
     }
 
     /// Returns true if no partition is waiting to be loaded or for a commit.
@@ -171,20 +172,20 @@ impl TransactionCoordinator {
     }
 
     /// Runs at the end of every call: sends the responses that are complete and recomputes the deadline.
-    fn settle(&mut self, ctx: &mut Ctx<'_>, added: Vec<Added>) {
-        for Added { request, at, error } in added {
+    fn finish_call(&mut self, ctx: &mut Ctx<'_>, added: Vec<AddResult>) {
+        for AddResult { request, index, error } in added {
             let Some(open) = self.requests.get_mut(&request) else { continue };
-            for (_, result) in &mut open.transactions[at].1 {
+            for (_, result) in &mut open.transactions[index].1 {
                 *result = error;
             }
-            open.left -= 1;
-            if open.left == 0 {
+            open.remaining -= 1;
+            if open.remaining == 0 {
                 let open = self.requests.remove(&request).expect("the request was looked up above");
-                answer_add(ctx, &open);
+                respond_add_partitions(ctx, &open);
             }
         }
         for (partition, shard) in &self.shards {
-            if shard.waits() {
+            if shard.has_pending_writes() {
                 self.waiting.insert(*partition);
             }
         }
@@ -192,8 +193,8 @@ impl TransactionCoordinator {
     }
 
     /// Returns the shard of a transactional id.
-    fn shard_of(&mut self, ctx: &Ctx<'_>, id: &str) -> Result<&mut TransactionShard, ErrorCode> {
-        let partition = ctx.coordinators.of_transaction(id).ok_or(ErrorCode::NOT_COORDINATOR)?;
+    fn shard_for(&mut self, ctx: &Ctx<'_>, id: &str) -> Result<&mut TransactionShard, ErrorCode> {
+        let partition = ctx.coordinators.transaction_partition(id).ok_or(ErrorCode::NOT_COORDINATOR)?;
         if self.loading.contains(&partition) {
             return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
         }
@@ -214,24 +215,24 @@ impl TransactionCoordinator {
         token: RequestToken,
         request: &InitProducerIdRequest<'_>,
     ) {
-        if let Err(error) = producer_ids::check(ctx, request) {
-            return answer_init(ctx, token, Err(error));
+        if let Err(error) = producer_ids::validate_request(ctx, request) {
+            return respond_init(ctx, token, Err(error));
         }
         let Some(id) = request.transactional_id.as_deref() else {
             return ids.handle_init_producer_id(ctx, broker_epoch, token);
         };
-        let claim = Claim { producer_id: request.producer_id, epoch: request.producer_epoch };
+        let claim = ProducerIdAndEpoch { producer_id: request.producer_id, epoch: request.producer_epoch };
         let claim = Some(claim).filter(|claim| *claim != NO_CLAIM);
         let timeout_ms = request.transaction_timeout_ms;
         let mut added = Vec::new();
-        match self.shard_of(ctx, id) {
-            Err(error) => return answer_init(ctx, token, Err(error)),
+        match self.shard_for(ctx, id) {
+            Err(error) => return respond_init(ctx, token, Err(error)),
             Ok(shard) => {
                 let mut cx = Cx { ctx, image, replicas, added: &mut added };
-                shard.init(&mut cx, &mut Ids { ids, broker_epoch }, token, id, timeout_ms, claim);
+                shard.init(&mut cx, &mut IdSource { ids, broker_epoch }, token, id, timeout_ms, claim);
             }
         }
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     /// EndTxn (26).
@@ -248,22 +249,22 @@ impl TransactionCoordinator {
     ) {
         let id = &*request.transactional_id;
         if id.is_empty() {
-            return answer_end(ctx, token, Err(ErrorCode::INVALID_REQUEST));
+            return respond_end(ctx, token, Err(ErrorCode::INVALID_REQUEST));
         }
         let end = EndRequest {
-            claim: Claim { producer_id: request.producer_id, epoch: request.producer_epoch },
+            claim: ProducerIdAndEpoch { producer_id: request.producer_id, epoch: request.producer_epoch },
             commit: request.committed,
             client_version: if token.version > 4 { EPOCH_BUMP_VERSION } else { 0 },
         };
         let mut added = Vec::new();
-        match self.shard_of(ctx, id) {
-            Err(error) => return answer_end(ctx, token, Err(error)),
+        match self.shard_for(ctx, id) {
+            Err(error) => return respond_end(ctx, token, Err(error)),
             Ok(shard) => {
                 let mut cx = Cx { ctx, image, replicas, added: &mut added };
-                shard.end(&mut cx, &mut Ids { ids, broker_epoch }, token, id, end);
+                shard.end(&mut cx, &mut IdSource { ids, broker_epoch }, token, id, end);
             }
         }
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     /// AddOffsetsToTxn (25): adds the group's offsets partition to the transaction.
@@ -277,22 +278,22 @@ impl TransactionCoordinator {
     ) {
         let id = &*request.transactional_id;
         if id.is_empty() {
-            return answer_offsets(ctx, token, ErrorCode::INVALID_REQUEST);
+            return respond_add_offsets(ctx, token, ErrorCode::INVALID_REQUEST);
         }
-        let Some(partition) = ctx.coordinators.of_group(&request.group_id) else {
-            return answer_offsets(ctx, token, ErrorCode::COORDINATOR_NOT_AVAILABLE);
+        let Some(partition) = ctx.coordinators.group_partition(&request.group_id) else {
+            return respond_add_offsets(ctx, token, ErrorCode::COORDINATOR_NOT_AVAILABLE);
         };
-        let claim = Claim { producer_id: request.producer_id, epoch: request.producer_epoch };
+        let claim = ProducerIdAndEpoch { producer_id: request.producer_id, epoch: request.producer_epoch };
         let partitions = [(Arc::from(GROUP_TOPIC), partition)];
         let mut added = Vec::new();
-        match self.shard_of(ctx, id) {
-            Err(error) => return answer_offsets(ctx, token, error),
+        match self.shard_for(ctx, id) {
+            Err(error) => return respond_add_offsets(ctx, token, error),
             Ok(shard) => {
                 let mut cx = Cx { ctx, image, replicas, added: &mut added };
-                shard.add_partitions(&mut cx, id, claim, &partitions, 0, AddAnswer::Offsets(token));
+                shard.add_partitions(&mut cx, id, claim, &partitions, 0, AddWaiter::Offsets(token));
             }
         }
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     /// AddPartitionsToTxn (24). A client sends one transaction; a broker sends several, to verify or to add
@@ -305,85 +306,97 @@ impl TransactionCoordinator {
         token: RequestToken,
         request: &AddPartitionsToTxnRequest<'_>,
     ) {
-        let of_client = [AddPartitionsToTxnTransaction {
+        let client_transaction = [AddPartitionsToTxnTransaction {
             transactional_id: request.v3_and_below_transactional_id.clone(),
             producer_id: request.v3_and_below_producer_id,
             producer_epoch: request.v3_and_below_producer_epoch,
             verify_only: false,
             topics: if token.version < 4 { request.v3_and_below_topics.clone() } else { Vec::new() },
         }];
-        let transactions = if token.version < 4 { &of_client[..] } else { &request.transactions[..] };
+        let transactions =
+            if token.version < 4 { &client_transaction[..] } else { &request.transactions[..] };
         self.last_request += 1;
-        let number = self.last_request;
-        let parts =
-            transactions.iter().map(|t| (t.transactional_id.to_string(), partitions_of(image, &t.topics)));
-        let open = AddRequest { token, transactions: parts.collect(), left: transactions.len() };
+        let request_id = self.last_request;
+        let parts = transactions
+            .iter()
+            .map(|t| (t.transactional_id.to_string(), resolve_partitions(image, &t.topics)));
+        let open = AddRequest { token, transactions: parts.collect(), remaining: transactions.len() };
         if transactions.is_empty() {
-            return answer_add(ctx, &open);
+            return respond_add_partitions(ctx, &open);
         }
-        self.requests.insert(number, open);
+        self.requests.insert(request_id, open);
         let mut added = Vec::new();
-        for (at, transaction) in transactions.iter().enumerate() {
+        for (index, transaction) in transactions.iter().enumerate() {
             let mut cx = Cx { ctx, image, replicas, added: &mut added };
-            self.add_one(&mut cx, number, at, token.version, transaction);
+            self.add_one(&mut cx, request_id, index, token.version, transaction);
         }
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     fn add_one(
         &mut self,
         cx: &mut Cx<'_, '_>,
         request: u64,
-        at: usize,
+        index: usize,
         version: i16,
         transaction: &AddPartitionsToTxnTransaction<'_>,
     ) {
         let id = &*transaction.transactional_id;
-        let claim = Claim { producer_id: transaction.producer_id, epoch: transaction.producer_epoch };
-        let wanted = self.requests[&request].transactions[at].1.clone();
-        let done = |cx: &mut Cx<'_, '_>, error| cx.added.push(Added { request, at, error });
-        if wanted.iter().any(|(_, error)| error.is_error()) {
-            return self.refuse_unknown(cx, request, at);
+        let claim =
+            ProducerIdAndEpoch { producer_id: transaction.producer_id, epoch: transaction.producer_epoch };
+        let requested = self.requests[&request].transactions[index].1.clone();
+        let done = |cx: &mut Cx<'_, '_>, error| cx.added.push(AddResult { request, index, error });
+        if requested.iter().any(|(_, error)| error.is_error()) {
+            return self.reject_unknown_partitions(cx, request, index);
         }
         if id.is_empty() {
             return done(cx, ErrorCode::INVALID_REQUEST);
         }
-        let partitions: Vec<Partition> = wanted.into_iter().map(|(partition, _)| partition).collect();
-        let shard = match self.shard_of(cx.ctx, id) {
+        let partitions: Vec<Partition> = requested.into_iter().map(|(partition, _)| partition).collect();
+        let shard = match self.shard_for(cx.ctx, id) {
             Err(error) => return done(cx, error),
             Ok(shard) => shard,
         };
         if !transaction.verify_only {
-            let answer = AddAnswer::Partitions { request, at };
+            let reply = AddWaiter::Partitions { request, index };
             let client_version = if version > 3 { EPOCH_BUMP_VERSION } else { 0 };
-            return shard.add_partitions(cx, id, claim, &partitions, client_version, answer);
+            return shard.add_partitions(cx, id, claim, &partitions, client_version, reply);
         }
-        let verdicts: Vec<ErrorCode> = (partitions.iter())
+        let results: Vec<ErrorCode> = (partitions.iter())
             .map(|partition| shard.verify(id, claim, partition).err().unwrap_or(ErrorCode::NONE))
             .collect();
-        self.decided_at_once(cx.ctx, request, at, verdicts);
+        self.complete_immediately(cx.ctx, request, index, results);
     }
 
     /// Fails all partitions of a transaction because one of them does not exist.
-    fn refuse_unknown(&mut self, cx: &mut Cx<'_, '_>, request: u64, at: usize) {
-        let parts = &self.requests[&request].transactions[at].1;
-        let verdict = |(_, error): &(Partition, ErrorCode)| match *error {
+    fn reject_unknown_partitions(&mut self, cx: &mut Cx<'_, '_>, request: u64, index: usize) {
+        let parts = &self.requests[&request].transactions[index].1;
+        let code = |(_, error): &(Partition, ErrorCode)| match *error {
             ErrorCode::NONE => ErrorCode::OPERATION_NOT_ATTEMPTED,
             error => error,
         };
-        let verdicts = parts.iter().map(verdict).collect();
-        self.decided_at_once(cx.ctx, request, at, verdicts);
+        let results = parts.iter().map(code).collect();
+        self.complete_immediately(cx.ctx, request, index, results);
     }
 
-    fn decided_at_once(&mut self, ctx: &mut Ctx<'_>, request: u64, at: usize, verdicts: Vec<ErrorCode>) {
-        let open = self.requests.get_mut(&request).expect("the request stays registered until all its transactions are done");
-        for ((_, result), verdict) in open.transactions[at].1.iter_mut().zip(verdicts) {
-            *result = verdict;
+    fn complete_immediately(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        request: u64,
+        index: usize,
+        results: Vec<ErrorCode>,
+    ) {
+        let open = self
+            .requests
+            .get_mut(&request)
+            .expect("the request stays registered until all its transactions are done");
+        for ((_, result), code) in open.transactions[index].1.iter_mut().zip(results) {
+            *result = code;
         }
-        open.left -= 1;
-        if open.left == 0 {
+        open.remaining -= 1;
+        if open.remaining == 0 {
             let open = self.requests.remove(&request).expect("the request was looked up above");
-            answer_add(ctx, &open);
+            respond_add_partitions(ctx, &open);
         }
     }
 
@@ -404,7 +417,7 @@ impl TransactionCoordinator {
         }
         let mut added = Vec::new();
         shard.handle_outcome(&mut Cx { ctx, image, replicas, added: &mut added }, call, outcome);
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     /// Returns the next time to call [`TransactionCoordinator::on_timer`].
@@ -423,19 +436,21 @@ impl TransactionCoordinator {
     ) {
         let mut added = Vec::new();
         for shard in self.shards.values_mut() {
-            if shard.deadline().is_some_and(|at| at <= ctx.now.mono) {
+            if shard.deadline().is_some_and(|index| index <= ctx.now.mono) {
                 let mut cx = Cx { ctx, image, replicas, added: &mut added };
-                shard.on_timer(&mut cx, &mut Ids { ids, broker_epoch });
+                shard.on_timer(&mut cx, &mut IdSource { ids, broker_epoch });
             }
         }
-        self.settle(ctx, added);
+        self.finish_call(ctx, added);
     }
 
     // --- inspection
 
     /// Every transactional id that this broker coordinates, with its state, for checkers and reports.
     pub fn transactions(&self) -> impl Iterator<Item = (&Arc<str>, TransactionState)> {
-        self.shards.values().flat_map(|shard| shard.entries.iter().map(|(id, entry)| (id, entry.now.state)))
+        self.shards
+            .values()
+            .flat_map(|shard| shard.entries.iter().map(|(id, entry)| (id, entry.current.state)))
     }
 
     /// Returns true if this broker has loaded this `__transaction_state` partition and coordinates it.
@@ -447,8 +462,9 @@ impl TransactionCoordinator {
     pub fn unfinished(&self) -> impl Iterator<Item = i64> + '_ {
         use TransactionState::{CompleteAbort, CompleteCommit, Dead, Empty};
         let entries = self.shards.values().flat_map(|shard| shard.entries.values());
-        let open = entries.filter(|e| !matches!(e.now.state, Empty | CompleteCommit | CompleteAbort | Dead));
-        open.flat_map(|e| [e.now.producer_id, e.now.previous_producer_id])
+        let open =
+            entries.filter(|e| !matches!(e.current.state, Empty | CompleteCommit | CompleteAbort | Dead));
+        open.flat_map(|e| [e.current.producer_id, e.current.previous_producer_id])
     }
 
     /// Checks the invariants that hold between inputs.
@@ -459,7 +475,7 @@ impl TransactionCoordinator {
     }
 }
 
-fn partitions_of(
+fn resolve_partitions(
     image: &MetadataImage,
     topics: &[AddPartitionsToTxnTopic<'_>],
 ) -> Vec<(Partition, ErrorCode)> {
@@ -479,15 +495,15 @@ fn partitions_of(
 // --- responses
 
 /// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions that predate it.
-fn fenced_for(version: i16, since: i16, error: ErrorCode) -> ErrorCode {
+fn downgrade_fenced_error(version: i16, min_version: i16, error: ErrorCode) -> ErrorCode {
     match error {
-        ErrorCode::PRODUCER_FENCED if version < since => ErrorCode::INVALID_PRODUCER_EPOCH,
+        ErrorCode::PRODUCER_FENCED if version < min_version => ErrorCode::INVALID_PRODUCER_EPOCH,
         error => error,
     }
 }
 
-fn answer_init(ctx: &mut Ctx<'_>, token: RequestToken, result: Result<Claim, ErrorCode>) {
-    let error = result.err().map_or(ErrorCode::NONE, |error| fenced_for(token.version, 4, error));
+fn respond_init(ctx: &mut Ctx<'_>, token: RequestToken, result: Result<ProducerIdAndEpoch, ErrorCode>) {
+    let error = result.err().map_or(ErrorCode::NONE, |error| downgrade_fenced_error(token.version, 4, error));
     let claim = result.unwrap_or(NO_CLAIM);
     let response = InitProducerIdResponse {
         error_code: error.0,
@@ -498,8 +514,8 @@ fn answer_init(ctx: &mut Ctx<'_>, token: RequestToken, result: Result<Claim, Err
     ctx.net.respond(ctx.out, token, &response);
 }
 
-fn answer_end(ctx: &mut Ctx<'_>, token: RequestToken, result: Result<Claim, ErrorCode>) {
-    let error = result.err().map_or(ErrorCode::NONE, |error| fenced_for(token.version, 2, error));
+fn respond_end(ctx: &mut Ctx<'_>, token: RequestToken, result: Result<ProducerIdAndEpoch, ErrorCode>) {
+    let error = result.err().map_or(ErrorCode::NONE, |error| downgrade_fenced_error(token.version, 2, error));
     let mut response = EndTxnResponse { error_code: error.0, ..EndTxnResponse::default() };
     if token.version >= 5 {
         let claim = result.unwrap_or(NO_CLAIM);
@@ -508,19 +524,19 @@ fn answer_end(ctx: &mut Ctx<'_>, token: RequestToken, result: Result<Claim, Erro
     ctx.net.respond(ctx.out, token, &response);
 }
 
-fn answer_offsets(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
-    let error_code = fenced_for(token.version, 2, error).0;
+fn respond_add_offsets(ctx: &mut Ctx<'_>, token: RequestToken, error: ErrorCode) {
+    let error_code = downgrade_fenced_error(token.version, 2, error).0;
     ctx.net.respond(ctx.out, token, &AddOffsetsToTxnResponse { throttle_time_ms: 0, error_code });
 }
 
-fn answer_add(ctx: &mut Ctx<'_>, request: &AddRequest) {
+fn respond_add_partitions(ctx: &mut Ctx<'_>, request: &AddRequest) {
     let version = request.token.version;
-    let topics_of = |parts: &'_ [(Partition, ErrorCode)]| {
+    let topic_results = |parts: &'_ [(Partition, ErrorCode)]| {
         let mut topics: Vec<AddPartitionsToTxnTopicResult<'static>> = Vec::new();
         for ((topic, partition), error) in parts {
             let result = AddPartitionsToTxnPartitionResult {
                 partition_index: *partition,
-                partition_error_code: fenced_for(version, 2, *error).0,
+                partition_error_code: downgrade_fenced_error(version, 2, *error).0,
             };
             match topics.iter_mut().find(|known| *known.name == **topic) {
                 Some(known) => known.results_by_partition.push(result),
@@ -535,11 +551,11 @@ fn answer_add(ctx: &mut Ctx<'_>, request: &AddRequest) {
     let mut response = AddPartitionsToTxnResponse::default();
     for (id, parts) in &request.transactions {
         if version < 4 {
-            response.results_by_topic_v3_and_below = topics_of(parts);
+            response.results_by_topic_v3_and_below = topic_results(parts);
         } else {
             response.results_by_transaction.push(AddPartitionsToTxnResult {
                 transactional_id: Cow::Borrowed(id),
-                topic_results: topics_of(parts),
+                topic_results: topic_results(parts),
             });
         }
     }

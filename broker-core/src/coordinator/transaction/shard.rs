@@ -12,15 +12,15 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::batch::{BatchBuilder, BatchOptions, Batches};
-use wire::drive::{Instant, Nanos};
 use wire::records::{TransactionLogKey, TransactionLogValue};
+use wire::sans_io::{Instant, Nanos};
 use wire::{ErrorCode, Rope};
 
-use super::Added;
+use super::AddResult;
 use super::TransactionCall;
-use super::decide::{EndRequest, Entry, Init};
-use super::markers::{Markers, Written};
-use super::state::{Claim, Partition, Transaction, TransactionState};
+use super::decide::{EndRequest, Entry, InitDecision};
+use super::markers::{MarkerResult, Markers};
+use super::state::{Partition, ProducerIdAndEpoch, Transaction, TransactionState};
 use crate::coordinator::TRANSACTION_TOPIC;
 use crate::ctx::Ctx;
 use crate::event::{Event, TopicPartition};
@@ -42,7 +42,7 @@ pub(super) struct Cx<'c, 'a> {
     pub image: &'c MetadataImage,
     pub replicas: &'c mut ReplicaManager,
     /// Results for requests that span several shards.
-    pub added: &'c mut Vec<Added>,
+    pub added: &'c mut Vec<AddResult>,
 }
 
 impl Cx<'_, '_> {
@@ -53,36 +53,36 @@ impl Cx<'_, '_> {
 }
 
 /// Source of new producer ids.
-pub(super) struct Ids<'i> {
+pub(super) struct IdSource<'i> {
     pub ids: &'i mut ProducerIds,
     pub broker_epoch: i64,
 }
 
 /// The request that waits for partitions to be added.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum AddAnswer {
+pub(super) enum AddWaiter {
     /// AddOffsetsToTxn.
     Offsets(RequestToken),
     /// One transaction of an AddPartitionsToTxn request, by request id and index.
-    Partitions { request: u64, at: usize },
+    Partitions { request: u64, index: usize },
 }
 
 /// The request that waits for a commit or abort decision.
 #[derive(Clone, Copy, Debug)]
-enum EndAnswer {
+enum EndWaiter {
     Producer(RequestToken),
     /// InitProducerId, which the producer retries afterwards.
     Init(RequestToken),
     /// No request: the transaction timed out.
-    Nobody,
+    None,
 }
 
 /// Continuation of a write.
 #[derive(Clone, Debug)]
-enum Later {
+enum DeferredEvent {
     Init { token: RequestToken, id: Arc<str>, next: Transaction },
-    Add { answer: AddAnswer, id: Arc<str>, next: Transaction },
-    End { answer: EndAnswer, id: Arc<str>, next: Transaction },
+    Add { waiter: AddWaiter, id: Arc<str>, next: Transaction },
+    End { waiter: EndWaiter, id: Arc<str>, next: Transaction },
     Complete { id: Arc<str>, next: Transaction },
     Expire { ids: Vec<Arc<str>> },
 }
@@ -91,7 +91,7 @@ enum Later {
 struct Write {
     required_offset: i64,
     deadline: Instant,
-    later: Later,
+    deferred: DeferredEvent,
 }
 
 /// The transactional ids of one partition.
@@ -133,14 +133,14 @@ impl TransactionShard {
             open: 0,
         };
         shard.read(cx)?;
-        let open = |entry: &&Entry| entry.now.state == TransactionState::Ongoing;
+        let open = |entry: &&Entry| entry.current.state == TransactionState::Ongoing;
         shard.open = shard.entries.values().filter(open).count();
         let name = TopicPartition { topic: Arc::from(TRANSACTION_TOPIC), partition };
         cx.ctx.event(|| Event::CoordinatorLoaded { partition: name, epoch });
-        let decided = shard.entries.iter().filter(|(_, entry)| entry.now.state.is_prepared());
+        let decided = shard.entries.iter().filter(|(_, entry)| entry.current.state.is_prepared());
         let decided: Vec<Arc<str>> = decided.map(|(id, _)| id.clone()).collect();
         for id in decided {
-            shard.finish(cx, &id);
+            shard.start_completion(cx, &id);
             shard.complete_if_written(cx, &id);
         }
         shard.markers.send(cx.ctx, partition, epoch);
@@ -194,11 +194,11 @@ impl TransactionShard {
     pub(super) fn init(
         &mut self,
         cx: &mut Cx<'_, '_>,
-        ids: &mut Ids<'_>,
+        ids: &mut IdSource<'_>,
         token: RequestToken,
         id: &str,
         timeout_ms: i32,
-        claim: Option<Claim>,
+        claim: Option<ProducerIdAndEpoch>,
     ) {
         let now_ms = cx.ctx.now.wall_ms;
         let id: Arc<str> = match self.entries.get_key_value(id) {
@@ -206,7 +206,7 @@ impl TransactionShard {
             None => {
                 let producer_id = match ids.ids.generate(cx.ctx, ids.broker_epoch) {
                     Ok(producer_id) => producer_id,
-                    Err(error) => return super::answer_init(cx.ctx, token, Err(error)),
+                    Err(error) => return super::respond_init(cx.ctx, token, Err(error)),
                 };
                 let id: Arc<str> = Arc::from(id);
                 let transaction = Transaction::new(producer_id, timeout_ms, now_ms);
@@ -218,11 +218,11 @@ impl TransactionShard {
         let ctx = &mut *cx.ctx;
         let mut next_id = || ids.ids.generate(ctx, ids.broker_epoch);
         match entry.init(timeout_ms, claim, now_ms, &mut next_id) {
-            Err(error) => super::answer_init(cx.ctx, token, Err(error)),
-            Ok(Init::Become(next)) => {
-                self.change(cx, &id.clone(), &next.clone(), Later::Init { token, id, next });
+            Err(error) => super::respond_init(cx.ctx, token, Err(error)),
+            Ok(InitDecision::Transition(next)) => {
+                self.write_change(cx, &id.clone(), &next.clone(), DeferredEvent::Init { token, id, next });
             }
-            Ok(Init::Abort) => self.abort(cx, ids, &id, EndAnswer::Init(token)),
+            Ok(InitDecision::Abort) => self.abort(cx, ids, &id, EndWaiter::Init(token)),
         }
     }
 
@@ -230,27 +230,32 @@ impl TransactionShard {
         &mut self,
         cx: &mut Cx<'_, '_>,
         id: &str,
-        claim: Claim,
+        claim: ProducerIdAndEpoch,
         partitions: &[Partition],
         client_version: i16,
-        answer: AddAnswer,
+        waiter: AddWaiter,
     ) {
         let now_ms = cx.ctx.now.wall_ms;
         let Some((id, entry)) = self.entries.get_key_value(id) else {
-            return answer_added(cx, answer, ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+            return respond_added(cx, waiter, ErrorCode::INVALID_PRODUCER_ID_MAPPING);
         };
-        let claim = entry.believed(claim, cx.ctx.config.mutants);
+        let claim = entry.effective_claim(claim, cx.ctx.config.mutants);
         match entry.add_partitions(claim, partitions, client_version, now_ms) {
-            Err(error) => answer_added(cx, answer, error),
-            Ok(None) => answer_added(cx, answer, ErrorCode::NONE),
+            Err(error) => respond_added(cx, waiter, error),
+            Ok(None) => respond_added(cx, waiter, ErrorCode::NONE),
             Ok(Some(next)) => {
                 let id = id.clone();
-                self.change(cx, &id.clone(), &next.clone(), Later::Add { answer, id, next });
+                self.write_change(cx, &id.clone(), &next.clone(), DeferredEvent::Add { waiter, id, next });
             }
         }
     }
 
-    pub(super) fn verify(&self, id: &str, claim: Claim, partition: &Partition) -> Result<(), ErrorCode> {
+    pub(super) fn verify(
+        &self,
+        id: &str,
+        claim: ProducerIdAndEpoch,
+        partition: &Partition,
+    ) -> Result<(), ErrorCode> {
         let entry = self.entries.get(id).ok_or(ErrorCode::INVALID_PRODUCER_ID_MAPPING)?;
         entry.verify(claim, partition)
     }
@@ -258,42 +263,42 @@ impl TransactionShard {
     pub(super) fn end(
         &mut self,
         cx: &mut Cx<'_, '_>,
-        ids: &mut Ids<'_>,
+        ids: &mut IdSource<'_>,
         token: RequestToken,
         id: &str,
         request: EndRequest,
     ) {
-        use super::decide::End;
+        use super::decide::EndDecision;
         let now_ms = cx.ctx.now.wall_ms;
         let Some((id, entry)) = self.entries.get_key_value(id) else {
-            return super::answer_end(cx.ctx, token, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING));
+            return super::respond_end(cx.ctx, token, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING));
         };
         let ctx = &mut *cx.ctx;
-        let request = entry.believed_end(request, ctx.config.mutants);
+        let request = entry.effective_end_request(request, ctx.config.mutants);
         let mut next_id = || ids.ids.generate(ctx, ids.broker_epoch);
         match entry.end(request, now_ms, &mut next_id) {
-            Err(error) => super::answer_end(cx.ctx, token, Err(error)),
-            Ok(End::Again(claim)) => super::answer_end(cx.ctx, token, Ok(claim)),
-            Ok(End::Decide(next)) => {
+            Err(error) => super::respond_end(cx.ctx, token, Err(error)),
+            Ok(EndDecision::Retry(claim)) => super::respond_end(cx.ctx, token, Ok(claim)),
+            Ok(EndDecision::Decide(next)) => {
                 let id = id.clone();
-                let answer = EndAnswer::Producer(token);
-                self.change(cx, &id.clone(), &next.clone(), Later::End { answer, id, next });
+                let waiter = EndWaiter::Producer(token);
+                self.write_change(cx, &id.clone(), &next.clone(), DeferredEvent::End { waiter, id, next });
             }
         }
     }
 
     /// Aborts an id's open transaction on the coordinator's initiative.
-    fn abort(&mut self, cx: &mut Cx<'_, '_>, ids: &mut Ids<'_>, id: &Arc<str>, answer: EndAnswer) {
+    fn abort(&mut self, cx: &mut Cx<'_, '_>, ids: &mut IdSource<'_>, id: &Arc<str>, waiter: EndWaiter) {
         let version = cx.server_version();
         let entry = self.entries.get_mut(id).expect("an id that is being aborted has an entry");
         let ctx = &mut *cx.ctx;
         let now_ms = ctx.now.wall_ms;
         let mut next_id = || ids.ids.generate(ctx, ids.broker_epoch);
-        match (entry.abort(version, now_ms, &mut next_id), answer) {
-            (Ok(next), answer) => {
-                self.change(cx, id, &next.clone(), Later::End { answer, id: id.clone(), next });
+        match (entry.abort(version, now_ms, &mut next_id), waiter) {
+            (Ok(next), waiter) => {
+                self.write_change(cx, id, &next.clone(), DeferredEvent::End { waiter, id: id.clone(), next });
             }
-            (Err(error), EndAnswer::Init(token)) => super::answer_init(cx.ctx, token, Err(error)),
+            (Err(error), EndWaiter::Init(token)) => super::respond_init(cx.ctx, token, Err(error)),
             // No new producer id is available. The next timeout check finds the transaction again.
             (Err(_), _) => {}
         }
@@ -302,7 +307,13 @@ impl TransactionShard {
     // --- writing
 
     /// Writes a state change. No other change of the id is allowed until it is committed.
-    fn change(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>, next: &Transaction, later: Later) {
+    fn write_change(
+        &mut self,
+        cx: &mut Cx<'_, '_>,
+        id: &Arc<str>,
+        next: &Transaction,
+        deferred: DeferredEvent,
+    ) {
         let entry = self.entries.get_mut(id).expect("an id that is being changed has an entry");
         entry.pending = Some(next.state);
         let timeout = Nanos::from_millis(next.timeout_ms.max(0) as u64);
@@ -314,7 +325,7 @@ impl TransactionShard {
             value.client_transaction_version = 0;
         }
         let value = value.encode_value(version).expect("a transaction fits into its record");
-        self.write(cx, &[(id, Some(&value))], timeout, later);
+        self.write(cx, &[(id, Some(&value))], timeout, deferred);
     }
 
     fn write(
@@ -322,7 +333,7 @@ impl TransactionShard {
         cx: &mut Cx<'_, '_>,
         records: &[(&Arc<str>, Option<&[u8]>)],
         timeout: Nanos,
-        later: Later,
+        deferred: DeferredEvent,
     ) {
         let mut builder = BatchBuilder::with_capacity(256);
         for (id, value) in records {
@@ -330,66 +341,74 @@ impl TransactionShard {
             let key = key.encode_key().expect("a transactional id from a request fits in a record key");
             builder.append(cx.ctx.now.wall_ms, Some(&key), *value, &[]);
         }
-        let batch: Bytes =
-            builder.finish(cx.ctx.codecs, &BatchOptions::default()).expect("building an uncompressed batch cannot fail");
+        let batch: Bytes = builder
+            .finish(cx.ctx.codecs, &BatchOptions::default())
+            .expect("building an uncompressed batch cannot fail");
         let Cx { ctx, image, replicas, .. } = cx;
         let (batch, off) = (Rope::from(batch), Verification::Off);
         let appended = replicas.append_state(ctx, image, self.log(), self.epoch, &batch, off);
         match appended {
             Ok(required_offset) => {
                 let deadline = cx.ctx.now.mono + timeout;
-                self.writes.push_back(Write { required_offset, deadline, later });
+                self.writes.push_back(Write { required_offset, deadline, deferred });
             }
-            Err(error) => self.written(cx, later, Err(for_client(error))),
+            Err(error) => self.on_write_complete(cx, deferred, Err(map_append_error(error))),
         }
     }
 
     /// Returns true if any write is waiting for its commit.
-    pub(super) fn waits(&self) -> bool {
+    pub(super) fn has_pending_writes(&self) -> bool {
         !self.writes.is_empty()
     }
 
     /// Completes the writes that were committed since the last call. Returns true if there were any.
     pub(super) fn advance(&mut self, cx: &mut Cx<'_, '_>) -> bool {
-        let mut moved = false;
+        let mut progressed = false;
         while let Some(first) = self.writes.front() {
             let required = first.required_offset;
             let Some(result) = cx.replicas.state_committed(self.log(), self.epoch, required) else { break };
             let write = self.writes.pop_front().expect("the loop condition checked the first write");
-            self.written(cx, write.later, result.map_err(for_client));
-            moved = true;
+            self.on_write_complete(cx, write.deferred, result.map_err(map_append_error));
+            progressed = true;
         }
         self.markers.send(cx.ctx, self.partition, self.epoch);
-        moved
+        progressed
     }
 
     /// Completes a write. A failed change is discarded.
-    fn written(&mut self, cx: &mut Cx<'_, '_>, later: Later, result: Result<(), ErrorCode>) {
-        match later {
-            Later::Init { token, id, next } => {
-                let claim = Claim { producer_id: next.producer_id, epoch: next.producer_epoch };
-                let result = self.changed(cx, &id, next, result);
-                super::answer_init(cx.ctx, token, result.map(|()| claim));
+    fn on_write_complete(
+        &mut self,
+        cx: &mut Cx<'_, '_>,
+        deferred: DeferredEvent,
+        result: Result<(), ErrorCode>,
+    ) {
+        match deferred {
+            DeferredEvent::Init { token, id, next } => {
+                let claim = ProducerIdAndEpoch { producer_id: next.producer_id, epoch: next.producer_epoch };
+                let result = self.apply_change(cx, &id, next, result);
+                super::respond_init(cx.ctx, token, result.map(|()| claim));
             }
-            Later::Add { answer, id, next } => {
-                let result = self.changed(cx, &id, next, result);
-                answer_added(cx, answer, result.err().unwrap_or(ErrorCode::NONE));
+            DeferredEvent::Add { waiter, id, next } => {
+                let result = self.apply_change(cx, &id, next, result);
+                respond_added(cx, waiter, result.err().unwrap_or(ErrorCode::NONE));
             }
-            Later::End { answer, id, next } => {
-                let result = self.changed(cx, &id, next, result);
-                let claim = result.map(|()| self.finish(cx, &id));
-                match answer {
-                    EndAnswer::Producer(token) => super::answer_end(cx.ctx, token, claim),
-                    EndAnswer::Init(token) => {
+            DeferredEvent::End { waiter, id, next } => {
+                let result = self.apply_change(cx, &id, next, result);
+                let claim = result.map(|()| self.start_completion(cx, &id));
+                match waiter {
+                    EndWaiter::Producer(token) => super::respond_end(cx.ctx, token, claim),
+                    EndWaiter::Init(token) => {
                         let error = claim.err().unwrap_or(ErrorCode::CONCURRENT_TRANSACTIONS);
-                        super::answer_init(cx.ctx, token, Err(error));
+                        super::respond_init(cx.ctx, token, Err(error));
                     }
-                    EndAnswer::Nobody => {}
+                    EndWaiter::None => {}
                 }
                 self.complete_if_written(cx, &id);
             }
-            Later::Complete { id, next } => match result {
-                Ok(()) => self.changed(cx, &id, next, result).expect("applying a committed change cannot fail"),
+            DeferredEvent::Complete { id, next } => match result {
+                Ok(()) => {
+                    self.apply_change(cx, &id, next, result).expect("applying a committed change cannot fail")
+                }
                 Err(ErrorCode::COORDINATOR_NOT_AVAILABLE) => {
                     self.incomplete.push((id, next));
                     self.retry_at = Some(cx.ctx.now.mono + RETRY_BACKOFF);
@@ -397,20 +416,25 @@ impl TransactionShard {
                 // This broker has lost the log. The next coordinator completes the transaction.
                 Err(_) => {}
             },
-            Later::Expire { ids } => {
+            DeferredEvent::Expire { ids } => {
                 for id in ids {
                     match result {
                         Ok(()) => {
                             self.entries.remove(&id);
                         }
-                        Err(_) => self.entries.get_mut(&id).expect("an expiring id keeps its entry until the write commits").pending = None,
+                        Err(_) => {
+                            self.entries
+                                .get_mut(&id)
+                                .expect("an expiring id keeps its entry until the write commits")
+                                .pending = None
+                        }
                     }
                 }
             }
         }
     }
 
-    fn changed(
+    fn apply_change(
         &mut self,
         cx: &mut Cx<'_, '_>,
         id: &Arc<str>,
@@ -420,9 +444,9 @@ impl TransactionShard {
         let entry = self.entries.get_mut(id).expect("an id with a pending change keeps its entry");
         entry.pending = None;
         result?;
-        let (state, before) = (next.state, entry.now.state);
+        let (state, before) = (next.state, entry.current.state);
         assert!(state.may_follow(before), "{id}: {} after {}", state.name(), before.name());
-        let from = (!entry.is_new).then(|| entry.now.state.name());
+        let from = (!entry.is_new).then(|| entry.current.state.name());
         cx.ctx.event(|| Event::TransactionStateChanged {
             transactional_id: id.clone(),
             producer_id: next.producer_id,
@@ -431,8 +455,8 @@ impl TransactionShard {
             to: next.state.name(),
         });
         let open = |transaction: &Transaction| usize::from(transaction.state == TransactionState::Ongoing);
-        self.open = self.open + open(&next) - open(&entry.now);
-        entry.now = next;
+        self.open = self.open + open(&next) - open(&entry.current);
+        entry.current = next;
         entry.is_new = false;
         Ok(())
     }
@@ -441,20 +465,25 @@ impl TransactionShard {
 
     /// Starts writing the markers of a committed decision. Returns the id and epoch that the producer
     /// continues with.
-    fn finish(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) -> Claim {
+    fn start_completion(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) -> ProducerIdAndEpoch {
         let entry = self.entries.get_mut(id).expect("a decided transaction has an entry");
         entry.fenced = false;
-        let complete = entry.now.completed(cx.ctx.now.wall_ms);
+        let complete = entry.current.completed(cx.ctx.now.wall_ms);
         entry.pending = Some(complete.state);
-        if cx.ctx.config.mutants.has(Mutant::MarkerLeftOut) && entry.now.partitions.len() > 1 {
-            entry.now.partitions.pop_last();
+        if cx.ctx.config.mutants.has(Mutant::MarkerLeftOut) && entry.current.partitions.len() > 1 {
+            entry.current.partitions.pop_last();
         }
-        let decided = entry.now.clone();
-        let gone = self.markers.add(cx.image, id, &decided, cx.ctx.now.mono);
-        for written in gone {
-            self.entries.get_mut(id).expect("the entry was looked up above").now.partitions.remove(&written.partition);
+        let decided = entry.current.clone();
+        let deleted = self.markers.add(cx.image, id, &decided, cx.ctx.now.mono);
+        for written in deleted {
+            self.entries
+                .get_mut(id)
+                .expect("the entry was looked up above")
+                .current
+                .partitions
+                .remove(&written.partition);
         }
-        Claim { producer_id: complete.producer_id, epoch: complete.producer_epoch }
+        ProducerIdAndEpoch { producer_id: complete.producer_id, epoch: complete.producer_epoch }
     }
 
     /// Writes a transaction's completion record once all its markers are written.
@@ -462,26 +491,30 @@ impl TransactionShard {
         let Some(entry) = self.entries.get(id) else { return };
         let completing =
             matches!(entry.pending, Some(TransactionState::CompleteCommit | TransactionState::CompleteAbort));
-        if !completing || !entry.now.state.is_prepared() || !entry.now.partitions.is_empty() {
+        if !completing || !entry.current.state.is_prepared() || !entry.current.partitions.is_empty() {
             return;
         }
-        if self.writes.iter().any(|w| matches!(&w.later, Later::Complete { id: other, .. } if other == id)) {
+        if self
+            .writes
+            .iter()
+            .any(|w| matches!(&w.deferred, DeferredEvent::Complete { id: other, .. } if other == id))
+        {
             return;
         }
-        let next = entry.now.completed(cx.ctx.now.wall_ms);
-        self.change(cx, id, &next.clone(), Later::Complete { id: id.clone(), next });
+        let next = entry.current.completed(cx.ctx.now.wall_ms);
+        self.write_change(cx, id, &next.clone(), DeferredEvent::Complete { id: id.clone(), next });
     }
 
-    fn markers_written(&mut self, cx: &mut Cx<'_, '_>, written: Vec<Written>) {
-        for Written { id, partition, error } in written {
+    fn on_markers_written(&mut self, cx: &mut Cx<'_, '_>, written: Vec<MarkerResult>) {
+        for MarkerResult { id, partition, error } in written {
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             if error.is_error() {
                 // A later epoch has taken over and will complete the transaction.
-                self.markers.forget(&id);
+                self.markers.cancel(&id);
                 continue;
             }
-            if entry.now.state.is_prepared() {
-                entry.now.partitions.remove(&partition);
+            if entry.current.state.is_prepared() {
+                entry.current.partitions.remove(&partition);
             }
             self.complete_if_written(cx, &id);
         }
@@ -494,8 +527,8 @@ impl TransactionShard {
         call: TransactionCall,
         outcome: CallOutcome,
     ) {
-        let written = self.markers.answered(call.leader, outcome, cx.ctx.now.mono);
-        self.markers_written(cx, written);
+        let written = self.markers.on_response(call.leader, outcome, cx.ctx.now.mono);
+        self.on_markers_written(cx, written);
         self.markers.send(cx.ctx, self.partition, self.epoch);
     }
 
@@ -512,38 +545,38 @@ impl TransactionShard {
         times.into_iter().flatten().min()
     }
 
-    pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, '_>, ids: &mut Ids<'_>) {
+    pub(super) fn on_timer(&mut self, cx: &mut Cx<'_, '_>, ids: &mut IdSource<'_>) {
         let now = cx.ctx.now.mono;
-        let (overdue, left) =
+        let (overdue, remaining) =
             core::mem::take(&mut self.writes).into_iter().partition(|write: &Write| write.deadline <= now);
-        self.writes = left;
+        self.writes = remaining;
         let overdue: VecDeque<Write> = overdue;
         for write in overdue {
-            self.written(cx, write.later, Err(for_client(ErrorCode::REQUEST_TIMED_OUT)));
+            self.on_write_complete(cx, write.deferred, Err(map_append_error(ErrorCode::REQUEST_TIMED_OUT)));
         }
         let written = self.markers.on_timer(cx.image, now);
-        self.markers_written(cx, written);
-        if self.retry_at.is_some_and(|at| at <= now) {
+        self.on_markers_written(cx, written);
+        if self.retry_at.is_some_and(|index| index <= now) {
             self.retry_at = None;
             for (id, next) in core::mem::take(&mut self.incomplete) {
-                self.change(cx, &id.clone(), &next.clone(), Later::Complete { id, next });
+                self.write_change(cx, &id.clone(), &next.clone(), DeferredEvent::Complete { id, next });
             }
         }
-        if catch_up(&mut self.abort_check, now, cx.ctx.config.transactions.abort_interval) {
+        if advance_if_due(&mut self.abort_check, now, cx.ctx.config.transactions.abort_interval) {
             self.abort_timed_out(cx, ids);
         }
-        if catch_up(&mut self.expiry_check, now, cx.ctx.config.transactions.expiry_interval) {
+        if advance_if_due(&mut self.expiry_check, now, cx.ctx.config.transactions.expiry_interval) {
             self.expire(cx);
         }
         self.markers.send(cx.ctx, self.partition, self.epoch);
     }
 
-    fn abort_timed_out(&mut self, cx: &mut Cx<'_, '_>, ids: &mut Ids<'_>) {
+    fn abort_timed_out(&mut self, cx: &mut Cx<'_, '_>, ids: &mut IdSource<'_>) {
         let now_ms = cx.ctx.now.wall_ms;
-        let late = self.entries.iter().filter(|(_, entry)| entry.has_timed_out(now_ms));
-        let late: Vec<Arc<str>> = late.map(|(id, _)| id.clone()).collect();
-        for id in late {
-            self.abort(cx, ids, &id, EndAnswer::Nobody);
+        let timed_out = self.entries.iter().filter(|(_, entry)| entry.has_timed_out(now_ms));
+        let timed_out: Vec<Arc<str>> = timed_out.map(|(id, _)| id.clone()).collect();
+        for id in timed_out {
+            self.abort(cx, ids, &id, EndWaiter::None);
         }
     }
 
@@ -555,11 +588,12 @@ impl TransactionShard {
         // Limit the number of tombstones to keep each batch small.
         for ids in ids.chunks(64) {
             for id in ids {
-                self.entries.get_mut(id).expect("the id was collected from the entries above").pending = Some(TransactionState::Dead);
+                self.entries.get_mut(id).expect("the id was collected from the entries above").pending =
+                    Some(TransactionState::Dead);
             }
             let records: Vec<(&Arc<str>, Option<&[u8]>)> = ids.iter().map(|id| (id, None)).collect();
             let timeout = cx.ctx.config.lifecycle.request_timeout;
-            self.write(cx, &records, timeout, Later::Expire { ids: ids.to_vec() });
+            self.write(cx, &records, timeout, DeferredEvent::Expire { ids: ids.to_vec() });
         }
     }
 
@@ -567,18 +601,18 @@ impl TransactionShard {
     pub(super) fn unload(mut self, cx: &mut Cx<'_, '_>) {
         for write in core::mem::take(&mut self.writes) {
             let error = ErrorCode::NOT_COORDINATOR;
-            match write.later {
-                Later::Init { token, .. } => super::answer_init(cx.ctx, token, Err(error)),
-                Later::Add { answer, .. } => answer_added(cx, answer, error),
-                Later::End { answer: EndAnswer::Producer(token), .. } => {
-                    super::answer_end(cx.ctx, token, Err(error));
+            match write.deferred {
+                DeferredEvent::Init { token, .. } => super::respond_init(cx.ctx, token, Err(error)),
+                DeferredEvent::Add { waiter, .. } => respond_added(cx, waiter, error),
+                DeferredEvent::End { waiter: EndWaiter::Producer(token), .. } => {
+                    super::respond_end(cx.ctx, token, Err(error));
                 }
-                Later::End { answer: EndAnswer::Init(token), .. } => {
-                    super::answer_init(cx.ctx, token, Err(error));
+                DeferredEvent::End { waiter: EndWaiter::Init(token), .. } => {
+                    super::respond_init(cx.ctx, token, Err(error));
                 }
-                Later::End { answer: EndAnswer::Nobody, .. }
-                | Later::Complete { .. }
-                | Later::Expire { .. } => {}
+                DeferredEvent::End { waiter: EndWaiter::None, .. }
+                | DeferredEvent::Complete { .. }
+                | DeferredEvent::Expire { .. } => {}
             }
         }
         let partition = TopicPartition { topic: Arc::from(TRANSACTION_TOPIC), partition: self.partition };
@@ -589,17 +623,23 @@ impl TransactionShard {
     pub(super) fn check_invariants(&self) {
         let mut open = 0;
         for (id, entry) in &self.entries {
-            open += usize::from(entry.now.state == TransactionState::Ongoing);
-            if entry.now.state.is_prepared() {
-                assert!(entry.pending.is_some(), "{id}: a decided transaction must have a pending completion");
+            open += usize::from(entry.current.state == TransactionState::Ongoing);
+            if entry.current.state.is_prepared() {
+                assert!(
+                    entry.pending.is_some(),
+                    "{id}: a decided transaction must have a pending completion"
+                );
             }
         }
-        assert_eq!(self.open, open, "the count of open transactions must be exact, or they would not time out");
+        assert_eq!(
+            self.open, open,
+            "the count of open transactions must be exact, or they would not time out"
+        );
         for write in &self.writes {
-            let (Later::Init { id, next, .. }
-            | Later::Add { id, next, .. }
-            | Later::End { id, next, .. }
-            | Later::Complete { id, next }) = &write.later
+            let (DeferredEvent::Init { id, next, .. }
+            | DeferredEvent::Add { id, next, .. }
+            | DeferredEvent::End { id, next, .. }
+            | DeferredEvent::Complete { id, next }) = &write.deferred
             else {
                 continue;
             };
@@ -610,23 +650,23 @@ impl TransactionShard {
 }
 
 /// Returns true if a periodic deadline is due, and then moves it one interval past `now`.
-fn catch_up(date: &mut Instant, now: Instant, every: Nanos) -> bool {
-    if *date > now {
+fn advance_if_due(deadline: &mut Instant, now: Instant, interval: Nanos) -> bool {
+    if *deadline > now {
         return false;
     }
-    *date = now + every;
+    *deadline = now + interval;
     true
 }
 
-fn answer_added(cx: &mut Cx<'_, '_>, answer: AddAnswer, error: ErrorCode) {
-    match answer {
-        AddAnswer::Offsets(token) => super::answer_offsets(cx.ctx, token, error),
-        AddAnswer::Partitions { request, at } => cx.added.push(Added { request, at, error }),
+fn respond_added(cx: &mut Cx<'_, '_>, waiter: AddWaiter, error: ErrorCode) {
+    match waiter {
+        AddWaiter::Offsets(token) => super::respond_add_offsets(cx.ctx, token, error),
+        AddWaiter::Partitions { request, index } => cx.added.push(AddResult { request, index, error }),
     }
 }
 
 /// Maps an append error to the one that the client gets.
-fn for_client(error: ErrorCode) -> ErrorCode {
+fn map_append_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
         | ErrorCode::NOT_ENOUGH_REPLICAS

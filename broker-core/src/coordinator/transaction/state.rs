@@ -123,7 +123,7 @@ pub(super) struct Transaction {
 
 /// The producer id and epoch given in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Claim {
+pub(super) struct ProducerIdAndEpoch {
     pub producer_id: i64,
     pub epoch: i16,
 }
@@ -165,7 +165,7 @@ impl Transaction {
     pub fn with_next_epoch(
         &self,
         timeout_ms: i32,
-        claim: Option<Claim>,
+        claim: Option<ProducerIdAndEpoch>,
         now_ms: i64,
     ) -> Result<Transaction, ErrorCode> {
         assert!(!is_exhausted(self.producer_epoch), "the producer epoch must not be exhausted");
@@ -180,8 +180,8 @@ impl Transaction {
             }
             Some(_) => return Err(ErrorCode::PRODUCER_FENCED),
         };
-        let begun = self.begun_anew(timeout_ms, now_ms);
-        Ok(Transaction { producer_epoch, last_producer_epoch, ..begun })
+        let empty = self.reset_to_empty(timeout_ms, now_ms);
+        Ok(Transaction { producer_epoch, last_producer_epoch, ..empty })
     }
 
     /// Switches to a new producer id after the epochs of this one are exhausted.
@@ -193,11 +193,11 @@ impl Transaction {
         now_ms: i64,
     ) -> Transaction {
         let last_producer_epoch = if claimed { self.producer_epoch } else { NO_PRODUCER_EPOCH };
-        let begun = self.begun_anew(timeout_ms, now_ms);
-        Transaction { producer_id, producer_epoch: 0, last_producer_epoch, ..begun }
+        let empty = self.reset_to_empty(timeout_ms, now_ms);
+        Transaction { producer_id, producer_epoch: 0, last_producer_epoch, ..empty }
     }
 
-    fn begun_anew(&self, timeout_ms: i32, now_ms: i64) -> Transaction {
+    fn reset_to_empty(&self, timeout_ms: i32, now_ms: i64) -> Transaction {
         Transaction {
             timeout_ms,
             partitions: SortedSet::new(),

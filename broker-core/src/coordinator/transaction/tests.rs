@@ -10,14 +10,14 @@ use wire::batch::Batches;
 use wire::records::{TransactionLogKey, TransactionLogValue};
 
 use super::TransactionState::{self, *};
-use super::decide::{End, EndRequest, Entry, Init};
-use super::state::{Claim, Partition, Transaction};
+use super::decide::{EndDecision, EndRequest, Entry, InitDecision};
+use super::state::{Partition, ProducerIdAndEpoch, Transaction};
 
 #[expect(clippy::duplicate_mod, reason = "tests of two modules read the same directories")]
 const ID: i64 = 2000;
 
-fn claim(epoch: i16) -> Claim {
-    Claim { producer_id: ID, epoch }
+fn claim(epoch: i16) -> ProducerIdAndEpoch {
+    ProducerIdAndEpoch { producer_id: ID, epoch }
 }
 
 fn part(n: i32) -> Partition {
@@ -43,11 +43,11 @@ fn no_id() -> Result<i64, ErrorCode> {
 }
 
 #[test]
-fn who_asks_for_a_producer_id() {
+fn init_producer_id_decisions() {
     let next = |epoch, last| Ok(Some((ID, epoch, last)));
     let fenced = Err(ErrorCode::PRODUCER_FENCED);
     let busy = Err(ErrorCode::CONCURRENT_TRANSACTIONS);
-    for (what, state, claimed, want) in [
+    for (label, state, claimed, want) in [
         ("a new producer", Empty, None, next(6, -1)),
         ("after a commit", CompleteCommit, None, next(6, -1)),
         ("after an abort", CompleteAbort, None, next(6, -1)),
@@ -57,19 +57,27 @@ fn who_asks_for_a_producer_id() {
         ("one that goes on after an error", Empty, Some(claim(5)), next(6, 5)),
         ("its answer was lost", Empty, Some(claim(4)), next(5, 4)),
         ("one that was fenced", Empty, Some(claim(3)), fenced),
-        ("another's id", Empty, Some(Claim { producer_id: 1, epoch: 5 }), fenced),
-        ("another's id in a transaction", Ongoing, Some(Claim { producer_id: 1, epoch: 5 }), fenced),
+        ("another's id", Empty, Some(ProducerIdAndEpoch { producer_id: 1, epoch: 5 }), fenced),
+        (
+            "another's id in a transaction",
+            Ongoing,
+            Some(ProducerIdAndEpoch { producer_id: 1, epoch: 5 }),
+            fenced,
+        ),
     ] {
         let got = entry(state, 2).init(60_000, claimed, 2_000, &mut no_id).map(|init| match init {
-            Init::Abort => None,
-            Init::Become(t) => Some((t.producer_id, t.producer_epoch, t.last_producer_epoch)),
+            InitDecision::Abort => None,
+            InitDecision::Transition(t) => Some((t.producer_id, t.producer_epoch, t.last_producer_epoch)),
         });
-        assert_eq!(got, want, "{what}");
+        assert_eq!(got, want, "{label}");
     }
     let mut used_up = entry(CompleteCommit, 2);
-    used_up.now.producer_epoch = i16::MAX - 1;
+    used_up.current.producer_epoch = i16::MAX - 1;
     for (claimed, last) in [(None, -1), (Some(claim(i16::MAX - 1)), i16::MAX - 1)] {
-        let Ok(Init::Become(next)) = used_up.init(60_000, claimed, 2_000, &mut || Ok(3000)) else { panic!() };
+        let Ok(InitDecision::Transition(next)) = used_up.init(60_000, claimed, 2_000, &mut || Ok(3000))
+        else {
+            panic!()
+        };
         assert_eq!((next.producer_id, next.producer_epoch, next.last_producer_epoch), (3000, 0, last));
         assert_eq!(next.previous_producer_id, ID);
         // The producer missed the response and retries with its old epoch.
@@ -77,24 +85,24 @@ fn who_asks_for_a_producer_id() {
         let again = moved.init(60_000, Some(claim(i16::MAX - 1)), 2_000, &mut no_id);
         let want = if last < 0 { Err(ErrorCode::PRODUCER_FENCED) } else { Ok((3000, 0)) };
         let again = again.map(|init| match init {
-            Init::Become(t) => (t.producer_id, t.producer_epoch),
-            Init::Abort => panic!(),
+            InitDecision::Transition(t) => (t.producer_id, t.producer_epoch),
+            InitDecision::Abort => panic!(),
         });
         assert_eq!(again, want);
     }
     let mut pending = entry(Empty, 2);
     pending.pending = Some(Empty);
-    let wrong = Some(Claim { producer_id: 1, epoch: 0 });
+    let wrong = Some(ProducerIdAndEpoch { producer_id: 1, epoch: 0 });
     assert_eq!(pending.init(60_000, wrong, 2_000, &mut no_id), Err(ErrorCode::CONCURRENT_TRANSACTIONS));
 }
 
 #[test]
-fn who_adds_partitions() {
+fn add_partitions_decisions() {
     let mapping = Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING);
     let busy = Err(ErrorCode::CONCURRENT_TRANSACTIONS);
     let fenced = Err(ErrorCode::PRODUCER_FENCED);
-    let other = Claim { producer_id: 1, epoch: 5 };
-    for (what, state, claimed, partition, want) in [
+    let other = ProducerIdAndEpoch { producer_id: 1, epoch: 5 };
+    for (label, state, claimed, partition, want) in [
         ("the first", Empty, claim(5), 0, Ok(Some(1))),
         ("the first after a commit", CompleteCommit, claim(5), 0, Ok(Some(1))),
         ("one more", Ongoing, claim(5), 1, Ok(Some(2))),
@@ -106,7 +114,7 @@ fn who_adds_partitions() {
         ("another id", Ongoing, other, 0, mapping),
     ] {
         let got = entry(state, 2).add_partitions(claimed, &[part(partition)], 2, 2_000);
-        assert_eq!(got.map(|next| next.map(|next| next.partitions.len())), want, "{what}");
+        assert_eq!(got.map(|next| next.map(|next| next.partitions.len())), want, "{label}");
     }
     let started = entry(CompleteAbort, 2).add_partitions(claim(5), &[part(0)], 2, 2_000).unwrap().unwrap();
     assert_eq!((started.start_ms, started.update_ms, started.state), (2_000, 2_000, Ongoing));
@@ -114,7 +122,7 @@ fn who_adds_partitions() {
     assert_eq!((added.start_ms, added.update_ms), (1_000, 2_000), "it began before");
 
     let abortable = Err(ErrorCode::TRANSACTION_ABORTABLE);
-    for (what, state, claimed, partition, want) in [
+    for (label, state, claimed, partition, want) in [
         ("a member", Ongoing, claim(5), 0, Ok(())),
         ("no member", Ongoing, claim(5), 1, abortable),
         ("none at all", Empty, claim(5), 0, abortable),
@@ -122,12 +130,12 @@ fn who_adds_partitions() {
         ("an old epoch", Ongoing, claim(4), 0, Err(ErrorCode::PRODUCER_FENCED)),
         ("another id", Ongoing, other, 0, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING)),
     ] {
-        assert_eq!(entry(state, 2).verify(claimed, &part(partition)), want, "verify {what}");
+        assert_eq!(entry(state, 2).verify(claimed, &part(partition)), want, "verify {label}");
     }
 }
 
 #[test]
-fn who_ends_a_transaction() {
+fn end_txn_decisions() {
     let decide = |state, epoch| Ok(Some((state, epoch)));
     let again = Ok(None);
     let busy = Err(ErrorCode::CONCURRENT_TRANSACTIONS);
@@ -166,32 +174,36 @@ fn who_ends_a_transaction() {
     ] {
         let request = EndRequest { claim: claim(epoch), commit, client_version: version };
         let got = entry(state, version).end(request, 2_000, &mut no_id).map(|end| match end {
-            End::Again(_) => None,
-            End::Decide(next) => Some((next.state, next.producer_epoch)),
+            EndDecision::Retry(_) => None,
+            EndDecision::Decide(next) => Some((next.state, next.producer_epoch)),
         });
         assert_eq!(got, want, "TV{version} {} epoch {epoch} commit {commit}", state.name());
     }
-    let other = EndRequest { claim: Claim { producer_id: 1, epoch: 5 }, commit: true, client_version: 2 };
+    let other = EndRequest {
+        claim: ProducerIdAndEpoch { producer_id: 1, epoch: 5 },
+        commit: true,
+        client_version: 2,
+    };
     let got = entry(Ongoing, 2).end(other, 2_000, &mut no_id);
     assert_eq!(got, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING));
 }
 
 #[test]
-fn the_last_epoch_is_followed_by_another_id() {
+fn exhausted_epoch_rotates_the_producer_id() {
     let mut last = entry(Ongoing, 2);
-    last.now.producer_epoch = i16::MAX - 1;
+    last.current.producer_epoch = i16::MAX - 1;
     let request = EndRequest { claim: claim(i16::MAX - 1), commit: true, client_version: 2 };
-    let Ok(End::Decide(decided)) = last.end(request, 2_000, &mut || Ok(3000)) else { panic!() };
+    let Ok(EndDecision::Decide(decided)) = last.end(request, 2_000, &mut || Ok(3000)) else { panic!() };
     assert_eq!((decided.producer_id, decided.producer_epoch, decided.next_producer_id), (ID, i16::MAX, 3000));
     let complete = decided.completed(3_000);
     assert_eq!((complete.producer_id, complete.producer_epoch), (3000, 0));
     assert_eq!((complete.previous_producer_id, complete.last_producer_epoch), (ID, i16::MAX - 1));
     // The response was lost.
     let again = Entry::new(complete, false).end(request, 4_000, &mut no_id);
-    assert_eq!(again, Ok(End::Again(Claim { producer_id: 3000, epoch: 0 })));
+    assert_eq!(again, Ok(EndDecision::Retry(ProducerIdAndEpoch { producer_id: 3000, epoch: 0 })));
     // The coordinator can still abort, and the next producer gets a new id.
     let mut fenced = entry(Ongoing, 2);
-    fenced.now.producer_epoch = i16::MAX - 1;
+    fenced.current.producer_epoch = i16::MAX - 1;
     let aborted = fenced.abort(2, 2_000, &mut || Ok(3000)).unwrap();
     assert_eq!((aborted.producer_epoch, aborted.next_producer_id), (i16::MAX, 3000));
     let busy = ErrorCode::COORDINATOR_LOAD_IN_PROGRESS;
@@ -200,7 +212,7 @@ fn the_last_epoch_is_followed_by_another_id() {
 
 /// Matches what Kafka 4.3.1 did with a transaction that exceeded `transaction.timeout.ms`.
 #[test]
-fn a_producer_whose_transaction_was_aborted_for_it_aborts_and_goes_on() {
+fn producer_can_abort_and_continue_after_a_coordinator_abort() {
     let mut open = entry(Ongoing, 2);
     let aborted = open.abort(2, 2_000, &mut no_id).unwrap();
     assert_eq!((aborted.producer_epoch, aborted.last_producer_epoch), (6, 5), "one epoch, not two");
@@ -208,7 +220,7 @@ fn a_producer_whose_transaction_was_aborted_for_it_aborts_and_goes_on() {
     assert_eq!(complete.add_partitions(claim(5), &[part(0)], 2, 4_000), Err(ErrorCode::PRODUCER_FENCED));
     let end = |commit| EndRequest { claim: claim(5), commit, client_version: 2 };
     assert_eq!(complete.end(end(true), 4_000, &mut no_id), Err(ErrorCode::INVALID_TXN_STATE));
-    assert_eq!(complete.end(end(false), 4_000, &mut no_id), Ok(End::Again(claim(6))));
+    assert_eq!(complete.end(end(false), 4_000, &mut no_id), Ok(EndDecision::Retry(claim(6))));
     // A version 1 transaction has no epoch of its own, so its producer is fenced permanently.
     let aborted = entry(Ongoing, 0).abort(0, 2_000, &mut no_id).unwrap();
     let end = EndRequest { claim: claim(5), commit: false, client_version: 0 };
@@ -218,27 +230,27 @@ fn a_producer_whose_transaction_was_aborted_for_it_aborts_and_goes_on() {
 
 /// A producer whose version 1 transaction was aborted is still recognized after it switches to version 2.
 #[test]
-fn the_epoch_tells_an_end_that_comes_again_whatever_version_the_transaction_had() {
+fn end_txn_retry_is_recognized_by_epoch_across_versions() {
     let aborted = entry(Ongoing, 0).abort(1, 2_000, &mut no_id).unwrap();
     let end = EndRequest { claim: claim(5), commit: false, client_version: 2 };
     let complete = Entry::new(aborted.completed(3_000), false);
-    assert_eq!(complete.end(end, 4_000, &mut no_id), Ok(End::Again(claim(6))));
+    assert_eq!(complete.end(end, 4_000, &mut no_id), Ok(EndDecision::Retry(claim(6))));
 }
 
 #[test]
-fn a_failed_fence_is_not_repeated_with_another_epoch() {
+fn retried_fence_does_not_bump_the_epoch_again() {
     let mut open = entry(Ongoing, 0);
     assert_eq!(open.abort(0, 2_000, &mut no_id).unwrap().producer_epoch, 6);
     // The first abort could not be written.
     assert_eq!(open.abort(0, 3_000, &mut no_id).unwrap().producer_epoch, 6);
-    assert_eq!(open.now.producer_epoch, 6, "the producer is fenced all the same");
+    assert_eq!(open.current.producer_epoch, 6, "the producer is fenced all the same");
 }
 
 #[test]
-fn time_is_up_only_for_what_is_open_and_ids_expire_only_when_idle() {
+fn only_open_transactions_time_out_and_only_idle_ids_expire() {
     for state in TransactionState::ALL {
         let mut entry = entry(state, 2);
-        entry.now.start_ms = 1_000;
+        entry.current.start_ms = 1_000;
         assert!(!entry.has_timed_out(61_000), "{}", state.name());
         assert_eq!(entry.has_timed_out(61_001), state == Ongoing, "{}", state.name());
         let idle = matches!(state, Empty | CompleteCommit | CompleteAbort);
@@ -250,7 +262,7 @@ fn time_is_up_only_for_what_is_open_and_ids_expire_only_when_idle() {
 }
 
 /// Returns the keys and values that Kafka wrote to `__transaction_state-0`.
-fn kafkas_records() -> Vec<(Vec<u8>, Vec<u8>)> {
+fn kafka_records() -> Vec<(Vec<u8>, Vec<u8>)> {
     let log = test_data::file("coordinators/broker-2/__transaction_state-0/00000000000000000000.log");
     let log = Rope::from(bytes::Bytes::from(log));
     let mut records = Vec::new();
@@ -267,8 +279,8 @@ fn kafkas_records() -> Vec<(Vec<u8>, Vec<u8>)> {
 /// Each record is derived from the previous one by the request of a 4.3 producer, and must equal Kafka's byte
 /// for byte, apart from set order.
 #[test]
-fn the_records_are_kafkas() {
-    let records = kafkas_records();
+fn records_match_kafka_byte_for_byte() {
+    let records = kafka_records();
     assert!(records.len() > 12, "{}", records.len());
     let mut before: Option<Transaction> = None;
     for (key, bytes) in records {
@@ -285,7 +297,8 @@ fn the_records_are_kafkas() {
         let ours = match before {
             None => Transaction::new(ID, 60_000, ms).with_next_epoch(60_000, None, ms).unwrap(),
             Some(before) => {
-                let claim = Claim { producer_id: before.producer_id, epoch: before.producer_epoch };
+                let claim =
+                    ProducerIdAndEpoch { producer_id: before.producer_id, epoch: before.producer_epoch };
                 let entry = Entry::new(before, false);
                 let partitions: Vec<Partition> = theirs.partitions.iter().cloned().collect();
                 match theirs.state {
@@ -294,11 +307,11 @@ fn the_records_are_kafkas() {
                         let commit = theirs.state == PrepareCommit;
                         let request = EndRequest { claim, commit, client_version: 2 };
                         match entry.end(request, ms, &mut no_id).unwrap() {
-                            End::Decide(next) => next,
-                            End::Again(_) => panic!("decided twice"),
+                            EndDecision::Decide(next) => next,
+                            EndDecision::Retry(_) => panic!("decided twice"),
                         }
                     }
-                    CompleteCommit | CompleteAbort => entry.now.completed(ms),
+                    CompleteCommit | CompleteAbort => entry.current.completed(ms),
                     state => panic!("{}", state.name()),
                 }
             }

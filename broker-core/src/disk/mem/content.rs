@@ -37,24 +37,24 @@ impl Content {
     }
 
     /// Calls `visit` for each piece that overlaps the `len` bytes at `offset`.
-    pub(super) fn each(
+    pub(super) fn for_each_piece(
         &self,
         offset: u64,
         len: usize,
-        mut take: impl FnMut(&Bytes, usize, usize),
+        mut visit: impl FnMut(&Bytes, usize, usize),
     ) -> Result<(), DiskError> {
         if offset.checked_add(len as u64).is_none_or(|end| end > self.len()) {
             return Err(DiskError::Eof);
         }
         let mut i = self.ends.partition_point(|&end| end <= offset);
-        let (mut at, mut left) = (offset, len);
-        while left > 0 {
+        let (mut position, mut remaining) = (offset, len);
+        while remaining > 0 {
             let piece = &self.pieces[i];
-            let skip = (at - (self.ends[i] - piece.len() as u64)) as usize;
-            let n = left.min(piece.len() - skip);
-            take(piece, skip, n);
-            at += n as u64;
-            left -= n;
+            let skip = (position - (self.ends[i] - piece.len() as u64)) as usize;
+            let n = remaining.min(piece.len() - skip);
+            visit(piece, skip, n);
+            position += n as u64;
+            remaining -= n;
             i += 1;
         }
         Ok(())

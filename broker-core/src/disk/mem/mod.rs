@@ -82,13 +82,13 @@ enum Pending {
     Dir {
         inode: Inode,
         entries: BTreeMap<String, Inode>,
-        above: Vec<(Inode, String, Inode)>,
+        ancestors: Vec<(Inode, String, Inode)>,
     },
     Replace {
         dir: Inode,
         name: String,
         inode: Inode,
-        above: Vec<(Inode, String, Inode)>,
+        ancestors: Vec<(Inode, String, Inode)>,
     },
 }
 
@@ -243,7 +243,7 @@ impl MemDisk {
                 }
             }
         }
-        self.collect();
+        self.collect_garbage();
     }
 
     /// Writes a file durably, creating its parent directories. For test setup.
@@ -251,13 +251,13 @@ impl MemDisk {
         if let Some((dir, _)) = path.rsplit_once('/') {
             self.mkdir(dir).expect("no parent of the path is a regular file");
         }
-        let mut whole = Content::default();
-        whole.push(content.into());
-        let inode = self.alloc(Node::File { cache: whole.clone(), durable: whole });
+        let mut data = Content::default();
+        data.push(content.into());
+        let inode = self.alloc(Node::File { cache: data.clone(), durable: data });
         let (dir, name) = self.parent(path).expect("the parent directory was created above");
-        let above = self.above(path);
+        let ancestors = self.ancestors(path);
         self.entries(dir).insert(name.to_string(), inode);
-        self.make_names_durable(above);
+        self.make_names_durable(ancestors);
         self.durable_entries(dir).insert(name.to_string(), inode);
     }
 
@@ -307,12 +307,12 @@ impl MemDisk {
     }
 
     fn lookup(&self, path: &str) -> Option<Inode> {
-        let mut at = ROOT;
+        let mut inode = ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {
-            let Node::Dir { cache, .. } = &self.nodes[&at] else { return None };
-            at = *cache.get(name)?;
+            let Node::Dir { cache, .. } = &self.nodes[&inode] else { return None };
+            inode = *cache.get(name)?;
         }
-        Some(at)
+        Some(inode)
     }
 
     /// Splits a path into its parent directory and its last component.
@@ -326,21 +326,21 @@ impl MemDisk {
     }
 
     /// Returns the directory entries that lead to `path`, excluding its last component.
-    fn above(&self, path: &str) -> Vec<(Inode, String, Inode)> {
-        let mut steps = Vec::new();
-        let mut at = ROOT;
-        let Some((dirs, _)) = path.rsplit_once('/') else { return steps };
+    fn ancestors(&self, path: &str) -> Vec<(Inode, String, Inode)> {
+        let mut entries = Vec::new();
+        let mut inode = ROOT;
+        let Some((dirs, _)) = path.rsplit_once('/') else { return entries };
         for name in dirs.split('/') {
-            let Node::Dir { cache, .. } = &self.nodes[&at] else { break };
+            let Node::Dir { cache, .. } = &self.nodes[&inode] else { break };
             let Some(&next) = cache.get(name) else { break };
-            steps.push((at, name.to_string(), next));
-            at = next;
+            entries.push((inode, name.to_string(), next));
+            inode = next;
         }
-        steps
+        entries
     }
 
-    fn make_names_durable(&mut self, above: Vec<(Inode, String, Inode)>) {
-        for (dir, name, inode) in above {
+    fn make_names_durable(&mut self, ancestors: Vec<(Inode, String, Inode)>) {
+        for (dir, name, inode) in ancestors {
             // Skip entries that were renamed or removed since. A later directory sync makes that change
             // durable.
             if self.nodes.contains_key(&dir) && self.entries(dir).get(&name) == Some(&inode) {
@@ -357,14 +357,14 @@ impl MemDisk {
                     *durable = content;
                 }
             }
-            Pending::Dir { inode, entries, above } => {
-                self.make_names_durable(above);
+            Pending::Dir { inode, entries, ancestors } => {
+                self.make_names_durable(ancestors);
                 if let Some(Node::Dir { durable, .. }) = self.nodes.get_mut(&inode) {
                     *durable = entries;
                 }
             }
-            Pending::Replace { dir, name, inode, above } => {
-                self.make_names_durable(above);
+            Pending::Replace { dir, name, inode, ancestors } => {
+                self.make_names_durable(ancestors);
                 if let Some(Node::Dir { durable, .. }) = self.nodes.get_mut(&dir) {
                     durable.insert(name, inode);
                 }
@@ -372,10 +372,10 @@ impl MemDisk {
         }
     }
 
-    fn begin(&mut self, pending: Pending, path: &str) -> Ticket {
+    fn start_sync(&mut self, pending: Pending, path: &str) -> Ticket {
         self.next += 1;
         let ticket = Ticket(self.next);
-        let result = self.strike(Op::Sync, path);
+        let result = self.check_faults(Op::Sync, path);
         self.pending.insert(ticket, (pending, result));
         if !self.manual {
             self.complete(ticket);
@@ -384,7 +384,7 @@ impl MemDisk {
     }
 
     /// Returns the error of the first matching fault, if any, and decrements its count.
-    fn strike(&mut self, op: Op, path: &str) -> Result<(), DiskError> {
+    fn check_faults(&mut self, op: Op, path: &str) -> Result<(), DiskError> {
         let hit =
             self.faults.iter_mut().find(|f| f.op == op && f.times > 0 && path.contains(&f.path_contains));
         match hit {
@@ -410,17 +410,17 @@ impl MemDisk {
 
     /// Frees inodes that no directory entry (durable or cached) and no open file refers to. Useful when
     /// measuring memory.
-    pub fn collect(&mut self) {
-        let mut reached = BTreeMap::new();
+    pub fn collect_garbage(&mut self) {
+        let mut reachable = BTreeMap::new();
         let mut todo: Vec<Inode> = self.open.values().map(|(inode, _)| *inode).collect();
         todo.push(ROOT);
         while let Some(inode) = todo.pop() {
-            if reached.insert(inode, ()).is_none()
+            if reachable.insert(inode, ()).is_none()
                 && let Some(Node::Dir { cache, durable }) = self.nodes.get(&inode)
             {
                 todo.extend(cache.values().chain(durable.values()));
             }
         }
-        self.nodes.retain(|inode, _| reached.contains_key(inode));
+        self.nodes.retain(|inode, _| reachable.contains_key(inode));
     }
 }

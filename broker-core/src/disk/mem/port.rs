@@ -13,7 +13,7 @@ use super::{MemDisk, Node, Op, Pending, ROOT};
 
 impl Disk for MemDisk {
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
-        self.strike(Op::Open, path)?;
+        self.check_faults(Op::Open, path)?;
         let (dir, name) = self.parent(path)?;
         let inode = match self.entries(dir).get(name).copied() {
             Some(inode) => match self.nodes[&inode] {
@@ -33,8 +33,8 @@ impl Disk for MemDisk {
     }
 
     fn close(&mut self, file: FileId) {
-        let was = self.open.remove(&file.0);
-        assert!(was.is_some(), "closed a file that is not open");
+        let removed = self.open.remove(&file.0);
+        assert!(removed.is_some(), "closed a file that is not open");
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
@@ -56,7 +56,7 @@ impl Disk for MemDisk {
     }
 
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        self.strike(Op::Read, path)?;
+        self.check_faults(Op::Read, path)?;
         let inode = self.lookup(path).ok_or(DiskError::NotFound)?;
         match &self.nodes[&inode] {
             Node::Dir { cache, .. } => Ok(cache.keys().cloned().collect()),
@@ -65,13 +65,13 @@ impl Disk for MemDisk {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.strike(Op::Rename, from)?;
+        self.check_faults(Op::Rename, from)?;
         let (from_dir, from_name) = self.parent(from)?;
         let (to_dir, to_name) = self.parent(to)?;
         let inode = *self.entries(from_dir).get(from_name).ok_or(DiskError::NotFound)?;
-        if let Some(over) = self.entries(to_dir).get(to_name).copied()
-            && over != inode
-            && (matches!(self.nodes[&over], Node::Dir { .. })
+        if let Some(existing) = self.entries(to_dir).get(to_name).copied()
+            && existing != inode
+            && (matches!(self.nodes[&existing], Node::Dir { .. })
                 || matches!(self.nodes[&inode], Node::Dir { .. }))
         {
             return Err(DiskError::Exists);
@@ -82,7 +82,7 @@ impl Disk for MemDisk {
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.strike(Op::Remove, path)?;
+        self.check_faults(Op::Remove, path)?;
         let (dir, name) = self.parent(path)?;
         self.entries(dir).remove(name).ok_or(DiskError::NotFound)?;
         Ok(())
@@ -95,18 +95,18 @@ impl Disk for MemDisk {
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError> {
         if !self.faults.is_empty() {
             let path = self.file(file).1.clone();
-            self.strike(Op::Read, &path)?;
+            self.check_faults(Op::Read, &path)?;
         }
-        self.content(file).each(offset, len, |piece, skip, n| out.push(piece.slice(skip..skip + n)))
+        self.content(file).for_each_piece(offset, len, |piece, skip, n| out.push(piece.slice(skip..skip + n)))
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, out: &mut [u8]) -> Result<(), DiskError> {
         if !self.faults.is_empty() {
             let path = self.file(file).1.clone();
-            self.strike(Op::Read, &path)?;
+            self.check_faults(Op::Read, &path)?;
         }
         let mut done = 0;
-        self.content(file).each(offset, out.len(), |piece, skip, n| {
+        self.content(file).for_each_piece(offset, out.len(), |piece, skip, n| {
             out[done..done + n].copy_from_slice(&piece[skip..skip + n]);
             done += n;
         })
@@ -115,7 +115,7 @@ impl Disk for MemDisk {
     fn append(&mut self, file: FileId, pieces: &[Bytes]) -> Result<(), DiskError> {
         if !self.faults.is_empty() {
             let path = self.file(file).1.clone();
-            self.strike(Op::Append, &path)?;
+            self.check_faults(Op::Append, &path)?;
         }
         if let Some(capacity) = self.capacity {
             let used: u64 = self
@@ -126,8 +126,8 @@ impl Disk for MemDisk {
                     Node::Dir { .. } => 0,
                 })
                 .sum();
-            let more: u64 = pieces.iter().map(|p| p.len() as u64).sum();
-            if used + more > capacity {
+            let added: u64 = pieces.iter().map(|p| p.len() as u64).sum();
+            if used + added > capacity {
                 return Err(DiskError::Full);
             }
         }
@@ -140,39 +140,39 @@ impl Disk for MemDisk {
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
         let path = self.file(file).1.clone();
-        self.strike(Op::Truncate, &path)?;
+        self.check_faults(Op::Truncate, &path)?;
         self.content(file).truncate(len);
         Ok(())
     }
 
     fn replace(&mut self, path: &str, content: Bytes) -> Ticket {
-        let mut whole = Content::default();
-        whole.push(content);
+        let mut data = Content::default();
+        data.push(content);
         let (dir, name) = self.parent(path).expect("replace: the directory exists");
         // The temporary file is synced before the rename, so if the new name survives, the full content does
         // too.
-        let inode = self.alloc(Node::File { cache: whole.clone(), durable: whole });
+        let inode = self.alloc(Node::File { cache: data.clone(), durable: data });
         self.entries(dir).insert(name.to_string(), inode);
-        let above = self.above(path);
-        self.begin(Pending::Replace { dir, name: name.to_string(), inode, above }, path)
+        let ancestors = self.ancestors(path);
+        self.start_sync(Pending::Replace { dir, name: name.to_string(), inode, ancestors }, path)
     }
 
     fn sync(&mut self, file: FileId) -> Ticket {
         let content = self.content(file).clone();
         let (inode, path) = self.file(file).clone();
-        self.begin(Pending::File { inode, content }, &path)
+        self.start_sync(Pending::File { inode, content }, &path)
     }
 
     fn sync_dir(&mut self, path: &str) -> Ticket {
         let inode = self.lookup(path).expect("sync_dir: the directory exists");
         let entries = self.entries(inode).clone();
-        let mut above = self.above(path);
+        let mut ancestors = self.ancestors(path);
         if let Ok((dir, name)) = self.parent(path)
             && inode != ROOT
         {
-            above.push((dir, name.to_string(), inode));
+            ancestors.push((dir, name.to_string(), inode));
         }
-        self.begin(Pending::Dir { inode, entries, above }, path)
+        self.start_sync(Pending::Dir { inode, entries, ancestors }, path)
     }
 
     fn exists(&mut self, path: &str) -> bool {

@@ -7,7 +7,7 @@ fn write(disk: &mut MemDisk, path: &str, text: &'static str) -> FileId {
 }
 
 #[test]
-fn power_loss_keeps_what_was_synced() {
+fn power_loss_keeps_synced_data() {
     let mut disk = MemDisk::manual();
     disk.mkdir("data/t-0").unwrap();
     let file = write(&mut disk, "data/t-0/a", "synced");
@@ -16,15 +16,15 @@ fn power_loss_keeps_what_was_synced() {
     assert_eq!(disk.complete_all().len(), 2);
     disk.append(file, &[Bytes::from_static(b" not")]).unwrap();
     write(&mut disk, "data/t-0/b", "nameless");
-    let under_way = disk.sync(file);
-    assert_eq!(disk.pending(), [under_way]);
+    let pending = disk.sync(file);
+    assert_eq!(disk.pending(), [pending]);
     disk.power_loss(Unsynced::Lost);
     assert_eq!(disk.files(), ["data/t-0/a"]);
     assert_eq!(disk.read_file("data/t-0/a").unwrap(), "synced");
 }
 
 #[test]
-fn a_synced_file_without_a_synced_name_is_lost() {
+fn synced_file_is_lost_without_directory_sync() {
     let mut disk = MemDisk::new();
     disk.mkdir("data").unwrap();
     let file = write(&mut disk, "data/a", "x");
@@ -34,7 +34,7 @@ fn a_synced_file_without_a_synced_name_is_lost() {
 }
 
 #[test]
-fn replace_is_all_or_nothing() {
+fn replace_is_atomic() {
     let mut disk = MemDisk::manual();
     disk.put("data/f", "old");
     let ticket = disk.replace("data/f", Bytes::from_static(b"new"));
@@ -48,7 +48,7 @@ fn replace_is_all_or_nothing() {
 }
 
 #[test]
-fn a_crash_keeps_the_page_cache_and_faults_strike_as_often_as_told() {
+fn crash_keeps_page_cache_and_faults_fire_the_configured_number_of_times() {
     let mut disk = MemDisk::new();
     disk.mkdir("d").unwrap();
     let file = write(&mut disk, "d/a", "one");

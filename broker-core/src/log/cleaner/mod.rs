@@ -22,37 +22,37 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use wire::batch::{Batch, Batches};
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::{Codecs, Rope};
 
 use super::offset_map::OffsetMap;
-use super::segment::{Segment, at, path};
+use super::segment::{Segment, disk_error_at, path};
 use super::{Log, LogError, remove_if_exists};
 use crate::disk::{Disk, Ticket};
 use crate::mutant::Mutants;
-use copy::Copying;
+use copy::GroupCopy;
 use txns::CleanedTxns;
 
 /// Maximum decompressed size of a batch, equal to the maximum request size.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
 /// Minimum size of a record: length, attributes, deltas, and the lengths of key, value and headers.
-const MIN_RECORD: usize = 7;
+const MIN_RECORD_SIZE: usize = 7;
 
 /// Resource limits of a cleaner pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CleaningTerms {
+pub struct CleanerLimits {
     /// Bytes read per step: `log.cleaner.io.buffer.size`.
     pub step_bytes: usize,
     /// Memory for the offset map: one thread's share of `log.cleaner.dedupe.buffer.size`.
     pub dedupe_bytes: u64,
     /// Maximum load of the offset map, in millionths: `log.cleaner.io.buffer.load.factor`.
-    pub fill: u64,
+    pub load_factor: u64,
 }
 
 /// The section of a log that can be cleaned (Kafka's `LogToClean`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Dirtiness {
+pub struct CleanableRange {
     /// First offset that has not been cleaned yet.
     pub first_dirty: i64,
     /// End offset (exclusive) of the cleanable section.
@@ -67,18 +67,18 @@ pub struct Dirtiness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleaningStep {
     /// The step read this number of bytes.
-    Worked(usize),
+    Progress(usize),
     /// The pass is waiting for its writes to become durable.
     Waiting,
     /// The pass completed.
-    Done(Cleaned),
+    Done(CleanerStats),
     /// No pass is running, because truncation or segment deletion aborted it.
-    Ended,
+    Aborted,
 }
 
 /// Result of a completed pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cleaned {
+pub struct CleanerStats {
     /// The new first dirty offset.
     pub first_dirty: i64,
     /// Size of the cleaned segments before the pass.
@@ -89,7 +89,7 @@ pub struct Cleaned {
 
 /// State of a running cleaner pass.
 #[derive(Clone, Debug)]
-pub(super) struct Cleaning {
+pub(super) struct CleanerPass {
     step_bytes: usize,
     /// Wall-clock time at the start of the pass: Kafka's `currentTime`.
     now_ms: i64,
@@ -98,7 +98,7 @@ pub(super) struct Cleaning {
     limit: i64,
     map: OffsetMap,
     /// Last offset covered by `map`.
-    latest: i64,
+    last_mapped: i64,
     txns: CleanedTxns,
     /// Epoch and last offset of each producer.
     last_records: BTreeMap<i64, (i16, Option<i64>)>,
@@ -119,21 +119,21 @@ enum Stage {
         base: i64,
         position: u32,
     },
-    Copying(Box<Copying>),
+    Copying(Box<GroupCopy>),
     /// Waiting for the `.cleaned` files to become durable.
-    Syncing(Box<Copying>),
+    Syncing(Box<GroupCopy>),
     /// Waiting for the rename to `.swap` to become durable.
-    Swapping(Box<Copying>),
+    Swapping(Box<GroupCopy>),
     Idle,
 }
 
-impl Cleaning {
-    pub fn synced(&mut self, ticket: Ticket) {
+impl CleanerPass {
+    pub fn on_synced(&mut self, ticket: Ticket) {
         self.tickets.retain(|t| *t != ticket);
     }
 
     /// Returns true if this is the last batch of its producer.
-    fn holds_last_record(&self, header: &wire::batch::BatchHeader) -> bool {
+    fn is_last_batch_of_producer(&self, header: &wire::batch::BatchHeader) -> bool {
         match self.last_records.get(&header.producer_id) {
             Some((_, Some(offset))) => header.last_offset() == *offset,
             Some((epoch, None)) => header.is_control() && header.producer_epoch == *epoch,
@@ -151,12 +151,13 @@ fn read_batches(
     limit: usize,
 ) -> Result<Vec<Batch>, LogError> {
     let log_path = || path(dir, segment.base, "log");
-    let corrupt = |why| LogError::Malformed { path: log_path(), why };
-    let first = segment.header_at(disk, position).map_err(|error| at(&log_path())(error))?;
+    let corrupt = |reason| LogError::Malformed { path: log_path(), reason };
+    let first = segment.header_at(disk, position).map_err(|error| disk_error_at(&log_path())(error))?;
     let first = first.map_err(|error| corrupt(alloc::format!("{error} at {position}")))?;
     let len = limit.max(first.size_in_bytes()).min((segment.size - position) as usize);
     let mut rope = Rope::new();
-    disk.read(segment.log, u64::from(position), len, &mut rope).map_err(|error| at(&log_path())(error))?;
+    disk.read(segment.log, u64::from(position), len, &mut rope)
+        .map_err(|error| disk_error_at(&log_path())(error))?;
     let batches: Result<Vec<Batch>, _> = Batches::new(&rope).collect();
     batches.map_err(|error| corrupt(alloc::format!("{error} after position {position}")))
 }
@@ -175,16 +176,20 @@ impl Log {
 
     /// Returns true if a cleaner pass is running.
     pub fn is_cleaning(&self) -> bool {
-        self.cleaning.is_some()
+        self.cleaner_pass.is_some()
     }
 
     /// Returns true if a cleaner pass is waiting for a sync.
-    pub fn cleaning_waits(&self) -> bool {
-        self.cleaning.as_ref().is_some_and(|cleaning| !cleaning.tickets.is_empty())
+    pub fn cleaner_awaits_sync(&self) -> bool {
+        self.cleaner_pass.as_ref().is_some_and(|pass| !pass.tickets.is_empty())
     }
 
     /// Returns the cleanable section, or `None` if there is nothing to clean.
-    pub fn dirtiness(&mut self, now_ms: i64, disk: &mut dyn Disk) -> Result<Option<Dirtiness>, LogError> {
+    pub fn cleanable_range(
+        &mut self,
+        now_ms: i64,
+        disk: &mut dyn Disk,
+    ) -> Result<Option<CleanableRange>, LogError> {
         let first_dirty = self.first_dirty();
         let limit = self.first_uncleanable(first_dirty, now_ms);
         let bytes = |segments: &[Segment]| segments.iter().map(|s| u64::from(s.size)).sum::<u64>();
@@ -201,7 +206,7 @@ impl Log {
         let ratio = cleanable.saturating_mul(1_000_000) / (cleanable + clean);
         let overdue = self.overdue(from, now_ms, disk)?;
         let due = overdue || i64::try_from(ratio).is_ok_and(|ratio| ratio > self.config.min_cleanable_ratio);
-        Ok(Some(Dirtiness { first_dirty, end, ratio, due }))
+        Ok(Some(CleanableRange { first_dirty, end, ratio, due }))
     }
 
     /// Returns the first dirty offset. A checkpoint outside of the log's range is ignored.
@@ -220,8 +225,8 @@ impl Log {
         }
         let from = self.segment_of(first_dirty);
         let closed = &self.segments[from..self.segments.len() - 1];
-        let young = closed.iter().find(|s| s.retention_timestamp() > now_ms.saturating_sub(lag));
-        young.map_or(limit, |segment| limit.min(segment.base))
+        let too_recent = closed.iter().find(|s| s.retention_timestamp() > now_ms.saturating_sub(lag));
+        too_recent.map_or(limit, |segment| limit.min(segment.base))
     }
 
     /// Returns true if the oldest dirty data is older than `max.compaction.lag.ms`.
@@ -232,7 +237,11 @@ impl Log {
         }
         let closed = self.segments.len() - 1;
         for segment in &mut self.segments[from.min(closed)..closed] {
-            let first = segment.first_timestamp(disk).map_err(at(&path(&self.dir, segment.base, "log")))?;
+            let first = segment.first_timestamp(disk).map_err(disk_error_at(&path(
+                &self.dir,
+                segment.base,
+                "log",
+            )))?;
             if first.is_some_and(|first| first > 0 && first < until) {
                 return Ok(true);
             }
@@ -241,19 +250,19 @@ impl Log {
     }
 
     /// Starts a pass over a section returned by [`Log::cleanable_range`].
-    pub fn begin_cleaning(&mut self, now_ms: i64, dirt: &Dirtiness, terms: CleaningTerms) {
-        assert!(self.cleaning.is_none(), "{}: a cleaner pass is already running", self.dir);
-        let base = self.segments[self.segment_of(dirt.first_dirty)].base;
+    pub fn start_cleaning(&mut self, now_ms: i64, range: &CleanableRange, limits: CleanerLimits) {
+        assert!(self.cleaner_pass.is_none(), "{}: a cleaner pass is already running", self.dir);
+        let base = self.segments[self.segment_of(range.first_dirty)].base;
         // The number of offsets bounds the number of keys.
-        let most = u64::try_from(dirt.end - dirt.first_dirty).unwrap_or(0);
-        self.cleaning = Some(Box::new(Cleaning {
-            step_bytes: terms.step_bytes.max(1),
+        let max_keys = u64::try_from(range.end - range.first_dirty).unwrap_or(0);
+        self.cleaner_pass = Some(Box::new(CleanerPass {
+            step_bytes: limits.step_bytes.max(1),
             now_ms,
-            first_dirty: dirt.first_dirty,
-            limit: dirt.end,
-            map: OffsetMap::new(terms.dedupe_bytes, terms.fill, most),
-            latest: dirt.first_dirty - 1,
-            txns: CleanedTxns::new(self.aborted_transactions(dirt.first_dirty, dirt.end)),
+            first_dirty: range.first_dirty,
+            limit: range.end,
+            map: OffsetMap::new(limits.dedupe_bytes, limits.load_factor, max_keys),
+            last_mapped: range.first_dirty - 1,
+            txns: CleanedTxns::new(self.aborted_transactions(range.first_dirty, range.end)),
             last_records: self.producers.last_records(),
             stage: Stage::Mapping { base, position: 0 },
             groups: VecDeque::new(),
@@ -271,16 +280,16 @@ impl Log {
         disk: &mut dyn Disk,
         codecs: &dyn Codecs,
     ) -> Result<CleaningStep, LogError> {
-        let Some(mut cleaning) = self.cleaning.take() else { return Ok(CleaningStep::Ended) };
-        if !cleaning.tickets.is_empty() {
-            self.cleaning = Some(cleaning);
+        let Some(mut pass) = self.cleaner_pass.take() else { return Ok(CleaningStep::Aborted) };
+        if !pass.tickets.is_empty() {
+            self.cleaner_pass = Some(pass);
             return Ok(CleaningStep::Waiting);
         }
-        let step = match core::mem::replace(&mut cleaning.stage, Stage::Idle) {
-            Stage::Mapping { base, position } => self.map_step(&mut cleaning, base, position, disk, codecs),
-            Stage::Copying(copying) => self.copy_step(&mut cleaning, copying, now, disk, codecs),
-            Stage::Syncing(copying) => self.name_swap(&mut cleaning, copying, disk),
-            Stage::Swapping(copying) => self.swap(&mut cleaning, *copying, now, disk),
+        let step = match core::mem::replace(&mut pass.stage, Stage::Idle) {
+            Stage::Mapping { base, position } => self.map_step(&mut pass, base, position, disk, codecs),
+            Stage::Copying(copy) => self.copy_step(&mut pass, copy, now, disk, codecs),
+            Stage::Syncing(copy) => self.rename_to_swap(&mut pass, copy, disk),
+            Stage::Swapping(copy) => self.swap(&mut pass, *copy, now, disk),
             Stage::Idle => unreachable!("a cleaner pass is only idle during a step"),
         };
         match step {
@@ -290,11 +299,11 @@ impl Log {
                 Ok(CleaningStep::Done(cleaned))
             }
             Ok(step) => {
-                self.cleaning = Some(cleaning);
+                self.cleaner_pass = Some(pass);
                 Ok(step)
             }
             Err(error) => {
-                self.discard(&cleaning.stage, disk)?;
+                self.discard(&pass.stage, disk)?;
                 Err(error)
             }
         }
@@ -303,7 +312,7 @@ impl Log {
     /// Adds the keys of the next batches to the offset map. Plans the copy phase when the map is complete.
     fn map_step(
         &mut self,
-        cleaning: &mut Cleaning,
+        pass: &mut CleanerPass,
         base: i64,
         position: u32,
         disk: &mut dyn Disk,
@@ -313,71 +322,70 @@ impl Log {
         let segment = &self.segments[i];
         let mut read = 0;
         if position < segment.size {
-            for batch in read_batches(disk, segment, &self.dir, position, cleaning.step_bytes)? {
-                if !cleaning.learn(&batch, codecs, || path(&self.dir, base, "log"))? {
-                    self.plan(cleaning, disk)?;
-                    return Ok(CleaningStep::Worked(read));
+            for batch in read_batches(disk, segment, &self.dir, position, pass.step_bytes)? {
+                if !pass.map_batch(&batch, codecs, || path(&self.dir, base, "log"))? {
+                    self.plan_groups(pass, disk)?;
+                    return Ok(CleaningStep::Progress(read));
                 }
                 read += batch.bytes.len();
             }
-            cleaning.stage = Stage::Mapping { base, position: position + read as u32 };
-            return Ok(CleaningStep::Worked(read));
+            pass.stage = Stage::Mapping { base, position: position + read as u32 };
+            return Ok(CleaningStep::Progress(read));
         }
         // Earlier compaction may have left a gap before the next segment.
         let next = self.segments[i + 1].base;
-        cleaning.latest = cleaning.latest.max(next - 1);
-        cleaning.stage = Stage::Mapping { base: next, position: 0 };
-        if next >= cleaning.limit {
-            self.plan(cleaning, disk)?;
+        pass.last_mapped = pass.last_mapped.max(next - 1);
+        pass.stage = Stage::Mapping { base: next, position: 0 };
+        if next >= pass.limit {
+            self.plan_groups(pass, disk)?;
         }
-        Ok(CleaningStep::Worked(0))
+        Ok(CleaningStep::Progress(0))
     }
 
     /// Groups the segments once the offset map is complete, and starts copying the first group.
-    fn plan(&mut self, cleaning: &mut Cleaning, disk: &mut dyn Disk) -> Result<(), LogError> {
-        let end = cleaning.latest + 1;
-        let count = self.segments.partition_point(|s| s.base < end.min(cleaning.limit));
+    fn plan_groups(&mut self, pass: &mut CleanerPass, disk: &mut dyn Disk) -> Result<(), LogError> {
+        let end = pass.last_mapped + 1;
+        let count = self.segments.partition_point(|s| s.base < end.min(pass.limit));
         let mut size = 0;
         for i in 0..count {
             let segment = &self.segments[i];
-            let fits = cleaning.groups.back().is_some_and(|group| {
+            let fits = pass.groups.back().is_some_and(|group| {
                 let offsets = self.segments[i + 1].base - group[0];
                 size + u64::from(segment.size) <= u64::from(self.config.segment_bytes)
                     && offsets <= i64::from(i32::MAX)
             });
-            match cleaning.groups.back_mut().filter(|_| fits) {
+            match pass.groups.back_mut().filter(|_| fits) {
                 Some(group) => group.push(segment.base),
                 None => {
                     size = 0;
-                    cleaning.groups.push_back(alloc::vec![segment.base]);
+                    pass.groups.push_back(alloc::vec![segment.base]);
                 }
             }
             size += u64::from(segment.size);
-            cleaning.bytes_before += u64::from(segment.size);
+            pass.bytes_before += u64::from(segment.size);
         }
-        cleaning.txns =
-            CleanedTxns::new(self.aborted_transactions(self.first_segment_base(), cleaning.limit));
-        self.begin_group(cleaning, disk)
+        pass.txns = CleanedTxns::new(self.aborted_transactions(self.first_segment_base(), pass.limit));
+        self.start_group(pass, disk)
     }
 
     /// Aborts the running pass and removes files that have not been swapped in.
-    pub(super) fn end_cleaning(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
-        match self.cleaning.take() {
-            Some(cleaning) => self.discard(&cleaning.stage, disk),
+    pub(super) fn abort_cleaning(&mut self, disk: &mut dyn Disk) -> Result<(), LogError> {
+        match self.cleaner_pass.take() {
+            Some(pass) => self.discard(&pass.stage, disk),
             None => Ok(()),
         }
     }
 
     /// Removes the files of an unfinished group.
     fn discard(&mut self, stage: &Stage, disk: &mut dyn Disk) -> Result<(), LogError> {
-        let (Stage::Copying(copying) | Stage::Syncing(copying) | Stage::Swapping(copying)) = stage else {
+        let (Stage::Copying(copy) | Stage::Syncing(copy) | Stage::Swapping(copy)) = stage else {
             return Ok(());
         };
-        copying.segment.close(disk);
+        copy.segment.close(disk);
         for suffix in [".cleaned", ".swap"] {
             for ext in Segment::extensions() {
                 let name = alloc::format!("{ext}{suffix}");
-                remove_if_exists(disk, &path(&self.dir, copying.segment.base, &name))?;
+                remove_if_exists(disk, &path(&self.dir, copy.segment.base, &name))?;
             }
         }
         self.flusher.names_dirty = true;
@@ -385,9 +393,9 @@ impl Log {
     }
 }
 
-impl Cleaning {
+impl CleanerPass {
     /// Adds the keys of a batch to the offset map. Returns false, without adding any, if they do not fit.
-    fn learn(
+    fn map_batch(
         &mut self,
         batch: &Batch,
         codecs: &dyn Codecs,
@@ -400,19 +408,19 @@ impl Cleaning {
         if header.base_offset >= self.limit {
             return Ok(true);
         }
-        if !header.is_control() && !self.txns.data(header) && header.record_count > 0 {
+        if !header.is_control() && !self.txns.on_data_batch(header) && header.record_count > 0 {
             let full = !self.map.has_room(header.record_count as usize);
             if full && !self.map.is_empty() {
                 return Ok(false);
             }
-            let corrupt = |why| LogError::Malformed { path: log_path(), why };
+            let corrupt = |reason| LogError::Malformed { path: log_path(), reason };
             let records = batch.records(codecs, DECOMPRESSED_LIMIT);
             let records = records.map_err(|error| corrupt(alloc::format!("{error}")))?;
             if full {
                 // Map at least one batch, or no pass would ever make progress. The header's record count is
                 // capped by the number of records that the batch's bytes can hold.
                 self.map
-                    .make_room((header.record_count as usize).min(records.bytes().len() / MIN_RECORD + 1));
+                    .reserve((header.record_count as usize).min(records.bytes().len() / MIN_RECORD_SIZE + 1));
             }
             for record in &records {
                 let record = record.map_err(|error| corrupt(alloc::format!("{error}")))?;
@@ -421,9 +429,9 @@ impl Cleaning {
                 }
             }
         } else if header.is_control() {
-            self.txns.marker(batch, codecs);
+            self.txns.on_marker(batch, codecs);
         }
-        self.latest = header.last_offset();
+        self.last_mapped = header.last_offset();
         Ok(true)
     }
 }

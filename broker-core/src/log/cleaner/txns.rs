@@ -12,7 +12,7 @@ use super::DECOMPRESSED_LIMIT;
 #[derive(Clone, Debug, Default)]
 pub(super) struct CleanedTxns {
     /// Aborted transactions that have not been reached yet, in descending order of first offset.
-    to_come: Vec<AbortedTxn>,
+    upcoming: Vec<AbortedTxn>,
     /// Ongoing aborted transactions by producer id, each with a flag that is set once one of its data batches
     /// was read.
     aborted: SortedMap<i64, (AbortedTxn, bool)>,
@@ -20,31 +20,31 @@ pub(super) struct CleanedTxns {
     committed: SortedSet<i64>,
     /// Aborted transactions that still had data. They stay in the index for one more pass because readers
     /// need them.
-    pub kept: Vec<AbortedTxn>,
+    pub retained: Vec<AbortedTxn>,
 }
 
 impl CleanedTxns {
     pub fn new(mut aborted: Vec<AbortedTxn>) -> CleanedTxns {
         aborted.sort_by_key(|txn| core::cmp::Reverse(txn.first_offset));
-        CleanedTxns { to_come: aborted, ..CleanedTxns::default() }
+        CleanedTxns { upcoming: aborted, ..CleanedTxns::default() }
     }
 
-    fn begin_up_to(&mut self, offset: i64) {
-        while self.to_come.last().is_some_and(|txn| txn.first_offset <= offset) {
-            let txn = self.to_come.pop().expect("the loop condition checked that a transaction is left");
+    fn consume_aborted_up_to(&mut self, offset: i64) {
+        while self.upcoming.last().is_some_and(|txn| txn.first_offset <= offset) {
+            let txn = self.upcoming.pop().expect("the loop condition checked that a transaction is left");
             self.aborted.insert(txn.producer_id, (txn, false));
         }
     }
 
     /// Records a data batch. Returns true if it belongs to an aborted transaction.
-    pub fn data(&mut self, header: &BatchHeader) -> bool {
-        self.begin_up_to(header.last_offset());
+    pub fn on_data_batch(&mut self, header: &BatchHeader) -> bool {
+        self.consume_aborted_up_to(header.last_offset());
         if !header.is_transactional() {
             return false;
         }
         match self.aborted.get_mut(&header.producer_id) {
-            Some((_, met)) => {
-                *met = true;
+            Some((_, has_data)) => {
+                *has_data = true;
                 true
             }
             None => {
@@ -55,15 +55,15 @@ impl CleanedTxns {
     }
 
     /// Records a marker. Returns true if its transaction has no data left.
-    pub fn marker(&mut self, batch: &Batch, codecs: &dyn Codecs) -> bool {
+    pub fn on_marker(&mut self, batch: &Batch, codecs: &dyn Codecs) -> bool {
         let header = &batch.header;
-        self.begin_up_to(header.last_offset());
+        self.consume_aborted_up_to(header.last_offset());
         let records = batch.records(codecs, DECOMPRESSED_LIMIT).ok();
         let kind = records.as_ref().and_then(|r| r.iter().next()).and_then(Result::ok);
-        match kind.and_then(|record| ControlRecord::of(&record).ok()) {
+        match kind.and_then(|record| ControlRecord::from_record(&record).ok()) {
             Some(ControlRecord::Abort(_)) => match self.aborted.remove(&header.producer_id) {
                 Some((txn, true)) => {
-                    self.kept.push(txn);
+                    self.retained.push(txn);
                     false
                 }
                 _ => true,

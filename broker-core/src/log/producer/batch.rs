@@ -27,10 +27,10 @@ pub(in crate::log) struct Marker {
 impl Marker {
     /// Parses a control batch. Its records are never compressed.
     fn read(header: &BatchHeader, batch: &Rope) -> Option<Marker> {
-        let at = wire::batch::HEADER_LEN;
-        let records = batch.slice(at, batch.len() - at).to_bytes();
+        let start = wire::batch::HEADER_LEN;
+        let records = batch.slice(start, batch.len() - start).to_bytes();
         let record = RecordIter::new(header, &records).next()?.ok()?;
-        let (commit, marker) = match ControlRecord::of(&record).ok()? {
+        let (commit, marker) = match ControlRecord::from_record(&record).ok()? {
             ControlRecord::Commit(marker) => (true, marker),
             ControlRecord::Abort(marker) => (false, marker),
             _ => return None,
@@ -42,7 +42,7 @@ impl Marker {
 impl ProducerBatch {
     /// Parses a complete batch, including its marker. Returns `None` if it has no producer id.
     pub fn read(header: &BatchHeader, batch: &Rope) -> Option<ProducerBatch> {
-        let mut producer = ProducerBatch::of(header)?;
+        let mut producer = ProducerBatch::from_header(header)?;
         if producer.control {
             producer.marker = Marker::read(header, batch);
         }
@@ -50,7 +50,7 @@ impl ProducerBatch {
     }
 
     /// Reads only the header, leaving `marker` unset. Returns `None` if the batch has no producer id.
-    pub fn of(header: &BatchHeader) -> Option<ProducerBatch> {
+    pub fn from_header(header: &BatchHeader) -> Option<ProducerBatch> {
         header.has_producer_id().then(|| ProducerBatch {
             id: header.producer_id,
             epoch: header.producer_epoch,

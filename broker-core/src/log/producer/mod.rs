@@ -23,13 +23,13 @@ pub(super) use snapshot::{snapshot_offset, snapshot_offsets};
 use wire::batch::increment_sequence;
 
 /// Number of batches retained per producer, equal to a client's maximum number of in-flight requests.
-const REMEMBERED: usize = 5;
+const NUM_BATCHES_TO_RETAIN: usize = 5;
 const NO_SEQUENCE: i32 = -1;
 const NO_EPOCH: i16 = -1;
 
 /// Sequence and offset range of an appended batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Appended {
+struct BatchMetadata {
     first_sequence: i32,
     last_sequence: i32,
     first_offset: i64,
@@ -38,22 +38,22 @@ struct Appended {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Producer {
+struct ProducerEntry {
     epoch: i16,
     coordinator_epoch: i32,
-    batches: VecDeque<Appended>,
+    batches: VecDeque<BatchMetadata>,
     last_timestamp: i64,
     transaction_first_offset: Option<i64>,
 }
 
-impl Producer {
+impl ProducerEntry {
     #[inline(always)]
-    fn remember(&mut self, batch: &ProducerBatch, first_offset: i64, last_offset: i64) {
+    fn add_batch(&mut self, batch: &ProducerBatch, first_offset: i64, last_offset: i64) {
         self.last_timestamp = batch.timestamp;
-        if self.batches.len() == REMEMBERED {
+        if self.batches.len() == NUM_BATCHES_TO_RETAIN {
             self.batches.pop_front();
         }
-        self.batches.push_back(Appended {
+        self.batches.push_back(BatchMetadata {
             first_sequence: batch.first_sequence,
             last_sequence: batch.last_sequence,
             first_offset,
@@ -73,7 +73,7 @@ pub(super) struct Duplicate {
 
 /// Reason for rejecting a producer's batch or marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Refused {
+pub(super) enum ProducerError {
     /// The producer was fenced by a newer epoch.
     StaleEpoch { known: i16 },
     /// The sequence number does not follow the last one.
@@ -81,9 +81,9 @@ pub(super) enum Refused {
     /// The first batch of a new epoch does not start at sequence 0.
     NewEpochNotAtZero { known: i16 },
     /// With transaction version 2, a producer without state must start at sequence 0.
-    UnknownNotAtZero,
+    UnknownProducerNotAtZero,
     /// A batch with a lower sequence arrived earlier and has not been appended yet.
-    Overtaken { lowest: i32 },
+    EarlierBatchPending { lowest: i32 },
     /// The batch's transaction has not been verified with the coordinator.
     Unverified,
     /// The batch is non-transactional, but its producer has an open transaction.
@@ -94,7 +94,7 @@ pub(super) enum Refused {
 
 /// Token for one verification of a producer's transaction with its coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Guard(u64);
+pub struct VerificationGuard(u64);
 
 /// Verification status of the transaction that an append belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -105,13 +105,13 @@ pub enum Verification {
     /// Only a transaction that is open in this partition may be continued.
     Required,
     /// The coordinator confirmed the verification with this guard.
-    Verified(Guard),
+    Verified(VerificationGuard),
 }
 
 /// State of a verification in progress (Kafka's `VerificationStateEntry`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Unverified {
-    guard: Guard,
+struct VerificationState {
+    guard: VerificationGuard,
     lowest_sequence: i32,
     epoch: i16,
     since_ms: i64,
@@ -148,10 +148,10 @@ pub struct ActiveProducer {
 
 /// The producers of one log.
 #[derive(Clone, Debug)]
-pub(super) struct Producers {
-    by_id: BTreeMap<i64, Producer>,
+pub(super) struct ProducerStateManager {
+    by_id: BTreeMap<i64, ProducerEntry>,
     /// End offset (exclusive) of the records reflected in this state.
-    pub covered: i64,
+    pub end_offset: i64,
     /// The offset of the latest snapshot.
     pub last_snapshot: Option<i64>,
     /// Open transactions: first offset, producer id.
@@ -160,30 +160,30 @@ pub(super) struct Producers {
     unreplicated: BTreeMap<i64, i64>,
     /// Smallest first offset in `ongoing` and `unreplicated`, or `i64::MAX` if both are empty.
     first_unstable: i64,
-    unverified: BTreeMap<i64, Unverified>,
+    verifications: BTreeMap<i64, VerificationState>,
     next_guard: u64,
     mutants: Mutants,
 }
 
-impl Default for Producers {
-    fn default() -> Producers {
-        Producers {
+impl Default for ProducerStateManager {
+    fn default() -> ProducerStateManager {
+        ProducerStateManager {
             by_id: BTreeMap::new(),
-            covered: 0,
+            end_offset: 0,
             last_snapshot: None,
             ongoing: BTreeMap::new(),
             unreplicated: BTreeMap::new(),
             first_unstable: i64::MAX,
-            unverified: BTreeMap::new(),
+            verifications: BTreeMap::new(),
             next_guard: 0,
             mutants: Mutants::NONE,
         }
     }
 }
 
-impl Producers {
-    pub fn new(mutants: Mutants) -> Producers {
-        Producers { mutants, ..Producers::default() }
+impl ProducerStateManager {
+    pub fn new(mutants: Mutants) -> ProducerStateManager {
+        ProducerStateManager { mutants, ..ProducerStateManager::default() }
     }
 
     /// Validates a client's batch. Returns `None` if it is new, or the original if it is a duplicate.
@@ -191,13 +191,14 @@ impl Producers {
         &self,
         batch: &ProducerBatch,
         verification: Verification,
-    ) -> Result<Option<Duplicate>, Refused> {
+    ) -> Result<Option<Duplicate>, ProducerError> {
         let known = self.by_id.get(&batch.id);
         if let Some(same) = known.filter(|known| known.epoch == batch.epoch).and_then(|known| {
-            let same = |b: &&Appended| {
+            let same = |b: &&BatchMetadata| {
                 b.first_sequence == batch.first_sequence && b.last_sequence == batch.last_sequence
             };
-            let window = if self.mutants.has(Mutant::DuplicateWindowOfOne) { 1 } else { REMEMBERED };
+            let window =
+                if self.mutants.has(Mutant::DuplicateWindowOfOne) { 1 } else { NUM_BATCHES_TO_RETAIN };
             known.batches.iter().rev().take(window).find(same)
         }) {
             return Ok(Some(Duplicate {
@@ -211,7 +212,7 @@ impl Producers {
         self.check_sequence(batch, known)?;
         match known {
             Some(known) if known.transaction_first_offset.is_some() && !batch.transactional => {
-                Err(Refused::NotTransactional)
+                Err(ProducerError::NotTransactional)
             }
             _ => Ok(None),
         }
@@ -219,25 +220,29 @@ impl Producers {
 
     /// Validates a batch from a local coordinator (transactional offsets or a marker), which has no sequence
     /// number.
-    pub fn check_of_coordinator(
+    pub fn check_coordinator_batch(
         &self,
         batch: &ProducerBatch,
         verification: Verification,
         transaction_version: i8,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), ProducerError> {
         if batch.control {
             return self.check_marker(batch, transaction_version);
         }
         self.check_transaction(batch, verification)?;
         self.check_epoch(batch)?;
         if self.open_transaction(batch.id).is_some() && !batch.transactional {
-            return Err(Refused::NotTransactional);
+            return Err(ProducerError::NotTransactional);
         }
         Ok(())
     }
 
     /// Checks that a transactional batch continues an open transaction or has a valid verification.
-    fn check_transaction(&self, batch: &ProducerBatch, verification: Verification) -> Result<(), Refused> {
+    fn check_transaction(
+        &self,
+        batch: &ProducerBatch,
+        verification: Verification,
+    ) -> Result<(), ProducerError> {
         if !batch.transactional || self.has_ongoing(batch.id, batch.epoch) {
             return Ok(());
         }
@@ -245,65 +250,71 @@ impl Producers {
             Verification::Off => true,
             Verification::Required => false,
             // A guard that was already used, or never issued, does not match.
-            Verification::Verified(guard) => self.unverified.get(&batch.id).is_some_and(|u| u.guard == guard),
+            Verification::Verified(guard) => {
+                self.verifications.get(&batch.id).is_some_and(|u| u.guard == guard)
+            }
         };
         if verified {
             return Ok(());
         }
         self.check_epoch(batch)?;
-        Err(Refused::Unverified)
+        Err(ProducerError::Unverified)
     }
 
-    fn check_epoch(&self, batch: &ProducerBatch) -> Result<(), Refused> {
+    fn check_epoch(&self, batch: &ProducerBatch) -> Result<(), ProducerError> {
         if self.mutants.has(Mutant::ZombieNotFenced) {
             return Ok(());
         }
         match self.by_id.get(&batch.id) {
-            Some(known) if batch.epoch < known.epoch => Err(Refused::StaleEpoch { known: known.epoch }),
+            Some(known) if batch.epoch < known.epoch => Err(ProducerError::StaleEpoch { known: known.epoch }),
             _ => Ok(()),
         }
     }
 
-    fn check_sequence(&self, batch: &ProducerBatch, known: Option<&Producer>) -> Result<(), Refused> {
+    fn check_sequence(
+        &self,
+        batch: &ProducerBatch,
+        known: Option<&ProducerEntry>,
+    ) -> Result<(), ProducerError> {
         if self.mutants.has(Mutant::SequenceNotChecked) {
             return Ok(());
         }
         let first = batch.first_sequence;
-        if let Some(unverified) = self.unverified.get(&batch.id) {
-            let nothing_known = known.is_none_or(|known| known.batches.is_empty());
-            if unverified.supports_epoch_bump && first != 0 && nothing_known {
-                return Err(Refused::UnknownNotAtZero);
+        if let Some(pending) = self.verifications.get(&batch.id) {
+            let no_state = known.is_none_or(|known| known.batches.is_empty());
+            if pending.supports_epoch_bump && first != 0 && no_state {
+                return Err(ProducerError::UnknownProducerNotAtZero);
             }
-            if first > unverified.lowest_sequence {
-                return Err(Refused::Overtaken { lowest: unverified.lowest_sequence });
+            if first > pending.lowest_sequence {
+                return Err(ProducerError::EarlierBatchPending { lowest: pending.lowest_sequence });
             }
         }
         let Some(known) = known else { return Ok(()) };
         if batch.epoch != known.epoch {
             let fresh = first == 0 || known.epoch == NO_EPOCH;
-            return if fresh { Ok(()) } else { Err(Refused::NewEpochNotAtZero { known: known.epoch }) };
+            return if fresh { Ok(()) } else { Err(ProducerError::NewEpochNotAtZero { known: known.epoch }) };
         }
         let last = known.batches.back().map_or(NO_SEQUENCE, |b| b.last_sequence);
         let follows = first == increment_sequence(last, 1) || last == NO_SEQUENCE && first == 0;
-        if follows { Ok(()) } else { Err(Refused::OutOfOrder { last }) }
+        if follows { Ok(()) } else { Err(ProducerError::OutOfOrder { last }) }
     }
 
     /// Validates a marker. With transaction version 2 the coordinator bumps the epoch before it writes the
     /// marker, so a marker without a higher epoch is late, unless it is a retry for a completed transaction
     /// (KIP-1228, KAFKA-19999).
-    fn check_marker(&self, batch: &ProducerBatch, transaction_version: i8) -> Result<(), Refused> {
+    fn check_marker(&self, batch: &ProducerBatch, transaction_version: i8) -> Result<(), ProducerError> {
         let Some(known) = self.by_id.get(&batch.id) else { return Ok(()) };
-        let again = batch.epoch == known.epoch && known.transaction_first_offset.is_none();
+        let is_retry = batch.epoch == known.epoch && known.transaction_first_offset.is_none();
         let late = match transaction_version {
-            2.. if !self.mutants.has(Mutant::LateMarkerAccepted) => batch.epoch <= known.epoch && !again,
+            2.. if !self.mutants.has(Mutant::LateMarkerAccepted) => batch.epoch <= known.epoch && !is_retry,
             _ => batch.epoch < known.epoch,
         };
         if late {
-            return Err(Refused::StaleEpoch { known: known.epoch });
+            return Err(ProducerError::StaleEpoch { known: known.epoch });
         }
         match batch.marker {
             Some(marker) if marker.coordinator_epoch < known.coordinator_epoch => {
-                Err(Refused::StaleCoordinator { known: known.coordinator_epoch })
+                Err(ProducerError::StaleCoordinator { known: known.coordinator_epoch })
             }
             _ => Ok(()),
         }
@@ -312,7 +323,7 @@ impl Producers {
     /// Updates the state for an appended batch of any origin. Returns the transaction that it completed, if
     /// any.
     #[inline(always)]
-    pub fn appended(
+    pub fn on_append(
         &mut self,
         batch: &ProducerBatch,
         first_offset: i64,
@@ -323,14 +334,14 @@ impl Producers {
             && !batch.transactional
             && let Some(producer) = self.by_id.get_mut(&batch.id).filter(|known| known.epoch == batch.epoch)
         {
-            producer.remember(batch, first_offset, last_offset);
+            producer.add_batch(batch, first_offset, last_offset);
             return None;
         }
-        self.any_appended(batch, first_offset, last_offset)
+        self.on_append_general(batch, first_offset, last_offset)
     }
 
     #[inline(never)]
-    fn any_appended(
+    fn on_append_general(
         &mut self,
         batch: &ProducerBatch,
         first_offset: i64,
@@ -340,10 +351,10 @@ impl Producers {
             // Compaction has removed the entire transaction.
             return None;
         }
-        if batch.transactional && !self.unverified.is_empty() {
+        if batch.transactional && !self.verifications.is_empty() {
             self.end_verification(batch);
         }
-        let producer = self.by_id.entry(batch.id).or_insert_with(|| Producer {
+        let producer = self.by_id.entry(batch.id).or_insert_with(|| ProducerEntry {
             epoch: batch.epoch,
             coordinator_epoch: -1,
             batches: VecDeque::new(),
@@ -366,7 +377,7 @@ impl Producers {
             self.ongoing.insert(first_offset, batch.id);
             self.first_unstable = self.first_unstable.min(first_offset);
         }
-        producer.remember(batch, first_offset, last_offset);
+        producer.add_batch(batch, first_offset, last_offset);
         None
     }
 
@@ -378,7 +389,11 @@ impl Producers {
         commit: bool,
     ) -> CompletedTxn {
         let was_open = self.ongoing.remove(&first_offset);
-        assert_eq!(was_open, Some(producer_id), "a completed transaction must have been open for the same producer");
+        assert_eq!(
+            was_open,
+            Some(producer_id),
+            "a completed transaction must have been open for the same producer"
+        );
         self.unreplicated.insert(first_offset, last_offset);
         let next_open = self.ongoing.keys().next().copied();
         let last_stable_offset = next_open.unwrap_or(last_offset + 1);
@@ -395,14 +410,14 @@ impl Producers {
 
     /// Records that markers below `offset` are replicated.
     #[inline]
-    pub fn replicated_up_to(&mut self, offset: i64) {
+    pub fn on_replicated(&mut self, offset: i64) {
         if !self.unreplicated.is_empty() {
             self.unreplicated.retain(|_, marker| *marker >= offset);
-            self.find_first_unstable();
+            self.update_first_unstable();
         }
     }
 
-    fn find_first_unstable(&mut self) {
+    fn update_first_unstable(&mut self) {
         let first = |transactions: &BTreeMap<i64, i64>| transactions.keys().next().copied();
         let (ongoing, unreplicated) = (first(&self.ongoing), first(&self.unreplicated));
         self.first_unstable = ongoing.into_iter().chain(unreplicated).min().unwrap_or(i64::MAX);
@@ -429,15 +444,21 @@ impl Producers {
         epoch: i16,
         sequence: i32,
         supports_epoch_bump: bool,
-    ) -> Option<Guard> {
+    ) -> Option<VerificationGuard> {
         if self.has_ongoing(id, epoch) {
             return None;
         }
         let next = &mut self.next_guard;
-        let entry = self.unverified.entry(id).or_insert_with(|| {
+        let entry = self.verifications.entry(id).or_insert_with(|| {
             *next += 1;
-            let guard = Guard(*next);
-            Unverified { guard, lowest_sequence: sequence, epoch, since_ms: now_ms, supports_epoch_bump }
+            let guard = VerificationGuard(*next);
+            VerificationState {
+                guard,
+                lowest_sequence: sequence,
+                epoch,
+                since_ms: now_ms,
+                supports_epoch_bump,
+            }
         });
         if epoch > entry.epoch {
             (entry.epoch, entry.lowest_sequence) = (epoch, sequence);
@@ -452,16 +473,16 @@ impl Producers {
     /// transaction version 2 carries the bumped epoch. If that is the epoch being verified, the verification
     /// belongs to the next transaction and is kept (`UnifiedLog.updateProducers`).
     fn end_verification(&mut self, batch: &ProducerBatch) {
-        let next_has_begun =
-            |u: &Unverified| u.supports_epoch_bump && batch.control && u.epoch == batch.epoch;
-        if !self.unverified.get(&batch.id).is_some_and(next_has_begun) {
-            self.unverified.remove(&batch.id);
+        let is_next_transaction =
+            |u: &VerificationState| u.supports_epoch_bump && batch.control && u.epoch == batch.epoch;
+        if !self.verifications.get(&batch.id).is_some_and(is_next_transaction) {
+            self.verifications.remove(&batch.id);
         }
     }
 
     /// Returns each producer's epoch and last offset, which the cleaner must preserve.
     pub fn last_records(&self) -> BTreeMap<i64, (i16, Option<i64>)> {
-        let last = |p: &Producer| (p.epoch, p.batches.back().map(|b| b.last_offset));
+        let last = |p: &ProducerEntry| (p.epoch, p.batches.back().map(|b| b.last_offset));
         self.by_id.iter().map(|(id, p)| (*id, last(p))).collect()
     }
 
@@ -480,19 +501,26 @@ impl Producers {
     /// Panics if the transaction state is inconsistent.
     pub fn check_invariants(&self) {
         if self.first_unstable == i64::MAX {
-            assert!(self.ongoing.is_empty() && self.unreplicated.is_empty(), "transactions are tracked without a first unstable offset");
+            assert!(
+                self.ongoing.is_empty() && self.unreplicated.is_empty(),
+                "transactions are tracked without a first unstable offset"
+            );
             return;
         }
         for (first, id) in &self.ongoing {
-            assert_eq!(self.open_transaction(*id), Some(*first), "an ongoing transaction must match its producer's entry");
-            assert!(*first < self.covered && self.first_unstable <= *first);
+            assert_eq!(
+                self.open_transaction(*id),
+                Some(*first),
+                "an ongoing transaction must match its producer's entry"
+            );
+            assert!(*first < self.end_offset && self.first_unstable <= *first);
         }
     }
 
     /// Replaces the state with one rebuilt from the log's files, keeping verifications in progress.
-    pub fn take_over(&mut self, other: Producers) {
-        let (unverified, next_guard) = (core::mem::take(&mut self.unverified), self.next_guard);
-        *self = Producers { unverified, next_guard, mutants: self.mutants, ..other };
+    pub fn replace_with(&mut self, other: ProducerStateManager) {
+        let (verifications, next_guard) = (core::mem::take(&mut self.verifications), self.next_guard);
+        *self = ProducerStateManager { verifications, next_guard, mutants: self.mutants, ..other };
     }
 
     /// Removes producers that have been idle for `producer.id.expiration.ms` and have no open transaction.
@@ -500,7 +528,7 @@ impl Producers {
         self.by_id.retain(|_, p| {
             p.transaction_first_offset.is_some() || now_ms.saturating_sub(p.last_timestamp) < expiration_ms
         });
-        self.unverified.retain(|_, u| now_ms.saturating_sub(u.since_ms) < expiration_ms);
+        self.verifications.retain(|_, u| now_ms.saturating_sub(u.since_ms) < expiration_ms);
     }
 
     /// Resets to an empty state that ends at offset `start`.
@@ -509,14 +537,14 @@ impl Producers {
         self.ongoing.clear();
         self.unreplicated.clear();
         self.first_unstable = i64::MAX;
-        self.covered = start;
+        self.end_offset = start;
         self.last_snapshot = None;
     }
 
     /// Returns the id, epoch and last sequence of each producer.
     #[cfg(test)]
     pub fn ids(&self) -> alloc::vec::Vec<(i64, i16, i32)> {
-        let last = |p: &Producer| p.batches.back().map_or(NO_SEQUENCE, |b| b.last_sequence);
+        let last = |p: &ProducerEntry| p.batches.back().map_or(NO_SEQUENCE, |b| b.last_sequence);
         self.by_id.iter().map(|(id, p)| (*id, p.epoch, last(p))).collect()
     }
 }

@@ -5,16 +5,16 @@ use alloc::vec::Vec;
 use bytes::{BufMut, Bytes, BytesMut};
 use wire::Codecs;
 
-use super::{Appended, NO_SEQUENCE, Producer, Producers};
+use super::{BatchMetadata, NO_SEQUENCE, ProducerEntry, ProducerStateManager};
 
 const SNAPSHOT_VERSION: i16 = 1;
-const SNAPSHOT_HEAD: usize = 10;
-const SNAPSHOT_ENTRY: usize = 46;
+const SNAPSHOT_HEADER_SIZE: usize = 10;
+const SNAPSHOT_ENTRY_SIZE: usize = 46;
 
-impl Producers {
+impl ProducerStateManager {
     /// Encodes the state as a `.snapshot` file.
     pub fn snapshot(&self, codecs: &dyn Codecs) -> Bytes {
-        let mut entries = BytesMut::with_capacity(SNAPSHOT_ENTRY * self.by_id.len() + 4);
+        let mut entries = BytesMut::with_capacity(SNAPSHOT_ENTRY_SIZE * self.by_id.len() + 4);
         entries.put_i32(self.by_id.len() as i32);
         for (id, producer) in &self.by_id {
             let last = producer.batches.back();
@@ -27,57 +27,62 @@ impl Producers {
             entries.put_i32(producer.coordinator_epoch);
             entries.put_i64(producer.transaction_first_offset.unwrap_or(-1));
         }
-        let mut all = BytesMut::with_capacity(6 + entries.len());
-        all.put_i16(SNAPSHOT_VERSION);
-        all.put_u32(codecs.crc32c(0, &entries));
-        all.extend_from_slice(&entries);
-        all.freeze()
+        let mut file = BytesMut::with_capacity(6 + entries.len());
+        file.put_i16(SNAPSHOT_VERSION);
+        file.put_u32(codecs.crc32c(0, &entries));
+        file.extend_from_slice(&entries);
+        file.freeze()
     }
 
     /// Decodes a `.snapshot` file that covers the offsets below `end_offset`. Returns `None` if it is
     /// corrupt.
-    pub fn restore(bytes: &[u8], covered: i64, codecs: &dyn Codecs) -> Option<Producers> {
-        let (head, entries) = bytes.split_at_checked(SNAPSHOT_HEAD)?;
-        let number = |at: usize, len: usize, from: &[u8]| {
+    pub fn restore(bytes: &[u8], end_offset: i64, codecs: &dyn Codecs) -> Option<ProducerStateManager> {
+        let (header, entries) = bytes.split_at_checked(SNAPSHOT_HEADER_SIZE)?;
+        let read_uint = |at: usize, len: usize, from: &[u8]| {
             from[at..at + len].iter().fold(0u64, |n, b| n << 8 | u64::from(*b))
         };
-        let count = number(6, 4, head) as usize;
-        if number(0, 2, head) != SNAPSHOT_VERSION as u64
-            || number(2, 4, head) != u64::from(codecs.crc32c(0, &bytes[6..]))
-            || entries.len() != count.checked_mul(SNAPSHOT_ENTRY)?
+        let count = read_uint(6, 4, header) as usize;
+        if read_uint(0, 2, header) != SNAPSHOT_VERSION as u64
+            || read_uint(2, 4, header) != u64::from(codecs.crc32c(0, &bytes[6..]))
+            || entries.len() != count.checked_mul(SNAPSHOT_ENTRY_SIZE)?
         {
             return None;
         }
-        let mut producers = Producers { covered, last_snapshot: Some(covered), ..Producers::default() };
-        for entry in entries.chunks_exact(SNAPSHOT_ENTRY) {
-            let (last_sequence, last_offset) = (number(10, 4, entry) as i32, number(14, 8, entry) as i64);
-            let (delta, timestamp) = (number(22, 4, entry) as i32, number(26, 8, entry) as i64);
-            let transaction = number(38, 8, entry) as i64;
-            let batches = (last_offset >= 0 && last_sequence >= 0).then(|| Appended {
+        let mut producers = ProducerStateManager {
+            end_offset,
+            last_snapshot: Some(end_offset),
+            ..ProducerStateManager::default()
+        };
+        for entry in entries.chunks_exact(SNAPSHOT_ENTRY_SIZE) {
+            let (last_sequence, last_offset) =
+                (read_uint(10, 4, entry) as i32, read_uint(14, 8, entry) as i64);
+            let (delta, timestamp) = (read_uint(22, 4, entry) as i32, read_uint(26, 8, entry) as i64);
+            let transaction = read_uint(38, 8, entry) as i64;
+            let batches = (last_offset >= 0 && last_sequence >= 0).then(|| BatchMetadata {
                 first_sequence: wire::batch::decrement_sequence(last_sequence, delta),
                 last_sequence,
                 first_offset: last_offset - i64::from(delta),
                 last_offset,
                 timestamp,
             });
-            let id = number(0, 8, entry) as i64;
+            let id = read_uint(0, 8, entry) as i64;
             if transaction >= 0
-                && (transaction >= covered || producers.ongoing.insert(transaction, id).is_some())
+                && (transaction >= end_offset || producers.ongoing.insert(transaction, id).is_some())
             {
                 return None;
             }
             producers.by_id.insert(
                 id,
-                Producer {
-                    epoch: number(8, 2, entry) as i16,
-                    coordinator_epoch: number(34, 4, entry) as i32,
+                ProducerEntry {
+                    epoch: read_uint(8, 2, entry) as i16,
+                    coordinator_epoch: read_uint(34, 4, entry) as i32,
                     batches: batches.into_iter().collect(),
                     last_timestamp: timestamp,
                     transaction_first_offset: (transaction >= 0).then_some(transaction),
                 },
             );
         }
-        producers.find_first_unstable();
+        producers.update_first_unstable();
         Some(producers)
     }
 }

@@ -9,7 +9,8 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::*;
 use crate::testing::Unsynced;
 
-const TERMS: CleaningTerms = CleaningTerms { step_bytes: 300, dedupe_bytes: 1 << 20, fill: 1_000_000 };
+const LIMITS: CleanerLimits =
+    CleanerLimits { step_bytes: 300, dedupe_bytes: 1 << 20, load_factor: 1_000_000 };
 const DAY: u64 = 86_400;
 
 fn compacted(segment_bytes: u32) -> LogConfig {
@@ -27,7 +28,7 @@ fn keyed(records: &[KeyValue<'_>], options: &BatchOptions) -> Rope {
     Rope::from(builder.finish(&StdCodecs, options).unwrap())
 }
 
-fn of_producer(id: i64, sequence: i32, transactional: bool) -> BatchOptions {
+fn producer_options(id: i64, sequence: i32, transactional: bool) -> BatchOptions {
     BatchOptions {
         producer_id: id,
         producer_epoch: 0,
@@ -42,19 +43,19 @@ fn marker(id: i64, commit: bool) -> Rope {
     Rope::from(end_txn_marker_batch(&StdCodecs, &options, t(0), commit, 0).unwrap())
 }
 
-impl Bench {
+impl Fixture {
     fn put(&mut self, records: &[KeyValue<'_>]) {
         self.append(0, &keyed(records, &BatchOptions::default()), 0).unwrap();
     }
 
     fn append_any(&mut self, records: &Rope) {
-        let terms = AppendTerms {
+        let limits = LeaderAppendParams {
             leader_epoch: 0,
             origin: Origin::Coordinator,
             verification: Verification::Off,
             transaction_version: 0,
         };
-        self.log.append_on_terms(at_s(0), &mut self.disk, &StdCodecs, records, &terms).unwrap();
+        self.log.append_as_leader_with(at_s(0), &mut self.disk, &StdCodecs, records, &limits).unwrap();
     }
 
     fn seal(&mut self) {
@@ -64,23 +65,24 @@ impl Bench {
     }
 
     /// Runs a complete pass with the clock at `second`.
-    fn clean(&mut self, second: u64, terms: CleaningTerms) -> Cleaned {
+    fn clean(&mut self, second: u64, limits: CleanerLimits) -> CleanerStats {
         let now = at_s(second);
-        let dirt = self.log.dirtiness(now.wall_ms, &mut self.disk).unwrap().expect("something is dirty");
-        self.log.begin_cleaning(now.wall_ms, &dirt, terms);
+        let range =
+            self.log.cleanable_range(now.wall_ms, &mut self.disk).unwrap().expect("something is dirty");
+        self.log.start_cleaning(now.wall_ms, &range, limits);
         loop {
             match self.log.clean_step(now, &mut self.disk, &StdCodecs).unwrap() {
-                CleaningStep::Worked(_) => {}
+                CleaningStep::Progress(_) => {}
                 CleaningStep::Waiting => self.sync(),
                 CleaningStep::Done(cleaned) => return cleaned,
-                CleaningStep::Ended => panic!("nothing ends it"),
+                CleaningStep::Aborted => panic!("nothing ends it"),
             }
         }
     }
 
     fn sync(&mut self) {
         for (ticket, result) in self.disk.take_synced() {
-            self.log.synced(ticket, result);
+            self.log.on_synced(ticket, result);
         }
     }
 
@@ -114,41 +116,41 @@ impl Bench {
 }
 
 #[test]
-fn the_last_record_of_each_key_stays_at_its_offset() {
-    let mut bench = Bench::new(compacted(1 << 20));
-    bench.put(&[("a", Some("1")), ("b", Some("1"))]);
-    bench.put(&[("a", Some("2")), ("c", Some("1")), ("a", Some("3"))]);
-    bench.seal();
-    bench.put(&[("b", Some("2"))]);
-    bench.seal();
-    bench.put(&[("c", Some("2"))]);
-    let cleaned = bench.clean(0, TERMS);
+fn last_record_of_each_key_keeps_its_offset() {
+    let mut fixture = Fixture::new(compacted(1 << 20));
+    fixture.put(&[("a", Some("1")), ("b", Some("1"))]);
+    fixture.put(&[("a", Some("2")), ("c", Some("1")), ("a", Some("3"))]);
+    fixture.seal();
+    fixture.put(&[("b", Some("2"))]);
+    fixture.seal();
+    fixture.put(&[("c", Some("2"))]);
+    let cleaned = fixture.clean(0, LIMITS);
     assert_eq!(cleaned.first_dirty, 6, "the active segment is not cleaned");
     assert!(cleaned.bytes_after < cleaned.bytes_before);
-    assert_eq!(bench.offsets(), [3, 4, 5, 6]);
-    assert_eq!(bench.log.segment_count(), 2, "two segments became one");
-    assert_eq!(bench.log.cleaned_to(), Some(6));
-    assert!(bench.log.dirtiness(t(0), &mut bench.disk).unwrap().is_none());
+    assert_eq!(fixture.offsets(), [3, 4, 5, 6]);
+    assert_eq!(fixture.log.segment_count(), 2, "two segments became one");
+    assert_eq!(fixture.log.cleaned_to(), Some(6));
+    assert!(fixture.log.cleanable_range(t(0), &mut fixture.disk).unwrap().is_none());
     // A fetch at a removed offset returns the next retained record.
-    let found = bench.read(1);
+    let found = fixture.read(1);
     assert_eq!(Batches::new(&found).next().unwrap().unwrap().header.base_offset, 2);
-    let names = bench.names();
+    let names = fixture.names();
     assert!(names.iter().any(|n| n.ends_with("5.log.deleted")), "{names:?}");
     assert!(!names.iter().any(|n| n.ends_with(".cleaned") || n.ends_with(".swap")), "{names:?}");
-    let due = bench.log.deadline().unwrap();
-    bench.log.on_timer(Now { mono: due, wall_ms: t(60) }, &mut bench.disk).unwrap();
-    assert!(!bench.names().iter().any(|n| n.ends_with(".deleted")));
+    let due = fixture.log.deadline().unwrap();
+    fixture.log.on_timer(Now { mono: due, wall_ms: t(60) }, &mut fixture.disk).unwrap();
+    assert!(!fixture.names().iter().any(|n| n.ends_with(".deleted")));
 }
 
 #[test]
-fn what_may_be_cleaned_and_when() {
+fn cleanable_range_respects_ratio_lag_and_high_watermark() {
     let base = compacted(1 << 20);
     let ratio = |min_cleanable_ratio| LogConfig { min_cleanable_ratio, ..base.clone() };
     let lag = |min_compaction_lag_ms| LogConfig { min_compaction_lag_ms, ..base.clone() };
     let max_lag = |max_compaction_lag_ms| LogConfig { max_compaction_lag_ms, ..ratio(999_999) };
     // Two closed segments of equal size, the first already cleaned, and the active segment. All records are
     // from second 0.
-    for (what, config, second, high_watermark, want) in [
+    for (case, config, second, high_watermark, expected) in [
         ("half of it is not more than half", ratio(500_000), 60, 2, Some((2, false))),
         ("half of it is more than a third", ratio(333_333), 60, 2, Some((2, true))),
         ("nothing above the high watermark", ratio(0), 60, 1, None),
@@ -157,34 +159,34 @@ fn what_may_be_cleaned_and_when() {
         ("overdue", max_lag(59_000), 60, 2, Some((2, true))),
         ("not yet overdue", max_lag(60_000), 60, 2, Some((2, false))),
     ] {
-        let mut bench = Bench::new(config);
-        bench.put(&[("a", Some("1"))]);
-        bench.seal();
-        bench.put(&[("b", Some("1"))]);
-        bench.seal();
-        bench.log.update_high_watermark(high_watermark);
-        bench.log.set_cleaned_to(Some(1));
-        let dirt = bench.log.dirtiness(at_s(second).wall_ms, &mut bench.disk).unwrap();
-        assert_eq!(dirt.map(|dirt| (dirt.end, dirt.due)), want, "{what}");
+        let mut fixture = Fixture::new(config);
+        fixture.put(&[("a", Some("1"))]);
+        fixture.seal();
+        fixture.put(&[("b", Some("1"))]);
+        fixture.seal();
+        fixture.log.update_high_watermark(high_watermark);
+        fixture.log.set_cleaned_to(Some(1));
+        let range = fixture.log.cleanable_range(at_s(second).wall_ms, &mut fixture.disk).unwrap();
+        assert_eq!(range.map(|range| (range.end, range.due)), expected, "{case}");
     }
 }
 
 #[test]
-fn a_tombstone_stays_until_the_horizon_that_the_first_pass_sets() {
-    let mut bench = Bench::new(compacted(1 << 20));
-    bench.put(&[("a", Some("1")), ("b", Some("1"))]);
-    bench.put(&[("a", None)]);
-    bench.seal();
-    bench.clean(10, TERMS);
-    assert_eq!(bench.records(), [(1, "b".into(), Some("1".into())), (2, "a".into(), None)]);
+fn tombstone_is_retained_until_its_delete_horizon() {
+    let mut fixture = Fixture::new(compacted(1 << 20));
+    fixture.put(&[("a", Some("1")), ("b", Some("1"))]);
+    fixture.put(&[("a", None)]);
+    fixture.seal();
+    fixture.clean(10, LIMITS);
+    assert_eq!(fixture.records(), [(1, "b".into(), Some("1".into())), (2, "a".into(), None)]);
     let horizon = t(10 + DAY as i64);
-    assert_eq!(bench.headers()[1].delete_horizon(), Some(horizon));
-    assert_eq!(bench.headers()[1].max_timestamp, t(0), "the record's own timestamp is still there");
+    assert_eq!(fixture.headers()[1].delete_horizon(), Some(horizon));
+    assert_eq!(fixture.headers()[1].max_timestamp, t(0), "the record's own timestamp is still there");
     for (second, left) in [(9 + DAY, vec![1, 2, 3]), (10 + DAY, vec![1, 3, 4])] {
-        bench.put(&[("c", Some("1"))]);
-        bench.seal();
-        bench.clean(second, TERMS);
-        let mut offsets = bench.offsets();
+        fixture.put(&[("c", Some("1"))]);
+        fixture.seal();
+        fixture.clean(second, LIMITS);
+        let mut offsets = fixture.offsets();
         // Only the last record of key c remains.
         offsets.retain(|offset| left.contains(offset));
         assert_eq!(offsets.contains(&2), left.contains(&2), "{second}");
@@ -192,106 +194,106 @@ fn a_tombstone_stays_until_the_horizon_that_the_first_pass_sets() {
 }
 
 #[test]
-fn aborted_data_goes_at_once_and_markers_after_their_horizon() {
-    let mut bench = Bench::new(compacted(1 << 20));
-    bench.append_any(&keyed(&[("a", Some("old"))], &of_producer(8, 0, false)));
-    bench.append_any(&keyed(&[("a", Some("aborted"))], &of_producer(7, 0, true)));
-    bench.append_any(&marker(7, false));
-    bench.append_any(&keyed(&[("b", Some("kept"))], &of_producer(7, 1, true)));
-    bench.append_any(&marker(7, true));
-    bench.append_any(&keyed(&[("z", Some("1"))], &of_producer(9, 0, false)));
-    bench.seal();
-    bench.clean(10, TERMS);
-    assert_eq!(bench.offsets(), [0, 3, 5], "an aborted record replaces nothing");
-    let controls = |bench: &mut Bench| -> Vec<(i64, bool)> {
-        let headers = bench.headers().into_iter().filter(BatchHeader::is_control);
+fn aborted_records_are_removed_immediately_and_markers_after_the_horizon() {
+    let mut fixture = Fixture::new(compacted(1 << 20));
+    fixture.append_any(&keyed(&[("a", Some("old"))], &producer_options(8, 0, false)));
+    fixture.append_any(&keyed(&[("a", Some("aborted"))], &producer_options(7, 0, true)));
+    fixture.append_any(&marker(7, false));
+    fixture.append_any(&keyed(&[("b", Some("kept"))], &producer_options(7, 1, true)));
+    fixture.append_any(&marker(7, true));
+    fixture.append_any(&keyed(&[("z", Some("1"))], &producer_options(9, 0, false)));
+    fixture.seal();
+    fixture.clean(10, LIMITS);
+    assert_eq!(fixture.offsets(), [0, 3, 5], "an aborted record replaces nothing");
+    let controls = |fixture: &mut Fixture| -> Vec<(i64, bool)> {
+        let headers = fixture.headers().into_iter().filter(BatchHeader::is_control);
         headers.map(|h| (h.base_offset, h.delete_horizon().is_some())).collect()
     };
-    assert_eq!(controls(&mut bench), [(2, false), (4, false)], "there was data of them");
-    assert_eq!(bench.log.aborted_transactions(0, 9).len(), 1, "for whoever reads on from before");
-    let next = |bench: &mut Bench, second| {
-        bench.put(&[("z", Some("2"))]);
-        bench.seal();
-        bench.clean(second, TERMS);
-        controls(bench)
+    assert_eq!(controls(&mut fixture), [(2, false), (4, false)], "there was data of them");
+    assert_eq!(fixture.log.aborted_transactions(0, 9).len(), 1, "for whoever reads on from before");
+    let next = |fixture: &mut Fixture, second| {
+        fixture.put(&[("z", Some("2"))]);
+        fixture.seal();
+        fixture.clean(second, LIMITS);
+        controls(fixture)
     };
-    assert_eq!(next(&mut bench, 20), [(2, true), (4, false)], "the commit has data");
-    assert!(bench.log.aborted_transactions(0, 9).is_empty());
-    assert_eq!(next(&mut bench, 21), [(2, true), (4, false)]);
-    assert_eq!(next(&mut bench, 20 + DAY), [(4, false)]);
+    assert_eq!(next(&mut fixture, 20), [(2, true), (4, false)], "the commit has data");
+    assert!(fixture.log.aborted_transactions(0, 9).is_empty());
+    assert_eq!(next(&mut fixture, 21), [(2, true), (4, false)]);
+    assert_eq!(next(&mut fixture, 20 + DAY), [(4, false)]);
 }
 
 #[test]
-fn the_last_batch_of_a_producer_stays_for_its_sequence_numbers() {
-    let mut bench = Bench::new(compacted(1 << 20));
-    bench.append_any(&keyed(&[("a", Some("1"))], &of_producer(7, 0, false)));
-    bench.append_any(&keyed(&[("a", Some("2"))], &of_producer(7, 1, false)));
-    bench.append_any(&keyed(&[("a", Some("3"))], &of_producer(8, 0, false)));
-    bench.seal();
-    bench.clean(0, TERMS);
+fn last_batch_of_each_producer_is_retained() {
+    let mut fixture = Fixture::new(compacted(1 << 20));
+    fixture.append_any(&keyed(&[("a", Some("1"))], &producer_options(7, 0, false)));
+    fixture.append_any(&keyed(&[("a", Some("2"))], &producer_options(7, 1, false)));
+    fixture.append_any(&keyed(&[("a", Some("3"))], &producer_options(8, 0, false)));
+    fixture.seal();
+    fixture.clean(0, LIMITS);
     let left: Vec<_> =
-        bench.headers().iter().map(|h| (h.base_offset, h.record_count, h.last_sequence())).collect();
+        fixture.headers().iter().map(|h| (h.base_offset, h.record_count, h.last_sequence())).collect();
     assert_eq!(left, [(1, 0, 1), (2, 1, 0)], "empty, with its sequence number");
-    for snapshot in bench.names().into_iter().filter(|n| n.ends_with(".snapshot")) {
-        bench.disk.remove(&alloc::format!("{DIR}/{snapshot}")).unwrap();
+    for snapshot in fixture.names().into_iter().filter(|n| n.ends_with(".snapshot")) {
+        fixture.disk.remove(&alloc::format!("{DIR}/{snapshot}")).unwrap();
     }
-    let known = bench.log.producers.ids();
-    let (bench, _) = bench.reopen(false);
-    assert_eq!(bench.log.producers.ids(), known);
+    let known = fixture.log.producers.ids();
+    let (fixture, _) = fixture.reopen(false);
+    assert_eq!(fixture.log.producers.ids(), known);
 }
 
 #[test]
-fn what_the_map_has_no_room_for_is_left_to_the_next_pass() {
-    let mut bench = Bench::new(compacted(1 << 20));
+fn full_offset_map_defers_records_to_the_next_pass() {
+    let mut fixture = Fixture::new(compacted(1 << 20));
     for i in 0..20 {
-        bench.put(&[(&alloc::format!("k{}", i % 10), Some("v"))]);
+        fixture.put(&[(&alloc::format!("k{}", i % 10), Some("v"))]);
     }
-    bench.seal();
-    let terms = CleaningTerms { dedupe_bytes: 4 * 24, ..TERMS };
+    fixture.seal();
+    let limits = CleanerLimits { dedupe_bytes: 4 * 24, ..LIMITS };
     let mut passes = 0;
     let mut before = -1;
-    while bench.log.dirtiness(t(0), &mut bench.disk).unwrap().is_some() {
-        let first_dirty = bench.clean(0, terms).first_dirty;
+    while fixture.log.cleanable_range(t(0), &mut fixture.disk).unwrap().is_some() {
+        let first_dirty = fixture.clean(0, limits).first_dirty;
         assert!(first_dirty > before, "each pass gets further");
         (before, passes) = (first_dirty, passes + 1);
     }
     assert_eq!((passes, before), (5, 20));
-    assert_eq!(bench.offsets(), (10..20).collect::<Vec<_>>());
+    assert_eq!(fixture.offsets(), (10..20).collect::<Vec<_>>());
 }
 
 #[test]
-fn compressed_batches_stay_compressed_and_damage_ends_a_pass() {
-    let mut bench = Bench::new(compacted(1 << 20));
+fn compression_is_preserved_and_corruption_aborts_the_pass() {
+    let mut fixture = Fixture::new(compacted(1 << 20));
     let value = "v".repeat(300);
     for _ in 0..2 {
         let records = [("a", Some(&*value)), ("b", Some(&*value))];
-        bench.append_any(&keyed(&records, &compressed(Compression::Lz4)));
+        fixture.append_any(&keyed(&records, &compressed(Compression::Lz4)));
     }
-    bench.put(&[("b", None)]);
-    bench.seal();
-    bench.clean(0, TERMS);
-    assert_eq!(bench.offsets(), [2, 4]);
-    assert_eq!(bench.headers()[0].compression(), Ok(Compression::Lz4));
-    bench.put(&[("a", Some("1")), ("c", Some("1"))]);
-    bench.put(&[("a", Some("2"))]);
-    bench.seal();
+    fixture.put(&[("b", None)]);
+    fixture.seal();
+    fixture.clean(0, LIMITS);
+    assert_eq!(fixture.offsets(), [2, 4]);
+    assert_eq!(fixture.headers()[0].compression(), Ok(Compression::Lz4));
+    fixture.put(&[("a", Some("1")), ("c", Some("1"))]);
+    fixture.put(&[("a", Some("2"))]);
+    fixture.seal();
     let log = segment::path(DIR, 5, "log");
-    bench.disk.corrupt(&log, 63, 1);
-    let (mut bench, _) = bench.reopen(true);
-    bench.log.set_cleaned_to(Some(5));
-    let dirt = bench.log.dirtiness(t(0), &mut bench.disk).unwrap().unwrap();
-    bench.log.begin_cleaning(t(0), &dirt, TERMS);
-    let before = bench.log.size_bytes();
+    fixture.disk.corrupt(&log, 63, 1);
+    let (mut fixture, _) = fixture.reopen(true);
+    fixture.log.set_cleaned_to(Some(5));
+    let range = fixture.log.cleanable_range(t(0), &mut fixture.disk).unwrap().unwrap();
+    fixture.log.start_cleaning(t(0), &range, LIMITS);
+    let before = fixture.log.size_bytes();
     let failed = loop {
-        match bench.log.clean_step(at_s(0), &mut bench.disk, &StdCodecs) {
-            Ok(CleaningStep::Waiting) => bench.sync(),
-            Ok(CleaningStep::Worked(_)) => {}
+        match fixture.log.clean_step(at_s(0), &mut fixture.disk, &StdCodecs) {
+            Ok(CleaningStep::Waiting) => fixture.sync(),
+            Ok(CleaningStep::Progress(_)) => {}
             other => break other,
         }
     };
     assert!(matches!(failed, Err(LogError::Malformed { .. })), "{failed:?}");
-    assert_eq!((bench.log.size_bytes(), bench.log.is_cleaning()), (before, false));
-    assert!(!bench.names().iter().any(|n| n.ends_with(".cleaned")));
+    assert_eq!((fixture.log.size_bytes(), fixture.log.is_cleaning()), (before, false));
+    assert!(!fixture.names().iter().any(|n| n.ends_with(".cleaned")));
 }
 
 /// The list of all records written.
@@ -323,33 +325,33 @@ impl Model {
 struct Run {
     seed: u64,
     rng: ChaCha8Rng,
-    bench: Bench,
+    fixture: Fixture,
     model: Model,
     second: u64,
     sequences: SortedMap<i64, i32>,
 }
 
 impl Run {
-    fn chance(&mut self, of: u32) -> u32 {
-        self.rng.next_u32() % of
+    fn random_below(&mut self, bound: u32) -> u32 {
+        self.rng.next_u32() % bound
     }
 
     fn write(&mut self) {
-        let count = 1 + self.chance(3);
-        let producer = i64::from(self.chance(4)) + 1;
+        let count = 1 + self.random_below(3);
+        let producer = i64::from(self.random_below(4)) + 1;
         let transactional = producer <= 2;
         let mut records = Vec::new();
         for _ in 0..count {
-            let key = alloc::format!("key-{}", self.chance(8));
-            let value = (self.chance(4) > 0).then(|| alloc::format!("{}", self.rng.next_u32()));
+            let key = alloc::format!("key-{}", self.random_below(8));
+            let value = (self.random_below(4) > 0).then(|| alloc::format!("{}", self.rng.next_u32()));
             records.push((key, value));
         }
-        let base = self.bench.log.log_end_offset();
+        let base = self.fixture.log.log_end_offset();
         let sequence = self.sequences.entry(producer).or_default();
-        let options = of_producer(producer, *sequence, transactional);
+        let options = producer_options(producer, *sequence, transactional);
         *sequence += count as i32;
         let borrowed: Vec<KeyValue<'_>> = records.iter().map(|(k, v)| (&**k, v.as_deref())).collect();
-        self.bench.append_any(&keyed(&borrowed, &options));
+        self.fixture.append_any(&keyed(&borrowed, &options));
         for (i, (key, value)) in records.into_iter().enumerate() {
             let open = transactional.then_some(producer);
             self.model.entries.push((base + i as i64, key, value, open));
@@ -361,8 +363,8 @@ impl Run {
 
     fn end_transactions(&mut self) {
         for (producer, _) in core::mem::take(&mut self.model.open) {
-            let commit = self.chance(2) == 0;
-            self.bench.append_any(&marker(producer, commit));
+            let commit = self.random_below(2) == 0;
+            self.fixture.append_any(&marker(producer, commit));
             for (offset, _, _, open) in &mut self.model.entries {
                 if *open == Some(producer) {
                     *open = None;
@@ -376,50 +378,53 @@ impl Run {
 
     /// Runs a pass that either completes or is interrupted by a crash or power loss.
     fn clean(&mut self) {
-        self.bench.log.update_high_watermark(i64::MAX);
-        self.bench.log.flush(at_s(self.second), &mut self.bench.disk);
-        self.bench.disk.complete_all();
-        self.bench.sync();
-        self.bench.disk.complete_all();
-        self.bench.sync();
+        self.fixture.log.update_high_watermark(i64::MAX);
+        self.fixture.log.flush(at_s(self.second), &mut self.fixture.disk);
+        self.fixture.disk.complete_all();
+        self.fixture.sync();
+        self.fixture.disk.complete_all();
+        self.fixture.sync();
         let now = at_s(self.second);
-        let Some(dirt) = self.bench.log.dirtiness(now.wall_ms, &mut self.bench.disk).unwrap() else { return };
-        let dedupe_bytes = if self.chance(2) == 0 { 24 * 5 } else { 1 << 20 };
-        let terms = CleaningTerms { step_bytes: 200, dedupe_bytes, ..TERMS };
-        self.bench.log.begin_cleaning(now.wall_ms, &dirt, terms);
-        let dies_after = self.chance(120);
+        let Some(range) = self.fixture.log.cleanable_range(now.wall_ms, &mut self.fixture.disk).unwrap()
+        else {
+            return;
+        };
+        let dedupe_bytes = if self.random_below(2) == 0 { 24 * 5 } else { 1 << 20 };
+        let limits = CleanerLimits { step_bytes: 200, dedupe_bytes, ..LIMITS };
+        self.fixture.log.start_cleaning(now.wall_ms, &range, limits);
+        let crash_after = self.random_below(120);
         for step in 0.. {
-            if step == dies_after {
-                return self.die();
+            if step == crash_after {
+                return self.crash();
             }
-            match self.bench.log.clean_step(now, &mut self.bench.disk, &StdCodecs).unwrap() {
-                CleaningStep::Worked(_) => {}
-                CleaningStep::Waiting => match self.bench.disk.pending().first().copied() {
+            match self.fixture.log.clean_step(now, &mut self.fixture.disk, &StdCodecs).unwrap() {
+                CleaningStep::Progress(_) => {}
+                CleaningStep::Waiting => match self.fixture.disk.pending().first().copied() {
                     Some(ticket) => {
-                        self.bench.disk.complete(ticket);
-                        self.bench.sync();
+                        self.fixture.disk.complete(ticket);
+                        self.fixture.sync();
                     }
                     None => panic!("it waits for nothing"),
                 },
                 CleaningStep::Done(_) => break,
-                CleaningStep::Ended => panic!("nothing ends it"),
+                CleaningStep::Aborted => panic!("nothing ends it"),
             }
         }
-        self.no_key_twice();
+        self.assert_no_duplicate_keys();
     }
 
-    fn no_key_twice(&mut self) {
-        let to = self.bench.log.cleaned_to().unwrap();
+    fn assert_no_duplicate_keys(&mut self) {
+        let to = self.fixture.log.cleaned_to().unwrap();
         let mut seen = SortedSet::new();
-        for (offset, key, _) in self.bench.records().into_iter().filter(|(offset, ..)| *offset < to) {
+        for (offset, key, _) in self.fixture.records().into_iter().filter(|(offset, ..)| *offset < to) {
             assert!(seen.insert(key.clone()), "seed {}: {key} again at {offset} below {to}", self.seed);
             assert!(!self.model.aborted.contains(&offset), "seed {}: aborted {offset}", self.seed);
         }
     }
 
-    fn die(&mut self) {
-        let how = self.chance(4);
-        let (log, mut disk) = (self.bench.log.clone(), self.bench.disk.clone());
+    fn crash(&mut self) {
+        let how = self.random_below(4);
+        let (log, mut disk) = (self.fixture.log.clone(), self.fixture.disk.clone());
         match how {
             0 => disk.crash(),
             1 => disk.power_loss(Unsynced::Lost),
@@ -428,24 +433,24 @@ impl Run {
         }
         let state = LoadState {
             clean: false,
-            recovery_point: if self.chance(2) == 0 { log.recovery_point() } else { 0 },
+            recovery_point: if self.random_below(2) == 0 { log.recovery_point() } else { 0 },
             log_start_offset: 0,
             high_watermark: log.log_end_offset(),
         };
         // As at startup, the topic's configuration is not known yet.
-        let (mut bench, _) = Bench::open(disk, small(600), state);
-        bench.log.set_config(log.config().clone());
-        bench.log.set_cleaned_to(log.cleaned_to().filter(|_| self.chance(2) == 0));
-        assert_eq!(bench.log.log_end_offset(), log.log_end_offset(), "seed {} how {how}", self.seed);
-        assert_eq!(bench.log.producers.ids(), log.producers.ids(), "seed {} how {how}", self.seed);
-        self.bench = bench;
-        self.bench.disk.set_manual(true);
+        let (mut fixture, _) = Fixture::open(disk, small(600), state);
+        fixture.log.set_config(log.config().clone());
+        fixture.log.set_cleaned_to(log.cleaned_to().filter(|_| self.random_below(2) == 0));
+        assert_eq!(fixture.log.log_end_offset(), log.log_end_offset(), "seed {} how {how}", self.seed);
+        assert_eq!(fixture.log.producers.ids(), log.producers.ids(), "seed {} how {how}", self.seed);
+        self.fixture = fixture;
+        self.fixture.disk.set_manual(true);
     }
 
     fn check(&mut self) {
         let written: SortedMap<i64, _> = self.model.entries.iter().map(|(o, k, v, _)| (*o, (k, v))).collect();
         let mut view = SortedMap::new();
-        for (offset, key, value) in self.bench.records() {
+        for (offset, key, value) in self.fixture.records() {
             assert_eq!(written.get(&offset), Some(&(&key, &value)), "seed {} at {offset}", self.seed);
             let hidden = self.model.aborted.contains(&offset)
                 || self.model.entries.iter().any(|(o, _, _, open)| *o == offset && open.is_some());
@@ -456,21 +461,21 @@ impl Run {
             };
         }
         assert_eq!(view, self.model.view(), "seed {}", self.seed);
-        self.bench.log.check_invariants();
+        self.fixture.log.check_invariants();
     }
 }
 
 #[test]
-fn a_cleaned_log_says_what_a_naive_model_says() {
+fn cleaned_log_matches_a_naive_model() {
     for seed in 0..80 {
         let config = LogConfig { delete_retention_ms: 50_000, ..compacted(600) };
-        let mut bench = Bench::new(config);
-        bench.disk.set_manual(true);
+        let mut fixture = Fixture::new(config);
+        fixture.disk.set_manual(true);
         let rng = ChaCha8Rng::seed_from_u64(seed);
         let model = Model::default();
-        let mut run = Run { seed, rng, bench, model, second: 100, sequences: SortedMap::new() };
+        let mut run = Run { seed, rng, fixture, model, second: 100, sequences: SortedMap::new() };
         for _ in 0..60 {
-            match run.chance(10) {
+            match run.random_below(10) {
                 0..=5 => run.write(),
                 6 => run.end_transactions(),
                 7..=8 => run.clean(),

@@ -2,12 +2,12 @@
 
 mod append;
 mod cleaner;
-mod cut;
 mod flush;
 mod gaps;
 mod producers;
 mod recovery;
 mod transactions;
+mod truncate;
 
 use alloc::string::String;
 use alloc::vec;
@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use codecs::StdCodecs;
 use wire::batch::{BatchBuilder, BatchOptions, Batches};
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 use wire::{Codecs, Compression, Rope};
 
 use super::*;
@@ -31,10 +31,10 @@ fn at_s(seconds: u64) -> Now {
 
 /// Returns a client batch of `count` records with values of `value` bytes.
 fn batch(count: i64, value: usize, timestamp: i64) -> Rope {
-    batch_of(count, value, timestamp, &BatchOptions::default())
+    batch_with(count, value, timestamp, &BatchOptions::default())
 }
 
-fn batch_of(count: i64, value: usize, timestamp: i64, options: &BatchOptions) -> Rope {
+fn batch_with(count: i64, value: usize, timestamp: i64, options: &BatchOptions) -> Rope {
     let mut builder = BatchBuilder::new();
     for i in 0..count {
         let value: Vec<u8> = (0..value).map(|j| (i as usize * 31 + j) as u8).collect();
@@ -54,25 +54,25 @@ type TimeEntries = Vec<(i64, i64)>;
 
 /// A log with its own disk.
 #[derive(Clone)]
-struct Bench {
+struct Fixture {
     disk: MemDisk,
     log: Log,
 }
 
-impl Bench {
-    fn new(config: LogConfig) -> Bench {
+impl Fixture {
+    fn new(config: LogConfig) -> Fixture {
         let mut disk = MemDisk::new();
         disk.mkdir("data").unwrap();
-        Bench::open(disk, config, LoadState::NEW).0
+        Fixture::open(disk, config, LoadState::NEW).0
     }
 
-    fn open(mut disk: MemDisk, config: LogConfig, state: LoadState) -> (Bench, Recovered) {
+    fn open(mut disk: MemDisk, config: LogConfig, state: LoadState) -> (Fixture, RecoveryInfo) {
         let (log, recovered) = Log::open(DIR, config, state, at_s(0), &mut disk, &StdCodecs).unwrap();
-        (Bench { disk, log }, recovered)
+        (Fixture { disk, log }, recovered)
     }
 
     /// Reopens the log after a process crash, with `clean` as the clean-shutdown flag.
-    fn reopen(mut self, clean: bool) -> (Bench, Recovered) {
+    fn reopen(mut self, clean: bool) -> (Fixture, RecoveryInfo) {
         self.disk.crash();
         let state = LoadState {
             clean,
@@ -80,7 +80,7 @@ impl Bench {
             log_start_offset: self.log.log_start_offset(),
             high_watermark: self.log.high_watermark(),
         };
-        Bench::open(self.disk, self.log.config().clone(), state)
+        Fixture::open(self.disk, self.log.config().clone(), state)
     }
 
     fn append(&mut self, second: u64, records: &Rope, epoch: i32) -> Result<AppendInfo, AppendError> {

@@ -8,11 +8,11 @@ use wire::batch::BatchHeader;
 use wire::sorted::SortedMap;
 
 /// A batch of `count` records of producer 7.
-fn of_producer(epoch: i16, sequence: i32, count: usize) -> Rope {
-    of(7, epoch, sequence, count)
+fn producer_batch(epoch: i16, sequence: i32, count: usize) -> Rope {
+    batch_from(7, epoch, sequence, count)
 }
 
-fn of(producer_id: i64, epoch: i16, sequence: i32, count: usize) -> Rope {
+fn batch_from(producer_id: i64, epoch: i16, sequence: i32, count: usize) -> Rope {
     let mut builder = BatchBuilder::new();
     for i in 0..count {
         builder.append(t(1), None, Some(alloc::format!("{epoch}/{}", sequence + i as i32).as_bytes()), &[]);
@@ -31,104 +31,104 @@ fn code(result: Result<AppendInfo, AppendError>) -> ErrorCode {
 }
 
 #[test]
-fn a_retry_is_answered_with_its_first_offset_and_not_appended() {
-    let mut bench = Bench::new(LogConfig::default());
-    bench.append(1, &of_producer(0, 0, 3), 0).unwrap();
-    let first = bench.append(1, &of_producer(0, 3, 2), 0).unwrap();
-    let again = bench.append(2, &of_producer(0, 3, 2), 0).unwrap();
+fn duplicate_returns_the_original_offset_without_appending() {
+    let mut fixture = Fixture::new(LogConfig::default());
+    fixture.append(1, &producer_batch(0, 0, 3), 0).unwrap();
+    let first = fixture.append(1, &producer_batch(0, 3, 2), 0).unwrap();
+    let again = fixture.append(2, &producer_batch(0, 3, 2), 0).unwrap();
     assert_eq!((again.base_offset, again.last_offset), (first.base_offset, first.last_offset));
     assert!(again.marks.is_empty());
-    assert_eq!(bench.log.log_end_offset(), 5);
-    assert_eq!(code(bench.append(2, &of_producer(0, 6, 1), 0)), ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
-    bench.append(2, &of_producer(1, 0, 1), 0).unwrap();
-    assert_eq!(code(bench.append(2, &of_producer(0, 5, 1), 0)), ErrorCode::INVALID_PRODUCER_EPOCH);
-    assert_eq!(bench.log.log_end_offset(), 6);
+    assert_eq!(fixture.log.log_end_offset(), 5);
+    assert_eq!(code(fixture.append(2, &producer_batch(0, 6, 1), 0)), ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
+    fixture.append(2, &producer_batch(1, 0, 1), 0).unwrap();
+    assert_eq!(code(fixture.append(2, &producer_batch(0, 5, 1), 0)), ErrorCode::INVALID_PRODUCER_EPOCH);
+    assert_eq!(fixture.log.log_end_offset(), 6);
 }
 
 #[test]
-fn followers_learn_what_the_leader_appended() {
-    let mut leader = Bench::new(LogConfig::default());
-    let mut follower = Bench::new(LogConfig::default());
+fn follower_appends_update_producer_state() {
+    let mut leader = Fixture::new(LogConfig::default());
+    let mut follower = Fixture::new(LogConfig::default());
     for sequence in 0..4 {
-        leader.append(1, &of_producer(0, sequence, 1), 0).unwrap();
+        leader.append(1, &producer_batch(0, sequence, 1), 0).unwrap();
     }
     let records = leader.read(0);
     follower.follow(&records, 0).unwrap();
-    assert_eq!(follower.append(2, &of_producer(0, 3, 1), 1).unwrap().base_offset, 3);
-    assert_eq!(follower.append(2, &of_producer(0, 4, 1), 1).unwrap().base_offset, 4);
+    assert_eq!(follower.append(2, &producer_batch(0, 3, 1), 1).unwrap().base_offset, 3);
+    assert_eq!(follower.append(2, &producer_batch(0, 4, 1), 1).unwrap().base_offset, 4);
 }
 
 /// After any sequence of appends, rolls, truncations and restarts the state is that of the batches in the log.
 #[test]
 fn the_state_follows_the_log_through_restarts_and_truncations() {
     for (clean, cut) in [(true, 20), (false, 20), (true, 13), (false, 13), (true, 0), (false, 7)] {
-        let mut bench = Bench::new(small(500));
+        let mut fixture = Fixture::new(small(500));
         for sequence in 0..20 {
-            bench.append(1, &of_producer(0, sequence, 1), 0).unwrap();
+            fixture.append(1, &producer_batch(0, sequence, 1), 0).unwrap();
         }
-        bench.log.truncate_to(at_s(2), &mut bench.disk, &StdCodecs, cut).unwrap();
+        fixture.log.truncate_to(at_s(2), &mut fixture.disk, &StdCodecs, cut).unwrap();
         let last = cut as i32 - 1;
-        let want = if cut == 0 { vec![] } else { vec![(7, 0, last)] };
-        assert_eq!(bench.log.producers.ids(), want, "cut at {cut}");
+        let expected = if cut == 0 { vec![] } else { vec![(7, 0, last)] };
+        assert_eq!(fixture.log.producers.ids(), expected, "cut at {cut}");
         if clean {
-            bench.log.close(at_s(3), &mut bench.disk, &StdCodecs).unwrap();
+            fixture.log.close(at_s(3), &mut fixture.disk, &StdCodecs).unwrap();
         }
-        let (mut bench, _) = bench.reopen(clean);
-        assert_eq!(bench.log.producers.ids(), want, "cut at {cut}, clean {clean}");
+        let (mut fixture, _) = fixture.reopen(clean);
+        assert_eq!(fixture.log.producers.ids(), expected, "cut at {cut}, clean {clean}");
         if cut > 0 {
-            let again = bench.append(4, &of_producer(0, last, 1), 0).unwrap();
+            let again = fixture.append(4, &producer_batch(0, last, 1), 0).unwrap();
             assert_eq!(again.base_offset, i64::from(last), "cut at {cut}, clean {clean}");
         }
-        assert_eq!(bench.append(4, &of_producer(0, last + 1, 1), 0).unwrap().base_offset, cut);
+        assert_eq!(fixture.append(4, &producer_batch(0, last + 1, 1), 0).unwrap().base_offset, cut);
     }
 }
 
 #[test]
-fn a_damaged_snapshot_is_replaced_by_the_log() {
-    let mut bench = Bench::new(small(500));
+fn corrupt_snapshot_is_rebuilt_from_the_log() {
+    let mut fixture = Fixture::new(small(500));
     for sequence in 0..20 {
-        bench.append(1, &of_producer(0, sequence, 1), 0).unwrap();
+        fixture.append(1, &producer_batch(0, sequence, 1), 0).unwrap();
     }
-    bench.log.close(at_s(3), &mut bench.disk, &StdCodecs).unwrap();
-    let snapshots: Vec<String> = bench.names().into_iter().filter(|n| n.ends_with(".snapshot")).collect();
+    fixture.log.close(at_s(3), &mut fixture.disk, &StdCodecs).unwrap();
+    let snapshots: Vec<String> = fixture.names().into_iter().filter(|n| n.ends_with(".snapshot")).collect();
     assert!(snapshots.len() > 2, "{snapshots:?}");
-    bench
+    fixture
         .disk
         .replace(&alloc::format!("{DIR}/{}", snapshots.last().unwrap()), Bytes::from_static(b"damaged"));
-    let (bench, _) = bench.reopen(true);
-    assert_eq!(bench.log.producers.ids(), [(7, 0, 19)]);
+    let (fixture, _) = fixture.reopen(true);
+    assert_eq!(fixture.log.producers.ids(), [(7, 0, 19)]);
 }
 
 /// After a power loss, the disk has the truncated records and a snapshot of the records that replaced them.
 /// The snapshot must be discarded.
 #[test]
-fn a_snapshot_that_outlived_its_log_in_a_power_loss_is_not_believed() {
-    let mut bench = Bench::new(LogConfig::default());
+fn stale_snapshot_is_discarded_after_power_loss() {
+    let mut fixture = Fixture::new(LogConfig::default());
     for sequence in 0..20 {
-        bench.append(0, &of_producer(0, sequence, 1), 0).unwrap();
+        fixture.append(0, &producer_batch(0, sequence, 1), 0).unwrap();
     }
-    bench.log.flush(at_s(0), &mut bench.disk);
-    bench.disk.set_manual(true);
-    bench.log.truncate_to(at_s(1), &mut bench.disk, &StdCodecs, 10).unwrap();
-    bench.append(1, &of(8, 0, 0, 1), 1).unwrap();
-    bench.log.update_high_watermark(11);
-    let before = bench.disk.pending();
-    bench.log.roll(at_s(1), &mut bench.disk, &StdCodecs, 11).unwrap();
-    let snapshot = bench.disk.pending().into_iter().find(|ticket| !before.contains(ticket)).unwrap();
-    bench.disk.complete(snapshot);
+    fixture.log.flush(at_s(0), &mut fixture.disk);
+    fixture.disk.set_manual(true);
+    fixture.log.truncate_to(at_s(1), &mut fixture.disk, &StdCodecs, 10).unwrap();
+    fixture.append(1, &batch_from(8, 0, 0, 1), 1).unwrap();
+    fixture.log.update_high_watermark(11);
+    let before = fixture.disk.pending();
+    fixture.log.roll(at_s(1), &mut fixture.disk, &StdCodecs, 11).unwrap();
+    let snapshot = fixture.disk.pending().into_iter().find(|ticket| !before.contains(ticket)).unwrap();
+    fixture.disk.complete(snapshot);
 
     let state = LoadState {
         clean: false,
-        recovery_point: bench.log.recovery_point(),
-        high_watermark: bench.log.high_watermark(),
+        recovery_point: fixture.log.recovery_point(),
+        high_watermark: fixture.log.high_watermark(),
         ..LoadState::NEW
     };
-    bench.disk.power_loss(Unsynced::Lost);
-    let (mut bench, _) = Bench::open(bench.disk, LogConfig::default(), state);
-    assert_eq!(bench.log.log_end_offset(), 20, "what was cut is back");
-    bench.log.truncate_to(at_s(2), &mut bench.disk, &StdCodecs, 19).unwrap();
-    assert_eq!(bench.log.producers.ids(), [(7, 0, 18)]);
-    assert_eq!(bench.append(2, &of(8, 0, 0, 1), 2).unwrap().base_offset, 19, "it is not here yet");
+    fixture.disk.power_loss(Unsynced::Lost);
+    let (mut fixture, _) = Fixture::open(fixture.disk, LogConfig::default(), state);
+    assert_eq!(fixture.log.log_end_offset(), 20, "what was cut is back");
+    fixture.log.truncate_to(at_s(2), &mut fixture.disk, &StdCodecs, 19).unwrap();
+    assert_eq!(fixture.log.producers.ids(), [(7, 0, 18)]);
+    assert_eq!(fixture.append(2, &batch_from(8, 0, 0, 1), 2).unwrap().base_offset, 19, "it is not here yet");
 }
 
 /// An operation on a log with idempotent producers.
@@ -175,54 +175,54 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// The last batch of each producer, with its id.
-fn last_batches(bench: &mut Bench) -> SortedMap<i64, BatchHeader> {
-    let headers = bench.read_all().into_iter().map(|bytes| BatchHeader::parse(&bytes).unwrap());
+fn last_batches(fixture: &mut Fixture) -> SortedMap<i64, BatchHeader> {
+    let headers = fixture.read_all().into_iter().map(|bytes| BatchHeader::parse(&bytes).unwrap());
     headers.map(|header| (header.producer_id, header)).collect()
 }
 
-fn take(bench: Bench, step: &Step) -> Bench {
-    let mut bench = bench;
+fn apply(fixture: Fixture, step: &Step) -> Fixture {
+    let mut fixture = fixture;
     match *step {
         Step::Append { producer_id, count, new_epoch } => {
-            let last = last_batches(&mut bench).remove(&producer_id);
+            let last = last_batches(&mut fixture).remove(&producer_id);
             let (epoch, next) = last.map_or((0, 0), |b| (b.producer_epoch, b.last_sequence() + 1));
             let (epoch, sequence) = if new_epoch { (epoch + 1, 0) } else { (epoch, next) };
-            let end = bench.log.log_end_offset();
-            let appended = bench.append(0, &of(producer_id, epoch, sequence, count), 0).unwrap();
+            let end = fixture.log.log_end_offset();
+            let appended = fixture.append(0, &batch_from(producer_id, epoch, sequence, count), 0).unwrap();
             assert_eq!(appended.base_offset, end, "it is new");
         }
         Step::Commit => {
-            let end = bench.log.log_end_offset();
-            bench.log.update_high_watermark(end);
+            let end = fixture.log.log_end_offset();
+            fixture.log.update_high_watermark(end);
         }
-        Step::Flush => bench.log.flush(at_s(0), &mut bench.disk),
+        Step::Flush => fixture.log.flush(at_s(0), &mut fixture.disk),
         Step::Complete { count } => {
-            for ticket in bench.disk.pending().into_iter().take(count) {
-                bench.disk.complete(ticket);
+            for ticket in fixture.disk.pending().into_iter().take(count) {
+                fixture.disk.complete(ticket);
             }
-            for (ticket, result) in bench.disk.take_synced() {
-                bench.log.synced(ticket, result);
+            for (ticket, result) in fixture.disk.take_synced() {
+                fixture.log.on_synced(ticket, result);
             }
         }
         Step::Truncate { back } => {
-            let stored = bench.read_all();
+            let stored = fixture.read_all();
             let first_cut = stored.len().saturating_sub(back);
             let to = stored.get(first_cut).map(|bytes| BatchHeader::parse(bytes).unwrap().base_offset);
-            let to = to.unwrap_or(bench.log.log_end_offset());
-            bench.log.truncate_to(at_s(0), &mut bench.disk, &StdCodecs, to).unwrap();
+            let to = to.unwrap_or(fixture.log.log_end_offset());
+            fixture.log.truncate_to(at_s(0), &mut fixture.disk, &StdCodecs, to).unwrap();
         }
-        Step::Crash => bench = bench.reopen(false).0,
+        Step::Crash => fixture = fixture.reopen(false).0,
         Step::PowerLoss { unsynced, checkpointed } => {
-            let log = &bench.log;
+            let log = &fixture.log;
             let (recovery_point, high_watermark) =
                 if checkpointed { (log.recovery_point(), log.high_watermark()) } else { (0, 0) };
             let state = LoadState { clean: false, recovery_point, high_watermark, ..LoadState::NEW };
             let config = log.config().clone();
-            bench.disk.power_loss(unsynced);
-            bench = Bench::open(bench.disk, config, state).0;
+            fixture.disk.power_loss(unsynced);
+            fixture = Fixture::open(fixture.disk, config, state).0;
         }
     }
-    bench
+    fixture
 }
 
 proptest! {
@@ -231,18 +231,18 @@ proptest! {
     /// After any sequence of steps, the producer state equals the state rebuilt from the log's batches. The
     /// next leader therefore responds to a retry with the offset of the first attempt.
     #[test]
-    fn a_log_always_knows_its_producers(steps in prop::collection::vec(step(), 1..80)) {
-        let mut bench = Bench::new(small(500));
-        bench.disk.set_manual(true);
+    fn producer_state_always_matches_the_log(steps in prop::collection::vec(step(), 1..80)) {
+        let mut fixture = Fixture::new(small(500));
+        fixture.disk.set_manual(true);
         for step in steps {
-            bench = take(bench, &step);
-            let last = last_batches(&mut bench);
+            fixture = apply(fixture, &step);
+            let last = last_batches(&mut fixture);
             let known: Vec<_> = last.values().map(|b| (b.producer_id, b.producer_epoch, b.last_sequence())).collect();
-            prop_assert_eq!(bench.log.producers.ids(), known, "after {:?}", step);
+            prop_assert_eq!(fixture.log.producers.ids(), known, "after {:?}", step);
             for batch in last.into_values() {
-                let again = of(batch.producer_id, batch.producer_epoch, batch.base_sequence, batch.record_count as usize);
-                let answer = bench.append(0, &again, 0).unwrap();
-                prop_assert_eq!(answer.base_offset, batch.base_offset);
+                let again = batch_from(batch.producer_id, batch.producer_epoch, batch.base_sequence, batch.record_count as usize);
+                let response = fixture.append(0, &again, 0).unwrap();
+                prop_assert_eq!(response.base_offset, batch.base_offset);
             }
         }
     }

@@ -15,35 +15,35 @@ fn log_path(base: i64) -> String {
 }
 
 /// Returns a log with three batches, and the end position of each.
-fn three() -> (Bench, Vec<usize>) {
-    let mut bench = Bench::new(LogConfig::default());
+fn three_batches() -> (Fixture, Vec<usize>) {
+    let mut fixture = Fixture::new(LogConfig::default());
     let mut ends = vec![0];
     for i in 0..3 {
-        bench.append(0, &batch(2, 40, t(i)), i as i32).unwrap();
-        ends.push(bench.log.size_bytes() as usize);
+        fixture.append(0, &batch(2, 40, t(i)), i as i32).unwrap();
+        ends.push(fixture.log.size_bytes() as usize);
     }
-    (bench, ends)
+    (fixture, ends)
 }
 
 /// Replaces the content of a file and opens the log after an unclean stop, with nothing known to be durable.
-fn reopen_with(bench: &Bench, content: &[u8]) -> (Bench, Recovered) {
-    let mut disk = bench.disk.clone();
+fn reopen_with(fixture: &Fixture, content: &[u8]) -> (Fixture, RecoveryInfo) {
+    let mut disk = fixture.disk.clone();
     disk.crash();
     disk.put(&log_path(0), content.to_vec());
-    Bench::open(disk, LogConfig::default(), LoadState { clean: false, ..LoadState::NEW })
+    Fixture::open(disk, LogConfig::default(), LoadState { clean: false, ..LoadState::NEW })
 }
 
 #[test]
-fn a_batch_torn_at_any_byte_is_cut() {
-    let (mut bench, ends) = three();
-    let stored = bench.read_all();
-    let content = bench.disk.read_file(&log_path(0)).unwrap();
+fn batch_torn_at_any_byte_is_truncated() {
+    let (mut fixture, ends) = three_batches();
+    let stored = fixture.read_all();
+    let content = fixture.disk.read_file(&log_path(0)).unwrap();
     for len in 0..=content.len() {
-        let (mut again, recovered) = reopen_with(&bench, &content[..len]);
+        let (mut again, recovered) = reopen_with(&fixture, &content[..len]);
         let whole = ends.iter().filter(|&&end| end <= len).count() - 1;
         assert_eq!(again.read_all(), stored[..whole], "torn at {len}");
         assert_eq!(again.log.log_end_offset(), 2 * whole as i64);
-        assert_eq!(recovered.bytes_cut as usize, len - ends[whole]);
+        assert_eq!(recovered.bytes_truncated as usize, len - ends[whole]);
         assert_eq!(again.log.epochs().len(), whole, "epochs behind the end are forgotten");
         again.append(5, &batch(1, 5, t(5)), 7).unwrap();
         assert_eq!(again.read_all().len(), whole + 1);
@@ -51,38 +51,38 @@ fn a_batch_torn_at_any_byte_is_cut() {
 }
 
 #[test]
-fn zeros_and_garbage_at_the_end_are_cut() {
-    let (mut bench, ends) = three();
-    let stored = bench.read_all();
-    let content = bench.disk.read_file(&log_path(0)).unwrap();
+fn trailing_zeros_and_garbage_are_truncated() {
+    let (mut fixture, ends) = three_batches();
+    let stored = fixture.read_all();
+    let content = fixture.disk.read_file(&log_path(0)).unwrap();
     for (fill, count) in [(0, 1), (0, 60), (0, 61), (0, 5_000), (0xff, 100), (2, 200)] {
         let mut longer = content.to_vec();
         longer.resize(content.len() + count, fill);
-        let (mut again, recovered) = reopen_with(&bench, &longer);
-        assert_eq!(recovered.bytes_cut as usize, count, "{count} times {fill}");
+        let (mut again, recovered) = reopen_with(&fixture, &longer);
+        assert_eq!(recovered.bytes_truncated as usize, count, "{count} times {fill}");
         assert_eq!(again.read_all(), stored);
         // A torn write leaves zeroed sectors in the middle.
         let mut torn = content.to_vec();
         torn[ends[2] + 20..].fill(fill);
-        assert_eq!(reopen_with(&bench, &torn).0.read_all(), stored[..2]);
+        assert_eq!(reopen_with(&fixture, &torn).0.read_all(), stored[..2]);
     }
     // A zeroed first sector must not be mistaken for a pre-0.11 log.
     let mut hole = content.to_vec();
     hole[..ends[1]].fill(0);
-    let (mut again, recovered) = reopen_with(&bench, &hole);
-    assert_eq!((again.read_all().len(), recovered.bytes_cut as usize), (0, content.len()));
+    let (mut again, recovered) = reopen_with(&fixture, &hole);
+    assert_eq!((again.read_all().len(), recovered.bytes_truncated as usize), (0, content.len()));
 }
 
 #[test]
-fn a_flipped_bit_cuts_from_its_batch_on() {
-    let (mut bench, ends) = three();
-    let stored = bench.read_all();
-    let content = bench.disk.read_file(&log_path(0)).unwrap();
+fn flipped_bit_truncates_at_its_batch() {
+    let (mut fixture, ends) = three_batches();
+    let stored = fixture.read_all();
+    let content = fixture.disk.read_file(&log_path(0)).unwrap();
     for at in 0..content.len() {
         for bit in [0, 6, 7] {
             let mut flipped = content.to_vec();
             flipped[at] ^= 1 << bit;
-            let (mut again, _) = reopen_with(&bench, &flipped);
+            let (mut again, _) = reopen_with(&fixture, &flipped);
             let i = ends.iter().filter(|&&end| end <= at).count() - 1;
             let within = at - ends[i];
             // The CRC does not cover the base offset and leader epoch, so a flip there may yield another
@@ -97,48 +97,48 @@ fn a_flipped_bit_cuts_from_its_batch_on() {
 }
 
 #[test]
-fn below_the_recovery_point_nothing_is_read_again() {
+fn recovery_skips_segments_below_the_recovery_point() {
     let config = small(600);
-    let mut bench = Bench::new(config.clone());
+    let mut fixture = Fixture::new(config.clone());
     for i in 0..12 {
-        bench.append(0, &batch(2, 60, t(i)), 0).unwrap();
+        fixture.append(0, &batch(2, 60, t(i)), 0).unwrap();
     }
-    let bases: Vec<i64> = bench.log.segments.iter().map(|s| s.base).collect();
+    let bases: Vec<i64> = fixture.log.segments.iter().map(|s| s.base).collect();
     assert!(bases.len() >= 4, "{bases:?}");
-    bench.disk.crash();
-    bench.disk.corrupt(&log_path(0), 80, 1);
+    fixture.disk.crash();
+    fixture.disk.corrupt(&log_path(0), 80, 1);
     let open = |disk: &MemDisk, clean, recovery_point| {
-        Bench::open(disk.clone(), config.clone(), LoadState { clean, recovery_point, ..LoadState::NEW })
+        Fixture::open(disk.clone(), config.clone(), LoadState { clean, recovery_point, ..LoadState::NEW })
     };
     // As in Kafka, corruption below the recovery point goes undetected, since that data was synced.
-    let (again, recovered) = open(&bench.disk, false, bases[1]);
-    assert_eq!((again.log.log_end_offset(), recovered.bytes_cut), (24, 0));
+    let (again, recovered) = open(&fixture.disk, false, bases[1]);
+    assert_eq!((again.log.log_end_offset(), recovered.bytes_truncated), (24, 0));
     assert_eq!(recovered.segments_recovered, bases.len() - 1);
     assert_eq!(again.log.recovery_point(), bases[1]);
     // Corruption in the segment of the recovery point truncates it and removes later segments.
-    let (again, recovered) = open(&bench.disk, false, 1);
+    let (again, recovered) = open(&fixture.disk, false, 1);
     assert_eq!(again.log.log_end_offset(), 0);
     assert_eq!(recovered.segments_removed, bases.len() - 1);
     assert_eq!(again.log.segment_count(), 1);
     // After a clean shutdown nothing is validated, and everything counts as durable.
-    let (again, recovered) = open(&bench.disk, true, 1);
+    let (again, recovered) = open(&fixture.disk, true, 1);
     assert_eq!((again.log.log_end_offset(), recovered.segments_recovered), (24, 0));
     assert_eq!(again.log.recovery_point(), 24);
 }
 
 #[test]
-fn indexes_are_rebuilt_as_they_were() {
+fn rebuilt_indexes_equal_the_originals() {
     let config = LogConfig { segment_bytes: 5_000, index_interval_bytes: 300, ..LogConfig::default() };
-    let mut bench = Bench::new(config.clone());
+    let mut fixture = Fixture::new(config.clone());
     for i in 0..60 {
-        bench.append(0, &batch(2, 60, t((i * 7) % 40)), 0).unwrap();
+        fixture.append(0, &batch(2, 60, t((i * 7) % 40)), 0).unwrap();
     }
-    bench.log.close(at_s(0), &mut bench.disk, &StdCodecs).unwrap();
-    let bases: Vec<i64> = bench.log.segments.iter().map(|s| s.base).collect();
-    let before: Vec<_> = bases.iter().map(|&base| bench.indexes(base)).collect();
+    fixture.log.close(at_s(0), &mut fixture.disk, &StdCodecs).unwrap();
+    let bases: Vec<i64> = fixture.log.segments.iter().map(|s| s.base).collect();
+    let before: Vec<_> = bases.iter().map(|&base| fixture.indexes(base)).collect();
     assert!(before.iter().all(|(offsets, times)| offsets.len() > 3 && !times.is_empty()));
-    let stored = bench.read_all();
-    for (why, clean, spoil) in [
+    let stored = fixture.read_all();
+    for (case, clean, corrupt) in [
         ("unclean", false, &(|_: &mut MemDisk, _: &str, _: &str| ()) as &dyn Fn(&mut MemDisk, &str, &str)),
         ("no index", true, &|disk, index, _| disk.remove(index).unwrap()),
         ("no time index", true, &|disk, _, times| disk.remove(times).unwrap()),
@@ -151,26 +151,26 @@ fn indexes_are_rebuilt_as_they_were() {
             disk.put(times, vec![0; 12_000]);
         }),
     ] {
-        let mut disk = bench.disk.clone();
+        let mut disk = fixture.disk.clone();
         disk.crash();
         for &base in &bases {
-            spoil(&mut disk, &segment::path(DIR, base, "index"), &segment::path(DIR, base, "timeindex"));
+            corrupt(&mut disk, &segment::path(DIR, base, "index"), &segment::path(DIR, base, "timeindex"));
         }
-        let (mut again, _) = Bench::open(disk, config.clone(), LoadState { clean, ..LoadState::NEW });
+        let (mut again, _) = Fixture::open(disk, config.clone(), LoadState { clean, ..LoadState::NEW });
         let after: Vec<_> = bases.iter().map(|&base| again.indexes(base)).collect();
-        assert_eq!(after, before, "{why}");
-        assert_eq!(again.read_all(), stored, "{why}");
+        assert_eq!(after, before, "{case}");
+        assert_eq!(again.read_all(), stored, "{case}");
     }
 }
 
 #[test]
-fn damaged_files_after_a_clean_stop_are_no_reason_to_panic() {
-    let (mut bench, ends) = three();
-    let stored = bench.read_all();
-    let content = bench.disk.read_file(&log_path(0)).unwrap();
+fn corrupt_files_after_clean_shutdown_do_not_panic() {
+    let (mut fixture, ends) = three_batches();
+    let stored = fixture.read_all();
+    let content = fixture.disk.read_file(&log_path(0)).unwrap();
     let index = segment::path(DIR, 0, "index");
     let times = segment::path(DIR, 0, "timeindex");
-    for (why, path, bytes, whole) in [
+    for (case, path, bytes, whole) in [
         ("a torn batch", log_path(0), content[..ends[2] + 70].to_vec(), 2),
         ("zeros behind", log_path(0), [&content[..], &[0; 99]].concat(), 3),
         ("index beyond the end", index.clone(), vec![0, 0, 0, 1, 0x7f, 0, 0, 0], 3),
@@ -181,30 +181,30 @@ fn damaged_files_after_a_clean_stop_are_no_reason_to_panic() {
         ("time index beyond the end", times.clone(), vec![0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9, 9], 3),
         ("negative time index", times, vec![0xff; 12], 3),
     ] {
-        let mut disk = bench.disk.clone();
+        let mut disk = fixture.disk.clone();
         disk.crash();
         disk.put(&path, bytes);
-        let (mut again, _) = Bench::open(disk, LogConfig::default(), LoadState::NEW);
-        assert_eq!(again.read_all(), stored[..whole], "{why}");
-        assert_eq!(again.log.log_end_offset(), 2 * whole as i64, "{why}");
+        let (mut again, _) = Fixture::open(disk, LogConfig::default(), LoadState::NEW);
+        assert_eq!(again.read_all(), stored[..whole], "{case}");
+        assert_eq!(again.log.log_end_offset(), 2 * whole as i64, "{case}");
         for i in 0..200 {
             again.append(0, &batch(1, 40, t(i)), 3).unwrap();
         }
-        assert_eq!(again.read_all().len(), whole + 200, "{why}");
+        assert_eq!(again.read_all().len(), whole + 200, "{case}");
     }
 }
 
 #[test]
-fn leftovers_of_deletions_and_cleanings() {
+fn open_handles_deleted_cleaned_and_swap_files() {
     let size = batch(2, 60, t(0)).len() as u32;
     let config = LogConfig { segment_bytes: 2 * size, ..LogConfig::default() };
-    let mut bench = Bench::new(config.clone());
+    let mut fixture = Fixture::new(config.clone());
     for i in 0..8 {
-        bench.append(0, &batch(2, 60, t(i)), 0).unwrap();
+        fixture.append(0, &batch(2, 60, t(i)), 0).unwrap();
     }
-    bench.log.close(at_s(0), &mut bench.disk, &StdCodecs).unwrap();
-    let stored = bench.read_all();
-    bench.disk.crash();
+    fixture.log.close(at_s(0), &mut fixture.disk, &StdCodecs).unwrap();
+    let stored = fixture.read_all();
+    fixture.disk.crash();
     // Segments start at 0, 4, 8 and 12. The cleaner had merged the first two and dropped the second batch.
     let joined = [&stored[0][..], &stored[2][..], &stored[3][..]].concat();
     let put = |disk: &mut MemDisk, names: &[(&str, &[u8])]| {
@@ -214,7 +214,7 @@ fn leftovers_of_deletions_and_cleanings() {
     };
     let swap = "00000000000000000000.log.swap";
     let cleaned = "00000000000000000000.log.cleaned";
-    for (why, names, batches) in [
+    for (case, names, batches) in [
         (
             "deleted",
             vec![
@@ -242,33 +242,33 @@ fn leftovers_of_deletions_and_cleanings() {
             8,
         ),
     ] {
-        let mut disk = bench.disk.clone();
+        let mut disk = fixture.disk.clone();
         put(&mut disk, &names);
-        let (mut again, _) = Bench::open(disk, config.clone(), LoadState::NEW);
-        assert_eq!(again.read_all().len(), batches, "{why}");
-        assert_eq!(again.log.log_end_offset(), 16, "{why}");
+        let (mut again, _) = Fixture::open(disk, config.clone(), LoadState::NEW);
+        assert_eq!(again.read_all().len(), batches, "{case}");
+        assert_eq!(again.log.log_end_offset(), 16, "{case}");
         let left: Vec<String> = again.names();
         let kept = names.iter().filter(|(name, _)| left.iter().any(|n| n == name)).count();
-        assert_eq!(kept, if why.starts_with("what") { names.len() } else { 0 }, "{why}: {left:?}");
+        assert_eq!(kept, if case.starts_with("what") { names.len() } else { 0 }, "{case}: {left:?}");
     }
 }
 
 #[test]
-fn a_log_that_ends_before_its_start_begins_anew_there() {
-    let (bench, _) = three();
-    let mut disk = bench.disk.clone();
+fn log_restarts_at_a_start_offset_past_its_end() {
+    let (fixture, _) = three_batches();
+    let mut disk = fixture.disk.clone();
     disk.crash();
     let state = LoadState { log_start_offset: 50, high_watermark: 60, ..LoadState::NEW };
-    let (mut again, _) = Bench::open(disk, LogConfig::default(), state);
+    let (mut again, _) = Fixture::open(disk, LogConfig::default(), state);
     assert_eq!(
         (again.log.log_start_offset(), again.log.log_end_offset(), again.log.high_watermark()),
         (50, 50, 50)
     );
     assert!(again.log.epochs().is_empty() && again.read_all().is_empty());
     let state = LoadState { log_start_offset: 3, high_watermark: 5, ..LoadState::NEW };
-    let mut disk = bench.disk.clone();
+    let mut disk = fixture.disk.clone();
     disk.crash();
-    let (again, _) = Bench::open(disk, LogConfig::default(), state);
+    let (again, _) = Fixture::open(disk, LogConfig::default(), state);
     assert_eq!(
         (again.log.log_start_offset(), again.log.log_end_offset(), again.log.high_watermark()),
         (3, 6, 5)
@@ -277,9 +277,9 @@ fn a_log_that_ends_before_its_start_begins_anew_there() {
 }
 
 #[test]
-fn old_formats_are_refused_and_nothing_is_cut() {
-    let (bench, _) = three();
-    let mut disk = bench.disk.clone();
+fn legacy_formats_are_rejected_without_truncation() {
+    let (fixture, _) = three_batches();
+    let mut disk = fixture.disk.clone();
     disk.crash();
     disk.corrupt(&log_path(0), 16, 3);
     let state = LoadState { clean: false, ..LoadState::NEW };
@@ -290,7 +290,7 @@ fn old_formats_are_refused_and_nothing_is_cut() {
 }
 
 /// Copies a log directory written by Kafka onto an in-memory disk.
-fn kafkas(dir: &str) -> (MemDisk, SortedMap<String, Vec<u8>>) {
+fn load_kafka_dir(dir: &str) -> (MemDisk, SortedMap<String, Vec<u8>>) {
     let mut disk = MemDisk::new();
     let mut files = SortedMap::new();
     for (path, content) in test_data::files() {
@@ -304,8 +304,8 @@ fn kafkas(dir: &str) -> (MemDisk, SortedMap<String, Vec<u8>>) {
 }
 
 #[test]
-fn kafkas_directories_open_and_read() {
-    let (mut disk, files) = kafkas("failover/broker-1");
+fn reads_directories_written_by_kafka() {
+    let (mut disk, files) = load_kafka_dir("failover/broker-1");
     let dir = LogDir::open("data", &mut disk).unwrap();
     assert!(dir.clean);
     assert_eq!((dir.clean_broker_epoch, dir.node_id()), (Some(714), Some(1)));
@@ -318,11 +318,11 @@ fn kafkas_directories_open_and_read() {
         let state = dir.load_state(&partition.topic, partition.partition);
         let (log, recovered) =
             Log::open(&partition.path, LogConfig::default(), state, at_s(0), &mut disk, &StdCodecs).unwrap();
-        assert_eq!(recovered, Recovered::default(), "{}", partition.path);
+        assert_eq!(recovered, RecoveryInfo::default(), "{}", partition.path);
         assert_eq!(log.log_end_offset(), state.recovery_point, "{}", partition.path);
         assert_eq!(log.high_watermark(), state.high_watermark.max(log.log_start_offset()));
-        let mut bench = Bench { disk: disk.clone(), log };
-        let batches = bench.read_all();
+        let mut fixture = Fixture { disk: disk.clone(), log };
+        let batches = fixture.read_all();
         let content = &files[&alloc::format!("{}/{:020}.log", &partition.path["data/".len()..], 0)];
         let all = batches.concat();
         assert_eq!(&content[content.len() - all.len()..], all, "{}", partition.path);
@@ -348,25 +348,25 @@ fn recovery_builds_the_indexes_that_kafka_built() {
         ("failover/broker-3", "__consumer_offsets-11"),
         ("failover/controller-101", "__cluster_metadata-0"),
     ] {
-        let (mut disk, files) = kafkas(dir);
+        let (mut disk, files) = load_kafka_dir(dir);
         let path = alloc::format!("data/{partition}");
         for ext in ["index", "timeindex"] {
             disk.remove(&segment::path(&path, 0, ext)).unwrap();
         }
         let state = LoadState { clean: false, ..LoadState::NEW };
         Log::open(&path, LogConfig::default(), state, at_s(0), &mut disk, &StdCodecs).unwrap();
-        let kafkas = &files[&alloc::format!("{partition}/00000000000000000000.index")];
+        let expected = &files[&alloc::format!("{partition}/00000000000000000000.index")];
         let ours = disk.read_file(&segment::path(&path, 0, "index")).unwrap();
-        assert_eq!(&ours[..], kafkas, "{dir}/{partition}");
-        let kafkas = &files[&alloc::format!("{partition}/00000000000000000000.timeindex")];
+        assert_eq!(&ours[..], expected, "{dir}/{partition}");
+        let expected = &files[&alloc::format!("{partition}/00000000000000000000.timeindex")];
         let ours = disk.read_file(&segment::path(&path, 0, "timeindex")).unwrap();
-        assert_eq!(&ours[..], kafkas, "{dir}/{partition}");
+        assert_eq!(&ours[..], expected, "{dir}/{partition}");
     }
 }
 
 #[test]
-fn appending_what_kafka_appended_gives_kafkas_files() {
-    let (mut disk, files) = kafkas("failover/broker-3");
+fn appending_the_same_batches_produces_the_same_files_as_kafka() {
+    let (mut disk, files) = load_kafka_dir("failover/broker-3");
     let content = files["purchases-1/00000000000000000000.log"].clone();
     disk.mkdir("data/copy-0").unwrap();
     let (mut log, _) =
@@ -432,61 +432,61 @@ proptest! {
     /// After a power loss at any point, the log is a prefix of the appended batches that reaches at least the
     /// recovery point, and each batch has its original epoch.
     #[test]
-    fn after_a_power_loss_the_log_is_a_prefix_with_all_that_was_durable(
+    fn power_loss_leaves_a_prefix_with_all_durable_records(
         steps in proptest::collection::vec(step(), 1..60),
         unsynced in unsynced(),
         checkpointed in any::<bool>(),
     ) {
         let config = LogConfig { segment_bytes: 1_500, index_interval_bytes: 200, ..LogConfig::default() };
-        let mut bench = Bench::new(config.clone());
-        bench.disk.set_manual(true);
+        let mut fixture = Fixture::new(config.clone());
+        fixture.disk.set_manual(true);
         let mut epoch = 0;
         for step in steps {
             match step {
                 Step::Append { count, value } => {
-                    bench.append(0, &batch(count, value, t(0)), epoch).unwrap();
+                    fixture.append(0, &batch(count, value, t(0)), epoch).unwrap();
                 }
                 Step::NextEpoch => {
                     epoch += 1;
-                    let end = bench.log.log_end_offset();
-                    bench.log.assign_epoch(&mut bench.disk, epoch, end);
+                    let end = fixture.log.log_end_offset();
+                    fixture.log.assign_epoch(&mut fixture.disk, epoch, end);
                 }
-                Step::Flush => bench.log.flush(at_s(0), &mut bench.disk),
+                Step::Flush => fixture.log.flush(at_s(0), &mut fixture.disk),
                 Step::Complete { count, newest } => {
                     for _ in 0..count {
-                        let pending = bench.disk.pending();
+                        let pending = fixture.disk.pending();
                         let next = if newest { pending.last() } else { pending.first() };
                         if let Some(&ticket) = next {
-                            bench.disk.complete(ticket);
+                            fixture.disk.complete(ticket);
                         }
                     }
-                    for (ticket, result) in bench.disk.take_synced() {
-                        bench.log.synced(ticket, result);
+                    for (ticket, result) in fixture.disk.take_synced() {
+                        fixture.log.on_synced(ticket, result);
                     }
                 }
                 Step::Truncate { back } => {
-                    let stored = bench.read_all();
+                    let stored = fixture.read_all();
                     let keep = stored.len().saturating_sub(back as usize);
                     let to: i64 = stored[..keep]
                         .last()
                         .map_or(0, |b| wire::batch::BatchHeader::parse(b).unwrap().next_offset());
-                    bench.log.truncate_to(at_s(0), &mut bench.disk, &StdCodecs, to).unwrap();
+                    fixture.log.truncate_to(at_s(0), &mut fixture.disk, &StdCodecs, to).unwrap();
                     epoch += 1;
                 }
                 Step::Crash => {
-                    let stored = bench.read_all();
-                    bench = bench.reopen(false).0;
-                    prop_assert_eq!(bench.read_all(), stored, "a crash of the process alone loses nothing");
+                    let stored = fixture.read_all();
+                    fixture = fixture.reopen(false).0;
+                    prop_assert_eq!(fixture.read_all(), stored, "a crash of the process alone loses nothing");
                 }
             }
         }
-        let stored = bench.read_all();
-        let durable = bench.log.recovery_point();
-        bench.disk.power_loss(unsynced);
+        let stored = fixture.read_all();
+        let durable = fixture.log.recovery_point();
+        fixture.disk.power_loss(unsynced);
         // The checkpoint of the recovery point may be an older one.
         let recovery_point = if checkpointed { durable } else { 0 };
         let state = LoadState { clean: false, recovery_point, ..LoadState::NEW };
-        let (mut again, _) = Bench::open(bench.disk, config, state);
+        let (mut again, _) = Fixture::open(fixture.disk, config, state);
         let found = again.read_all();
         prop_assert!(again.log.log_end_offset() >= durable);
         // Truncated batches may reappear above the offset that was durable at the time. Everything before

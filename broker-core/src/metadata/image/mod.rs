@@ -23,33 +23,16 @@ use super::topics::{TopicImage, TopicsImage};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
     #[error("offset {offset}: no topic has the id {id}")]
-    UnknownTopic {
-        offset: i64,
-        id: Uuid,
-    },
+    UnknownTopic { offset: i64, id: Uuid },
     #[error("offset {offset}: no topic has the name {name}")]
-    UnknownTopicName {
-        offset: i64,
-        name: String,
-    },
+    UnknownTopicName { offset: i64, name: String },
     #[error("offset {offset}: the topic {name} exists already")]
-    DuplicateTopic {
-        offset: i64,
-        name: String,
-    },
+    DuplicateTopic { offset: i64, name: String },
     #[error("offset {offset}: topic {topic} has no partition {partition}")]
-    UnknownPartition {
-        offset: i64,
-        topic: Arc<str>,
-        partition: i32,
-    },
+    UnknownPartition { offset: i64, topic: Arc<str>, partition: i32 },
     /// The broker is not registered, or has another epoch.
     #[error("offset {offset}: broker {broker} is not registered with epoch {epoch}")]
-    UnknownBroker {
-        offset: i64,
-        broker: i32,
-        epoch: i64,
-    },
+    UnknownBroker { offset: i64, broker: i32, epoch: i64 },
     /// The record contradicts itself or the state that it changes.
     #[error("offset {offset}: the {kind} is inconsistent with itself or the current metadata")]
     Contradiction {

@@ -75,7 +75,7 @@ fn small_cluster() -> Vec<MetadataRecord> {
 }
 
 #[test]
-fn a_snapshot_gives_the_same_image() {
+fn snapshot_round_trip_preserves_the_image() {
     let (before, _) = image(&small_cluster());
     let records = before.to_records();
     let mut after = MetadataImage::from_snapshot(&records, before.offset + 1).unwrap();
@@ -93,7 +93,7 @@ fn a_snapshot_gives_the_same_image() {
 }
 
 #[test]
-fn the_delta_says_where_to_look() {
+fn delta_lists_what_changed() {
     let (mut image, mut delta) = image(&small_cluster());
     assert_eq!(delta.partitions.len(), 2);
     delta.clear();
@@ -122,7 +122,7 @@ fn the_delta_says_where_to_look() {
 }
 
 #[test]
-fn a_topic_that_comes_and_goes_leaves_no_trace_in_the_delta() {
+fn topic_created_and_deleted_is_absent_from_the_delta() {
     let records = [topic("t", TOPIC), partition(0, &[]), RemoveTopicRecord { topic_id: TOPIC }.into()];
     let (_, delta) = image(&records);
     assert!(
@@ -143,7 +143,7 @@ fn a_clone_shares_topics_until_they_change() {
 }
 
 #[test]
-fn clear_elr_raises_the_partition_epoch_where_there_is_one() {
+fn clear_elr_bumps_the_epoch_only_of_partitions_with_an_elr() {
     let (mut image, mut delta) = image(&small_cluster());
     delta.clear();
     image.apply(&ClearElrRecord { topic_name: "".into() }.into(), 20, &mut delta).unwrap();
@@ -157,7 +157,7 @@ fn clear_elr_raises_the_partition_epoch_where_there_is_one() {
 }
 
 #[test]
-fn an_aborted_transaction_never_was() {
+fn aborted_transaction_is_rolled_back() {
     let (mut image, mut delta) = image(&small_cluster());
     let before = image.clone();
     image.apply(&BeginTransactionRecord::default().into(), 20, &mut delta).unwrap();
@@ -174,7 +174,7 @@ fn an_aborted_transaction_never_was() {
 }
 
 #[test]
-fn brokers_change_only_in_the_epoch_that_is_registered() {
+fn broker_change_requires_the_registered_epoch() {
     let (mut image, mut delta) = image(&small_cluster());
     let mut change = BrokerRegistrationChangeRecord {
         broker_id: 1,

@@ -14,33 +14,33 @@ use wire::messages::*;
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
-use super::lab::{Client, Lab};
+use super::lab::{Client, TestCluster};
 use crate::event::Event;
 use crate::io::Listener;
 
 pub(super) type Owned = SortedMap<Uuid, SortedSet<i32>>;
 
-pub(super) struct World {
-    pub(super) lab: Lab,
+pub(super) struct Fixture {
+    pub(super) lab: TestCluster,
     pub(super) client: Client,
 }
 
 /// Result of a heartbeat: the epoch and, if present, the assignment.
-pub(super) type Told = Result<(i32, Option<Owned>), (ErrorCode, String)>;
+pub(super) type HeartbeatResult = Result<(i32, Option<Owned>), (ErrorCode, String)>;
 
-impl World {
-    pub(super) fn new(extra: &[(&str, &str)], topics: &[(&str, i32)]) -> World {
-        let mut lab = Lab::combined(1, extra);
+impl Fixture {
+    pub(super) fn new(extra: &[(&str, &str)], topics: &[(&str, i32)]) -> Fixture {
+        let mut lab = TestCluster::combined(1, extra);
         lab.start_all();
-        lab.run_until(20_000, "the node serves", Lab::all_running);
+        lab.run_until(20_000, "the node serves", TestCluster::all_running);
         let client = lab.dial("broker-1", Listener::Broker);
-        let mut world = World { lab, client };
-        world.create("__consumer_offsets", 1);
+        let mut fixture = Fixture { lab, client };
+        fixture.create("__consumer_offsets", 1);
         for (name, partitions) in topics {
-            world.create(name, *partitions);
+            fixture.create(name, *partitions);
         }
-        world.lab.run(500);
-        world
+        fixture.lab.run(500);
+        fixture
     }
 
     pub(super) fn create(&mut self, name: &str, partitions: i32) {
@@ -51,7 +51,7 @@ impl World {
             ..Default::default()
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-        assert_eq!(self.lab.ask(&mut self.client, 7, &request, |r| r.topics[0].error_code), 0, "{name}");
+        assert_eq!(self.lab.call(&mut self.client, 7, &request, |r| r.topics[0].error_code), 0, "{name}");
         self.lab.run(50);
     }
 
@@ -60,14 +60,14 @@ impl World {
             create_partitions_request::CreatePartitionsTopic { name: name.into(), count, assignments: None };
         let request =
             CreatePartitionsRequest { topics: vec![topic], timeout_ms: 30_000, ..Default::default() };
-        assert_eq!(self.lab.ask(&mut self.client, 3, &request, |r| r.results[0].error_code), 0);
+        assert_eq!(self.lab.call(&mut self.client, 3, &request, |r| r.results[0].error_code), 0);
         self.lab.run(50);
     }
 
     pub(super) fn delete(&mut self, name: &str) {
         let topic = delete_topics_request::DeleteTopicState { name: Some(name.into()), topic_id: Uuid::ZERO };
         let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms: 30_000, ..Default::default() };
-        assert_eq!(self.lab.ask(&mut self.client, 6, &request, |r| r.responses[0].error_code), 0);
+        assert_eq!(self.lab.call(&mut self.client, 6, &request, |r| r.responses[0].error_code), 0);
         self.lab.run(50);
     }
 
@@ -75,8 +75,8 @@ impl World {
         self.lab.node("broker-1").image().topics.id_of(topic).unwrap()
     }
 
-    pub(super) fn beat(&mut self, request: &ConsumerGroupHeartbeatRequest<'_>) -> Told {
-        self.lab.ask(&mut self.client, 1, request, |r| {
+    pub(super) fn heartbeat(&mut self, request: &ConsumerGroupHeartbeatRequest<'_>) -> HeartbeatResult {
+        self.lab.call(&mut self.client, 1, request, |r| {
             if r.error_code != 0 {
                 let message = r.error_message.map(|m| m.to_string()).unwrap_or_default();
                 return Err((ErrorCode(r.error_code), message));
@@ -95,7 +95,7 @@ impl World {
 
     pub(super) fn describe(&mut self, group: &str) -> (String, i32, i32, usize) {
         let request = ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
-        self.lab.ask(&mut self.client, 1, &request, |r| {
+        self.lab.call(&mut self.client, 1, &request, |r| {
             let g = &r.groups[0];
             (g.group_state.to_string(), g.group_epoch, g.assignment_epoch, g.members.len())
         })
@@ -154,8 +154,8 @@ impl Consumer {
     }
 
     /// Sends one heartbeat. A fenced member drops its partitions and rejoins.
-    pub(super) fn beat(&mut self, world: &mut World) -> Result<(), ErrorCode> {
-        match world.beat(&self.request()) {
+    pub(super) fn heartbeat(&mut self, fixture: &mut Fixture) -> Result<(), ErrorCode> {
+        match fixture.heartbeat(&self.request()) {
             Ok((epoch, assignment)) => {
                 (self.epoch, self.lost) = (epoch, false);
                 if let Some(owned) = assignment {
@@ -172,7 +172,7 @@ impl Consumer {
         }
     }
 
-    pub(super) fn leave(&mut self, world: &mut World, epoch: i32) {
+    pub(super) fn leave(&mut self, fixture: &mut Fixture, epoch: i32) {
         let request = ConsumerGroupHeartbeatRequest {
             group_id: self.group.into(),
             member_id: (&*self.id).into(),
@@ -180,7 +180,7 @@ impl Consumer {
             instance_id: self.instance.map(Into::into),
             ..Default::default()
         };
-        assert_eq!(world.beat(&request).map(|(epoch, _)| epoch), Ok(epoch));
+        assert_eq!(fixture.heartbeat(&request).map(|(epoch, _)| epoch), Ok(epoch));
         self.owned.clear();
     }
 }
@@ -190,7 +190,7 @@ pub(super) fn sizes(members: &[&Consumer]) -> Vec<usize> {
 }
 
 /// Asserts that no partition has two owners.
-pub(super) fn nobody_shares<'m>(members: impl Iterator<Item = &'m Consumer>) -> usize {
+pub(super) fn assert_no_shared_partition<'m>(members: impl Iterator<Item = &'m Consumer>) -> usize {
     let mut seen = SortedSet::new();
     for member in members {
         for (topic, partitions) in &member.owned {
@@ -206,56 +206,56 @@ pub(super) fn nobody_shares<'m>(members: impl Iterator<Item = &'m Consumer>) -> 
     seen.len()
 }
 
-pub(super) fn settle(world: &mut World, members: &mut [&mut Consumer]) {
+pub(super) fn converge(fixture: &mut Fixture, members: &mut [&mut Consumer]) {
     for _ in 0..12 {
-        world.lab.run(1_000);
+        fixture.lab.run(1_000);
         for member in members.iter_mut() {
-            let _ = member.beat(world);
+            let _ = member.heartbeat(fixture);
         }
-        nobody_shares(members.iter().map(|m| &**m));
+        assert_no_shared_partition(members.iter().map(|m| &**m));
     }
 }
 
 #[test]
-fn two_members_share_and_the_one_that_dies_leaves_its_share_to_the_other() {
-    let mut world = World::new(&[], &[("purchases", 3)]);
+fn partitions_of_a_crashed_member_move_to_the_other() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 3)]);
     let mut a = Consumer::new("g", "a", &["purchases"]);
     let mut b = Consumer::new("g", "b", &["purchases"]);
-    a.beat(&mut world).unwrap();
+    a.heartbeat(&mut fixture).unwrap();
     assert_eq!((a.epoch, sizes(&[&a])), (2, vec![3]), "the first epoch is 2, and it has all at once");
-    world.lab.run(2_000);
-    b.beat(&mut world).unwrap();
+    fixture.lab.run(2_000);
+    b.heartbeat(&mut fixture).unwrap();
     assert_eq!((b.epoch, sizes(&[&b])), (3, vec![0]), "what is to be its own is not given up yet");
-    assert_eq!(world.describe("g"), ("Reconciling".to_string(), 3, 3, 2));
-    a.beat(&mut world).unwrap();
+    assert_eq!(fixture.describe("g"), ("Reconciling".to_string(), 3, 3, 2));
+    a.heartbeat(&mut fixture).unwrap();
     assert_eq!((a.epoch, sizes(&[&a])), (2, vec![2]), "it is to give one up, in its old epoch");
-    b.beat(&mut world).unwrap();
+    b.heartbeat(&mut fixture).unwrap();
     assert_eq!(sizes(&[&b]), [0], "not before the other said that it has not got it any more");
-    a.beat(&mut world).unwrap();
-    b.beat(&mut world).unwrap();
+    a.heartbeat(&mut fixture).unwrap();
+    b.heartbeat(&mut fixture).unwrap();
     assert_eq!((a.epoch, b.epoch, sizes(&[&a, &b])), (3, 3, vec![2, 1]));
-    assert_eq!(world.describe("g"), ("Stable".to_string(), 3, 3, 2));
+    assert_eq!(fixture.describe("g"), ("Stable".to_string(), 3, 3, 2));
     for _ in 0..10 {
-        world.lab.run(5_000);
-        b.beat(&mut world).unwrap();
+        fixture.lab.run(5_000);
+        b.heartbeat(&mut fixture).unwrap();
     }
     assert_eq!(sizes(&[&b]), [3], "the other was silent for 45 s");
-    let left = |e: &Event| matches!(e, Event::GroupMemberLeft { member, why, .. } if **member == *"a" && **why == *"session expired");
-    assert!(world.lab.first(0, left).is_some());
-    assert_eq!(a.beat(&mut world), Err(ErrorCode::UNKNOWN_MEMBER_ID));
-    b.leave(&mut world, -1);
-    world.lab.run(100);
-    assert_eq!(world.view("g").state, "Empty");
+    let left = |e: &Event| matches!(e, Event::GroupMemberLeft { member, reason, .. } if **member == *"a" && **reason == *"session expired");
+    assert!(fixture.lab.first(0, left).is_some());
+    assert_eq!(a.heartbeat(&mut fixture), Err(ErrorCode::UNKNOWN_MEMBER_ID));
+    b.leave(&mut fixture, -1);
+    fixture.lab.run(100);
+    assert_eq!(fixture.view("g").state, "Empty");
     let request = DeleteGroupsRequest { groups_names: vec!["g".into()] };
-    assert_eq!(world.lab.ask(&mut world.client, 2, &request, |r| r.results[0].error_code), 0);
-    assert_eq!(world.view("g").state, "Dead");
+    assert_eq!(fixture.lab.call(&mut fixture.client, 2, &request, |r| r.results[0].error_code), 0);
+    assert_eq!(fixture.view("g").state, "Dead");
 }
 
 #[test]
-fn who_asks_wrongly_is_told_so_in_kafkas_words() {
-    let mut world = World::new(&[("group.consumer.max.size", "1")], &[("purchases", 3)]);
+fn invalid_heartbeats_get_kafka_errors() {
+    let mut fixture = Fixture::new(&[("group.consumer.max.size", "1")], &[("purchases", 3)]);
     let mut a = Consumer::new("g", "a", &["purchases"]);
-    a.beat(&mut world).unwrap();
+    a.heartbeat(&mut fixture).unwrap();
     let join = Consumer::new("g", "b", &["purchases"]);
     let base = || ConsumerGroupHeartbeatRequest { member_epoch: a.epoch, ..a.request() };
     let newer = "The consumer group member has a greater member epoch (9) than the one known by the group coordinator \
@@ -302,67 +302,71 @@ fn who_asks_wrongly_is_told_so_in_kafkas_words() {
             "Instance id i is unknown.",
         ),
     ] {
-        assert_eq!(world.beat(&request), Err((error, message.to_string())));
+        assert_eq!(fixture.heartbeat(&request), Err((error, message.to_string())));
     }
     let bad = ConsumerGroupHeartbeatRequest { subscribed_topic_regex: Some("(a".into()), ..base() };
-    let (error, message) = world.beat(&bad).unwrap_err();
+    let (error, message) = fixture.heartbeat(&bad).unwrap_err();
     assert_eq!(error, ErrorCode::INVALID_REGULAR_EXPRESSION);
     assert!(
         message.starts_with("SubscribedTopicRegex `(a` is not a valid regular expression: "),
         "{message}"
     );
-    assert_eq!(a.beat(&mut world), Ok(()), "nothing of this did the member any harm");
+    assert_eq!(a.heartbeat(&mut fixture), Ok(()), "nothing of this did the member any harm");
 }
 
 #[test]
-fn a_static_member_comes_back_to_what_it_had() {
-    let mut world = World::new(&[], &[("purchases", 4)]);
+fn static_member_keeps_its_assignment_on_rejoin() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 4)]);
     let mut a = Consumer { instance: Some("shelf-1"), ..Consumer::new("g", "a", &["purchases"]) };
     let mut b = Consumer { instance: Some("shelf-2"), ..Consumer::new("g", "b", &["purchases"]) };
-    let _ = (a.beat(&mut world), b.beat(&mut world));
-    settle(&mut world, &mut [&mut a, &mut b]);
+    let _ = (a.heartbeat(&mut fixture), b.heartbeat(&mut fixture));
+    converge(&mut fixture, &mut [&mut a, &mut b]);
     assert_eq!(sizes(&[&a, &b]), [2, 2]);
-    let (had, epoch) = (a.owned.clone(), world.view("g").generation);
+    let (had, epoch) = (a.owned.clone(), fixture.view("g").generation);
     let mut late = Consumer { instance: Some("shelf-1"), ..Consumer::new("g", "c", &["purchases"]) };
-    let (error, message) = world.beat(&late.request()).unwrap_err();
+    let (error, message) = fixture.heartbeat(&late.request()).unwrap_err();
     let words = "Static member c with instance id shelf-1 cannot join the group because the instance id is owned by a \
                  member.";
     assert_eq!((error, &*message), (ErrorCode::UNRELEASED_INSTANCE_ID, words));
-    a.leave(&mut world, -2);
-    late.beat(&mut world).unwrap();
-    assert_eq!((late.owned.clone(), world.view("g").generation), (had, epoch), "and there was no rebalance");
-    let (error, _) = world.beat(&a.request()).unwrap_err();
+    a.leave(&mut fixture, -2);
+    late.heartbeat(&mut fixture).unwrap();
+    assert_eq!(
+        (late.owned.clone(), fixture.view("g").generation),
+        (had, epoch),
+        "and there was no rebalance"
+    );
+    let (error, _) = fixture.heartbeat(&a.request()).unwrap_err();
     assert_eq!(error, ErrorCode::FENCED_INSTANCE_ID);
-    settle(&mut world, &mut [&mut late, &mut b]);
-    assert_eq!(nobody_shares([&late, &b].into_iter()), 4);
+    converge(&mut fixture, &mut [&mut late, &mut b]);
+    assert_eq!(assert_no_shared_partition([&late, &b].into_iter()), 4);
 }
 
 #[test]
-fn topics_that_grow_or_match_a_regular_expression_begin_a_new_epoch() {
-    let mut world = World::new(&[], &[("orders-eu", 2), ("other", 2)]);
+fn topic_growth_or_regex_match_bumps_the_epoch() {
+    let mut fixture = Fixture::new(&[], &[("orders-eu", 2), ("other", 2)]);
     let regex = Some("orders-.*".to_string());
     let mut a = Consumer { regex, ..Consumer::new("g", "a", &[]) };
-    a.beat(&mut world).unwrap();
-    settle(&mut world, &mut [&mut a]);
-    assert_eq!(a.owned, [(world.id("orders-eu"), [0, 1].into())].into());
+    a.heartbeat(&mut fixture).unwrap();
+    converge(&mut fixture, &mut [&mut a]);
+    assert_eq!(a.owned, [(fixture.id("orders-eu"), [0, 1].into())].into());
     let epoch = a.epoch;
-    world.create("orders-us", 1);
-    settle(&mut world, &mut [&mut a]);
-    assert!(a.owned.contains_key(&world.id("orders-us")) && a.epoch == epoch + 1);
-    world.grow("orders-us", 3);
-    settle(&mut world, &mut [&mut a]);
+    fixture.create("orders-us", 1);
+    converge(&mut fixture, &mut [&mut a]);
+    assert!(a.owned.contains_key(&fixture.id("orders-us")) && a.epoch == epoch + 1);
+    fixture.grow("orders-us", 3);
+    converge(&mut fixture, &mut [&mut a]);
     assert_eq!((sizes(&[&a]), a.epoch), (vec![5], epoch + 2));
-    world.delete("orders-eu");
-    settle(&mut world, &mut [&mut a]);
-    assert_eq!(a.owned, [(world.id("orders-us"), [0, 1, 2].into())].into());
+    fixture.delete("orders-eu");
+    converge(&mut fixture, &mut [&mut a]);
+    assert_eq!(a.owned, [(fixture.id("orders-us"), [0, 1, 2].into())].into());
 }
 
 #[test]
-fn offsets_are_committed_in_the_epoch_that_the_member_is_in() {
-    let mut world = World::new(&[], &[("purchases", 3)]);
+fn offset_commit_checks_the_member_epoch() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 3)]);
     let mut a = Consumer::new("g", "a", &["purchases"]);
-    a.beat(&mut world).unwrap();
-    let commit = |world: &mut World, member: &str, epoch: i32, partition: i32| {
+    a.heartbeat(&mut fixture).unwrap();
+    let commit = |fixture: &mut Fixture, member: &str, epoch: i32, partition: i32| {
         let partition = offset_commit_request::OffsetCommitRequestPartition {
             partition_index: partition,
             committed_offset: 7,
@@ -379,20 +383,22 @@ fn offsets_are_committed_in_the_epoch_that_the_member_is_in() {
             }],
             ..Default::default()
         };
-        world.lab.ask(&mut world.client, 9, &request, |r| ErrorCode(r.topics[0].partitions[0].error_code))
+        fixture
+            .lab
+            .call(&mut fixture.client, 9, &request, |r| ErrorCode(r.topics[0].partitions[0].error_code))
     };
-    assert_eq!(commit(&mut world, "a", 2, 0), ErrorCode::NONE);
-    assert_eq!(commit(&mut world, "a", 3, 0), ErrorCode::STALE_MEMBER_EPOCH, "a later epoch");
-    assert_eq!(commit(&mut world, "nobody", 2, 0), ErrorCode::UNKNOWN_MEMBER_ID);
-    assert_eq!(commit(&mut world, "", -1, 0), ErrorCode::UNKNOWN_MEMBER_ID, "while there are members");
+    assert_eq!(commit(&mut fixture, "a", 2, 0), ErrorCode::NONE);
+    assert_eq!(commit(&mut fixture, "a", 3, 0), ErrorCode::STALE_MEMBER_EPOCH, "a later epoch");
+    assert_eq!(commit(&mut fixture, "nobody", 2, 0), ErrorCode::UNKNOWN_MEMBER_ID);
+    assert_eq!(commit(&mut fixture, "", -1, 0), ErrorCode::UNKNOWN_MEMBER_ID, "while there are members");
     // The coordinator bumps the member's epoch and the response is lost. The member may still commit the
     // partitions that it has owned since its old epoch.
-    world.grow("purchases", 4);
-    world.lab.run(2_000);
-    world.beat(&a.request()).unwrap();
-    assert_eq!(commit(&mut world, "a", 2, 0), ErrorCode::NONE);
-    assert_eq!(commit(&mut world, "a", 2, 3), ErrorCode::STALE_MEMBER_EPOCH, "it got this one later");
-    let fetch = |world: &mut World, epoch: i32| {
+    fixture.grow("purchases", 4);
+    fixture.lab.run(2_000);
+    fixture.heartbeat(&a.request()).unwrap();
+    assert_eq!(commit(&mut fixture, "a", 2, 0), ErrorCode::NONE);
+    assert_eq!(commit(&mut fixture, "a", 2, 3), ErrorCode::STALE_MEMBER_EPOCH, "it got this one later");
+    let fetch = |fixture: &mut Fixture, epoch: i32| {
         let group = offset_fetch_request::OffsetFetchRequestGroup {
             group_id: "g".into(),
             member_id: Some("a".into()),
@@ -400,29 +406,29 @@ fn offsets_are_committed_in_the_epoch_that_the_member_is_in() {
             topics: None,
         };
         let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-        world.lab.ask(&mut world.client, 9, &request, |r| {
+        fixture.lab.call(&mut fixture.client, 9, &request, |r| {
             (ErrorCode(r.groups[0].error_code), r.groups[0].topics.len())
         })
     };
-    assert_eq!(fetch(&mut world, 3), (ErrorCode::NONE, 1));
-    assert_eq!(fetch(&mut world, 2).0, ErrorCode::STALE_MEMBER_EPOCH);
-    assert_eq!(world.view("g").committed.len(), 1);
+    assert_eq!(fetch(&mut fixture, 3), (ErrorCode::NONE, 1));
+    assert_eq!(fetch(&mut fixture, 2).0, ErrorCode::STALE_MEMBER_EPOCH);
+    assert_eq!(fixture.view("g").committed.len(), 1);
 }
 
 #[test]
-fn who_does_not_give_partitions_up_in_time_is_fenced() {
-    let mut world = World::new(&[], &[("purchases", 4)]);
+fn member_that_revokes_too_late_is_fenced() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 4)]);
     let mut a = Consumer::new("g", "a", &["purchases"]);
     let mut b = Consumer::new("g", "b", &["purchases"]);
-    a.beat(&mut world).unwrap();
-    world.lab.run(2_000);
-    b.beat(&mut world).unwrap();
-    let clings = a.request();
+    a.heartbeat(&mut fixture).unwrap();
+    fixture.lab.run(2_000);
+    b.heartbeat(&mut fixture).unwrap();
+    let stuck = a.request();
     let mut fenced_after = None;
     for second in 0..70 {
-        world.lab.run(1_000);
-        b.beat(&mut world).unwrap();
-        match world.beat(&clings) {
+        fixture.lab.run(1_000);
+        b.heartbeat(&mut fixture).unwrap();
+        match fixture.heartbeat(&stuck) {
             Ok((epoch, _)) => assert_eq!((epoch, sizes(&[&b])), (2, vec![0])),
             Err((error, _)) => {
                 assert_eq!(error, ErrorCode::UNKNOWN_MEMBER_ID);
@@ -432,28 +438,28 @@ fn who_does_not_give_partitions_up_in_time_is_fenced() {
         }
     }
     assert!(matches!(fenced_after, Some(58..=62)), "the rebalance timeout is 60 s: {fenced_after:?}");
-    settle(&mut world, &mut [&mut b]);
+    converge(&mut fixture, &mut [&mut b]);
     assert_eq!(sizes(&[&b]), [4]);
 }
 
 // --- a new coordinator
 
 #[test]
-fn a_restarted_coordinator_knows_all_that_it_told() {
-    let mut world = World::new(&[], &[("purchases", 5)]);
+fn restarted_coordinator_recovers_acknowledged_state() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 5)]);
     let mut a = Consumer::new("g", "a", &["purchases"]);
     let mut b = Consumer { regex: Some("purch.*".into()), ..Consumer::new("g", "b", &[]) };
-    let _ = (a.beat(&mut world), b.beat(&mut world));
-    settle(&mut world, &mut [&mut a, &mut b]);
-    let before = world.view("g");
-    world.lab.kill("broker-1");
-    world.lab.start("broker-1");
-    world.lab.run_until(30_000, "the node serves", Lab::all_running);
-    world.client = world.lab.dial("broker-1", Listener::Broker);
-    world.lab.run(2_000);
-    assert_eq!(world.view("g"), before);
+    let _ = (a.heartbeat(&mut fixture), b.heartbeat(&mut fixture));
+    converge(&mut fixture, &mut [&mut a, &mut b]);
+    let before = fixture.view("g");
+    fixture.lab.kill("broker-1");
+    fixture.lab.start("broker-1");
+    fixture.lab.run_until(30_000, "the node serves", TestCluster::all_running);
+    fixture.client = fixture.lab.dial("broker-1", Listener::Broker);
+    fixture.lab.run(2_000);
+    assert_eq!(fixture.view("g"), before);
     let owned = (a.owned.clone(), b.owned.clone());
-    settle(&mut world, &mut [&mut a, &mut b]);
+    converge(&mut fixture, &mut [&mut a, &mut b]);
     assert_eq!((a.owned, b.owned), owned, "nobody noticed");
 }
 
@@ -489,37 +495,38 @@ fn replaced(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
 
 /// Responses equal Kafka's byte for byte, apart from the recording's topic id and client address.
 #[test]
-fn the_recorded_requests_are_answered_as_kafka_did() {
-    let mut world = World::new(&[], &[("purchases", 1)]);
+fn responses_to_recorded_requests_match_kafka() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 1)]);
     let theirs = 0x4b14_356d_5478_47b2_b920_30e7_9664_7135_u128.to_be_bytes();
-    let ours = world.id("purchases").0;
-    let ask = |world: &mut World, (request, response): &(Vec<u8>, Vec<u8>)| {
-        let client = world.lab.dial("broker-1", Listener::Broker);
+    let ours = fixture.id("purchases").0;
+    let ask = |fixture: &mut Fixture, (request, response): &(Vec<u8>, Vec<u8>)| {
+        let client = fixture.lab.dial("broker-1", Listener::Broker);
         let request = replaced(request, &theirs, &ours);
-        world.lab.send_raw(&client, wire::Rope::from(bytes::Bytes::from(request)));
-        let answer = world.lab.answer(&client, 30_000).expect("the broker responds").to_bytes().to_vec();
-        let answer = replaced(&answer, &ours, &theirs);
+        fixture.lab.send_raw(&client, wire::Rope::from(bytes::Bytes::from(request)));
+        let actual =
+            fixture.lab.next_response(&client, 30_000).expect("the broker responds").to_bytes().to_vec();
+        let actual = replaced(&actual, &ours, &theirs);
         let host = [&[10u8][..], b"/10.0.0.7"].concat();
-        assert_eq!(replaced(&answer, &host, b"\x0b/127.0.0.1"), *response);
+        assert_eq!(replaced(&actual, &host, b"\x0b/127.0.0.1"), *response);
     };
-    let beats = recorded("ConsumerGroupHeartbeat");
+    let heartbeats = recorded("ConsumerGroupHeartbeat");
     let describes = recorded("ConsumerGroupDescribe");
-    ask(&mut world, &beats[2]);
-    ask(&mut world, &beats[1]);
-    ask(&mut world, &beats[0]);
-    ask(&mut world, &describes[4]);
-    ask(&mut world, &describes[0]);
+    ask(&mut fixture, &heartbeats[2]);
+    ask(&mut fixture, &heartbeats[1]);
+    ask(&mut fixture, &heartbeats[0]);
+    ask(&mut fixture, &describes[4]);
+    ask(&mut fixture, &describes[0]);
 }
 
 /// A join writes records of the same types, key lengths and value lengths as in Kafka's log.
 #[test]
-fn a_join_writes_what_kafka_writes() {
-    let mut world = World::new(&[], &[("purchases", 1)]);
+fn join_writes_the_same_records_as_kafka() {
+    let mut fixture = Fixture::new(&[], &[("purchases", 1)]);
     // The recording's client, whose address is one byte longer.
     let (request, _) = recorded("ConsumerGroupHeartbeat").remove(2);
-    let client = world.lab.dial("broker-1", Listener::Broker);
-    world.lab.send_raw(&client, wire::Rope::from(bytes::Bytes::from(request)));
-    world.lab.answer(&client, 30_000).expect("the broker responds");
+    let client = fixture.lab.dial("broker-1", Listener::Broker);
+    fixture.lab.send_raw(&client, wire::Rope::from(bytes::Bytes::from(request)));
+    fixture.lab.next_response(&client, 30_000).expect("the broker responds");
     let request = FetchRequest {
         replica_id: -1,
         max_bytes: i32::MAX,
@@ -535,7 +542,7 @@ fn a_join_writes_what_kafka_writes() {
         }],
         ..Default::default()
     };
-    let written = world.lab.ask(&mut world.client, 11, &request, |r| {
+    let written = fixture.lab.call(&mut fixture.client, 11, &request, |r| {
         let mut all = Vec::new();
         let records = r.responses[0].partitions[0].records.clone().unwrap();
         for batch in wire::batch::Batches::new(&records).map_while(Result::ok) {
@@ -554,22 +561,22 @@ fn a_join_writes_what_kafka_writes() {
 
 /// Members join, leave and crash, responses are lost, and topics are created, expanded and deleted. No
 /// partition ever has two live owners, and every partition has one once the group is stable.
-fn explore(seed: u64) {
+fn run_random(seed: u64) {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let assignor = if seed.is_multiple_of(2) { "uniform,range" } else { "range,uniform" };
     let settings = [("group.consumer.assignors", assignor)];
-    let mut world = World::new(&settings, &[("t-0", 3), ("t-1", 5)]);
+    let mut fixture = Fixture::new(&settings, &[("t-0", 3), ("t-1", 5)]);
     let mut counts: SortedMap<String, i32> = [("t-0".into(), 3), ("t-1".into(), 5)].into();
     let mut members: Vec<Consumer> = Vec::new();
-    let mut born = 0;
+    let mut created = 0;
     for _ in 0..60 {
         let pick = |rng: &mut ChaCha8Rng, below: usize| rng.next_u32() as usize % below.max(1);
         match pick(&mut rng, 16) {
             0..3 if members.len() < 6 => {
-                born += 1;
+                created += 1;
                 let topics: Vec<&str> =
                     ["t-0", "t-1", "t-2"].into_iter().filter(|_| pick(&mut rng, 3) > 0).collect();
-                let mut new = Consumer::new("g", &format!("m{born}"), &topics);
+                let mut new = Consumer::new("g", &format!("m{created}"), &topics);
                 if topics.is_empty() || pick(&mut rng, 5) == 0 {
                     new.regex = Some("t-.*".into());
                 }
@@ -579,7 +586,7 @@ fn explore(seed: u64) {
                 let n = pick(&mut rng, members.len());
                 let mut gone = members.remove(n);
                 if gone.epoch > 0 {
-                    gone.leave(&mut world, -1);
+                    gone.leave(&mut fixture, -1);
                 }
             }
             // The member crashes. Its partitions stay unavailable until its session expires.
@@ -589,88 +596,88 @@ fn explore(seed: u64) {
                 match counts.get_mut(&name) {
                     Some(count) => {
                         *count += 1;
-                        world.grow(&name, *count);
+                        fixture.grow(&name, *count);
                     }
                     None => {
-                        world.create(&name, 2);
+                        fixture.create(&name, 2);
                         counts.insert(name, 2);
                     }
                 }
             }
             6 if counts.len() > 1 => {
                 let name = counts.keys().nth(pick(&mut rng, counts.len())).cloned().unwrap();
-                world.delete(&name);
+                fixture.delete(&name);
                 counts.remove(&name);
             }
             // A response is lost.
             7 if !members.is_empty() => {
                 let n = pick(&mut rng, members.len());
-                let _ = world.beat(&members[n].request());
+                let _ = fixture.heartbeat(&members[n].request());
                 members[n].lost = true;
             }
-            8 => world.lab.run(3_000),
+            8 => fixture.lab.run(3_000),
             _ if !members.is_empty() => {
                 let n = pick(&mut rng, members.len());
-                let _ = members[n].beat(&mut world);
+                let _ = members[n].heartbeat(&mut fixture);
             }
             _ => {}
         }
-        world.lab.run(200);
-        let id = |name: &str| world.lab.node("broker-1").image().topics.id_of(name);
-        let there: SortedSet<Uuid> = counts.keys().filter_map(|name| id(name)).collect();
+        fixture.lab.run(200);
+        let id = |name: &str| fixture.lab.node("broker-1").image().topics.id_of(name);
+        let existing: SortedSet<Uuid> = counts.keys().filter_map(|name| id(name)).collect();
         for member in &mut members {
             // Partitions of deleted topics have no owner.
-            member.owned.retain(|topic, _| there.contains(topic));
+            member.owned.retain(|topic, _| existing.contains(topic));
         }
-        nobody_shares(members.iter());
+        assert_no_shared_partition(members.iter());
     }
     members.push(Consumer::new("g", "last", &["t-0", "t-1", "t-2"]));
     for _ in 0..30 {
-        world.lab.run(4_000);
+        fixture.lab.run(4_000);
         for member in &mut members {
-            let _ = member.beat(&mut world);
+            let _ = member.heartbeat(&mut fixture);
         }
-        nobody_shares(members.iter());
+        assert_no_shared_partition(members.iter());
     }
     let total: i32 = counts.values().sum();
     assert_eq!(
-        nobody_shares(members.iter()) as i32,
+        assert_no_shared_partition(members.iter()) as i32,
         total,
         "seed {seed}: {members:#?} {:?}",
-        world.view("g")
+        fixture.view("g")
     );
-    assert_eq!(world.view("g").state, "Stable", "seed {seed}");
-    let told = world.lab.events.iter().rev().find_map(|(_, _, event)| match event {
+    assert_eq!(fixture.view("g").state, "Stable", "seed {seed}");
+    let result = fixture.lab.events.iter().rev().find_map(|(_, _, event)| match event {
         Event::GroupAssigned { members, .. } => Some(members.clone()),
         _ => None,
     });
-    let told: usize = told.unwrap().iter().map(|m| m.partitions.len()).sum();
-    assert_eq!(told as i32, total, "what was told is what is");
+    let result: usize = result.unwrap().iter().map(|m| m.partitions.len()).sum();
+    assert_eq!(result as i32, total, "what was told is what is");
 }
 
 #[test]
-fn whoever_comes_and_goes_no_partition_is_shared_and_none_is_left() {
+fn random_membership_changes_assign_each_partition_once() {
     for seed in 0..24 {
-        explore(seed);
+        run_random(seed);
     }
 }
 
 #[test]
 fn two_hundred_members_share_a_thousand_partitions() {
-    let mut world = World::new(&[], &[("wide", 1_000)]);
+    let mut fixture = Fixture::new(&[], &[("wide", 1_000)]);
     let mut members: Vec<Consumer> =
         (0..200).map(|n| Consumer::new("g", &format!("m{n:03}"), &["wide"])).collect();
     for member in &mut members {
-        let _ = member.beat(&mut world);
+        let _ = member.heartbeat(&mut fixture);
     }
     for _ in 0..4 {
-        world.lab.run(1_500);
+        fixture.lab.run(1_500);
         for member in &mut members {
-            let _ = member.beat(&mut world);
+            let _ = member.heartbeat(&mut fixture);
         }
-        nobody_shares(members.iter());
+        assert_no_shared_partition(members.iter());
     }
     assert!(members.iter().all(|m| m.owned.values().map(SortedSet::len).sum::<usize>() == 5));
     let name: Arc<str> = Arc::from("g");
-    assert_eq!(world.describe(&name), ("Stable".to_string(), 201, 201, 200));
+    assert_eq!(fixture.describe(&name), ("Stable".to_string(), 201, 201, 200));
 }

@@ -31,13 +31,13 @@ fn disk(b: &str) -> MemDisk {
     disk
 }
 
-fn refusal(log_dirs: &str, disk: &mut MemDisk) -> String {
+fn open_error(log_dirs: &str, disk: &mut MemDisk) -> String {
     Node::check_directories(&config(log_dirs), disk).unwrap_err().to_string()
 }
 
 #[test]
-fn directories_that_do_not_belong_together_are_refused() {
-    for (b, why) in [
+fn mismatched_directories_are_rejected() {
+    for (b, reason) in [
         (
             &*format!("{OWN}{ID}"),
             "Duplicate directory ID wsvgy2wu-yYpHLVo713HPQ found. It was the ID of a, but also of b",
@@ -48,14 +48,14 @@ fn directories_that_do_not_belong_together_are_refused() {
         ("version=1\nnode.id=1\ncluster.id=d", "Invalid cluster.id in: b"),
         ("cluster.id=c", "node ID not found in b"),
     ] {
-        let refusal = refusal("a,b", &mut disk(b));
-        assert!(refusal.contains(why), "{refusal}");
+        let open_error = open_error("a,b", &mut disk(b));
+        assert!(open_error.contains(reason), "{open_error}");
     }
 }
 
 #[test]
 fn damaged_meta_properties_are_fatal_only_in_the_metadata_directory() {
-    for (b, why) in [
+    for (b, reason) in [
         ("version=2\nnode.id=1\ncluster.id=c", "version 2"),
         ("version=1\ncluster.id=c", "node.id was not found"),
         ("version=1\nnode.id=one\ncluster.id=c", "one is not a number"),
@@ -63,17 +63,20 @@ fn damaged_meta_properties_are_fatal_only_in_the_metadata_directory() {
         (&format!("{OWN}directory.id=?"), "? is not a UUID"),
     ] {
         assert_eq!(Node::check_directories(&config("a,b"), &mut disk(b)), Ok(()));
-        let refusal = refusal("b,a", &mut disk(b));
-        assert!(refusal.contains("metadata log directory b") && refusal.contains(why), "{refusal}");
+        let open_error = open_error("b,a", &mut disk(b));
+        assert!(
+            open_error.contains("metadata log directory b") && open_error.contains(reason),
+            "{open_error}"
+        );
     }
 }
 
 #[test]
-fn a_metadata_log_in_a_data_directory_is_refused() {
+fn metadata_log_in_a_data_directory_is_rejected() {
     let mut disk = disk(OWN);
     disk.put("a/__cluster_metadata-0/quorum-state", "");
     assert_eq!(Node::check_directories(&config("a,b,a"), &mut disk), Ok(()));
-    assert!(refusal("b,a", &mut disk).contains("unexpected metadata location in data directory `a/"));
+    assert!(open_error("b,a", &mut disk).contains("unexpected metadata location in data directory `a/"));
 }
 
 #[test]
@@ -82,6 +85,6 @@ fn a_directory_without_an_id_gets_one() {
     for written in [1, 0] {
         assert_eq!(Node::assign_directory_ids(&config("a,b"), [7; 32], &mut disk).unwrap().len(), written);
     }
-    let b = LogDir::look("b", &mut disk).unwrap();
+    let b = LogDir::inspect("b", &mut disk).unwrap();
     assert!(b.directory_id().is_some() && b.cluster_id() == Some("c"));
 }

@@ -5,15 +5,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use wire::messages::*;
 
-use super::lab::Lab;
+use super::lab::TestCluster;
 use super::transaction_frames::{leader, recorded, replay};
 use crate::io::Listener;
 
 /// Returns a broker that coordinates all groups, with `purchases` as in the recording.
-fn session() -> Lab {
-    let mut lab = Lab::new(1, 1, &[]);
+fn session() -> TestCluster {
+    let mut lab = TestCluster::new(1, 1, &[]);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     let mut client = lab.dial("broker-1", Listener::Broker);
     for (name, partitions) in [("__consumer_offsets", 1), ("purchases", 3)] {
         let topic = create_topics_request::CreatableTopic {
@@ -24,7 +24,7 @@ fn session() -> Lab {
         };
         let request =
             CreateTopicsRequest { topics: [topic].into(), timeout_ms: 30_000, validate_only: false };
-        assert_eq!(lab.ask(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
+        assert_eq!(lab.call(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
     }
     lab.run(2_000);
     assert_eq!(leader(&lab, "__consumer_offsets", 0), 1);
@@ -50,21 +50,24 @@ fn replaced(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
 }
 
 /// Replays a member's first join, which assigns its id, and then each recorded request with that id.
-fn life(lab: &mut Lab, member: &str, first: &[&str], then: &[(&str, &[&str])]) {
+fn replay_member(lab: &mut TestCluster, member: &str, first: &[&str], then: &[(&str, &[&str])]) {
     let (join, joined) = pair("JoinGroup", first);
-    let answer = replay(lab, 1, &join);
-    let at = joined.windows(member.len()).position(|w| w == member.as_bytes()).expect("the response contains the member id");
-    let ours = String::from_utf8(answer[at..at + member.len()].to_vec()).unwrap();
-    assert_eq!(replaced(&answer, &ours, member), joined, "the id is asked for");
+    let actual = replay(lab, 1, &join);
+    let at = joined
+        .windows(member.len())
+        .position(|w| w == member.as_bytes())
+        .expect("the response contains the member id");
+    let ours = String::from_utf8(actual[at..at + member.len()].to_vec()).unwrap();
+    assert_eq!(replaced(&actual, &ours, member), joined, "the id is asked for");
     for (api, texts) in then {
         let (request, response) = pair(api, texts);
-        let answer = replay(lab, 1, &replaced(&request, member, &ours));
-        assert_eq!(replaced(&answer, &ours, member), response, "{api} {texts:?}");
+        let actual = replay(lab, 1, &replaced(&request, member, &ours));
+        assert_eq!(replaced(&actual, &ours, member), response, "{api} {texts:?}");
     }
 }
 
 #[test]
-fn a_member_of_librdkafka_is_answered_as_kafka_did() {
+fn responses_to_a_librdkafka_member_match_kafka() {
     let mut lab = session();
     let member = "rdkafka-f2304487-a4c6-43a2-92d8-6d29437b4f55";
     let then: [(&str, &[&str]); 5] = [
@@ -74,11 +77,11 @@ fn a_member_of_librdkafka_is_answered_as_kafka_did() {
         ("Heartbeat", &[member]),
         ("LeaveGroup", &[member]),
     ];
-    life(&mut lab, member, &["rdkafka", "kg"], &then);
+    replay_member(&mut lab, member, &["rdkafka", "kg"], &then);
 }
 
 #[test]
-fn a_member_of_java_is_answered_as_kafka_did() {
+fn responses_to_a_java_member_match_kafka() {
     let mut lab = session();
     let member = "perf-consumer-client-8cb7b389-862f-4cb6-85a7-bb216bcf09b4";
     let then: [(&str, &[&str]); 5] = [
@@ -88,11 +91,11 @@ fn a_member_of_java_is_answered_as_kafka_did() {
         ("OffsetCommit", &[member]),
         ("LeaveGroup", &[member]),
     ];
-    life(&mut lab, member, &["perf-consumer-client", "perf-consumer-26498"], &then);
+    replay_member(&mut lab, member, &["perf-consumer-client", "perf-consumer-26498"], &then);
 }
 
 #[test]
-fn what_an_admin_client_asks_is_answered_as_kafka_did() {
+fn responses_to_an_admin_client_match_kafka() {
     let mut lab = session();
     let (commit, committed) = pair("OffsetCommit", &["adminclient-1", "billing"]);
     assert_eq!(replay(&mut lab, 1, &commit), committed, "offsets of a group without members");

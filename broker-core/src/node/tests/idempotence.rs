@@ -11,32 +11,36 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::*;
 use wire::{ApiKey, Message, Reader, Rope, Uuid};
 
-use super::lab::{Client, Lab};
+use super::lab::{Client, TestCluster};
 use crate::io::Listener;
 
-fn started(brokers: i32, extra: &[(&str, &str)]) -> Lab {
-    let mut lab = Lab::new(brokers, 1, extra);
+fn started(brokers: i32, extra: &[(&str, &str)]) -> TestCluster {
+    let mut lab = TestCluster::new(brokers, 1, extra);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     lab
 }
 
-fn client(lab: &mut Lab, broker: i32) -> Client {
+fn client(lab: &mut TestCluster, broker: i32) -> Client {
     lab.dial(&alloc::format!("broker-{broker}"), Listener::Broker)
 }
 
 /// Sends one InitProducerId and returns the error, the id and the epoch.
-fn init(lab: &mut Lab, client: &mut Client, transactional_id: Option<&'static str>) -> (ErrorCode, i64, i16) {
+fn init(
+    lab: &mut TestCluster,
+    client: &mut Client,
+    transactional_id: Option<&'static str>,
+) -> (ErrorCode, i64, i16) {
     let request = InitProducerIdRequest {
         transactional_id: transactional_id.map(Into::into),
         transaction_timeout_ms: 60_000,
         ..InitProducerIdRequest::default()
     };
-    lab.ask(client, 5, &request, |r| (ErrorCode(r.error_code), r.producer_id, r.producer_epoch))
+    lab.call(client, 5, &request, |r| (ErrorCode(r.error_code), r.producer_id, r.producer_epoch))
 }
 
 /// Retries InitProducerId while the broker waits for its block, as a client does.
-fn producer_id(lab: &mut Lab, client: &mut Client) -> i64 {
+fn producer_id(lab: &mut TestCluster, client: &mut Client) -> i64 {
     for _ in 0..50 {
         match init(lab, client, None) {
             (ErrorCode::NONE, id, 0) => return id,
@@ -48,7 +52,7 @@ fn producer_id(lab: &mut Lab, client: &mut Client) -> i64 {
 }
 
 #[test]
-fn brokers_give_ids_from_blocks_of_a_thousand_and_never_one_twice() {
+fn brokers_allocate_unique_ids_from_blocks_of_a_thousand() {
     let mut lab = started(2, &[]);
     let (mut one, mut two) = (client(&mut lab, 1), client(&mut lab, 2));
     assert_eq!(init(&mut lab, &mut one, None).0, ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
@@ -64,17 +68,17 @@ fn brokers_give_ids_from_blocks_of_a_thousand_and_never_one_twice() {
     lab.kill("broker-1");
     lab.run(10_000);
     lab.start("broker-1");
-    lab.run_until(20_000, "it serves again", Lab::all_running);
+    lab.run_until(20_000, "it serves again", TestCluster::all_running);
     let mut one = client(&mut lab, 1);
     assert_eq!(producer_id(&mut lab, &mut one), 3000);
     assert_eq!(producer_id(&mut lab, &mut two), 1001);
 }
 
 #[test]
-fn a_new_controller_goes_on_behind_the_blocks_of_the_old_one() {
-    let mut lab = Lab::new(1, 3, &[]);
+fn new_controller_continues_after_the_allocated_blocks() {
+    let mut lab = TestCluster::new(1, 3, &[]);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     let mut one = client(&mut lab, 1);
     assert_eq!(producer_id(&mut lab, &mut one), 0);
     for n in 1..899 {
@@ -91,21 +95,21 @@ fn a_new_controller_goes_on_behind_the_blocks_of_the_old_one() {
 }
 
 #[test]
-fn what_is_no_request_for_an_id_without_transactions_is_refused() {
+fn invalid_init_producer_id_requests_are_rejected() {
     let mut lab = started(1, &[]);
     let mut one = client(&mut lab, 1);
     assert_eq!(init(&mut lab, &mut one, Some("")), (ErrorCode::INVALID_REQUEST, -1, -1));
     assert_eq!(init(&mut lab, &mut one, Some("tx")), (ErrorCode::NOT_COORDINATOR, -1, -1));
     let half =
         InitProducerIdRequest { transactional_id: None, producer_id: 7, ..InitProducerIdRequest::default() };
-    let error = lab.ask(&mut one, 4, &half, |r| r.error_code);
+    let error = lab.call(&mut one, 4, &half, |r| r.error_code);
     assert_eq!(error, ErrorCode::INVALID_REQUEST.0);
     let too_long = InitProducerIdRequest {
         transactional_id: Some("tx".into()),
         transaction_timeout_ms: 900_001,
         ..InitProducerIdRequest::default()
     };
-    let error = lab.ask(&mut one, 0, &too_long, |r| r.error_code);
+    let error = lab.call(&mut one, 0, &too_long, |r| r.error_code);
     assert_eq!(error, ErrorCode::INVALID_TRANSACTION_TIMEOUT.0);
 }
 
@@ -137,17 +141,17 @@ fn outcome(response: &ProduceResponse<'_>) -> (ErrorCode, i64) {
 
 /// Produces a batch of two records and returns the error and the base offset.
 fn produce(
-    lab: &mut Lab,
+    lab: &mut TestCluster,
     client: &mut Client,
     topic: Uuid,
     producer: i64,
     base_sequence: i32,
 ) -> (ErrorCode, i64) {
-    lab.ask(client, 13, &two_records(topic, producer, base_sequence), |r| outcome(&r))
+    lab.call(client, 13, &two_records(topic, producer, base_sequence), |r| outcome(&r))
 }
 
 /// A topic with one partition, which broker 1 leads.
-fn topic(lab: &mut Lab, client: &mut Client, replicas: Vec<i32>) -> Uuid {
+fn topic(lab: &mut TestCluster, client: &mut Client, replicas: Vec<i32>) -> Uuid {
     let assignments =
         vec![create_topics_request::CreatableReplicaAssignment { partition_index: 0, broker_ids: replicas }];
     let topic = CreatableTopic {
@@ -158,7 +162,7 @@ fn topic(lab: &mut Lab, client: &mut Client, replicas: Vec<i32>) -> Uuid {
         ..CreatableTopic::default()
     };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-    let (error, id) = lab.ask(client, 7, &request, |r| (r.topics[0].error_code, r.topics[0].topic_id));
+    let (error, id) = lab.call(client, 7, &request, |r| (r.topics[0].error_code, r.topics[0].topic_id));
     assert_eq!(error, 0);
     lab.run(500);
     id
@@ -183,7 +187,7 @@ fn a_batch_that_is_sent_twice_is_appended_once_also_to_the_next_leader() {
 }
 
 #[test]
-fn a_batch_that_comes_again_while_it_waits_is_answered_with_the_first() {
+fn duplicate_of_a_pending_batch_is_acknowledged_with_the_original() {
     let mut lab = started(2, &[]);
     let mut clients = [1, 1, 1].map(|broker| client(&mut lab, broker));
     let id = topic(&mut lab, &mut clients[0], vec![1, 2]);
@@ -196,7 +200,7 @@ fn a_batch_that_comes_again_while_it_waits_is_answered_with_the_first() {
     }
     for (client, base_offset) in clients.iter().zip([2, 4, 2]) {
         // The controller fences the follower after its session timeout, and the leader continues alone.
-        let frame = lab.answer(client, 20_000).expect("the broker responds");
+        let frame = lab.next_response(client, 20_000).expect("the broker responds");
         let mut reader = Reader::new(&frame);
         ResponseHeader::decode(&mut reader, ApiKey::Produce, 13).unwrap();
         let response = ProduceResponse::decode(&mut reader, 13).unwrap();
@@ -206,7 +210,7 @@ fn a_batch_that_comes_again_while_it_waits_is_answered_with_the_first() {
 }
 
 #[test]
-fn a_silent_producer_is_forgotten_after_its_time() {
+fn idle_producer_state_expires() {
     let extra =
         [("producer.id.expiration.ms", "20000"), ("producer.id.expiration.check.interval.ms", "5000")];
     for (silence, wanted) in [(5_000, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER), (40_000, ErrorCode::NONE)] {

@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cmp::Reverse;
 
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::frame::{ResponseHeader, encode_request};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{Message, Reader, Request, Rope, Uuid};
 
@@ -42,7 +42,7 @@ struct Host {
     armed: Option<u64>,
 }
 
-enum What {
+enum Action {
     Input(String, u64, Input),
     Timer(String, u64),
     Connect { from: End, to: String, port: u16 },
@@ -50,22 +50,22 @@ enum What {
     ClientClosed(ConnId),
 }
 
-pub struct Lab {
+pub struct TestCluster {
     /// Initial voters of a dynamic quorum.
     voters: Option<VoterSet>,
     now: u64,
-    made: u64,
+    sequence: u64,
     heap: BinaryHeap<Reverse<(u64, u64)>>,
-    todo: SortedMap<u64, What>,
+    actions: SortedMap<u64, Action>,
     hosts: SortedMap<String, Host>,
     /// Maps each end of a connection to the other end.
     pub links: SortedMap<End, End>,
     paused: SortedMap<End, Vec<Rope>>,
     /// Steps taken at this instant.
-    here: u32,
+    steps_at_instant: u32,
     cut: SortedSet<String>,
     client_conns: u64,
-    answers: SortedMap<ConnId, Vec<Rope>>,
+    responses: SortedMap<ConnId, Vec<Rope>>,
     closed: SortedSet<ConnId>,
     /// Emitted events: time in milliseconds, node, event.
     pub events: Vec<(u64, String, Event)>,
@@ -78,13 +78,13 @@ pub struct Lab {
     /// Frames delivered to nodes.
     pub frames: u64,
     /// Time and name of the node that is scheduled to be killed.
-    doomed: Option<(u64, String)>,
+    scheduled_kill: Option<(u64, String)>,
 }
 
-impl Lab {
+impl TestCluster {
     /// Creates brokers `1..=brokers` and controllers from 101.
-    pub fn new(brokers: i32, controllers: i32, extra: &[(&str, &str)]) -> Lab {
-        let mut lab = Lab::empty();
+    pub fn new(brokers: i32, controllers: i32, extra: &[(&str, &str)]) -> TestCluster {
+        let mut lab = TestCluster::empty();
         let voters: Vec<String> =
             (101..101 + controllers).map(|id| format!("{id}@controller-{id}:9093")).collect();
         for id in 101..101 + controllers {
@@ -99,8 +99,8 @@ impl Lab {
     }
 
     /// Nodes 1..=count with both roles.
-    pub fn combined(count: i32, extra: &[(&str, &str)]) -> Lab {
-        let mut lab = Lab::empty();
+    pub fn combined(count: i32, extra: &[(&str, &str)]) -> TestCluster {
+        let mut lab = TestCluster::empty();
         let voters: Vec<String> = (1..=count).map(|id| format!("{id}@broker-{id}:9093")).collect();
         for id in 1..=count {
             let listeners = format!("PLAINTEXT://broker-{id}:9092,CONTROLLER://broker-{id}:9093");
@@ -110,13 +110,13 @@ impl Lab {
     }
 
     /// Like [`Lab::new`], but with a dynamic quorum (KIP-853): nodes know only the bootstrap servers.
-    pub fn dynamic(brokers: i32, controllers: i32) -> Lab {
-        Lab::growing(brokers, controllers, 0)
+    pub fn dynamic(brokers: i32, controllers: i32) -> TestCluster {
+        TestCluster::growing(brokers, controllers, 0)
     }
 
     /// Like [`Lab::dynamic`], with `more` additional controllers that are not voters.
-    pub fn growing(brokers: i32, controllers: i32, more: i32) -> Lab {
-        let mut lab = Lab::empty();
+    pub fn growing(brokers: i32, controllers: i32, more: i32) -> TestCluster {
+        let mut lab = TestCluster::empty();
         let ids: Vec<i32> = (101..101 + controllers).collect();
         let voter = |id: &i32| VoterNode {
             key: ReplicaKey::new(*id, Uuid([*id as u8; 16])),
@@ -138,27 +138,27 @@ impl Lab {
         lab
     }
 
-    fn empty() -> Lab {
-        Lab {
+    fn empty() -> TestCluster {
+        TestCluster {
             voters: None,
             now: 1_000_000_000,
-            made: 0,
+            sequence: 0,
             heap: BinaryHeap::new(),
-            todo: SortedMap::new(),
+            actions: SortedMap::new(),
             hosts: SortedMap::new(),
             links: SortedMap::new(),
             paused: SortedMap::new(),
-            here: 0,
+            steps_at_instant: 0,
             cut: SortedSet::new(),
             client_conns: 0,
-            answers: SortedMap::new(),
+            responses: SortedMap::new(),
             closed: SortedSet::new(),
             events: Vec::new(),
             halts: Vec::new(),
             stopped: Vec::new(),
             digest: 0xcbf2_9ce4_8422_2325,
             frames: 0,
-            doomed: None,
+            scheduled_kill: None,
         }
     }
 
@@ -206,19 +206,19 @@ impl Lab {
     }
 
     /// Schedules a node to be killed after `after_us` microseconds.
-    pub fn doom(&mut self, name: &str, after_us: u64) {
-        self.doomed = Some((self.now + after_us * 1_000, name.into()));
+    pub fn schedule_kill(&mut self, name: &str, after_us: u64) {
+        self.scheduled_kill = Some((self.now + after_us * 1_000, name.into()));
     }
 
     /// Cancels the scheduled kill.
-    pub fn spare(&mut self) {
-        self.doomed = None;
+    pub fn cancel_kill(&mut self) {
+        self.scheduled_kill = None;
     }
 
-    fn at(&mut self, after: Nanos, what: What) {
-        self.made += 1;
-        self.heap.push(Reverse((self.now + after.0, self.made)));
-        self.todo.insert(self.made, what);
+    fn schedule(&mut self, after: Nanos, action: Action) {
+        self.sequence += 1;
+        self.heap.push(Reverse((self.now + after.0, self.sequence)));
+        self.actions.insert(self.sequence, action);
     }
 
     // --- faults and control
@@ -242,24 +242,24 @@ impl Lab {
         let node = Node::open(host.config.clone(), seed, now, Arc::new(codecs::StdCodecs), &mut host.disk);
         host.node = Some(node.unwrap_or_else(|e| panic!("{name}: {e}")));
         host.armed = None;
-        self.after(name);
+        self.execute_outputs(name);
     }
 
     /// kill -9.
     pub fn kill(&mut self, name: &str) {
-        self.gone(name, ConnError::Reset);
+        self.on_exit(name, ConnError::Reset);
         self.hosts.get_mut(name).unwrap().disk.crash();
     }
 
     /// Simulates a power failure, which loses unsynced data.
     pub fn power_off(&mut self, name: &str) {
-        self.gone(name, ConnError::TimedOut);
+        self.on_exit(name, ConnError::TimedOut);
         self.hosts.get_mut(name).unwrap().disk.power_loss(Unsynced::Lost);
     }
 
     /// SIGTERM.
     pub fn stop(&mut self, name: &str) {
-        self.give(name, Input::Shutdown);
+        self.deliver(name, Input::Shutdown);
     }
 
     /// Partitions the host from the network in both directions. Its connections stay open.
@@ -272,25 +272,25 @@ impl Lab {
     }
 
     /// Breaks the connections of a process that has exited.
-    fn gone(&mut self, name: &str, why: ConnError) {
+    fn on_exit(&mut self, name: &str, reason: ConnError) {
         let host = self.hosts.get_mut(name).unwrap();
         host.node = None;
         host.out.items.clear();
         let ends: Vec<(End, End)> =
             self.links.iter().filter(|(a, _)| a.0 == name).map(|(a, b)| (a.clone(), b.clone())).collect();
-        for (mine, theirs) in ends {
+        for (mine, node_conn) in ends {
             self.links.remove(&mine);
-            self.links.remove(&theirs);
-            self.tell_closed(theirs, why);
+            self.links.remove(&node_conn);
+            self.notify_closed(node_conn, reason);
         }
     }
 
-    fn tell_closed(&mut self, end: End, why: ConnError) {
+    fn notify_closed(&mut self, end: End, reason: ConnError) {
         if end.0 == CLIENT {
-            self.at(LATENCY, What::ClientClosed(end.1));
+            self.schedule(LATENCY, Action::ClientClosed(end.1));
         } else {
             let incarnation = self.hosts[&end.0].incarnation;
-            self.at(LATENCY, What::Input(end.0, incarnation, Input::Closed { conn: end.1, why }));
+            self.schedule(LATENCY, Action::Input(end.0, incarnation, Input::Closed { conn: end.1, reason }));
         }
     }
 
@@ -321,8 +321,8 @@ impl Lab {
     }
 
     /// Returns the time and node of the first matching event since `from` milliseconds.
-    pub fn first(&self, from: u64, is: impl Fn(&Event) -> bool) -> Option<(u64, &str)> {
-        self.events.iter().find(|(ms, _, e)| *ms >= from && is(e)).map(|(ms, name, _)| (*ms, &**name))
+    pub fn first(&self, from: u64, predicate: impl Fn(&Event) -> bool) -> Option<(u64, &str)> {
+        self.events.iter().find(|(ms, _, e)| *ms >= from && predicate(e)).map(|(ms, name, _)| (*ms, &**name))
     }
 
     pub fn check_invariants(&self) {
@@ -339,43 +339,54 @@ impl Lab {
     }
 
     /// Runs until the condition holds. Panics with the last events after `limit` milliseconds.
-    pub fn run_until(&mut self, limit: u64, what: &str, holds: impl Fn(&Lab) -> bool) {
+    pub fn run_until(&mut self, limit: u64, description: &str, condition: impl Fn(&TestCluster) -> bool) {
         let until = self.now + limit * 1_000_000;
-        while !holds(self) {
+        while !condition(self) {
             if !self.step(until) {
                 let last: Vec<String> =
                     self.events.iter().rev().take(30).rev().map(|e| format!("{e:?}")).collect();
-                panic!("{limit} ms passed without: {what}\n{}\nhalts {:?}", last.join("\n"), self.halts);
+                panic!(
+                    "{limit} ms passed without: {description}\n{}\nhalts {:?}",
+                    last.join("\n"),
+                    self.halts
+                );
             }
         }
     }
 
     /// Executes the next action if it is due before `until`.
     fn step(&mut self, until: u64) -> bool {
-        let Some(&Reverse((at, made))) = self.heap.peek() else { return false };
+        let Some(&Reverse((at, sequence))) = self.heap.peek() else { return false };
         if at > until {
             return false;
         }
-        if let Some((doom, name)) = self.doomed.take_if(|(doom, _)| *doom <= at) {
-            self.now = self.now.max(doom);
+        if let Some((schedule_kill, name)) =
+            self.scheduled_kill.take_if(|(schedule_kill, _)| *schedule_kill <= at)
+        {
+            self.now = self.now.max(schedule_kill);
             self.kill(&name);
             return true;
         }
         self.heap.pop();
-        self.here = if at > self.now { 0 } else { self.here + 1 };
+        self.steps_at_instant = if at > self.now { 0 } else { self.steps_at_instant + 1 };
         self.now = self.now.max(at);
-        let what = self.todo.remove(&made).unwrap();
-        assert!(self.here < 20_000, "nothing but this instant: {} {}", self.ms(), describe(&what, self));
-        match what {
-            What::Input(name, incarnation, input) => {
+        let action = self.actions.remove(&sequence).unwrap();
+        assert!(
+            self.steps_at_instant < 20_000,
+            "nothing but this instant: {} {}",
+            self.ms(),
+            describe(&action, self)
+        );
+        match action {
+            Action::Input(name, incarnation, input) => {
                 if self.hosts[&name].incarnation == incarnation && self.is_up(&name) {
                     self.input(&name, input);
                 }
             }
-            What::Timer(name, incarnation) => self.timer(&name, incarnation, at),
-            What::Connect { from, to, port } => self.connect(from, &to, port),
-            What::ToClient(conn, frame) => self.answers.entry(conn).or_default().push(frame),
-            What::ClientClosed(conn) => {
+            Action::Timer(name, incarnation) => self.timer(&name, incarnation, at),
+            Action::Connect { from, to, port } => self.connect(from, &to, port),
+            Action::ToClient(conn, frame) => self.responses.entry(conn).or_default().push(frame),
+            Action::ClientClosed(conn) => {
                 self.closed.insert(conn);
             }
         }
@@ -393,16 +404,16 @@ impl Lab {
                 return;
             }
         }
-        self.give(name, input);
+        self.deliver(name, input);
     }
 
     /// Delivers an input to a node immediately.
-    pub fn give(&mut self, name: &str, input: Input) {
+    pub fn deliver(&mut self, name: &str, input: Input) {
         let now = self.time();
         let host = self.hosts.get_mut(name).unwrap();
         let Some(node) = &mut host.node else { return };
         node.handle(now, input, &mut host.disk, &mut host.out);
-        self.after(name);
+        self.execute_outputs(name);
     }
 
     fn timer(&mut self, name: &str, incarnation: u64, at: u64) {
@@ -413,7 +424,7 @@ impl Lab {
         host.armed = None;
         let due = host.node.as_ref().and_then(Node::deadline);
         match due {
-            Some(due) if due.0 <= self.now => self.give(name, Input::Timer),
+            Some(due) if due.0 <= self.now => self.deliver(name, Input::Timer),
             _ => self.arm(name),
         }
     }
@@ -426,12 +437,12 @@ impl Lab {
             host.armed = Some(due);
             let incarnation = host.incarnation;
             let after = Nanos(due - self.now);
-            self.at(after, What::Timer(name.into(), incarnation));
+            self.schedule(after, Action::Timer(name.into(), incarnation));
         }
     }
 
     /// Executes a node's outputs.
-    fn after(&mut self, name: &str) {
+    fn execute_outputs(&mut self, name: &str) {
         let host = self.hosts.get_mut(name).unwrap();
         let incarnation = host.incarnation;
         let items = core::mem::take(&mut host.out.items);
@@ -441,7 +452,7 @@ impl Lab {
             self.output(name, incarnation, item);
         }
         for (ticket, result) in synced {
-            self.at(SYNC, What::Input(name.into(), incarnation, Input::Synced { ticket, result }));
+            self.schedule(SYNC, Action::Input(name.into(), incarnation, Input::Synced { ticket, result }));
         }
         self.arm(name);
     }
@@ -460,7 +471,10 @@ impl Lab {
         let end = |conn: ConnId| -> End { (name.to_string(), conn) };
         match item {
             Output::Connect { conn, to } => {
-                self.at(LATENCY, What::Connect { from: end(conn), to: to.host.to_string(), port: to.port });
+                self.schedule(
+                    LATENCY,
+                    Action::Connect { from: end(conn), to: to.host.to_string(), port: to.port },
+                );
             }
             Output::Send { conn, frame } => {
                 let Some((to, peer)) = self.links.get(&end(conn)).cloned() else { return };
@@ -469,10 +483,13 @@ impl Lab {
                 }
                 let frame = frame.slice(4, frame.len() - 4);
                 if to == CLIENT {
-                    self.at(LATENCY, What::ToClient(peer, frame));
+                    self.schedule(LATENCY, Action::ToClient(peer, frame));
                 } else {
                     let incarnation = self.hosts[&to].incarnation;
-                    self.at(LATENCY, What::Input(to, incarnation, Input::Frame { conn: peer, frame }));
+                    self.schedule(
+                        LATENCY,
+                        Action::Input(to, incarnation, Input::Frame { conn: peer, frame }),
+                    );
                 }
             }
             Output::Pause { conn } => {
@@ -480,23 +497,26 @@ impl Lab {
             }
             Output::Resume { conn } => {
                 for frame in self.paused.remove(&end(conn)).unwrap_or_default() {
-                    self.at(Nanos::ZERO, What::Input(name.into(), incarnation, Input::Frame { conn, frame }));
+                    self.schedule(
+                        Nanos::ZERO,
+                        Action::Input(name.into(), incarnation, Input::Frame { conn, frame }),
+                    );
                 }
             }
             Output::Close { conn, .. } => {
                 if let Some(peer) = self.links.remove(&end(conn)) {
                     self.links.remove(&peer);
-                    self.tell_closed(peer, ConnError::Closed);
+                    self.notify_closed(peer, ConnError::Closed);
                 }
             }
             Output::Event(event) => self.events.push((self.ms(), name.into(), event)),
-            Output::Halt { why } => {
-                self.halts.push((name.into(), why));
-                self.gone(name, ConnError::Reset);
+            Output::Halt { reason } => {
+                self.halts.push((name.into(), reason));
+                self.on_exit(name, ConnError::Reset);
             }
             Output::Stopped => {
                 self.stopped.push(name.into());
-                self.gone(name, ConnError::Closed);
+                self.on_exit(name, ConnError::Closed);
             }
         }
     }
@@ -511,20 +531,20 @@ impl Lab {
             });
         let incarnation = self.hosts.get(&from.0).map_or(0, |h| h.incarnation);
         let Some(listener) = listener else {
-            let why = ConnError::Refused;
-            let input = Input::ConnectFailed { conn: from.1, why };
-            self.at(LATENCY, What::Input(from.0, incarnation, input));
+            let reason = ConnError::Refused;
+            let input = Input::ConnectFailed { conn: from.1, reason };
+            self.schedule(LATENCY, Action::Input(from.0, incarnation, input));
             return;
         };
         let conn = self.accept(to, listener, from.clone());
         self.links.insert((to.into(), conn), from.clone());
         self.links.insert(from.clone(), (to.into(), conn));
-        self.at(LATENCY, What::Input(from.0, incarnation, Input::Connected { conn: from.1 }));
+        self.schedule(LATENCY, Action::Input(from.0, incarnation, Input::Connected { conn: from.1 }));
     }
 
     fn accept(&mut self, to: &str, listener: Listener, _from: End) -> ConnId {
         let conn = self.hosts.get_mut(to).unwrap().out.next_conn();
-        self.give(to, Input::Accepted { conn, listener, peer: "10.0.0.7".into() });
+        self.deliver(to, Input::Accepted { conn, listener, peer: "10.0.0.7".into() });
         conn
     }
 
@@ -534,10 +554,10 @@ impl Lab {
     pub fn dial(&mut self, to: &str, listener: Listener) -> Client {
         self.client_conns += 1;
         let mine = ConnId(self.client_conns);
-        let theirs = self.accept(to, listener, (CLIENT.into(), mine));
-        self.links.insert((to.into(), theirs), (CLIENT.into(), mine));
-        self.links.insert((CLIENT.into(), mine), (to.into(), theirs));
-        Client { conn: mine, to: to.into(), theirs, next_id: 0 }
+        let node_conn = self.accept(to, listener, (CLIENT.into(), mine));
+        self.links.insert((to.into(), node_conn), (CLIENT.into(), mine));
+        self.links.insert((CLIENT.into(), mine), (to.into(), node_conn));
+        Client { conn: mine, to: to.into(), node_conn, next_id: 0 }
     }
 
     /// Sends a request and does not wait.
@@ -552,18 +572,18 @@ impl Lab {
     /// Sends arbitrary bytes as a frame.
     pub fn send_raw(&mut self, client: &Client, frame: Rope) {
         let incarnation = self.hosts[&client.to].incarnation;
-        let input = Input::Frame { conn: client.theirs, frame };
-        self.at(LATENCY, What::Input(client.to.clone(), incarnation, input));
+        let input = Input::Frame { conn: client.node_conn, frame };
+        self.schedule(LATENCY, Action::Input(client.to.clone(), incarnation, input));
     }
 
     /// Waits up to `limit` milliseconds for the next response on a connection.
-    pub fn answer(&mut self, client: &Client, limit: u64) -> Option<Rope> {
+    pub fn next_response(&mut self, client: &Client, limit: u64) -> Option<Rope> {
         let until = self.now + limit * 1_000_000;
         loop {
-            if let Some(answers) = self.answers.get_mut(&client.conn)
-                && !answers.is_empty()
+            if let Some(responses) = self.responses.get_mut(&client.conn)
+                && !responses.is_empty()
             {
-                return Some(answers.remove(0));
+                return Some(responses.remove(0));
             }
             if self.closed.contains(&client.conn) || !self.step(until) {
                 return None;
@@ -577,35 +597,35 @@ impl Lab {
     }
 
     /// Sends a request, waits for the response and inspects it.
-    pub fn ask<'a, R: Request<'a>, T>(
+    pub fn call<'a, R: Request<'a>, T>(
         &mut self,
         client: &mut Client,
         version: i16,
         request: &R,
-        look: impl FnOnce(R::Response<'_>) -> T,
+        inspect: impl FnOnce(R::Response<'_>) -> T,
     ) -> T {
         let id = self.send(client, version, request);
-        let frame = self.answer(client, 60_000).unwrap_or_else(|| panic!("{} has no answer", R::NAME));
+        let frame = self.next_response(client, 60_000).unwrap_or_else(|| panic!("{} has no answer", R::NAME));
         let mut reader = Reader::new(&frame);
         let header = ResponseHeader::decode(&mut reader, R::KEY, version).unwrap();
         assert_eq!(header.correlation_id, id);
         let body = R::Response::decode(&mut reader, version).unwrap();
         reader.finish().unwrap();
-        look(body)
+        inspect(body)
     }
 }
 
 /// Describes an action, including the cause of a timer, for a livelock report.
-fn describe(what: &What, lab: &Lab) -> String {
-    match what {
-        What::Input(name, _, input) => format!("{name} {input:?}"),
-        What::Timer(name, _) => {
+fn describe(action: &Action, lab: &TestCluster) -> String {
+    match action {
+        Action::Input(name, _, input) => format!("{name} {input:?}"),
+        Action::Timer(name, _) => {
             let due = lab.hosts[name].node.as_ref().and_then(Node::deadline);
             let raft = lab.node(name).raft();
             format!("{name} timer {due:?}, {:?} in epoch {}", raft.role(), raft.epoch())
         }
-        What::Connect { from, to, port } => format!("{from:?} connects to {to}:{port}"),
-        What::ToClient(..) | What::ClientClosed(_) => "the client".into(),
+        Action::Connect { from, to, port } => format!("{from:?} connects to {to}:{port}"),
+        Action::ToClient(..) | Action::ClientClosed(_) => "the client".into(),
     }
 }
 
@@ -613,13 +633,13 @@ fn describe(what: &What, lab: &Lab) -> String {
 pub struct Client {
     conn: ConnId,
     to: String,
-    theirs: ConnId,
+    node_conn: ConnId,
     next_id: i32,
 }
 
 impl Client {
     /// Returns the connection's id on the node's side.
-    pub fn at_node(&self) -> ConnId {
-        self.theirs
+    pub fn conn_at_node(&self) -> ConnId {
+        self.node_conn
     }
 }

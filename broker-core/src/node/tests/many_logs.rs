@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics_request::CreatableTopic;
 
-use super::lab::Lab;
+use super::lab::TestCluster;
 use crate::event::Event;
 use crate::io::Listener;
 use crate::replica::ReplicaRole;
@@ -13,10 +13,10 @@ use crate::replica::ReplicaRole;
 const LOGS: i32 = 450;
 
 /// Returns a broker with `LOGS` logs.
-fn full() -> Lab {
-    let mut lab = Lab::new(1, 1, &[]);
+fn full() -> TestCluster {
+    let mut lab = TestCluster::new(1, 1, &[]);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     let topic = CreatableTopic {
         name: "clicks".into(),
         num_partitions: LOGS,
@@ -25,29 +25,29 @@ fn full() -> Lab {
     };
     let request = CreateTopicsRequest { topics: [topic].into(), timeout_ms: 30_000, validate_only: false };
     let mut client = lab.dial("broker-1", Listener::Broker);
-    assert_eq!(lab.ask(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
+    assert_eq!(lab.call(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
     lab.run_until(10_000, "it leads all", leads_all);
     lab
 }
 
-fn leads_all(lab: &Lab) -> bool {
+fn leads_all(lab: &TestCluster) -> bool {
     let replicas = lab.node("broker-1").replicas().expect("broker-1 has the broker role");
     replicas.partitions().filter(|r| r.role == ReplicaRole::Leader).count() == LOGS as usize
 }
 
 /// Restarts the broker.
-fn start(lab: &mut Lab) {
+fn start(lab: &mut TestCluster) {
     lab.events.clear();
     lab.start("broker-1");
     assert!(lab.node("broker-1").replicas().unwrap().is_loading(), "most have not had their turn");
 }
 
-fn opened(lab: &Lab) -> usize {
+fn opened(lab: &TestCluster) -> usize {
     lab.events.iter().filter(|(_, _, event)| matches!(event, Event::LogOpened { .. })).count()
 }
 
 /// Returns, for each start, whether the clean shutdown marker was present.
-fn clean(lab: &Lab) -> Vec<bool> {
+fn clean(lab: &TestCluster) -> Vec<bool> {
     let clean = lab.events.iter().filter_map(|(_, _, event)| match event {
         Event::Started { clean } => Some(*clean),
         _ => None,
@@ -55,18 +55,18 @@ fn clean(lab: &Lab) -> Vec<bool> {
     clean.collect()
 }
 
-fn stop(lab: &mut Lab) {
+fn stop(lab: &mut TestCluster) {
     lab.stopped.clear();
     lab.stop("broker-1");
     lab.run_until(10_000, "it stops", |lab| !lab.stopped.is_empty());
 }
 
 #[test]
-fn they_are_opened_in_steps_and_all_of_them_are_led_again() {
+fn logs_are_opened_in_steps_and_all_are_led_again() {
     let mut lab = full();
     lab.kill("broker-1");
     start(&mut lab);
-    lab.run_until(20_000, "it serves again", Lab::all_running);
+    lab.run_until(20_000, "it serves again", TestCluster::all_running);
     lab.run_until(1_000, "it leads all", leads_all);
     assert_eq!((opened(&lab), clean(&lab)), (LOGS as usize, [false].into()));
     assert!(lab.disk("broker-1").files().iter().all(|file| !file.contains("-stray")));
@@ -74,7 +74,7 @@ fn they_are_opened_in_steps_and_all_of_them_are_led_again() {
 }
 
 #[test]
-fn they_are_closed_in_steps_before_the_mark_of_a_clean_shutdown() {
+fn logs_are_closed_in_steps_before_the_clean_shutdown_marker() {
     let mut lab = full();
     stop(&mut lab);
     // SIGTERM arrives before all logs are open. The marker also covers the unopened ones.
@@ -82,7 +82,7 @@ fn they_are_closed_in_steps_before_the_mark_of_a_clean_shutdown() {
     stop(&mut lab);
     assert_eq!((opened(&lab), clean(&lab)), (LOGS as usize, [true].into()));
     start(&mut lab);
-    lab.run_until(20_000, "it serves again", Lab::all_running);
+    lab.run_until(20_000, "it serves again", TestCluster::all_running);
     lab.run_until(1_000, "it leads all", leads_all);
     assert_eq!((clean(&lab), &*lab.halts), ([true].into(), &[][..]));
     lab.check_invariants();

@@ -11,33 +11,33 @@ use wire::records::ConsumerProtocolSubscription;
 use wire::sorted::SortedSet;
 use wire::{ErrorCode, Uuid};
 
-use super::consumer_groups::{Consumer, Owned, World, sizes};
-use super::lab::{Client, Lab};
+use super::consumer_groups::{Consumer, Fixture, Owned, sizes};
+use super::lab::{Client, TestCluster};
 use crate::io::Listener;
 
 /// Disables the initial rebalance delay.
-const AT_ONCE: [(&str, &str); 1] = [("group.initial.rebalance.delay.ms", "0")];
+const NO_INITIAL_DELAY: [(&str, &str); 1] = [("group.initial.rebalance.delay.ms", "0")];
 
 /// A consumer that uses the classic protocol.
-struct Old {
+struct ClassicConsumer {
     id: String,
     instance: Option<&'static str>,
     generation: i32,
     owned: Owned,
 }
 
-impl Old {
-    fn new() -> Old {
-        Old { id: String::new(), instance: None, generation: -1, owned: Owned::new() }
+impl ClassicConsumer {
+    fn new() -> ClassicConsumer {
+        ClassicConsumer { id: String::new(), instance: None, generation: -1, owned: Owned::new() }
     }
 
-    fn has(&self) -> usize {
+    fn owned_count(&self) -> usize {
         self.owned.values().map(SortedSet::len).sum()
     }
 
-    fn subscription(&self, world: &World) -> Vec<u8> {
+    fn subscription(&self, fixture: &Fixture) -> Vec<u8> {
         let name = |id: &Uuid| {
-            let image = world.lab.node("broker-1").image();
+            let image = fixture.lab.node("broker-1").image();
             image.topics.topic(*id).map(|topic| topic.name.to_string())
         };
         let of = |(id, partitions): (&Uuid, &SortedSet<i32>)| {
@@ -54,7 +54,7 @@ impl Old {
         encode_versioned(&subscription, 1).unwrap()
     }
 
-    fn joining<'a>(&'a self, metadata: &'a [u8]) -> JoinGroupRequest<'a> {
+    fn join_request<'a>(&'a self, metadata: &'a [u8]) -> JoinGroupRequest<'a> {
         let protocol = join_group_request::JoinGroupRequestProtocol {
             name: "cooperative-sticky".into(),
             metadata: metadata.into(),
@@ -72,33 +72,33 @@ impl Old {
     }
 
     /// Sends JoinGroup and discards the response, as if it were lost.
-    fn join_and_forget(&mut self, world: &mut World) {
-        let metadata = self.subscription(world);
-        let mut client = world.lab.dial("broker-1", Listener::Broker);
+    fn join_and_forget(&mut self, fixture: &mut Fixture) {
+        let metadata = self.subscription(fixture);
+        let mut client = fixture.lab.dial("broker-1", Listener::Broker);
         if self.id.is_empty() {
             let id = |r: JoinGroupResponse<'_>| r.member_id.to_string();
-            self.id = world.lab.ask(&mut client, 9, &self.joining(&metadata), id);
+            self.id = fixture.lab.call(&mut client, 9, &self.join_request(&metadata), id);
         }
-        world.lab.send(&mut client, 9, &self.joining(&metadata));
-        world.lab.run(50);
+        fixture.lab.send(&mut client, 9, &self.join_request(&metadata));
+        fixture.lab.run(50);
     }
 
-    fn join(&mut self, world: &mut World) -> ErrorCode {
+    fn join(&mut self, fixture: &mut Fixture) -> ErrorCode {
         for _ in 0..3 {
-            let metadata = self.subscription(world);
-            let request = self.joining(&metadata);
+            let metadata = self.subscription(fixture);
+            let request = self.join_request(&metadata);
             let look = |r: JoinGroupResponse<'_>| {
                 let leads = r.leader == r.member_id && !r.member_id.is_empty();
                 (ErrorCode(r.error_code), r.generation_id, r.member_id.to_string(), leads)
             };
-            let (error, generation, id, leads) = world.lab.ask(&mut world.client, 9, &request, look);
+            let (error, generation, id, leads) = fixture.lab.call(&mut fixture.client, 9, &request, look);
             self.id = id;
             if error == ErrorCode::MEMBER_ID_REQUIRED {
                 continue;
             }
             if error.is_none() {
                 self.generation = generation;
-                return self.sync(world, leads);
+                return self.sync(fixture, leads);
             }
             return error;
         }
@@ -106,7 +106,7 @@ impl Old {
     }
 
     /// Sends SyncGroup. The leader of a classic generation assigns everything to itself.
-    fn sync(&mut self, world: &mut World, leads: bool) -> ErrorCode {
+    fn sync(&mut self, fixture: &mut Fixture, leads: bool) -> ErrorCode {
         use wire::records::ConsumerProtocolAssignment;
         let all = ConsumerProtocolAssignment {
             assigned_partitions: vec![
@@ -131,7 +131,7 @@ impl Old {
             protocol_name: Some("cooperative-sticky".into()),
             assignments: if leads { vec![mine] } else { Vec::new() },
         };
-        let topics = world.lab.node("broker-1").image().topics.clone();
+        let topics = fixture.lab.node("broker-1").image().topics.clone();
         let look = |r: SyncGroupResponse<'_>| {
             if r.error_code != 0 {
                 return Err(ErrorCode(r.error_code));
@@ -144,7 +144,7 @@ impl Old {
             let all = decoded.unwrap().0.assigned_partitions.into_iter();
             Ok(all.map(|t| (topics.id_of(&t.topic).unwrap(), t.partitions.into_iter().collect())).collect())
         };
-        match world.lab.ask(&mut world.client, 5, &request, look) {
+        match fixture.lab.call(&mut fixture.client, 5, &request, look) {
             Ok(owned) => {
                 self.owned = owned;
                 ErrorCode::NONE
@@ -153,151 +153,158 @@ impl Old {
         }
     }
 
-    fn beat(&mut self, world: &mut World) -> ErrorCode {
+    fn heartbeat(&mut self, fixture: &mut Fixture) -> ErrorCode {
         let request = HeartbeatRequest {
             group_id: "g".into(),
             generation_id: self.generation,
             member_id: (&*self.id).into(),
             group_instance_id: self.instance.map(Into::into),
         };
-        match world.lab.ask(&mut world.client, 4, &request, |r| ErrorCode(r.error_code)) {
-            ErrorCode::REBALANCE_IN_PROGRESS => self.join(world),
+        match fixture.lab.call(&mut fixture.client, 4, &request, |r| ErrorCode(r.error_code)) {
+            ErrorCode::REBALANCE_IN_PROGRESS => self.join(fixture),
             error => error,
         }
     }
 }
 
 #[test]
-fn a_classic_group_becomes_one_of_the_new_protocol_and_goes_back() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    let mut old = Old::new();
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
-    assert_eq!((old.generation, old.has()), (1, 4));
-    assert_eq!(world.view("g").state, "Stable");
+fn classic_group_is_upgraded_and_downgraded() {
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    let mut old = ClassicConsumer::new();
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
+    assert_eq!((old.generation, old.owned_count()), (1, 4));
+    assert_eq!(fixture.view("g").state, "Stable");
     let mut new = Consumer::new("g", "new", &["purchases"]);
-    new.beat(&mut world).unwrap();
-    let (state, _, _, members) = world.describe("g");
+    new.heartbeat(&mut fixture).unwrap();
+    let (state, _, _, members) = fixture.describe("g");
     assert_eq!((&*state, members), ("Reconciling", 2), "it is a group of the consumer protocol now");
     for _ in 0..6 {
-        world.lab.run(1_500);
-        old.beat(&mut world);
-        let _ = new.beat(&mut world);
+        fixture.lab.run(1_500);
+        old.heartbeat(&mut fixture);
+        let _ = new.heartbeat(&mut fixture);
         let both = old.owned.iter().flat_map(|(t, p)| p.iter().map(|p| (*t, *p)));
-        let shared = both.filter(|(t, p)| new.owned.get(t).is_some_and(|has| has.contains(p))).count();
+        let shared =
+            both.filter(|(t, p)| new.owned.get(t).is_some_and(|owned_count| owned_count.contains(p))).count();
         assert_eq!(shared, 0);
     }
-    assert_eq!((old.has(), sizes(&[&new])), (2, vec![2]));
-    assert_eq!(world.describe("g").0, "Stable");
-    assert_eq!(old.beat(&mut world), ErrorCode::NONE);
+    assert_eq!((old.owned_count(), sizes(&[&new])), (2, vec![2]));
+    assert_eq!(fixture.describe("g").0, "Stable");
+    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
     // The last consumer-protocol member leaves.
-    new.leave(&mut world, -1);
-    world.lab.run(100);
-    let (state, epoch, ..) = world.describe("g");
+    new.leave(&mut fixture, -1);
+    fixture.lab.run(100);
+    let (state, epoch, ..) = fixture.describe("g");
     assert_eq!((&*state, epoch), ("", 0), "not a consumer group");
     for _ in 0..4 {
-        world.lab.run(1_000);
-        old.beat(&mut world);
+        fixture.lab.run(1_000);
+        old.heartbeat(&mut fixture);
     }
-    assert_eq!(world.view("g").state, "Stable");
-    assert_eq!(old.has(), 4, "all are its own again");
+    assert_eq!(fixture.view("g").state, "Stable");
+    assert_eq!(old.owned_count(), 4, "all are its own again");
 }
 
 #[test]
-fn a_static_member_that_goes_back_to_the_classic_protocol_takes_the_group_with_it() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    let mut old = Old::new();
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
+fn static_member_rejoining_as_classic_downgrades_the_group() {
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    let mut old = ClassicConsumer::new();
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
     let mut new = Consumer { instance: Some("i"), ..Consumer::new("g", "new", &["purchases"]) };
     for _ in 0..6 {
-        let _ = new.beat(&mut world);
-        world.lab.run(1_500);
-        old.beat(&mut world);
+        let _ = new.heartbeat(&mut fixture);
+        fixture.lab.run(1_500);
+        old.heartbeat(&mut fixture);
     }
-    let epoch = world.view("g").generation;
-    let mut back = Old { instance: Some("i"), ..Old::new() };
-    assert_eq!(back.join(&mut world), ErrorCode::NONE);
-    let view = world.view("g");
+    let epoch = fixture.view("g").generation;
+    let mut back = ClassicConsumer { instance: Some("i"), ..ClassicConsumer::new() };
+    assert_eq!(back.join(&mut fixture), ErrorCode::NONE);
+    let view = fixture.view("g");
     assert_eq!((view.state, view.generation, view.members.len()), ("Stable", epoch, 2), "and no rebalance");
     assert_eq!(back.owned, new.owned, "what it had is its own");
-    assert_eq!((old.beat(&mut world), back.beat(&mut world)), (ErrorCode::NONE, ErrorCode::NONE));
-    assert_eq!(world.describe("g").0, "", "a classic group");
+    assert_eq!(
+        (old.heartbeat(&mut fixture), back.heartbeat(&mut fixture)),
+        (ErrorCode::NONE, ErrorCode::NONE)
+    );
+    assert_eq!(fixture.describe("g").0, "", "a classic group");
 }
 
 #[test]
-fn without_the_policy_there_is_no_way_from_one_kind_to_the_other() {
+fn disabled_migration_policy_prevents_conversion() {
     let settings =
         [("group.initial.rebalance.delay.ms", "0"), ("group.consumer.migration.policy", "disabled")];
-    let mut world = World::new(&settings, &[("purchases", 4)]);
-    let mut old = Old::new();
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
-    let refused = world.beat(&Consumer::new("g", "new", &["purchases"]).request()).unwrap_err();
+    let mut fixture = Fixture::new(&settings, &[("purchases", 4)]);
+    let mut old = ClassicConsumer::new();
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
+    let refused = fixture.heartbeat(&Consumer::new("g", "new", &["purchases"]).request()).unwrap_err();
     assert_eq!(refused, (ErrorCode::GROUP_ID_NOT_FOUND, "Group g is not a consumer group.".to_string()));
-    assert_eq!(old.beat(&mut world), ErrorCode::NONE);
+    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
 }
 
 #[test]
-fn who_asks_late_for_its_assignment_is_a_member_like_the_others() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    let (mut old, mut late) = (Old::new(), Old::new());
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
-    late.join_and_forget(&mut world);
-    assert_eq!(old.beat(&mut world), ErrorCode::NONE, "it joins again");
+fn member_that_syncs_late_stays_in_the_group() {
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    let (mut old, mut late) = (ClassicConsumer::new(), ClassicConsumer::new());
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
+    late.join_and_forget(&mut fixture);
+    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE, "it joins again");
     late.generation = old.generation;
-    assert_eq!((old.generation, world.view("g").state), (2, "Stable"));
-    assert_eq!(late.sync(&mut world, false), ErrorCode::NONE);
+    assert_eq!((old.generation, fixture.view("g").state), (2, "Stable"));
+    assert_eq!(late.sync(&mut fixture, false), ErrorCode::NONE);
     for _ in 0..8 {
-        world.lab.run(10_000);
-        assert_eq!((old.beat(&mut world), late.beat(&mut world)), (ErrorCode::NONE, ErrorCode::NONE));
+        fixture.lab.run(10_000);
+        assert_eq!(
+            (old.heartbeat(&mut fixture), late.heartbeat(&mut fixture)),
+            (ErrorCode::NONE, ErrorCode::NONE)
+        );
     }
-    let view = world.view("g");
+    let view = fixture.view("g");
     assert_eq!((view.state, view.generation, view.members.len()), ("Stable", 2, 2));
 }
 
 #[test]
-fn who_never_asks_for_its_assignment_is_out_when_the_time_to_join_again_is_over() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    let (mut old, mut mute) = (Old::new(), Old::new());
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
-    mute.join_and_forget(&mut world);
-    assert_eq!(old.beat(&mut world), ErrorCode::NONE);
+fn member_that_never_syncs_is_removed_after_the_rebalance_timeout() {
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    let (mut old, mut mute) = (ClassicConsumer::new(), ClassicConsumer::new());
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
+    mute.join_and_forget(&mut fixture);
+    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
     mute.generation = old.generation;
     for second in (10..=70).step_by(10) {
-        world.lab.run(10_000);
-        let told = if second < 60 { ErrorCode::NONE } else { ErrorCode::UNKNOWN_MEMBER_ID };
-        let _ = old.beat(&mut world);
+        fixture.lab.run(10_000);
+        let reported = if second < 60 { ErrorCode::NONE } else { ErrorCode::UNKNOWN_MEMBER_ID };
+        let _ = old.heartbeat(&mut fixture);
         let request = HeartbeatRequest {
             group_id: "g".into(),
             generation_id: mute.generation,
             member_id: (&*mute.id).into(),
             ..Default::default()
         };
-        let error = world.lab.ask(&mut world.client, 4, &request, |r| ErrorCode(r.error_code));
-        assert_eq!(error, told, "after {second} s");
+        let error = fixture.lab.call(&mut fixture.client, 4, &request, |r| ErrorCode(r.error_code));
+        assert_eq!(error, reported, "after {second} s");
     }
 }
 
 #[test]
-fn who_was_dead_when_its_group_changed_its_kind_is_out_when_its_session_ends() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    let mut dead = Old::new();
-    assert_eq!(dead.join(&mut world), ErrorCode::NONE);
-    world.lab.run(2_000);
+fn member_dead_during_migration_is_removed_on_session_expiry() {
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    let mut dead = ClassicConsumer::new();
+    assert_eq!(dead.join(&mut fixture), ErrorCode::NONE);
+    fixture.lab.run(2_000);
     let mut new = Consumer::new("g", "new", &["purchases"]);
     for _ in 0..8 {
-        new.beat(&mut world).unwrap();
-        world.lab.run(5_000);
+        new.heartbeat(&mut fixture).unwrap();
+        fixture.lab.run(5_000);
     }
-    assert_eq!((sizes(&[&new]), world.describe("g").3), (vec![0], 2), "40 s: its session is one of 45 s");
+    assert_eq!((sizes(&[&new]), fixture.describe("g").3), (vec![0], 2), "40 s: its session is one of 45 s");
     for _ in 0..3 {
-        world.lab.run(5_000);
-        new.beat(&mut world).unwrap();
+        fixture.lab.run(5_000);
+        new.heartbeat(&mut fixture).unwrap();
     }
-    assert_eq!((sizes(&[&new]), world.describe("g").3), (vec![4], 1));
+    assert_eq!((sizes(&[&new]), fixture.describe("g").3), (vec![4], 1));
 }
 
 // --- offsets
 
-fn commit(world: &mut World, member: &str, generation: i32, partition: i32) -> ErrorCode {
+fn commit(fixture: &mut Fixture, member: &str, generation: i32, partition: i32) -> ErrorCode {
     let partition = offset_commit_request::OffsetCommitRequestPartition {
         partition_index: partition,
         committed_offset: 7,
@@ -314,56 +321,59 @@ fn commit(world: &mut World, member: &str, generation: i32, partition: i32) -> E
         }],
         ..Default::default()
     };
-    world.lab.ask(&mut world.client, 8, &request, |r| ErrorCode(r.topics[0].partitions[0].error_code))
+    fixture.lab.call(&mut fixture.client, 8, &request, |r| ErrorCode(r.topics[0].partitions[0].error_code))
 }
 
 #[test]
-fn a_classic_member_commits_in_an_older_generation_what_it_has_had_since() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    let mut old = Old::new();
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
+fn classic_member_may_commit_retained_partitions_in_an_older_generation() {
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    let mut old = ClassicConsumer::new();
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
     let mut new = Consumer::new("g", "new", &["purchases"]);
-    new.beat(&mut world).unwrap();
-    assert_eq!(old.beat(&mut world), ErrorCode::NONE);
-    assert_eq!((old.generation, old.has()), (1, 2), "it gives up what is the other's from now on");
+    new.heartbeat(&mut fixture).unwrap();
+    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
+    assert_eq!((old.generation, old.owned_count()), (1, 2), "it gives up what is the other's from now on");
     // The member reports this and moves to the next generation, but the response is lost.
-    old.join_and_forget(&mut world);
+    old.join_and_forget(&mut fixture);
     let kept = *old.owned.values().next().unwrap().first().unwrap();
     let gone = (0..4).find(|p| !old.owned.values().any(|kept| kept.contains(p))).unwrap();
     let id = old.id.clone();
-    assert_eq!(commit(&mut world, &id, 1, kept), ErrorCode::NONE);
-    assert_eq!(commit(&mut world, &id, 1, gone), ErrorCode::ILLEGAL_GENERATION);
-    assert_eq!(commit(&mut world, &id, 9, kept), ErrorCode::ILLEGAL_GENERATION);
+    assert_eq!(commit(&mut fixture, &id, 1, kept), ErrorCode::NONE);
+    assert_eq!(commit(&mut fixture, &id, 1, gone), ErrorCode::ILLEGAL_GENERATION);
+    assert_eq!(commit(&mut fixture, &id, 9, kept), ErrorCode::ILLEGAL_GENERATION);
 }
 
 /// Retention counts from the last member's departure, regardless of later commits by an administrator.
 #[test]
-fn the_offsets_of_a_group_go_some_time_after_its_last_member() {
-    let settings =
-        [AT_ONCE[0], ("offsets.retention.minutes", "1"), ("offsets.retention.check.interval.ms", "1000")];
-    let mut world = World::new(&settings, &[("purchases", 4)]);
-    let mut old = Old::new();
-    assert_eq!(old.join(&mut world), ErrorCode::NONE);
+fn offsets_expire_after_the_last_member_leaves() {
+    let settings = [
+        NO_INITIAL_DELAY[0],
+        ("offsets.retention.minutes", "1"),
+        ("offsets.retention.check.interval.ms", "1000"),
+    ];
+    let mut fixture = Fixture::new(&settings, &[("purchases", 4)]);
+    let mut old = ClassicConsumer::new();
+    assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
     let id = old.id.clone();
-    assert_eq!(commit(&mut world, &id, old.generation, 0), ErrorCode::NONE);
+    assert_eq!(commit(&mut fixture, &id, old.generation, 0), ErrorCode::NONE);
     for _ in 0..9 {
-        world.lab.run(10_000);
-        assert_eq!(old.beat(&mut world), ErrorCode::NONE);
+        fixture.lab.run(10_000);
+        assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
     }
-    assert_eq!(world.view("g").committed.len(), 1, "its members use the topic");
+    assert_eq!(fixture.view("g").committed.len(), 1, "its members use the topic");
     let leaves = leave_group_request::MemberIdentity { member_id: (&*id).into(), ..Default::default() };
     let request = LeaveGroupRequest { group_id: "g".into(), members: vec![leaves], ..Default::default() };
-    assert_eq!(world.lab.ask(&mut world.client, 5, &request, |r| r.error_code), 0);
-    world.lab.run(45_000);
-    assert_eq!(commit(&mut world, "", -1, 1), ErrorCode::NONE);
-    world.lab.run(10_000);
-    assert_eq!(world.view("g").committed.len(), 2);
-    world.lab.run(10_000);
-    let view = world.view("g");
+    assert_eq!(fixture.lab.call(&mut fixture.client, 5, &request, |r| r.error_code), 0);
+    fixture.lab.run(45_000);
+    assert_eq!(commit(&mut fixture, "", -1, 1), ErrorCode::NONE);
+    fixture.lab.run(10_000);
+    assert_eq!(fixture.view("g").committed.len(), 2);
+    fixture.lab.run(10_000);
+    let view = fixture.view("g");
     assert_eq!((view.state, view.committed.len()), ("Dead", 0), "and the group goes with them");
 }
 
-fn create_on(lab: &mut Lab, client: &mut Client, name: &str, broker: i32) {
+fn create_on(lab: &mut TestCluster, client: &mut Client, name: &str, broker: i32) {
     let assignment =
         create_topics_request::CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![broker] };
     let topic = create_topics_request::CreatableTopic {
@@ -374,25 +384,25 @@ fn create_on(lab: &mut Lab, client: &mut Client, name: &str, broker: i32) {
         ..Default::default()
     };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-    assert_eq!(lab.ask(client, 7, &request, |r| r.topics[0].error_code), 0, "{name}");
+    assert_eq!(lab.call(client, 7, &request, |r| r.topics[0].error_code), 0, "{name}");
     lab.run(500);
 }
 
 /// The coordinator was down while the topic was recreated, so the old offsets remain. As in Kafka, a fetch by
 /// topic id does not return them, but a fetch by name does.
 #[test]
-fn offsets_of_a_topic_that_was_made_again_are_not_those_of_the_next_one() {
-    let mut lab = Lab::new(2, 1, &[]);
+fn recreated_topic_does_not_inherit_offsets() {
+    let mut lab = TestCluster::new(2, 1, &[]);
     lab.start_all();
-    lab.run_until(20_000, "the nodes serve", Lab::all_running);
+    lab.run_until(20_000, "the nodes serve", TestCluster::all_running);
     let mut other = lab.dial("broker-2", Listener::Broker);
     create_on(&mut lab, &mut other, "__consumer_offsets", 1);
     create_on(&mut lab, &mut other, "purchases", 2);
     let client = lab.dial("broker-1", Listener::Broker);
-    let mut world = World { lab, client };
-    assert_eq!(commit(&mut world, "", -1, 0), ErrorCode::NONE);
-    let id = world.id("purchases");
-    let fetch = |world: &mut World, id: Uuid| {
+    let mut fixture = Fixture { lab, client };
+    assert_eq!(commit(&mut fixture, "", -1, 0), ErrorCode::NONE);
+    let id = fixture.id("purchases");
+    let fetch = |fixture: &mut Fixture, id: Uuid| {
         let name = if id == Uuid::ZERO { "purchases" } else { "" };
         let topic = offset_fetch_request::OffsetFetchRequestTopics {
             name: name.into(),
@@ -408,33 +418,33 @@ fn offsets_of_a_topic_that_was_made_again_are_not_those_of_the_next_one() {
         let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
         let version = if id == Uuid::ZERO { 9 } else { 10 };
         let look = |r: OffsetFetchResponse<'_>| r.groups[0].topics[0].partitions[0].committed_offset;
-        world.lab.ask(&mut world.client, version, &request, look)
+        fixture.lab.call(&mut fixture.client, version, &request, look)
     };
-    assert_eq!((fetch(&mut world, id), fetch(&mut world, Uuid::ZERO)), (7, 7));
-    world.lab.kill("broker-1");
-    world.client = other;
-    world.delete("purchases");
-    create_on(&mut world.lab, &mut world.client, "purchases", 2);
-    world.lab.start("broker-1");
-    world.lab.run_until(30_000, "the node serves", Lab::all_running);
-    world.lab.run(2_000);
-    world.client = world.lab.dial("broker-1", Listener::Broker);
-    let id = world.id("purchases");
-    assert_eq!((fetch(&mut world, id), fetch(&mut world, Uuid::ZERO)), (-1, 7));
+    assert_eq!((fetch(&mut fixture, id), fetch(&mut fixture, Uuid::ZERO)), (7, 7));
+    fixture.lab.kill("broker-1");
+    fixture.client = other;
+    fixture.delete("purchases");
+    create_on(&mut fixture.lab, &mut fixture.client, "purchases", 2);
+    fixture.lab.start("broker-1");
+    fixture.lab.run_until(30_000, "the node serves", TestCluster::all_running);
+    fixture.lab.run(2_000);
+    fixture.client = fixture.lab.dial("broker-1", Listener::Broker);
+    let id = fixture.id("purchases");
+    assert_eq!((fetch(&mut fixture, id), fetch(&mut fixture, Uuid::ZERO)), (-1, 7));
 }
 
 /// Groups keep their partitions until the broker restarts.
 #[test]
 fn the_partitions_of_the_offsets_topic_are_counted_when_a_broker_starts() {
-    let mut world = World::new(&AT_ONCE, &[("purchases", 4)]);
-    assert_eq!(commit(&mut world, "", -1, 0), ErrorCode::NONE);
-    world.grow("__consumer_offsets", 7);
-    world.lab.run(1_000);
-    assert_eq!(world.view("g").committed.len(), 1);
-    world.lab.kill("broker-1");
-    world.lab.start("broker-1");
-    world.lab.run_until(30_000, "the node serves", Lab::all_running);
-    world.lab.run(2_000);
+    let mut fixture = Fixture::new(&NO_INITIAL_DELAY, &[("purchases", 4)]);
+    assert_eq!(commit(&mut fixture, "", -1, 0), ErrorCode::NONE);
+    fixture.grow("__consumer_offsets", 7);
+    fixture.lab.run(1_000);
+    assert_eq!(fixture.view("g").committed.len(), 1);
+    fixture.lab.kill("broker-1");
+    fixture.lab.start("broker-1");
+    fixture.lab.run_until(30_000, "the node serves", TestCluster::all_running);
+    fixture.lab.run(2_000);
     assert_eq!(crate::coordinator::partition_for("g", 7), 5, "another one than before");
-    assert_eq!(world.view("g").committed.len(), 0);
+    assert_eq!(fixture.view("g").committed.len(), 0);
 }

@@ -3,10 +3,10 @@
 mod consumer_groups;
 mod directories;
 mod group_frames;
-mod hostile;
 mod idempotence;
 mod lab;
-mod life;
+mod lifecycle;
+mod malformed_input;
 mod many_logs;
 mod mixed_groups;
 mod quotas;

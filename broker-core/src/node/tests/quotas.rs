@@ -13,17 +13,17 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::*;
 use wire::{Rope, Uuid};
 
-use super::lab::{Client, Lab};
+use super::lab::{Client, TestCluster};
 use crate::event::Event;
 use crate::io::Listener;
 
 const QUOTA: f64 = 1024.0;
 
 /// Returns a broker with the topic `t` and a quota for the test client.
-fn limited(key: &'static str, value: f64) -> (Lab, Client, Uuid) {
-    let mut lab = Lab::new(1, 1, &[]);
+fn limited(key: &'static str, value: f64) -> (TestCluster, Client, Uuid) {
+    let mut lab = TestCluster::new(1, 1, &[]);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     let mut client = lab.dial("broker-1", Listener::Broker);
     assert_eq!(create_topic(&mut lab, &mut client, "t", 1), (0, 0));
     alter(&mut lab, &mut client, key, Some(value));
@@ -31,17 +31,22 @@ fn limited(key: &'static str, value: f64) -> (Lab, Client, Uuid) {
     (lab, client, id)
 }
 
-fn alter(lab: &mut Lab, client: &mut Client, key: &'static str, value: Option<f64>) {
+fn alter(lab: &mut TestCluster, client: &mut Client, key: &'static str, value: Option<f64>) {
     let part = EntityData { entity_type: "client-id".into(), entity_name: Some("test".into()) };
     let op = OpData { key: key.into(), value: value.unwrap_or(0.0), remove: value.is_none() };
     let entries = vec![EntryData { entity: vec![part], ops: vec![op] }];
     let request = AlterClientQuotasRequest { entries, validate_only: false };
-    assert_eq!(lab.ask(client, 1, &request, |r| r.entries[0].error_code), 0);
+    assert_eq!(lab.call(client, 1, &request, |r| r.entries[0].error_code), 0);
     lab.run(1_000);
 }
 
 /// Returns the error and the throttle time in milliseconds.
-fn create_topic(lab: &mut Lab, client: &mut Client, name: &'static str, partitions: i32) -> (i16, i32) {
+fn create_topic(
+    lab: &mut TestCluster,
+    client: &mut Client,
+    name: &'static str,
+    partitions: i32,
+) -> (i16, i32) {
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions: partitions,
@@ -49,9 +54,9 @@ fn create_topic(lab: &mut Lab, client: &mut Client, name: &'static str, partitio
         ..CreatableTopic::default()
     };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-    let told = lab.ask(client, 7, &request, |r| (r.topics[0].error_code, r.throttle_time_ms));
+    let reported = lab.call(client, 7, &request, |r| (r.topics[0].error_code, r.throttle_time_ms));
     lab.run(100);
-    told
+    reported
 }
 
 fn produce_request(topic_id: Uuid, bytes: usize, acks: i16) -> ProduceRequest<'static> {
@@ -64,9 +69,9 @@ fn produce_request(topic_id: Uuid, bytes: usize, acks: i16) -> ProduceRequest<'s
 }
 
 /// Returns the throttle time in milliseconds.
-fn produce(lab: &mut Lab, client: &mut Client, topic: Uuid, bytes: usize) -> i32 {
+fn produce(lab: &mut TestCluster, client: &mut Client, topic: Uuid, bytes: usize) -> i32 {
     let request = produce_request(topic, bytes, 1);
-    lab.ask(client, 13, &request, |r| {
+    lab.call(client, 13, &request, |r| {
         assert_eq!(r.responses[0].partition_responses[0].error_code, 0);
         r.throttle_time_ms
     })
@@ -74,7 +79,7 @@ fn produce(lab: &mut Lab, client: &mut Client, topic: Uuid, bytes: usize) -> i32
 
 /// Returns the session id, the throttle time in milliseconds and the number of bytes.
 fn fetch(
-    lab: &mut Lab,
+    lab: &mut TestCluster,
     client: &mut Client,
     topic_id: Uuid,
     offset: Option<i64>,
@@ -98,7 +103,7 @@ fn fetch(
         topics: offset.map(topic).into_iter().collect(),
         ..FetchRequest::default()
     };
-    lab.ask(client, 17, &request, |r| {
+    lab.call(client, 17, &request, |r| {
         assert_eq!(r.error_code, 0);
         let given = r.responses.iter().flat_map(|t| &t.partitions);
         (r.session_id, r.throttle_time_ms, given.map(|p| p.records.as_ref().map_or(0, Rope::len)).sum())
@@ -137,29 +142,29 @@ fn a_producer_is_as_fast_as_its_quota_in_the_long_run() {
 }
 
 #[test]
-fn a_producer_without_answers_is_held_up_all_the_same() {
+fn producer_with_acks_0_is_throttled_too() {
     let (mut lab, mut client, topic) = limited("producer_byte_rate", QUOTA);
-    let began = lab.ms();
+    let start = lab.ms();
     for _ in 0..3 {
         lab.send(&mut client, 13, &produce_request(topic, 10_000, 0));
     }
     // The third request is processed when the second one's throttle ends.
-    let end = |lab: &Lab| {
+    let end = |lab: &TestCluster| {
         let mut replicas = lab.node("broker-1").replicas().unwrap().partitions();
         replicas.next().unwrap().log.unwrap().log_end_offset()
     };
     lab.run(5_000);
     assert_eq!(end(&lab), 2);
     lab.run_until(10_000, "the third is appended", |lab| end(lab) == 3);
-    assert!((9_000..11_000).contains(&(lab.ms() - began)), "after {} ms", lab.ms() - began);
+    assert!((9_000..11_000).contains(&(lab.ms() - start)), "after {} ms", lab.ms() - start);
 }
 
 #[test]
-fn a_quota_outlives_the_broker_and_holds_for_whom_it_names() {
+fn quota_survives_a_restart_and_applies_only_to_its_client() {
     let (mut lab, _, topic) = limited("producer_byte_rate", QUOTA);
     lab.kill("broker-1");
     lab.start("broker-1");
-    lab.run_until(20_000, "broker-1 serves", Lab::all_running);
+    lab.run_until(20_000, "broker-1 serves", TestCluster::all_running);
     let mut client = lab.dial("broker-1", Listener::Broker);
     assert!(produce(&mut lab, &mut client, topic, 20_000) > 5_000);
     // Without a client id, no quota applies.
@@ -167,13 +172,13 @@ fn a_quota_outlives_the_broker_and_holds_for_whom_it_names() {
     let other = lab.dial("broker-1", Listener::Broker);
     let frame = encode_request(13, 7, None, &request).unwrap();
     lab.send_raw(&other, frame.slice(4, frame.len() - 4));
-    let answer = lab.answer(&other, 100).expect("the broker responds");
-    let (_, answer) = wire::frame::decode_response::<ProduceRequest<'_>>(&answer, 13).unwrap();
-    assert_eq!(answer.throttle_time_ms, 0);
+    let response = lab.next_response(&other, 100).expect("the broker responds");
+    let (_, response) = wire::frame::decode_response::<ProduceRequest<'_>>(&response, 13).unwrap();
+    assert_eq!(response.throttle_time_ms, 0);
 }
 
 #[test]
-fn a_throttled_fetch_is_empty_and_what_it_wanted_comes_later() {
+fn throttled_fetch_is_empty_and_its_data_follows_later() {
     let (mut lab, mut client, topic) = limited("consumer_byte_rate", QUOTA);
     for _ in 0..30 {
         produce(&mut lab, &mut client, topic, 1_000);
@@ -185,10 +190,14 @@ fn a_throttled_fetch_is_empty_and_what_it_wanted_comes_later() {
     let (same, wait, nothing) = fetch(&mut lab, &mut client, topic, Some(9), (session, 1));
     assert_eq!((same, nothing), (session, 0));
     assert!(wait > 5_000, "{wait}");
-    let told = lab.ms();
+    let reported = lab.ms();
     // The session remembers the requested partition, although the response omitted it.
     let (same, next_wait, bytes) = fetch(&mut lab, &mut client, topic, None, (session, 2));
-    assert!(lab.ms() - told >= wait as u64 - 1, "the broker listens again after {} ms", lab.ms() - told);
+    assert!(
+        lab.ms() - reported >= wait as u64 - 1,
+        "the broker listens again after {} ms",
+        lab.ms() - reported
+    );
     assert_eq!(same, session);
     assert!(bytes > 0 || next_wait > 0);
     let mut epoch = 3;
@@ -206,16 +215,20 @@ fn a_throttled_fetch_is_empty_and_what_it_wanted_comes_later() {
 }
 
 #[test]
-fn the_controllers_quota_comes_through_the_broker() {
+fn broker_enforces_the_controller_mutation_quota() {
     let (mut lab, mut client, _) = limited("controller_mutation_rate", 1.0);
     assert_eq!(create_topic(&mut lab, &mut client, "a", 15), (0, 0));
     let (error, wait) = create_topic(&mut lab, &mut client, "b", 1);
     assert_eq!(error, ErrorCode::THROTTLING_QUOTA_EXCEEDED.0);
     assert!((3_000..4_000).contains(&wait), "{wait}");
-    let told = lab.ms();
+    let reported = lab.ms();
     let request = DescribeClusterRequest { endpoint_type: 1, ..DescribeClusterRequest::default() };
-    lab.ask(&mut client, 2, &request, |r| assert_eq!(r.error_code, 0));
-    assert!(lab.ms() - told >= wait as u64 - 150, "the broker listens again after {} ms", lab.ms() - told);
+    lab.call(&mut client, 2, &request, |r| assert_eq!(r.error_code, 0));
+    assert!(
+        lab.ms() - reported >= wait as u64 - 150,
+        "the broker listens again after {} ms",
+        lab.ms() - reported
+    );
     assert_eq!(create_topic(&mut lab, &mut client, "b", 1), (0, 0));
     let quota = |e: &Event| matches!(e, Event::ClientThrottled { quota: "controller_mutation_rate", .. });
     assert_eq!(lab.first(0, quota).map(|(_, node)| node), Some("controller-101"));

@@ -4,8 +4,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::lab::Lab;
-use super::life::{alter_config, client, create_topic, produce, started, topic_id};
+use super::lab::TestCluster;
+use super::lifecycle::{alter_config, client, create_topic, produce, started, topic_id};
 use crate::disk::{Disk as _, DiskError};
 use crate::event::Event;
 use crate::log::Log;
@@ -16,8 +16,8 @@ const TOPIC: i8 = 2;
 const BROKERS: i8 = 4;
 
 /// One broker with `t-0` in the directory `b`; the metadata log is in `m`.
-fn with_topic() -> Lab {
-    let mut lab = started(Lab::new(1, 1, &[("log.dirs", "b,a"), ("metadata.log.dir", "m")]));
+fn with_topic() -> TestCluster {
+    let mut lab = started(TestCluster::new(1, 1, &[("log.dirs", "b,a"), ("metadata.log.dir", "m")]));
     let mut c = client(&mut lab, 1);
     create_topic(&mut lab, &mut c, "t", 1, 1);
     lab.run(1_000);
@@ -25,36 +25,36 @@ fn with_topic() -> Lab {
     lab
 }
 
-fn set(lab: &mut Lab, kind: i8, name: &'static str, value: &'static str) {
+fn set(lab: &mut TestCluster, kind: i8, name: &'static str, value: &'static str) {
     let mut c = client(lab, 1);
     assert_eq!(alter_config(lab, &mut c, kind, if kind == TOPIC { "t" } else { "" }, name, value).0, 0);
     lab.run(100);
 }
 
-fn send(lab: &mut Lab, batches: usize) {
+fn send(lab: &mut TestCluster, batches: usize) {
     let (mut c, id) = (client(lab, 1), topic_id(lab, "t"));
     for _ in 0..batches {
         assert_eq!(produce(lab, &mut c, id, 0, -1, &["value"]).0, 0);
     }
 }
 
-fn log(lab: &Lab) -> &Log {
+fn log(lab: &TestCluster) -> &Log {
     lab.node(BROKER).replicas().unwrap().partition("t", 0).unwrap().log.unwrap()
 }
 
-fn start(lab: &mut Lab) {
+fn start(lab: &mut TestCluster) {
     lab.events.clear();
     lab.start(BROKER);
     lab.run_until(20_000, "it serves or halts", |lab| !lab.halts.is_empty() || lab.all_running());
     lab.run(100);
 }
 
-fn names(lab: &mut Lab, dir: &str, suffix: &str) -> Vec<String> {
+fn names(lab: &mut TestCluster, dir: &str, suffix: &str) -> Vec<String> {
     lab.disk(BROKER).list(dir).unwrap().into_iter().filter(|name| name.ends_with(suffix)).collect()
 }
 
 /// Copies a partition's directory.
-fn copy(lab: &mut Lab, from: &str, to: &str) {
+fn copy(lab: &mut TestCluster, from: &str, to: &str) {
     for name in names(lab, from, "") {
         let content = lab.disk(BROKER).read_file(&format!("{from}/{name}")).unwrap();
         lab.disk(BROKER).put(&format!("{to}/{name}"), content);
@@ -62,7 +62,7 @@ fn copy(lab: &mut Lab, from: &str, to: &str) {
 }
 
 /// Writes offsets 0 to 3 into two segments, kills the broker, and removes offset 1 as a cleaner does.
-fn kill_with_gap(lab: &mut Lab) {
+fn kill_with_gap(lab: &mut TestCluster) {
     set(lab, TOPIC, "internal.segment.bytes", "150");
     send(lab, 4);
     assert_eq!(log(lab).active_segment_base(), 2);
@@ -93,7 +93,7 @@ fn a_gap_is_kept_if_the_topic_is_or_was_compacted() {
 /// The gap may be a tail lost in a power failure, which only the leader can reveal.
 #[test]
 fn a_follower_fetches_again_from_a_gap_in_a_compacted_log() {
-    let mut lab = started(Lab::new(2, 1, &[("log.dirs", "b")]));
+    let mut lab = started(TestCluster::new(2, 1, &[("log.dirs", "b")]));
     let mut c = client(&mut lab, 1);
     create_topic(&mut lab, &mut c, "t", 1, 2);
     lab.run(1_000);
@@ -109,7 +109,8 @@ fn a_follower_fetches_again_from_a_gap_in_a_compacted_log() {
     kill_with_gap(&mut lab);
     start(&mut lab);
     lab.run(2_000);
-    let first = |lab: &mut Lab, node| lab.disk(node).read_file("b/t-0/00000000000000000000.log").unwrap();
+    let first =
+        |lab: &mut TestCluster, node| lab.disk(node).read_file("b/t-0/00000000000000000000.log").unwrap();
     assert_eq!((log(&lab).log_end_offset(), first(&mut lab, BROKER)), (4, first(&mut lab, "broker-2")));
 }
 
@@ -126,7 +127,7 @@ fn a_log_that_is_loaded_in_a_later_step_has_its_settings_too() {
 
 #[test]
 fn a_gap_is_kept_without_a_recovery_point_or_without_the_metadata_log() {
-    let damages: [fn(&mut Lab); 2] = [
+    let damages: [fn(&mut TestCluster); 2] = [
         |lab| lab.disk(BROKER).put("b/recovery-point-offset-checkpoint", "0\n2\nt 0"),
         |lab| lab.disk(BROKER).remove("m/__cluster_metadata-0").unwrap(),
     ];
@@ -145,7 +146,8 @@ fn indexes_are_rebuilt_with_the_interval_of_the_topic_also_after_a_power_loss() 
     set(&mut lab, TOPIC, "index.interval.bytes", "1");
     set(&mut lab, TOPIC, "flush.messages", "1");
     send(&mut lab, 5);
-    let index = |lab: &mut Lab| lab.disk(BROKER).read_file("b/t-0/00000000000000000000.index").unwrap();
+    let index =
+        |lab: &mut TestCluster| lab.disk(BROKER).read_file("b/t-0/00000000000000000000.index").unwrap();
     let before = index(&mut lab);
     lab.power_off(BROKER);
     start(&mut lab);
@@ -164,7 +166,7 @@ fn a_log_without_partition_metadata_is_a_stray() {
 
 #[test]
 fn a_log_that_cannot_be_read_takes_its_directory_offline() {
-    let damages: [fn(&mut Lab); 2] = [
+    let damages: [fn(&mut TestCluster); 2] = [
         |lab| lab.disk(BROKER).put("b/t-0/partition.metadata", "version: 0\ntopic_id: ?"),
         |lab| {
             let fault = Fault { op: Op::Read, path_contains: "b/t-0".into(), error: DiskError::Io, times: 1 };
@@ -177,8 +179,7 @@ fn a_log_that_cannot_be_read_takes_its_directory_offline() {
         lab.kill(BROKER);
         damage(&mut lab);
         start(&mut lab);
-        let offline =
-            |e: &Event| matches!(e, Event::LogDirOffline { dir, why } if dir == "b" && why.contains("b/t-0"));
+        let offline = |e: &Event| matches!(e, Event::LogDirOffline { dir, reason } if dir == "b" && reason.contains("b/t-0"));
         assert!(lab.first(0, offline).is_some());
         assert!(lab.node(BROKER).replicas().unwrap().partition("t", 0).is_none());
         assert_eq!((names(&mut lab, "a", "t-0").len(), names(&mut lab, "b", "t-0").len()), (0, 1));
@@ -186,7 +187,7 @@ fn a_log_that_cannot_be_read_takes_its_directory_offline() {
 }
 
 /// `b/t-0` has 9 records, and `older` is a copy of it with 3. The broker is down.
-fn with_older_copy(older: &str) -> Lab {
+fn with_older_copy(older: &str) -> TestCluster {
     let mut lab = with_topic();
     send(&mut lab, 3);
     copy(&mut lab, "b/t-0", older);
@@ -196,21 +197,21 @@ fn with_older_copy(older: &str) -> Lab {
 }
 
 #[test]
-fn of_two_copies_the_one_that_the_controller_knows_is_used() {
+fn duplicate_log_in_the_assigned_directory_is_used() {
     let mut lab = with_older_copy("a/t-0");
     start(&mut lab);
     assert_eq!((log(&lab).log_end_offset(), names(&mut lab, "a", "-stray").len()), (9, 1));
 }
 
 #[test]
-fn two_copies_that_the_controller_does_not_know_are_refused() {
+fn duplicate_logs_in_unassigned_directories_are_rejected() {
     let mut lab = with_older_copy("a/t-0");
     let meta =
         "version=1\nnode.id=1\ncluster.id=4L6g3nShT-eMCtK--X86sw\ndirectory.id=wsvgy2wu-yYpHLVo713HPQ\n";
     lab.disk(BROKER).put("b/meta.properties", meta);
     start(&mut lab);
-    let why = &lab.halts[0].1;
-    assert!(why.contains("both b/t-0 (log end offset 9) and a/t-0 (log end offset 3)"), "{why}");
+    let reason = &lab.halts[0].1;
+    assert!(reason.contains("both b/t-0 (log end offset 9) and a/t-0 (log end offset 3)"), "{reason}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use wire::frame::ResponseHeader;
 use wire::messages::*;
 use wire::{ApiKey, Message, Reader, Rope};
 
-use super::lab::Lab;
+use super::lab::TestCluster;
 use crate::io::Listener;
 
 /// Returns the recorded requests and responses of an API, in order.
@@ -30,18 +30,18 @@ pub(super) fn recorded(api: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
 }
 
 /// Sends a recorded request to a broker and returns the response.
-pub(super) fn replay(lab: &mut Lab, broker: i32, request: &[u8]) -> Vec<u8> {
+pub(super) fn replay(lab: &mut TestCluster, broker: i32, request: &[u8]) -> Vec<u8> {
     let client = lab.dial(&format!("broker-{broker}"), Listener::Broker);
     lab.send_raw(&client, Rope::from(Bytes::copy_from_slice(request)));
-    lab.answer(&client, 30_000).expect("the broker responds").to_bytes().to_vec()
+    lab.next_response(&client, 30_000).expect("the broker responds").to_bytes().to_vec()
 }
 
-pub(super) fn leader(lab: &Lab, topic: &str, partition: i32) -> i32 {
+pub(super) fn leader(lab: &TestCluster, topic: &str, partition: i32) -> i32 {
     lab.node("broker-1").image().topics.topic_named(topic).unwrap().partitions[&partition].leader
 }
 
 /// Retries InitProducerId until it returns an id.
-fn init(lab: &mut Lab, broker: i32, id: Option<&'static str>) -> (i64, i16) {
+fn init(lab: &mut TestCluster, broker: i32, id: Option<&'static str>) -> (i64, i16) {
     for _ in 0..50 {
         let mut client = lab.dial(&format!("broker-{broker}"), Listener::Broker);
         let request = InitProducerIdRequest {
@@ -50,7 +50,7 @@ fn init(lab: &mut Lab, broker: i32, id: Option<&'static str>) -> (i64, i16) {
             ..Default::default()
         };
         let look = |r: InitProducerIdResponse| (r.error_code, r.producer_id, r.producer_epoch);
-        match lab.ask(&mut client, 5, &request, look) {
+        match lab.call(&mut client, 5, &request, look) {
             (0, producer_id, epoch) => return (producer_id, epoch),
             _ => lab.run(100),
         }
@@ -59,10 +59,10 @@ fn init(lab: &mut Lab, broker: i32, id: Option<&'static str>) -> (i64, i16) {
 }
 
 /// Three brokers with `tx` as in the session that was recorded, and the id `shop-tx` with producer 2000.
-fn session() -> (Lab, i32) {
-    let mut lab = Lab::new(3, 1, &[]);
+fn session() -> (TestCluster, i32) {
+    let mut lab = TestCluster::new(3, 1, &[]);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     let mut client = lab.dial("broker-1", Listener::Broker);
     for (name, partitions) in [("__transaction_state", 1), ("tx", 2)] {
         let topic = create_topics_request::CreatableTopic {
@@ -72,7 +72,7 @@ fn session() -> (Lab, i32) {
             ..Default::default()
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-        assert_eq!(lab.ask(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
+        assert_eq!(lab.call(&mut client, 7, &request, |r| r.topics[0].error_code), 0);
     }
     lab.run(2_000);
     let coordinator = leader(&lab, "__transaction_state", 0);
@@ -84,7 +84,7 @@ fn session() -> (Lab, i32) {
 }
 
 #[test]
-fn the_recorded_requests_are_answered_as_kafka_did() {
+fn responses_to_recorded_requests_match_kafka() {
     let (mut lab, coordinator) = session();
     let (add, added) = recorded("AddPartitionsToTxn").remove(0);
     let (end, ended) = recorded("EndTxn").remove(0);
@@ -98,8 +98,8 @@ fn the_recorded_requests_are_answered_as_kafka_did() {
     assert_eq!(replay(&mut lab, of_data, &mark), marked, "a marker that comes again");
     assert_eq!(replay(&mut lab, coordinator, &lists[2].0), lists[2].1, "committed");
     let describe = recorded("DescribeTransactions");
-    let nope = &describe[0];
-    assert_eq!(replay(&mut lab, coordinator, &nope.0), nope.1);
+    let unknown = &describe[0];
+    assert_eq!(replay(&mut lab, coordinator, &unknown.0), unknown.1);
     // Run five more transactions to reach the recording's epoch.
     for epoch in 1..6u8 {
         for (frame, name) in [(&add, "add"), (&end, "end")] {
@@ -108,8 +108,8 @@ fn the_recorded_requests_are_answered_as_kafka_did() {
             let id = 2000i64.to_be_bytes();
             let at = frame.windows(8).position(|w| w == id).unwrap() + 9;
             frame[at] = epoch;
-            let answer = replay(&mut lab, coordinator, &frame);
-            assert!(answer.len() == if name == "add" { added.len() } else { ended.len() });
+            let response = replay(&mut lab, coordinator, &frame);
+            assert!(response.len() == if name == "add" { added.len() } else { ended.len() });
         }
         lab.run(500);
     }
@@ -123,7 +123,7 @@ fn body<'r, M: Message<'r>>(frame: &'r Rope, key: ApiKey, version: i16) -> M {
     M::decode(&mut reader, version).unwrap()
 }
 
-fn described(lab: &mut Lab, coordinator: i32, (request, theirs): &(Vec<u8>, Vec<u8>)) {
+fn described(lab: &mut TestCluster, coordinator: i32, (request, theirs): &(Vec<u8>, Vec<u8>)) {
     let ours = Rope::from(Bytes::from(replay(lab, coordinator, request)));
     let theirs = Rope::from(Bytes::copy_from_slice(theirs));
     let mut ours: DescribeTransactionsResponse<'_> = body(&ours, ApiKey::DescribeTransactions, 0);
@@ -134,7 +134,7 @@ fn described(lab: &mut Lab, coordinator: i32, (request, theirs): &(Vec<u8>, Vec<
     assert_eq!(ours, theirs);
 }
 
-fn producers(lab: &mut Lab, leader: i32) {
+fn producers(lab: &mut TestCluster, leader: i32) {
     let (request, theirs) = recorded("DescribeProducers").remove(0);
     let ours = Rope::from(Bytes::from(replay(lab, leader, &request)));
     let theirs = Rope::from(Bytes::from(theirs));

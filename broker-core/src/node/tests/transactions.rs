@@ -15,7 +15,7 @@ use wire::messages::*;
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{Message, Reader, Request, Rope};
 
-use super::lab::Lab;
+use super::lab::TestCluster;
 use crate::coordinator::CoordinatorTopics;
 use crate::coordinator::transaction::TransactionState;
 use crate::disk::DiskError;
@@ -27,14 +27,19 @@ const STATE: &str = "__transaction_state";
 const DATA: &str = "purchases";
 
 /// A cluster with the coordinator's topic and one for data, both of three replicas.
-fn cluster(brokers: i32, state_partitions: i32, data_partitions: i32) -> Lab {
+fn cluster(brokers: i32, state_partitions: i32, data_partitions: i32) -> TestCluster {
     cluster_with(brokers, state_partitions, data_partitions, &[])
 }
 
-fn cluster_with(brokers: i32, state_partitions: i32, data_partitions: i32, config: &[(&str, &str)]) -> Lab {
-    let mut lab = Lab::new(brokers, 1, config);
+fn cluster_with(
+    brokers: i32,
+    state_partitions: i32,
+    data_partitions: i32,
+    config: &[(&str, &str)],
+) -> TestCluster {
+    let mut lab = TestCluster::new(brokers, 1, config);
     lab.start_all();
-    lab.run_until(20_000, "every node serves", Lab::all_running);
+    lab.run_until(20_000, "every node serves", TestCluster::all_running);
     for (name, partitions) in [(STATE, state_partitions), (DATA, data_partitions)] {
         let topic = create_topics_request::CreatableTopic {
             name: name.into(),
@@ -43,7 +48,7 @@ fn cluster_with(brokers: i32, state_partitions: i32, data_partitions: i32, confi
             ..Default::default()
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-        let error = ask(&mut lab, 1, 7, &request, |r| r.topics[0].error_code);
+        let error = call(&mut lab, 1, 7, &request, |r| r.topics[0].error_code);
         assert_eq!(error, Some(0), "{name}");
     }
     lab.run(2_000);
@@ -51,8 +56,8 @@ fn cluster_with(brokers: i32, state_partitions: i32, data_partitions: i32, confi
 }
 
 /// Sends one request on a new connection. Returns `None` if the broker is down or crashes before responding.
-fn ask<'a, R: Request<'a>, T>(
-    lab: &mut Lab,
+fn call<'a, R: Request<'a>, T>(
+    lab: &mut TestCluster,
     broker: i32,
     version: i16,
     request: &R,
@@ -66,14 +71,14 @@ fn ask<'a, R: Request<'a>, T>(
     }
     let mut client = lab.dial(&name, Listener::Broker);
     lab.send(&mut client, version, request);
-    let frame = lab.answer(&client, 40_000)?;
+    let frame = lab.next_response(&client, 40_000)?;
     let mut reader = Reader::new(&frame);
     ResponseHeader::decode(&mut reader, R::KEY, version).unwrap();
     Some(look(R::Response::decode(&mut reader, version).unwrap()))
 }
 
 /// Returns a partition's leader as seen by any live broker.
-fn leader(lab: &Lab, topic: &str, partition: i32) -> i32 {
+fn leader(lab: &TestCluster, topic: &str, partition: i32) -> i32 {
     let up = (1..=3).map(|id| format!("broker-{id}")).filter(|name| lab.is_up(name));
     let mut leaders = up.filter_map(|name| {
         let image = lab.node(&name).image();
@@ -82,11 +87,11 @@ fn leader(lab: &Lab, topic: &str, partition: i32) -> i32 {
     leaders.rfind(|leader| *leader > 0).unwrap_or(1)
 }
 
-fn coordinator(lab: &Lab, id: &str) -> i32 {
+fn coordinator(lab: &TestCluster, id: &str) -> i32 {
     let up = (1..=3).map(|n| format!("broker-{n}")).find(|name| lab.is_up(name)).unwrap();
     let mut topics = CoordinatorTopics::default();
-    topics.count(lab.node(&up).image());
-    leader(lab, STATE, topics.of_transaction(id).unwrap())
+    topics.update(lab.node(&up).image());
+    leader(lab, STATE, topics.transaction_partition(id).unwrap())
 }
 
 /// A producer that uses transaction version 2 and retries like a real client.
@@ -107,7 +112,7 @@ impl Producer {
         Producer { id, timeout_ms: 20_000, producer_id: -1, epoch: -1, sequences, version: 12 }
     }
 
-    fn init_once(&self, lab: &mut Lab) -> Result<(i64, i16), ErrorCode> {
+    fn init_once(&self, lab: &mut TestCluster) -> Result<(i64, i16), ErrorCode> {
         let request = InitProducerIdRequest {
             transactional_id: Some(self.id.into()),
             transaction_timeout_ms: self.timeout_ms,
@@ -120,11 +125,11 @@ impl Producer {
             ErrorCode::NONE => Ok((r.producer_id, r.producer_epoch)),
             error => Err(error),
         };
-        ask(lab, to, 5, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
+        call(lab, to, 5, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
     }
 
     /// Retries InitProducerId until it succeeds.
-    fn init(&mut self, lab: &mut Lab) {
+    fn init(&mut self, lab: &mut TestCluster) {
         for _ in 0..600 {
             match self.init_once(lab) {
                 Ok((producer_id, epoch)) => {
@@ -145,7 +150,7 @@ impl Producer {
         panic!("{} has no producer id after a minute", self.id);
     }
 
-    fn produce_once(&self, lab: &mut Lab, partition: i32, value: &str) -> Result<i64, ErrorCode> {
+    fn produce_once(&self, lab: &mut TestCluster, partition: i32, value: &str) -> Result<i64, ErrorCode> {
         let mut builder = BatchBuilder::new();
         builder.append(1_795_209_600_000, None, Some(value.as_bytes()), &[]);
         let options = BatchOptions {
@@ -174,11 +179,11 @@ impl Producer {
                 error => Err(error),
             }
         };
-        ask(lab, to, self.version, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
+        call(lab, to, self.version, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
     }
 
     /// Retries until the record is appended, or the error requires a new epoch.
-    fn produce(&mut self, lab: &mut Lab, partition: i32, value: &str) -> Result<i64, ErrorCode> {
+    fn produce(&mut self, lab: &mut TestCluster, partition: i32, value: &str) -> Result<i64, ErrorCode> {
         for _ in 0..600 {
             match self.produce_once(lab, partition, value) {
                 Ok(offset) => {
@@ -200,7 +205,7 @@ impl Producer {
         Err(ErrorCode::REQUEST_TIMED_OUT)
     }
 
-    fn add_partitions(&self, lab: &mut Lab, partitions: &[i32]) {
+    fn add_partitions(&self, lab: &mut TestCluster, partitions: &[i32]) {
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.id.into(),
             v3_and_below_producer_id: self.producer_id,
@@ -212,14 +217,14 @@ impl Producer {
             ..Default::default()
         };
         let to = coordinator(lab, self.id);
-        let added = ask(lab, to, 3, &request, |r| {
+        let added = call(lab, to, 3, &request, |r| {
             let results = &r.results_by_topic_v3_and_below[0].results_by_partition;
             results.iter().all(|result| result.partition_error_code == 0)
         });
         assert_eq!(added, Some(true));
     }
 
-    fn end_once(&self, lab: &mut Lab, commit: bool) -> Result<(i64, i16), ErrorCode> {
+    fn end_once(&self, lab: &mut TestCluster, commit: bool) -> Result<(i64, i16), ErrorCode> {
         let request = EndTxnRequest {
             transactional_id: self.id.into(),
             producer_id: self.producer_id,
@@ -233,10 +238,10 @@ impl Producer {
             ErrorCode::NONE => Ok((self.producer_id, self.epoch)),
             error => Err(error),
         };
-        ask(lab, to, if bumps { 5 } else { 4 }, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
+        call(lab, to, if bumps { 5 } else { 4 }, &request, look).unwrap_or(Err(ErrorCode::NETWORK_EXCEPTION))
     }
 
-    fn end(&mut self, lab: &mut Lab, commit: bool) -> Result<(), ErrorCode> {
+    fn end(&mut self, lab: &mut TestCluster, commit: bool) -> Result<(), ErrorCode> {
         for _ in 0..600 {
             match self.end_once(lab, commit) {
                 Ok((producer_id, epoch)) => {
@@ -261,7 +266,7 @@ impl Producer {
 }
 
 /// Returns the values that a consumer reads from a partition at the given isolation level.
-fn read(lab: &mut Lab, partition: i32, committed_only: bool) -> Vec<String> {
+fn read(lab: &mut TestCluster, partition: i32, committed_only: bool) -> Vec<String> {
     let mut values = Vec::new();
     let mut offset = 0;
     loop {
@@ -284,13 +289,13 @@ fn read(lab: &mut Lab, partition: i32, committed_only: bool) -> Vec<String> {
             ..Default::default()
         };
         let to = leader(lab, DATA, partition);
-        let next = ask(lab, to, 11, &request, |r| {
+        let next = call(lab, to, 11, &request, |r| {
             let part = &r.responses[0].partitions[0];
             assert_eq!(ErrorCode(part.error_code), ErrorCode::NONE);
             let mut aborted: Vec<(i64, i64)> =
                 part.aborted_transactions.iter().flatten().map(|t| (t.first_offset, t.producer_id)).collect();
             aborted.sort_unstable();
-            take(part.records.as_ref().unwrap(), aborted, offset, &mut values)
+            collect_values(part.records.as_ref().unwrap(), aborted, offset, &mut values)
         });
         let next = next.expect("the leader is up");
         if next == offset {
@@ -302,7 +307,12 @@ fn read(lab: &mut Lab, partition: i32, committed_only: bool) -> Vec<String> {
 
 /// Collects values, skipping aborted transactions as a consumer does (`CompletedFetch`). Returns the next
 /// offset.
-fn take(records: &Rope, mut aborted: Vec<(i64, i64)>, mut offset: i64, values: &mut Vec<String>) -> i64 {
+fn collect_values(
+    records: &Rope,
+    mut aborted: Vec<(i64, i64)>,
+    mut offset: i64,
+    values: &mut Vec<String>,
+) -> i64 {
     let mut inside: SortedSet<i64> = SortedSet::new();
     for batch in Batches::new(records).map_while(Result::ok) {
         let header = batch.header;
@@ -326,7 +336,7 @@ fn take(records: &Rope, mut aborted: Vec<(i64, i64)>, mut offset: i64, values: &
     offset
 }
 
-fn states(lab: &Lab, id: &str) -> Vec<(&'static str, i16)> {
+fn states(lab: &TestCluster, id: &str) -> Vec<(&'static str, i16)> {
     let of = |event: &Event| match event {
         Event::TransactionStateChanged { transactional_id, to, producer_epoch, .. }
             if **transactional_id == *id =>
@@ -338,14 +348,14 @@ fn states(lab: &Lab, id: &str) -> Vec<(&'static str, i16)> {
     lab.events.iter().filter_map(|(_, _, event)| of(event)).collect()
 }
 
-fn state(lab: &Lab, id: &str) -> Option<TransactionState> {
+fn state(lab: &TestCluster, id: &str) -> Option<TransactionState> {
     let coordinator = format!("broker-{}", coordinator(lab, id));
     let transactions = lab.node(&coordinator).transactions()?.transactions();
     transactions.filter(|(known, _)| ***known == *id).map(|(_, state)| state).next()
 }
 
 #[test]
-fn a_transaction_goes_kafkas_way_through_its_states_and_is_seen_when_it_is_committed() {
+fn transaction_follows_kafkas_states_and_is_visible_after_commit() {
     let mut lab = cluster(3, 3, 2);
     let mut producer = Producer::new("shop-tx");
     producer.init(&mut lab);
@@ -380,7 +390,7 @@ fn a_transaction_goes_kafkas_way_through_its_states_and_is_seen_when_it_is_commi
 }
 
 #[test]
-fn an_end_that_comes_again_is_recognised_by_its_epoch() {
+fn end_txn_retry_is_recognized_by_its_epoch() {
     let mut lab = cluster(3, 1, 1);
     let mut producer = Producer::new("shop-tx");
     producer.init(&mut lab);
@@ -399,7 +409,7 @@ fn an_end_that_comes_again_is_recognised_by_its_epoch() {
 }
 
 #[test]
-fn the_second_producer_of_an_id_fences_the_first_and_aborts_what_it_left() {
+fn second_producer_fences_the_first_and_aborts_its_transaction() {
     let mut lab = cluster(3, 1, 1);
     let mut first = Producer::new("shop-tx");
     first.init(&mut lab);
@@ -417,7 +427,7 @@ fn the_second_producer_of_an_id_fences_the_first_and_aborts_what_it_left() {
 }
 
 #[test]
-fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_goes_on() {
+fn timed_out_transaction_is_aborted_and_its_producer_continues() {
     let mut lab = cluster(3, 1, 1);
     let mut producer = Producer::new("shop-tx");
     producer.timeout_ms = 5_000;
@@ -442,7 +452,7 @@ fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_goes_on() {
 /// `transaction.partition.verification.enable` affects only older producers. In transaction version 2 a write
 /// always adds its partition.
 #[test]
-fn without_verification_partitions_join_all_the_same() {
+fn partitions_are_added_even_with_verification_disabled() {
     let off = [("transaction.partition.verification.enable", "false")];
     let mut lab = cluster_with(3, 1, 2, &off);
     let mut producer = Producer::new("shop-tx");
@@ -458,7 +468,7 @@ fn without_verification_partitions_join_all_the_same() {
 }
 
 #[test]
-fn a_new_coordinator_completes_what_was_decided() {
+fn new_coordinator_completes_decided_transactions() {
     let mut lab = cluster(3, 1, 2);
     let mut producer = Producer::new("shop-tx");
     producer.init(&mut lab);
@@ -474,7 +484,8 @@ fn a_new_coordinator_completes_what_was_decided() {
     let name = format!("broker-{coordinator_before}");
     let mut client = lab.dial(&name, Listener::Broker);
     lab.send(&mut client, 5, &request);
-    let decided = |lab: &Lab| states(lab, "shop-tx").last().is_some_and(|(to, _)| *to == "PrepareCommit");
+    let decided =
+        |lab: &TestCluster| states(lab, "shop-tx").last().is_some_and(|(to, _)| *to == "PrepareCommit");
     lab.run_until(5_000, "the decision is committed", decided);
     lab.kill(&name);
     lab.run(15_000);
@@ -488,7 +499,7 @@ fn a_new_coordinator_completes_what_was_decided() {
 /// The coordinator loses its log before it can write the completion record, so the next coordinator writes
 /// it.
 #[test]
-fn a_coordinator_without_its_log_leaves_the_rest_to_the_next() {
+fn next_coordinator_completes_after_the_log_is_lost() {
     let mut lab = cluster_with(3, 1, 2, &[("log.dirs", "data/a,data/b"), ("metadata.log.dir", "data/m")]);
     let mut producer = Producer::new("shop-tx");
     producer.init(&mut lab);
@@ -543,16 +554,16 @@ fn an_older_producer_adds_partitions_itself_and_is_verified() {
 struct Outcome {
     value: String,
     commit: bool,
-    answered: Option<bool>,
+    acknowledged: Option<bool>,
 }
 
 /// Crashes brokers at random instants; one of them is the coordinator and all are leaders. Afterwards no
 /// transaction hangs, each is visible in both partitions or neither, acknowledged commits are visible, and
 /// the last stable offset is the log end offset.
-fn explore(seed: u64) {
+fn run_random(seed: u64) {
     let mut lab = cluster(3, 2, 2);
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut chance = move |of: u32| rng.next_u32() % of;
+    let mut random_below = move |of: u32| rng.next_u32() % of;
     let mut producer = Producer::new(["shop-tx", "till-tx", "stock-tx"][(seed % 3) as usize]);
     producer.init(&mut lab);
     let mut outcomes: Vec<Outcome> = Vec::new();
@@ -561,16 +572,16 @@ fn explore(seed: u64) {
         if let Some((name, since)) = &down
             && lab.ms() > since + 12_000
         {
-            revive(&mut lab, name);
+            restart_if_down(&mut lab, name);
             down = None;
         }
         let value = format!("{n}");
-        let commit = chance(4) > 0;
-        let mut answered = None;
-        if down.is_none() && chance(2) == 0 {
-            let name = format!("broker-{}", 1 + chance(3));
+        let commit = random_below(4) > 0;
+        let mut acknowledged = None;
+        if down.is_none() && random_below(2) == 0 {
+            let name = format!("broker-{}", 1 + random_below(3));
             // Within the duration of one transaction, a little over 20 ms here.
-            lab.doom(&name, u64::from(chance(30_000)));
+            lab.schedule_kill(&name, u64::from(random_below(30_000)));
             down = Some((name, lab.ms()));
         }
         let mut done = producer.produce(&mut lab, 0, &value).map(|_| ());
@@ -579,25 +590,25 @@ fn explore(seed: u64) {
         }
         if done.is_ok() {
             done = producer.end(&mut lab, commit);
-            answered = Some(done.is_ok());
+            acknowledged = Some(done.is_ok());
         }
-        outcomes.push(Outcome { value, commit, answered });
+        outcomes.push(Outcome { value, commit, acknowledged });
         if done.is_err() {
             producer.init(&mut lab);
         }
     }
     if let Some((name, _)) = down {
-        revive(&mut lab, &name);
+        restart_if_down(&mut lab, &name);
     }
     lab.run(60_000);
     lab.check_invariants();
-    nothing_hangs(&lab, seed);
+    assert_no_hanging_transaction(&lab, seed);
     let seen: Vec<SortedSet<String>> =
         (0..2).map(|partition| read(&mut lab, partition, true).into_iter().collect()).collect();
-    for Outcome { value, commit, answered } in outcomes {
+    for Outcome { value, commit, acknowledged } in outcomes {
         let (first, second) = (seen[0].contains(&value), seen[1].contains(&value));
         assert_eq!(first, second, "seed {seed}: transaction {value} is torn");
-        match (commit, answered) {
+        match (commit, acknowledged) {
             (true, Some(true)) => assert!(first, "seed {seed}: {value} was committed"),
             (false, _) | (true, None) => assert!(!first, "seed {seed}: {value} was not committed"),
             (true, Some(false)) => {}
@@ -606,14 +617,14 @@ fn explore(seed: u64) {
 }
 
 /// Restarts a killed node, or cancels its kill if that has not happened yet.
-fn revive(lab: &mut Lab, name: &str) {
-    lab.spare();
+fn restart_if_down(lab: &mut TestCluster, name: &str) {
+    lab.cancel_kill();
     if !lab.is_up(name) {
         lab.start(name);
     }
 }
 
-fn nothing_hangs(lab: &Lab, seed: u64) {
+fn assert_no_hanging_transaction(lab: &TestCluster, seed: u64) {
     for broker in 1..=3 {
         let replicas = lab.node(&format!("broker-{broker}")).replicas().unwrap();
         for view in replicas.partitions().filter(|view| &**view.topic == DATA) {
@@ -626,8 +637,8 @@ fn nothing_hangs(lab: &Lab, seed: u64) {
 }
 
 #[test]
-fn whoever_dies_no_transaction_hangs_or_is_torn() {
+fn random_crashes_leave_no_hanging_or_partial_transaction() {
     for seed in 0..40 {
-        explore(seed);
+        run_random(seed);
     }
 }

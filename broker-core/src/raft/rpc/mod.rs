@@ -12,10 +12,10 @@ use wire::error::ErrorCode;
 use wire::messages as m;
 use wire::{Rope, Uuid};
 
-use super::change_rpc::{AddVoter, RemoveVoter, UpdateVoter, Versions};
+use super::change_rpc::{AddVoter, RemoveVoter, SupportedVersions, UpdateVoter};
 use super::state::OffsetAndEpoch;
 use super::voters::ReplicaKey;
-pub(super) use write::Writing;
+pub(super) use write::MessageWriter;
 
 /// The topic of the metadata log.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -91,23 +91,23 @@ pub(super) struct FetchSnapshot {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Response {
     /// A top-level error.
-    Refused(ErrorCode),
-    Vote(Standing, bool),
-    BeginQuorumEpoch(Standing),
-    EndQuorumEpoch(Standing),
-    Fetch(Standing, Fetched),
-    FetchSnapshot(Standing, SnapshotChunk),
+    Rejected(ErrorCode),
+    Vote(LeaderAndEpoch, bool),
+    BeginQuorumEpoch(LeaderAndEpoch),
+    EndQuorumEpoch(LeaderAndEpoch),
+    Fetch(LeaderAndEpoch, FetchData),
+    FetchSnapshot(LeaderAndEpoch, SnapshotChunk),
     DescribeQuorum(ErrorCode, Option<QuorumDescription>),
     /// The string replaces the error code's default message.
     AddVoter(ErrorCode, Option<String>),
     RemoveVoter(ErrorCode, Option<String>),
-    UpdateVoter(Standing),
-    Versions(Versions),
+    UpdateVoter(LeaderAndEpoch),
+    Versions(SupportedVersions),
 }
 
 /// The responder's leader and epoch, with the error code. Every response carries them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Standing {
+pub(super) struct LeaderAndEpoch {
     pub(super) error: ErrorCode,
     pub(super) leader: Option<i32>,
     pub(super) epoch: i32,
@@ -115,7 +115,7 @@ pub(super) struct Standing {
 
 /// Payload of a Fetch response.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Fetched {
+pub(super) struct FetchData {
     pub(super) high_watermark: Option<i64>,
     pub(super) log_start_offset: i64,
     pub(super) diverging: Option<OffsetAndEpoch>,
@@ -154,7 +154,7 @@ pub(super) struct ReplicaDescription {
 // --- parsing requests
 
 /// Returns the single partition of a message, which must be that of the metadata log.
-fn only<'t, T, P>(
+fn metadata_partition<'t, T, P>(
     topics: &'t [T],
     is_metadata: impl Fn(&T) -> bool,
     partitions: impl Fn(&'t T) -> &'t [P],
@@ -182,8 +182,12 @@ fn voter_key(id: i32, directory_id: Uuid) -> Option<ReplicaKey> {
 
 pub(super) fn read_vote(request: &m::VoteRequest<'_>, cluster_id: &str) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p =
-        only(&request.topics, |t| t.topic_name == METADATA_TOPIC, |t| &t.partitions, |p| p.partition_index)?;
+    let p = metadata_partition(
+        &request.topics,
+        |t| t.topic_name == METADATA_TOPIC,
+        |t| &t.partitions,
+        |p| p.partition_index,
+    )?;
     Ok(Request::Vote(Vote {
         voter: voter_key(request.voter_id, p.voter_directory_id),
         replica: ReplicaKey::new(p.replica_id, p.replica_directory_id),
@@ -198,8 +202,12 @@ pub(super) fn read_begin_quorum_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p =
-        only(&request.topics, |t| t.topic_name == METADATA_TOPIC, |t| &t.partitions, |p| p.partition_index)?;
+    let p = metadata_partition(
+        &request.topics,
+        |t| t.topic_name == METADATA_TOPIC,
+        |t| &t.partitions,
+        |p| p.partition_index,
+    )?;
     let voter = voter_key(request.voter_id, p.voter_directory_id);
     Ok(Request::BeginQuorumEpoch(BeginQuorumEpoch { voter, leader: p.leader_id, epoch: p.leader_epoch }))
 }
@@ -209,8 +217,12 @@ pub(super) fn read_end_quorum_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p =
-        only(&request.topics, |t| t.topic_name == METADATA_TOPIC, |t| &t.partitions, |p| p.partition_index)?;
+    let p = metadata_partition(
+        &request.topics,
+        |t| t.topic_name == METADATA_TOPIC,
+        |t| &t.partitions,
+        |p| p.partition_index,
+    )?;
     let candidates = p.preferred_candidates.iter().map(|c| (c.candidate_id, c.candidate_directory_id));
     let successors = p.preferred_successors.iter().map(|id| (*id, Uuid::ZERO));
     let preferred_candidates =
@@ -227,7 +239,7 @@ pub(super) fn read_fetch(request: &m::FetchRequest<'_>, cluster_id: &str) -> Res
     let is_metadata = |t: &m::fetch_request::FetchTopic<'_>| {
         t.topic_id == Uuid::METADATA_TOPIC || (t.topic_id.is_zero() && t.topic == METADATA_TOPIC)
     };
-    let p = only(&request.topics, is_metadata, |t| &t.partitions, |p| p.partition)?;
+    let p = metadata_partition(&request.topics, is_metadata, |t| &t.partitions, |p| p.partition)?;
     let id = if request.replica_state.replica_id >= 0 {
         request.replica_state.replica_id
     } else {
@@ -248,7 +260,7 @@ pub(super) fn read_fetch_snapshot(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(cluster_id, request.cluster_id.as_deref())?;
-    let p = only(&request.topics, |_| true, |t| &t.partitions, |p| p.partition);
+    let p = metadata_partition(&request.topics, |_| true, |t| &t.partitions, |p| p.partition);
     let known = request.topics.first().is_some_and(|t| t.name == METADATA_TOPIC);
     let p = p.map_err(|error| if known { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION } else { error })?;
     if !known {
@@ -264,60 +276,65 @@ pub(super) fn read_fetch_snapshot(
 }
 
 pub(super) fn read_describe_quorum(request: &m::DescribeQuorumRequest<'_>) -> Result<Request, ErrorCode> {
-    only(&request.topics, |t| t.topic_name == METADATA_TOPIC, |t| &t.partitions, |p| p.partition_index)
-        .map(|_| Request::DescribeQuorum)
-        .map_err(|_| ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+    metadata_partition(
+        &request.topics,
+        |t| t.topic_name == METADATA_TOPIC,
+        |t| &t.partitions,
+        |p| p.partition_index,
+    )
+    .map(|_| Request::DescribeQuorum)
+    .map_err(|_| ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
 }
 
 // --- parsing responses
 
-fn standing(error: i16, leader: i32, epoch: i32) -> Standing {
-    Standing { error: ErrorCode(error), leader: (leader >= 0).then_some(leader), epoch }
+fn leader_and_epoch(error: i16, leader: i32, epoch: i32) -> LeaderAndEpoch {
+    LeaderAndEpoch { error: ErrorCode(error), leader: (leader >= 0).then_some(leader), epoch }
 }
 
 /// Converts a response's top-level error code into a `Result`.
-fn whole(error_code: i16) -> Result<(), ErrorCode> {
+fn check_top_level_error(error_code: i16) -> Result<(), ErrorCode> {
     if error_code == 0 { Ok(()) } else { Err(ErrorCode(error_code)) }
 }
 
 /// Turns an error into [`Response::Rejected`].
-fn or_refused(response: Result<Response, ErrorCode>) -> Response {
-    response.unwrap_or_else(Response::Refused)
+fn or_rejected(response: Result<Response, ErrorCode>) -> Response {
+    response.unwrap_or_else(Response::Rejected)
 }
 
 pub(super) fn read_vote_response(response: &m::VoteResponse<'_>) -> Response {
-    or_refused(whole(response.error_code).and_then(|()| {
-        let p = only(
+    or_rejected(check_top_level_error(response.error_code).and_then(|()| {
+        let p = metadata_partition(
             &response.topics,
             |t| t.topic_name == METADATA_TOPIC,
             |t| &t.partitions,
             |p| p.partition_index,
         )?;
-        Ok(Response::Vote(standing(p.error_code, p.leader_id, p.leader_epoch), p.vote_granted))
+        Ok(Response::Vote(leader_and_epoch(p.error_code, p.leader_id, p.leader_epoch), p.vote_granted))
     }))
 }
 
 pub(super) fn read_begin_quorum_epoch_response(response: &m::BeginQuorumEpochResponse<'_>) -> Response {
-    or_refused(whole(response.error_code).and_then(|()| {
-        let p = only(
+    or_rejected(check_top_level_error(response.error_code).and_then(|()| {
+        let p = metadata_partition(
             &response.topics,
             |t| t.topic_name == METADATA_TOPIC,
             |t| &t.partitions,
             |p| p.partition_index,
         )?;
-        Ok(Response::BeginQuorumEpoch(standing(p.error_code, p.leader_id, p.leader_epoch)))
+        Ok(Response::BeginQuorumEpoch(leader_and_epoch(p.error_code, p.leader_id, p.leader_epoch)))
     }))
 }
 
 pub(super) fn read_end_quorum_epoch_response(response: &m::EndQuorumEpochResponse<'_>) -> Response {
-    or_refused(whole(response.error_code).and_then(|()| {
-        let p = only(
+    or_rejected(check_top_level_error(response.error_code).and_then(|()| {
+        let p = metadata_partition(
             &response.topics,
             |t| t.topic_name == METADATA_TOPIC,
             |t| &t.partitions,
             |p| p.partition_index,
         )?;
-        Ok(Response::EndQuorumEpoch(standing(p.error_code, p.leader_id, p.leader_epoch)))
+        Ok(Response::EndQuorumEpoch(leader_and_epoch(p.error_code, p.leader_id, p.leader_epoch)))
     }))
 }
 
@@ -325,28 +342,36 @@ pub(super) fn read_fetch_response(response: m::FetchResponse<'_>) -> Response {
     let is_metadata = |t: &m::fetch_response::FetchableTopicResponse<'_>| {
         t.topic_id == Uuid::METADATA_TOPIC || (t.topic_id.is_zero() && t.topic == METADATA_TOPIC)
     };
-    or_refused(whole(response.error_code).and_then(|()| {
-        let p = only(&response.responses, is_metadata, |t| &t.partitions, |p| p.partition_index)?;
-        let at = standing(p.error_code, p.current_leader.leader_id, p.current_leader.leader_epoch);
+    or_rejected(check_top_level_error(response.error_code).and_then(|()| {
+        let p =
+            metadata_partition(&response.responses, is_metadata, |t| &t.partitions, |p| p.partition_index)?;
+        let status =
+            leader_and_epoch(p.error_code, p.current_leader.leader_id, p.current_leader.leader_epoch);
         // A position with only one part missing is kept as it is, for the follower to reject.
         let point = |epoch: i32, offset: i64| {
             (epoch != -1 || offset != -1).then(|| OffsetAndEpoch::new(offset, epoch))
         };
-        let fetched = Fetched {
+        let fetched = FetchData {
             high_watermark: (p.high_watermark >= 0).then_some(p.high_watermark),
             log_start_offset: p.log_start_offset,
             diverging: point(p.diverging_epoch.epoch, p.diverging_epoch.end_offset),
             snapshot: point(p.snapshot_id.epoch, p.snapshot_id.end_offset),
             records: p.records.clone().unwrap_or_default(),
         };
-        Ok(Response::Fetch(at, fetched))
+        Ok(Response::Fetch(status, fetched))
     }))
 }
 
 pub(super) fn read_fetch_snapshot_response(response: m::FetchSnapshotResponse<'_>) -> Response {
-    or_refused(whole(response.error_code).and_then(|()| {
-        let p = only(&response.topics, |t| t.name == METADATA_TOPIC, |t| &t.partitions, |p| p.index)?;
-        let at = standing(p.error_code, p.current_leader.leader_id, p.current_leader.leader_epoch);
+    or_rejected(check_top_level_error(response.error_code).and_then(|()| {
+        let p = metadata_partition(
+            &response.topics,
+            |t| t.name == METADATA_TOPIC,
+            |t| &t.partitions,
+            |p| p.index,
+        )?;
+        let status =
+            leader_and_epoch(p.error_code, p.current_leader.leader_id, p.current_leader.leader_epoch);
         let known = p.error_code == 0 && p.snapshot_id.end_offset >= 0 && p.snapshot_id.epoch >= 0;
         let chunk = SnapshotChunk {
             snapshot: known.then(|| OffsetAndEpoch::new(p.snapshot_id.end_offset, p.snapshot_id.epoch)),
@@ -354,6 +379,6 @@ pub(super) fn read_fetch_snapshot_response(response: m::FetchSnapshotResponse<'_
             position: p.position,
             bytes: p.unaligned_records.clone().unwrap_or_default(),
         };
-        Ok(Response::FetchSnapshot(at, chunk))
+        Ok(Response::FetchSnapshot(status, chunk))
     }))
 }

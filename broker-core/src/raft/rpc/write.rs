@@ -5,27 +5,27 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use wire::drive::Endpoint;
 use wire::error::ErrorCode;
+use wire::sans_io::Endpoint;
 use wire::{Uuid, messages as m};
 
 use super::super::voters::{ReplicaKey, VoterSet};
 use super::{
-    BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot, Fetched, METADATA_TOPIC, QuorumDescription,
-    ReplicaDescription, SnapshotChunk, Standing, Vote,
+    BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchData, FetchSnapshot, LeaderAndEpoch, METADATA_TOPIC,
+    QuorumDescription, ReplicaDescription, SnapshotChunk, Vote,
 };
 
 /// Builds Kafka messages from the sender's context.
-pub(in crate::raft) struct Writing<'a> {
+pub(in crate::raft) struct MessageWriter<'a> {
     pub(in crate::raft) cluster_id: &'a str,
     pub(in crate::raft) voters: &'a VoterSet,
     /// This node's own listeners.
     pub(in crate::raft) local: &'a [(Arc<str>, Endpoint)],
     /// The leader's id and endpoint, whether or not it is a voter.
-    pub(in crate::raft) leader_at: Option<(i32, &'a Endpoint)>,
+    pub(in crate::raft) leader_endpoint: Option<(i32, &'a Endpoint)>,
 }
 
-impl<'a> Writing<'a> {
+impl<'a> MessageWriter<'a> {
     pub(in crate::raft) fn vote(&self, vote: &Vote) -> m::VoteRequest<'a> {
         use m::vote_request::{PartitionData, TopicData};
         m::VoteRequest {
@@ -67,10 +67,10 @@ impl<'a> Writing<'a> {
             }],
             leader_endpoints: listeners
                 .iter()
-                .map(|(name, at)| LeaderEndpoint {
+                .map(|(name, endpoint)| LeaderEndpoint {
                     name: Cow::Borrowed(name),
-                    host: Cow::Borrowed(&at.host),
-                    port: at.port,
+                    host: Cow::Borrowed(&endpoint.host),
+                    port: endpoint.port,
                 })
                 .collect(),
         }
@@ -95,10 +95,10 @@ impl<'a> Writing<'a> {
             }],
             leader_endpoints: listeners
                 .iter()
-                .map(|(name, at)| LeaderEndpoint {
+                .map(|(name, endpoint)| LeaderEndpoint {
                     name: Cow::Borrowed(name),
-                    host: Cow::Borrowed(&at.host),
-                    port: at.port,
+                    host: Cow::Borrowed(&endpoint.host),
+                    port: endpoint.port,
                 })
                 .collect(),
         }
@@ -156,7 +156,7 @@ impl<'a> Writing<'a> {
     pub(in crate::raft) fn vote_response(
         &self,
         version: i16,
-        standing: Standing,
+        status: LeaderAndEpoch,
         granted: bool,
     ) -> m::VoteResponse<'a> {
         use m::vote_response::{NodeEndpoint, PartitionData, TopicData};
@@ -166,14 +166,14 @@ impl<'a> Writing<'a> {
                 topic_name: Cow::Borrowed(METADATA_TOPIC),
                 partitions: vec![PartitionData {
                     partition_index: 0,
-                    error_code: standing.error.0,
-                    leader_id: standing.leader.unwrap_or(-1),
-                    leader_epoch: standing.epoch,
+                    error_code: status.error.0,
+                    leader_id: status.leader.unwrap_or(-1),
+                    leader_epoch: status.epoch,
                     vote_granted: granted,
                 }],
             }],
             node_endpoints: self
-                .leader_at(version >= 1, standing)
+                .leader_endpoint(version >= 1, status)
                 .map(|(node_id, host, port)| NodeEndpoint { node_id, host, port })
                 .collect(),
         }
@@ -182,7 +182,7 @@ impl<'a> Writing<'a> {
     pub(in crate::raft) fn begin_quorum_epoch_response(
         &self,
         version: i16,
-        standing: Standing,
+        status: LeaderAndEpoch,
     ) -> m::BeginQuorumEpochResponse<'a> {
         use m::begin_quorum_epoch_response::{NodeEndpoint, PartitionData, TopicData};
         m::BeginQuorumEpochResponse {
@@ -191,13 +191,13 @@ impl<'a> Writing<'a> {
                 topic_name: Cow::Borrowed(METADATA_TOPIC),
                 partitions: vec![PartitionData {
                     partition_index: 0,
-                    error_code: standing.error.0,
-                    leader_id: standing.leader.unwrap_or(-1),
-                    leader_epoch: standing.epoch,
+                    error_code: status.error.0,
+                    leader_id: status.leader.unwrap_or(-1),
+                    leader_epoch: status.epoch,
                 }],
             }],
             node_endpoints: self
-                .leader_at(version >= 1, standing)
+                .leader_endpoint(version >= 1, status)
                 .map(|(node_id, host, port)| NodeEndpoint { node_id, host, port })
                 .collect(),
         }
@@ -206,7 +206,7 @@ impl<'a> Writing<'a> {
     pub(in crate::raft) fn end_quorum_epoch_response(
         &self,
         version: i16,
-        standing: Standing,
+        status: LeaderAndEpoch,
     ) -> m::EndQuorumEpochResponse<'a> {
         use m::end_quorum_epoch_response::{NodeEndpoint, PartitionData, TopicData};
         m::EndQuorumEpochResponse {
@@ -215,13 +215,13 @@ impl<'a> Writing<'a> {
                 topic_name: Cow::Borrowed(METADATA_TOPIC),
                 partitions: vec![PartitionData {
                     partition_index: 0,
-                    error_code: standing.error.0,
-                    leader_id: standing.leader.unwrap_or(-1),
-                    leader_epoch: standing.epoch,
+                    error_code: status.error.0,
+                    leader_id: status.leader.unwrap_or(-1),
+                    leader_epoch: status.epoch,
                 }],
             }],
             node_endpoints: self
-                .leader_at(version >= 1, standing)
+                .leader_endpoint(version >= 1, status)
                 .map(|(node_id, host, port)| NodeEndpoint { node_id, host, port })
                 .collect(),
         }
@@ -230,8 +230,8 @@ impl<'a> Writing<'a> {
     pub(in crate::raft) fn fetch_response(
         &self,
         version: i16,
-        standing: Standing,
-        fetched: &Fetched,
+        status: LeaderAndEpoch,
+        fetched: &FetchData,
     ) -> m::FetchResponse<'a> {
         use m::fetch_response as r;
         let diverging = fetched.diverging.map_or((-1, -1), |p| (p.epoch, p.offset));
@@ -242,13 +242,13 @@ impl<'a> Writing<'a> {
                 topic_id: Uuid::METADATA_TOPIC,
                 partitions: vec![r::PartitionData {
                     partition_index: 0,
-                    error_code: standing.error.0,
+                    error_code: status.error.0,
                     high_watermark: fetched.high_watermark.unwrap_or(-1),
                     log_start_offset: fetched.log_start_offset,
                     diverging_epoch: r::EpochEndOffset { epoch: diverging.0, end_offset: diverging.1 },
                     current_leader: r::LeaderIdAndEpoch {
-                        leader_id: standing.leader.unwrap_or(-1),
-                        leader_epoch: standing.epoch,
+                        leader_id: status.leader.unwrap_or(-1),
+                        leader_epoch: status.epoch,
                     },
                     snapshot_id: r::SnapshotId { end_offset: snapshot.1, epoch: snapshot.0 },
                     records: Some(fetched.records.clone()),
@@ -256,7 +256,7 @@ impl<'a> Writing<'a> {
                 }],
             }],
             node_endpoints: self
-                .leader_at(version >= 17, standing)
+                .leader_endpoint(version >= 17, status)
                 .map(|(node_id, host, port)| r::NodeEndpoint { node_id, host, port: port.into(), rack: None })
                 .collect(),
             ..m::FetchResponse::default()
@@ -266,7 +266,7 @@ impl<'a> Writing<'a> {
     pub(in crate::raft) fn fetch_snapshot_response(
         &self,
         version: i16,
-        standing: Standing,
+        status: LeaderAndEpoch,
         chunk: &SnapshotChunk,
     ) -> m::FetchSnapshotResponse<'a> {
         use m::fetch_snapshot_response as r;
@@ -276,11 +276,11 @@ impl<'a> Writing<'a> {
                 name: Cow::Borrowed(METADATA_TOPIC),
                 partitions: vec![r::PartitionSnapshot {
                     index: 0,
-                    error_code: standing.error.0,
+                    error_code: status.error.0,
                     snapshot_id: r::SnapshotId { end_offset: snapshot.0, epoch: snapshot.1 },
                     current_leader: r::LeaderIdAndEpoch {
-                        leader_id: standing.leader.unwrap_or(-1),
-                        leader_epoch: standing.epoch,
+                        leader_id: status.leader.unwrap_or(-1),
+                        leader_epoch: status.epoch,
                     },
                     size: chunk.size,
                     position: chunk.position,
@@ -288,7 +288,7 @@ impl<'a> Writing<'a> {
                 }],
             }],
             node_endpoints: self
-                .leader_at(version >= 1, standing)
+                .leader_endpoint(version >= 1, status)
                 .map(|(node_id, host, port)| r::NodeEndpoint { node_id, host, port })
                 .collect(),
             ..m::FetchSnapshotResponse::default()
@@ -336,19 +336,22 @@ impl<'a> Writing<'a> {
     }
 
     /// Returns the leader's endpoint if the version has a field for it.
-    fn leader_at(
+    fn leader_endpoint(
         &self,
         has_endpoints: bool,
-        standing: Standing,
+        status: LeaderAndEpoch,
     ) -> impl Iterator<Item = (i32, Cow<'a, str>, u16)> + use<'a> {
-        let leader = standing.leader.filter(|_| has_endpoints);
-        let at = self.endpoint_of_leader(leader);
-        leader.zip(at).map(|(id, at)| (id, Cow::Borrowed(&*at.host), at.port)).into_iter()
+        let leader = status.leader.filter(|_| has_endpoints);
+        let endpoint = self.find_leader_endpoint(leader);
+        leader
+            .zip(endpoint)
+            .map(|(id, endpoint)| (id, Cow::Borrowed(&*endpoint.host), endpoint.port))
+            .into_iter()
     }
 
     /// Returns a leader's endpoint, even if it is no longer a voter or the log does not list it yet.
-    pub(in crate::raft) fn endpoint_of_leader(&self, leader: Option<i32>) -> Option<&'a Endpoint> {
-        let known = self.leader_at.filter(|(id, _)| Some(*id) == leader).map(|(_, at)| at);
+    pub(in crate::raft) fn find_leader_endpoint(&self, leader: Option<i32>) -> Option<&'a Endpoint> {
+        let known = self.leader_endpoint.filter(|(id, _)| Some(*id) == leader).map(|(_, endpoint)| endpoint);
         known.or_else(|| self.voters.endpoint(leader?))
     }
 }
@@ -360,10 +363,10 @@ fn describe_node(node: &super::super::voters::VoterNode) -> m::describe_quorum_r
         listeners: node
             .listeners
             .iter()
-            .map(|(name, at)| Listener {
+            .map(|(name, endpoint)| Listener {
                 name: Cow::Borrowed(name),
-                host: Cow::Borrowed(&at.host),
-                port: at.port,
+                host: Cow::Borrowed(&endpoint.host),
+                port: endpoint.port,
             })
             .collect(),
     }

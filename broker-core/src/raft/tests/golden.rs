@@ -10,7 +10,7 @@ use wire::records::MetadataRecord;
 use super::super::format::{
     FormatOptions, activation_records, default_bootstrap_records, format, read_bootstrap,
 };
-use super::super::records::{Content, leader_change, read_batches};
+use super::super::records::{BatchContent, leader_change, read_batches};
 use super::super::snapshot::build;
 use crate::disk::Disk;
 use crate::testing::MemDisk;
@@ -33,17 +33,17 @@ fn bytes(hex: &str) -> Vec<u8> {
 
 #[test]
 fn bootstrap_records_are_written_as_kafka_writes_them() {
-    let kafkas = bytes(BOOTSTRAP);
+    let expected = bytes(BOOTSTRAP);
     // Kafka reads its clock again between the header and the records.
     let (header_ms, records_ms) = (0x1a1_fad8_5c87, 0x1a1_fad8_5c96);
     let header = build(&StdCodecs, 0, header_ms, 0, None, &[]).swap_remove(0);
     let rest = build(&StdCodecs, 0, records_ms, 0, None, &default_bootstrap_records()).split_off(1);
-    let ours = [&header[..], &rest.concat()].concat();
-    assert_eq!(ours, kafkas);
+    let actual = [&header[..], &rest.concat()].concat();
+    assert_eq!(actual, expected);
 }
 
 #[test]
-fn the_first_append_is_kafkas() {
+fn first_append_matches_kafka() {
     let records = activation_records(&default_bootstrap_records(), "1");
     let names: Vec<_> = records.iter().map(MetadataRecord::name).collect();
     let feature = "FeatureLevelRecord";
@@ -60,9 +60,9 @@ fn the_first_append_is_kafkas() {
     ];
     assert_eq!(names, want);
     // The batch at offsets 1 to 9 of a new cluster has 330 bytes.
-    let mut accumulator = super::super::accumulator::Accumulator::new(1, 1);
-    let now = wire::drive::Now::default();
-    accumulator.append(&records, 30, wire::drive::Nanos::ZERO, now, &StdCodecs).unwrap();
+    let mut accumulator = super::super::accumulator::BatchAccumulator::new(1, 1);
+    let now = wire::sans_io::Now::default();
+    accumulator.append(&records, 30, wire::sans_io::Nanos::ZERO, now, &StdCodecs).unwrap();
     let batch = accumulator.drain(&StdCodecs).remove(0);
     assert_eq!((batch.base_offset, batch.last_offset, batch.bytes.len()), (1, 9, 330));
 }
@@ -70,7 +70,7 @@ fn the_first_append_is_kafkas() {
 #[test]
 fn an_epoch_begins_with_kafkas_control_batch() {
     // Offset 0 of a three-node cluster: 106 bytes and CRC 1835695928, according to Kafka's dump.
-    let nodes: Vec<_> = [101, 102, 103].map(|id| (id, wire::drive::Endpoint::new("c", 9093))).to_vec();
+    let nodes: Vec<_> = [101, 102, 103].map(|id| (id, wire::sans_io::Endpoint::new("c", 9093))).to_vec();
     let voters = super::super::VoterSet::from_static(&"CONTROLLER".into(), &nodes);
     let record = leader_change(103, &voters, &[101, 103]);
     let batch = control_batch(&StdCodecs, 0, 1, 1_795_209_857_272, &[record]).unwrap();
@@ -83,7 +83,7 @@ fn an_epoch_begins_with_kafkas_control_batch() {
 fn a_formatted_directory_is_read_back() {
     let mut disk = MemDisk::new();
     let id = Uuid::parse("XjK-HutolpFD5j3xad3-Hw").unwrap();
-    let voters = super::stories::voters(3);
+    let voters = super::scripted::voters(3);
     let options = FormatOptions {
         cluster_id: "AAAAAAAAAAAAAAAAAAAAAA".to_string(),
         node_id: 101,
@@ -104,7 +104,7 @@ fn a_formatted_directory_is_read_back() {
     let snapshot = disk.read_file(path).unwrap();
     let mut control = 0;
     read_batches(&snapshot.into(), &StdCodecs, |batch| {
-        if let Content::Control(records) = batch.content {
+        if let BatchContent::Control(records) = batch.content {
             control += records.iter().filter(|record| !matches!(record, ControlRecord::Unknown(_))).count();
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 mod cluster;
 mod golden;
+mod scripted;
 mod seeds;
-mod stories;
 mod voters;
-mod wire_form;
+mod wire_format;

@@ -4,28 +4,28 @@
 extern crate std;
 
 use rand_core::Rng as _;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use super::cluster::{Chaos, Cluster};
-use super::stories::secs;
+use super::scripted::secs;
 use crate::testing::Unsynced;
 
 fn one_of<T: Copy>(cluster: &mut Cluster, choices: &[T]) -> T {
-    choices[cluster.chance.next_u32() as usize % choices.len()]
+    choices[cluster.rng.next_u32() as usize % choices.len()]
 }
 
 /// Injects or heals one random fault.
-fn disturb(cluster: &mut Cluster) {
+fn random_fault(cluster: &mut Cluster) {
     let ids: alloc::vec::Vec<i32> = cluster.hosts.keys().copied().collect();
     let id = match cluster.leader() {
-        Some(leader) if cluster.chance.next_u32().is_multiple_of(3) => leader,
+        Some(leader) if cluster.rng.next_u32().is_multiple_of(3) => leader,
         _ => one_of(cluster, &ids),
     };
     let runs = cluster.hosts[&id].process.is_some();
-    match cluster.chance.next_u32() % 10 {
+    match cluster.rng.next_u32() % 10 {
         0 | 1 if runs => cluster.kill(id),
         2 | 3 if runs => {
-            let part = cluster.chance.next_u32() % 1_000;
+            let part = cluster.rng.next_u32() % 1_000;
             let unsynced = one_of(cluster, &[Unsynced::Lost, Unsynced::Kept, Unsynced::Part(part)]);
             cluster.power_off(id, unsynced, true);
         }
@@ -42,18 +42,18 @@ fn disturb(cluster: &mut Cluster) {
             }
             cluster.wipe(id);
         }
-        _ => cluster.chaos.lost = one_of(cluster, &[0, 0, 20, 200]),
+        _ => cluster.chaos.loss_per_mille = one_of(cluster, &[0, 0, 20, 200]),
     }
     for id in ids {
-        let later = Nanos::from_millis(u64::from(cluster.chance.next_u32() % 1_500));
+        let later = Nanos::from_millis(u64::from(cluster.rng.next_u32() % 1_500));
         cluster.start_later(id, later);
     }
 }
 
 /// Prints the seed if a run panics.
-pub(super) struct Named(pub(super) u64);
+pub(super) struct SeedGuard(pub(super) u64);
 
-impl Drop for Named {
+impl Drop for SeedGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
             std::eprintln!("in the run of seed {}", self.0);
@@ -62,13 +62,13 @@ impl Drop for Named {
 }
 
 fn run(seed: u64) {
-    let _named = Named(seed);
+    let _named = SeedGuard(seed);
     let voters = if seed.is_multiple_of(4) { 5 } else { 3 };
     let mut cluster = Cluster::new(seed, voters, 1 + (seed % 2) as i32);
-    let slow = cluster.chance.next_u64() % 3 * 5_000;
+    let slow = cluster.rng.next_u64() % 3 * 5_000;
     cluster.chaos = Chaos {
-        latency_us: (100, 1 + cluster.chance.next_u64() % 30_000),
-        lost: 0,
+        latency_us: (100, 1 + cluster.rng.next_u64() % 30_000),
+        loss_per_mille: 0,
         sync_us: (50, 1_000 + slow),
         slow_disk: None,
         through_wire: seed.is_multiple_of(16),
@@ -83,8 +83,8 @@ fn run(seed: u64) {
     cluster.start_all();
     cluster.run_for(secs(2));
     for _ in 0..8 {
-        disturb(&mut cluster);
-        let pause = Nanos::from_millis(u64::from(cluster.chance.next_u32() % 1_200));
+        random_fault(&mut cluster);
+        let pause = Nanos::from_millis(u64::from(cluster.rng.next_u32() % 1_200));
         cluster.run_for(pause);
     }
     // Heal all links and hosts. A node that was shut down is restarted, as an operator would do.
@@ -108,7 +108,7 @@ fn run(seed: u64) {
 
 /// Set `RAFT_SEEDS=A..B` at build time to run more seeds.
 #[test]
-fn safe_under_faults_and_alive_after_them() {
+fn quorum_is_safe_under_faults_and_live_after_healing() {
     let (from, to) = match option_env!("RAFT_SEEDS").and_then(|range| range.split_once("..")) {
         Some((from, to)) => (from.parse().unwrap(), to.parse().unwrap()),
         None => (0, 150),
@@ -119,18 +119,18 @@ fn safe_under_faults_and_alive_after_them() {
 }
 
 #[test]
-fn the_same_seed_is_the_same_run() {
+fn same_seed_gives_the_same_run() {
     let trace = |seed| {
         let mut cluster = Cluster::new(seed, 3, 1);
         cluster.history.keep_events = true;
         cluster.append_every = Some((20, 100));
         cluster.start_all();
         for _ in 0..10 {
-            disturb(&mut cluster);
+            random_fault(&mut cluster);
             cluster.run_for(Nanos::from_millis(300));
         }
-        let picture = cluster.picture();
-        (cluster.history.messages, cluster.history.events, picture)
+        let snapshot = cluster.describe();
+        (cluster.history.messages, cluster.history.events, snapshot)
     };
     assert!(trace(7) == trace(7));
     assert!(trace(7) != trace(8));

@@ -10,15 +10,15 @@ use alloc::vec;
 use alloc::vec::Vec;
 use rand_core::Rng as _;
 use wire::Uuid;
-use wire::drive::{Endpoint, Nanos};
 use wire::error::ErrorCode;
+use wire::sans_io::{Endpoint, Nanos};
 
 use super::super::change_rpc::{AddVoter, RemoveVoter, UpdateVoter};
 use super::super::state::Role;
 use super::super::*;
 use super::cluster::{Chaos, Cluster};
-use super::seeds::Named;
-use super::stories::secs;
+use super::scripted::secs;
+use super::seeds::SeedGuard;
 use crate::event::Event;
 use crate::testing::Unsynced;
 
@@ -27,7 +27,7 @@ fn ids(cluster: &Cluster, id: i32) -> Vec<i32> {
 }
 
 /// A cluster that runs, with a leader that has committed its epoch and observers that have caught up.
-fn settled(seed: u64, voters: i32, more: i32) -> (Cluster, i32) {
+fn converged_cluster(seed: u64, voters: i32, more: i32) -> (Cluster, i32) {
     let mut cluster = Cluster::growing(seed, voters, more, 1);
     cluster.start_all();
     cluster.run_until("a leader", secs(10), Cluster::has_converged);
@@ -38,10 +38,10 @@ fn settled(seed: u64, voters: i32, more: i32) -> (Cluster, i32) {
 
 /// Requests a change and waits for the response.
 fn change(cluster: &mut Cluster, leader: i32, request: Request) -> (ErrorCode, Option<String>) {
-    let before = cluster.answers.len();
-    cluster.operate(leader, request);
-    cluster.run_until("the answer", secs(5), |c| c.answers.len() > before);
-    match cluster.answers.pop() {
+    let before = cluster.responses.len();
+    cluster.operator_request(leader, request);
+    cluster.run_until("the answer", secs(5), |c| c.responses.len() > before);
+    match cluster.responses.pop() {
         Some(Response::AddVoter(error, text) | Response::RemoveVoter(error, text)) => (error, text),
         Some(Response::UpdateVoter(standing)) => (standing.error, None),
         other => panic!("{other:?} is no answer to it"),
@@ -52,9 +52,9 @@ const DONE: (ErrorCode, Option<String>) = (ErrorCode::NONE, None);
 
 #[test]
 fn a_quorum_grows_from_one_to_five_and_back() {
-    let (mut cluster, _) = settled(1, 1, 4);
+    let (mut cluster, _) = converged_cluster(1, 1, 4);
     for id in 2..=5 {
-        let (leader, request) = (cluster.leader().unwrap(), cluster.adding(id));
+        let (leader, request) = (cluster.leader().unwrap(), cluster.add_voter_request(id));
         assert_eq!(change(&mut cluster, leader, request), DONE);
         cluster.run_until("all know", secs(5), |c| {
             c.running().all(|(_, p)| p.raft.voters().len() == id as usize)
@@ -65,14 +65,14 @@ fn a_quorum_grows_from_one_to_five_and_back() {
     for left in (1..=4).rev() {
         cluster.run_until("a leader", secs(10), Cluster::has_converged);
         let leader = cluster.leader().unwrap();
-        let request = cluster.removing(cluster.key(leader));
+        let request = cluster.remove_voter_request(cluster.key(leader));
         assert_eq!(change(&mut cluster, leader, request), DONE);
         cluster.run_until("another leader", secs(10), |c| c.has_converged() && c.leader() != Some(leader));
         assert_eq!(cluster.raft(cluster.leader().unwrap()).voters().len(), left);
         assert!(!cluster.raft(leader).is_leader() && !ids(&cluster, leader).contains(&leader));
     }
     let last = cluster.leader().unwrap();
-    let request = cluster.removing(cluster.key(last));
+    let request = cluster.remove_voter_request(cluster.key(last));
     let (error, text) = change(&mut cluster, last, request);
     assert_eq!(error, ErrorCode::VOTER_NOT_FOUND);
     assert!(text.unwrap().starts_with("Cannot remove voter ReplicaKey(id="), "the last voter stays");
@@ -80,42 +80,42 @@ fn a_quorum_grows_from_one_to_five_and_back() {
 
 #[test]
 fn a_leader_that_is_removed_leads_until_it_is_committed_and_then_resigns() {
-    let (mut cluster, leader) = settled(2, 3, 0);
+    let (mut cluster, leader) = converged_cluster(2, 3, 0);
     cluster.history.keep_events = true;
     let others: Vec<i32> = (1..=3).filter(|id| *id != leader).collect();
     others.iter().for_each(|id| cluster.kill(*id));
-    let request = cluster.removing(cluster.key(leader));
-    cluster.operate(leader, request);
+    let request = cluster.remove_voter_request(cluster.key(leader));
+    cluster.operator_request(leader, request);
     cluster.run_for(Nanos::from_millis(500));
     assert!(cluster.raft(leader).is_leader() && !ids(&cluster, leader).contains(&leader));
     let at = cluster.append(leader).unwrap();
     cluster.run_for(Nanos::from_millis(100));
     others.iter().for_each(|id| cluster.start(*id));
     cluster.run_until("its last commit", secs(2), |c| {
-        c.answers.len() == 1 && c.process(leader).applied > at.last_offset
+        c.responses.len() == 1 && c.process(leader).applied > at.last_offset
     });
-    assert_eq!(cluster.answers, [Response::RemoveVoter(ErrorCode::NONE, None)]);
+    assert_eq!(cluster.responses, [Response::RemoveVoter(ErrorCode::NONE, None)]);
     cluster.run_until("another leader", secs(5), |c| c.has_converged() && c.leader() != Some(leader));
-    let why = |event: &Event| match event {
-        Event::LeaderResigned { why, .. } => Some(why.clone()),
+    let reason = |event: &Event| match event {
+        Event::LeaderResigned { reason, .. } => Some(reason.clone()),
         _ => None,
     };
-    let whys: Vec<_> = cluster.history.events.iter().filter_map(|(_, _, event)| why(event)).collect();
-    assert_eq!(whys, ["the leader is not in the committed voter set"]);
+    let reasons: Vec<_> = cluster.history.events.iter().filter_map(|(_, _, event)| reason(event)).collect();
+    assert_eq!(reasons, ["the leader is not in the committed voter set"]);
 }
 
 #[test]
-fn a_change_that_was_not_committed_is_taken_back_with_the_log() {
-    let (mut cluster, leader) = settled(3, 3, 1);
+fn uncommitted_change_is_reverted_by_truncation() {
+    let (mut cluster, leader) = converged_cluster(3, 3, 1);
     cluster.isolate(leader);
-    let request = cluster.removing(cluster.key(if leader == 1 { 2 } else { 1 }));
-    cluster.operate(leader, request);
+    let request = cluster.remove_voter_request(cluster.key(if leader == 1 { 2 } else { 1 }));
+    cluster.operator_request(leader, request);
     cluster.run_for(Nanos::from_millis(100));
     assert_eq!(ids(&cluster, leader).len(), 2, "in effect as soon as it is appended");
     cluster.run_until("another leader", secs(10), |c| {
-        !c.answers.is_empty() && c.leader().is_some_and(|id| id != leader)
+        !c.responses.is_empty() && c.leader().is_some_and(|id| id != leader)
     });
-    assert_eq!(cluster.answers, [Response::RemoveVoter(ErrorCode::REQUEST_TIMED_OUT, None)]);
+    assert_eq!(cluster.responses, [Response::RemoveVoter(ErrorCode::REQUEST_TIMED_OUT, None)]);
     let other = cluster.leader().unwrap();
     cluster.append(other).unwrap();
     cluster.cut.clear();
@@ -126,8 +126,8 @@ fn a_change_that_was_not_committed_is_taken_back_with_the_log() {
 
 #[test]
 fn voters_survive_restarts_and_snapshots() {
-    let (mut cluster, leader) = settled(4, 3, 1);
-    let request = cluster.adding(4);
+    let (mut cluster, leader) = converged_cluster(4, 3, 1);
+    let request = cluster.add_voter_request(4);
     assert_eq!(change(&mut cluster, leader, request), DONE);
     cluster.adjust = |config| config.max_bytes_between_snapshots = 300;
     for id in [1, 2, 3, 4, 11] {
@@ -153,7 +153,7 @@ fn voters_survive_restarts_and_snapshots() {
 
 #[test]
 fn a_voter_on_a_new_disk_does_not_vote_until_it_is_added() {
-    let (mut cluster, leader) = settled(5, 3, 0);
+    let (mut cluster, leader) = converged_cluster(5, 3, 0);
     let lost = if leader == 1 { 2 } else { 1 };
     let old = cluster.key(lost);
     cluster.kill(lost);
@@ -169,23 +169,23 @@ fn a_voter_on_a_new_disk_does_not_vote_until_it_is_added() {
     cluster.start(third);
     cluster.run_until("a leader", secs(10), Cluster::has_converged);
     let leader = cluster.leader().unwrap();
-    let request = cluster.adding(lost);
+    let request = cluster.add_voter_request(lost);
     let (error, text) = change(&mut cluster, leader, request);
     assert_eq!(error, ErrorCode::DUPLICATE_VOTER);
     assert!(text.unwrap().contains(&format!("id={lost}, directoryId={}", cluster.key(lost).directory_id)));
-    let request = cluster.removing(old);
+    let request = cluster.remove_voter_request(old);
     assert_eq!(change(&mut cluster, leader, request), DONE);
     cluster.run_for(secs(1));
-    let request = cluster.adding(lost);
+    let request = cluster.add_voter_request(lost);
     assert_eq!(change(&mut cluster, leader, request), DONE);
     assert_eq!(cluster.raft(leader).voters().node(lost).unwrap().key, cluster.key(lost));
 }
 
 #[test]
-fn what_cannot_be_done_is_refused_in_kafkas_words() {
-    let (mut cluster, leader) = settled(6, 1, 2);
+fn invalid_changes_get_kafka_errors() {
+    let (mut cluster, leader) = converged_cluster(6, 1, 2);
     let cluster_id = "MkU3OEVBNTcwNTJENDM2Qg";
-    let plain = cluster.adding(2);
+    let plain = cluster.add_voter_request(2);
     let add = |edit: &dyn Fn(&mut AddVoter)| {
         let Request::AddVoter(mut add) = plain.clone() else { unreachable!() };
         edit(&mut add);
@@ -234,7 +234,7 @@ fn what_cannot_be_done_is_refused_in_kafkas_words() {
             "Remove voter request didn't include a valid voter".to_string(),
         ),
         (
-            cluster.removing(key),
+            cluster.remove_voter_request(key),
             ErrorCode::VOTER_NOT_FOUND,
             format!(
                 "Cannot remove voter ReplicaKey(id=1, directoryId={}) from the set of voters {keys}",
@@ -269,25 +269,25 @@ fn what_cannot_be_done_is_refused_in_kafkas_words() {
 
 #[test]
 fn one_change_at_a_time_and_none_before_the_leader_has_committed() {
-    let (mut cluster, leader) = settled(7, 3, 2);
-    let (four, five) = (cluster.adding(4), cluster.adding(5));
-    cluster.operate(leader, four);
-    cluster.operate(leader, five);
-    cluster.run_until("both answers", secs(5), |c| c.answers.len() == 2);
+    let (mut cluster, leader) = converged_cluster(7, 3, 2);
+    let (four, five) = (cluster.add_voter_request(4), cluster.add_voter_request(5));
+    cluster.operator_request(leader, four);
+    cluster.operator_request(leader, five);
+    cluster.run_until("both answers", secs(5), |c| c.responses.len() == 2);
     let busy = "Request timed out waiting for leader to handle previous voter change request";
     let want = [
         Response::AddVoter(ErrorCode::REQUEST_TIMED_OUT, Some(busy.to_string())),
         Response::AddVoter(ErrorCode::NONE, None),
     ];
-    assert_eq!(cluster.answers, want);
-    cluster.answers.clear();
+    assert_eq!(cluster.responses, want);
+    cluster.responses.clear();
     // A change that timed out can still commit, and blocks other changes until then.
     (1..=4).filter(|id| *id != leader).for_each(|id| cluster.isolate(id));
-    let request = cluster.removing(cluster.key(4));
-    cluster.operate(leader, request);
+    let request = cluster.remove_voter_request(cluster.key(4));
+    cluster.operator_request(leader, request);
     cluster.run_for(Nanos::from_millis(2_100));
-    assert_eq!(cluster.answers, [Response::RemoveVoter(ErrorCode::REQUEST_TIMED_OUT, None)]);
-    let request = cluster.adding(5);
+    assert_eq!(cluster.responses, [Response::RemoveVoter(ErrorCode::REQUEST_TIMED_OUT, None)]);
+    let request = cluster.add_voter_request(5);
     let (error, text) = change(&mut cluster, leader, request);
     let text = text.unwrap();
     assert_eq!(error, ErrorCode::REQUEST_TIMED_OUT);
@@ -302,18 +302,20 @@ fn one_change_at_a_time_and_none_before_the_leader_has_committed() {
     fixed.start_all();
     fixed.run_until("a leader", secs(10), Cluster::has_converged);
     let leader = fixed.leader().unwrap();
-    for (request, doing) in [(fixed.adding(11), "adding"), (fixed.removing(fixed.key(1)), "removing")] {
-        let text = format!("Cluster doesn't support {doing} voter because the kraft.version feature is 0");
+    for (request, action) in
+        [(fixed.add_voter_request(11), "adding"), (fixed.remove_voter_request(fixed.key(1)), "removing")]
+    {
+        let text = format!("Cluster doesn't support {action} voter because the kraft.version feature is 0");
         assert_eq!(change(&mut fixed, leader, request), (ErrorCode::UNSUPPORTED_VERSION, Some(text)));
     }
     let follower = 1 + leader % 3;
-    let request = fixed.adding(11);
+    let request = fixed.add_voter_request(11);
     assert_eq!(change(&mut fixed, follower, request), (ErrorCode::NOT_LEADER_OR_FOLLOWER, None));
 }
 
 #[test]
-fn a_voter_that_moved_tells_the_leader() {
-    let (mut cluster, leader) = settled(9, 3, 0);
+fn voter_with_a_new_endpoint_updates_the_leader() {
+    let (mut cluster, leader) = converged_cluster(9, 3, 0);
     let moved = 1 + leader % 3;
     cluster.kill(moved);
     cluster.adjust = |config| {
@@ -370,7 +372,7 @@ fn voters_of_a_static_quorum_update_every_new_leader() {
 }
 
 #[test]
-fn controllers_join_by_themselves_if_they_may() {
+fn controllers_auto_join_if_enabled() {
     let mut cluster = Cluster::growing(10, 1, 2, 1);
     cluster.adjust = |config| config.auto_join = true;
     cluster.start_all();
@@ -388,19 +390,19 @@ fn controllers_join_by_themselves_if_they_may() {
 }
 
 fn one_of<T: Copy>(cluster: &mut Cluster, choices: &[T]) -> T {
-    choices[cluster.chance.next_u32() as usize % choices.len()]
+    choices[cluster.rng.next_u32() as usize % choices.len()]
 }
 
 /// Injects or heals a random fault, or requests a voter change.
-fn disturb(cluster: &mut Cluster, controllers: i32) {
+fn random_fault(cluster: &mut Cluster, controllers: i32) {
     let all: Vec<i32> = cluster.hosts.keys().copied().collect();
     let id = one_of(cluster, &all);
     let runs = cluster.hosts[&id].process.is_some();
     let leader = cluster.leader();
-    match cluster.chance.next_u32() % 12 {
+    match cluster.rng.next_u32() % 12 {
         0 if runs => cluster.kill(id),
         1 if runs => {
-            let part = cluster.chance.next_u32() % 1_000;
+            let part = cluster.rng.next_u32() % 1_000;
             let unsynced = one_of(cluster, &[Unsynced::Lost, Unsynced::Kept, Unsynced::Part(part)]);
             cluster.power_off(id, unsynced, true);
         }
@@ -411,38 +413,38 @@ fn disturb(cluster: &mut Cluster, controllers: i32) {
             cluster.cut.insert((id, other));
         }
         5 | 6 => cluster.cut.clear(),
-        7 => cluster.chaos.lost = one_of(cluster, &[0, 0, 20, 200]),
+        7 => cluster.chaos.loss_per_mille = one_of(cluster, &[0, 0, 20, 200]),
         _ => {
             // Send the request to a node that considers itself the leader; sometimes there are several.
             let leaders: Vec<i32> =
                 cluster.running().filter(|(_, p)| p.raft.is_leader()).map(|(id, _)| id).collect();
             for leader in leaders {
-                let target = 1 + (cluster.chance.next_u32() % controllers as u32) as i32;
+                let target = 1 + (cluster.rng.next_u32() % controllers as u32) as i32;
                 let voters = cluster.raft(leader).voters();
                 let request = match voters.node(target) {
-                    Some(node) if voters.len() > 2 => cluster.removing(node.key),
+                    Some(node) if voters.len() > 2 => cluster.remove_voter_request(node.key),
                     Some(_) => continue,
-                    None => cluster.adding(target),
+                    None => cluster.add_voter_request(target),
                 };
-                cluster.operate(leader, request);
+                cluster.operator_request(leader, request);
             }
         }
     }
     for id in all {
-        let later = Nanos::from_millis(u64::from(cluster.chance.next_u32() % 1_500));
+        let later = Nanos::from_millis(u64::from(cluster.rng.next_u32() % 1_500));
         cluster.start_later(id, later);
     }
 }
 
 /// Runs one seed and returns the number of completed changes.
 fn run(seed: u64) -> usize {
-    let _named = Named(seed);
+    let _named = SeedGuard(seed);
     let (voters, more) = [(1, 3), (3, 2), (3, 3), (2, 2)][(seed % 4) as usize];
     let mut cluster = Cluster::growing(seed, voters, more, 1);
     cluster.chaos = Chaos {
-        latency_us: (100, 1 + cluster.chance.next_u64() % 20_000),
-        lost: 0,
-        sync_us: (50, 1_000 + cluster.chance.next_u64() % 3 * 5_000),
+        latency_us: (100, 1 + cluster.rng.next_u64() % 20_000),
+        loss_per_mille: 0,
+        sync_us: (50, 1_000 + cluster.rng.next_u64() % 3 * 5_000),
         slow_disk: None,
         through_wire: seed.is_multiple_of(16),
     };
@@ -456,8 +458,8 @@ fn run(seed: u64) -> usize {
     cluster.start_all();
     cluster.run_for(secs(3));
     for _ in 0..14 {
-        disturb(&mut cluster, voters + more);
-        let pause = Nanos::from_millis(u64::from(cluster.chance.next_u32() % 1_200));
+        random_fault(&mut cluster, voters + more);
+        let pause = Nanos::from_millis(u64::from(cluster.rng.next_u32() % 1_200));
         cluster.run_for(pause);
     }
     cluster.cut.clear();
@@ -481,12 +483,12 @@ fn run(seed: u64) -> usize {
     let done = |response: &&Response| {
         matches!(response, Response::AddVoter(ErrorCode::NONE, _) | Response::RemoveVoter(ErrorCode::NONE, _))
     };
-    cluster.answers.iter().filter(done).count()
+    cluster.responses.iter().filter(done).count()
 }
 
 /// Set `RAFT_SEEDS=A..B` at build time to run more seeds.
 #[test]
-fn safe_while_it_grows_and_shrinks_under_faults() {
+fn quorum_is_safe_during_voter_changes_under_faults() {
     let (from, to) = match option_env!("RAFT_SEEDS").and_then(|range| range.split_once("..")) {
         Some((from, to)) => (from.parse().unwrap(), to.parse().unwrap()),
         None => (0, 60),

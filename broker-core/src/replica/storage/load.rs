@@ -3,11 +3,14 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 use wire::{Codecs, Uuid};
 
 use super::super::ReplicaManager;
-use super::{Dead, Dir, FutureLog, Loaded, Purpose, STEP, Stage, StoredSettings, tell_opened};
+use super::{
+    DirState, FutureLog, LOGS_PER_STEP, PendingDeletion, ShutdownStage, StoredSettings, SyncOwner,
+    UnclaimedLog, emit_log_opened,
+};
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::disk::Disk;
@@ -17,7 +20,7 @@ use crate::log::{Compaction, LoadState, Log, LogConfig, LogDir, LogError, Partit
 
 /// Names of partition directories in one log directory that have not been loaded yet.
 #[derive(Clone, Debug)]
-pub(in crate::replica) struct Found {
+pub(in crate::replica) struct PendingLoad {
     dir: usize,
     names: Vec<String>,
 }
@@ -37,33 +40,33 @@ impl ReplicaManager {
         &mut self,
         dirs: &[LogDir],
         settings: StoredSettings,
-        with: &mut Loader<'_>,
+        loader: &mut Loader<'_>,
     ) {
         self.storage.stored_settings = Some(Arc::new(settings));
-        let mut room = STEP;
-        for path in &with.config.log_dirs {
+        let mut budget = LOGS_PER_STEP;
+        for path in &loader.config.log_dirs {
             let log_dir = dirs.iter().find(|d| d.path == *path).cloned();
             let id = log_dir.as_ref().and_then(LogDir::directory_id).unwrap_or(Uuid::ZERO);
-            let at = self.storage.dirs.len();
-            let removed = log_dir.as_ref().and_then(|d| d.mark_removed);
-            self.storage.dirs.push(Dir {
+            let dir_index = self.storage.dirs.len();
+            let removed = log_dir.as_ref().and_then(|d| d.marker_removal);
+            self.storage.dirs.push(DirState {
                 path: path.clone(),
                 id,
                 log_dir,
-                stage: Stage::Open,
+                stage: ShutdownStage::Open,
                 pending: 0,
                 high_watermarks_stale: true,
-                cleaned: Vec::new(),
+                cleaner_offsets: Vec::new(),
                 load_error: None,
             });
             if let Some(ticket) = removed {
-                self.register(at, ticket, Purpose::Other);
+                self.register_sync(dir_index, ticket, SyncOwner::Other);
             }
-            if let Err(error) = self.load_dir(at, &mut room, with) {
-                self.load_failed(at, &error, with.out);
+            if let Err(error) = self.load_dir(dir_index, &mut budget, loader) {
+                self.on_load_error(dir_index, &error, loader.out);
             }
         }
-        self.schedule_loading(with.now.mono);
+        self.schedule_loading(loader.now.mono);
     }
 
     fn schedule_loading(&mut self, now: Instant) {
@@ -73,25 +76,30 @@ impl ReplicaManager {
         }
     }
 
-    fn load_dir(&mut self, at: usize, room: &mut usize, with: &mut Loader<'_>) -> Result<(), LogError> {
-        let dir = &self.storage.dirs[at];
+    fn load_dir(
+        &mut self,
+        dir_index: usize,
+        budget: &mut usize,
+        loader: &mut Loader<'_>,
+    ) -> Result<(), LogError> {
+        let dir = &self.storage.dirs[dir_index];
         let Some(log_dir) = &dir.log_dir else {
             // The directory was already offline at startup.
             let dir = dir.path.clone();
-            let why = "the directory was unreadable at startup".into();
-            with.out.event(|| Event::LogDirOffline { dir, why });
+            let reason = "the directory was unreadable at startup".into();
+            loader.out.event(|| Event::LogDirOffline { dir, reason });
             return Ok(());
         };
         for text in log_dir.warnings() {
-            with.out.event(|| Event::Warning { text });
+            loader.out.event(|| Event::Warning { text });
         }
-        let mut names = log_dir.names(with.disk)?;
-        let later = names.split_off(names.len().min(*room));
-        *room -= names.len();
+        let mut names = log_dir.names(loader.disk)?;
+        let later = names.split_off(names.len().min(*budget));
+        *budget -= names.len();
         if !later.is_empty() {
-            self.storage.unloaded.push_back(Found { dir: at, names: later });
+            self.storage.unloaded.push_back(PendingLoad { dir: dir_index, names: later });
         }
-        self.load_logs(at, &names, with)
+        self.load_logs(dir_index, &names, loader)
     }
 
     /// Returns true while logs remain to be loaded.
@@ -101,57 +109,63 @@ impl ReplicaManager {
 
     /// Loads the next logs.
     pub(in crate::replica) fn load_next(&mut self, ctx: &mut Ctx<'_>) {
-        let Some(Found { dir, mut names }) = self.storage.unloaded.pop_front() else { return };
-        let later = names.split_off(names.len().min(STEP));
+        let Some(PendingLoad { dir, mut names }) = self.storage.unloaded.pop_front() else { return };
+        let later = names.split_off(names.len().min(LOGS_PER_STEP));
         if !later.is_empty() {
-            self.storage.unloaded.push_front(Found { dir, names: later });
+            self.storage.unloaded.push_front(PendingLoad { dir, names: later });
         }
         let Ctx { config, now, disk, codecs, out, .. } = ctx;
-        let mut with = Loader { config, now: *now, disk: &mut **disk, codecs: *codecs, out };
-        if let Err(error) = self.load_logs(dir, &names, &mut with) {
-            self.load_failed(dir, &error, with.out);
+        let mut loader = Loader { config, now: *now, disk: &mut **disk, codecs: *codecs, out };
+        if let Err(error) = self.load_logs(dir, &names, &mut loader) {
+            self.on_load_error(dir, &error, loader.out);
         }
-        self.schedule_loading(with.now.mono);
+        self.schedule_loading(loader.now.mono);
     }
 
     /// Takes a directory offline, along with all logs found in it.
-    fn load_failed(&mut self, at: usize, error: &LogError, out: &mut Outputs) {
-        let Dir { path, id, log_dir, load_error, .. } = &mut self.storage.dirs[at];
+    fn on_load_error(&mut self, dir_index: usize, error: &LogError, out: &mut Outputs) {
+        let DirState { path, id, log_dir, load_error, .. } = &mut self.storage.dirs[dir_index];
         *load_error = Some(error.clone());
         *log_dir = None;
         self.storage.failed.push(*id);
-        self.storage.unloaded.retain(|found| found.dir != at);
-        self.storage.loaded.retain(|_, loaded| loaded.dir != at);
-        out.event(|| Event::LogDirOffline { dir: path.clone(), why: alloc::format!("{error}") });
+        self.storage.unloaded.retain(|found| found.dir != dir_index);
+        self.storage.unclaimed.retain(|_, loaded| loaded.dir != dir_index);
+        out.event(|| Event::LogDirOffline { dir: path.clone(), reason: alloc::format!("{error}") });
     }
 
-    fn load_logs(&mut self, at: usize, names: &[String], with: &mut Loader<'_>) -> Result<(), LogError> {
+    fn load_logs(
+        &mut self,
+        dir_index: usize,
+        names: &[String],
+        loader: &mut Loader<'_>,
+    ) -> Result<(), LogError> {
         // A failed sync may have taken the directory offline since it was listed.
-        let Some(log_dir) = self.storage.dirs[at].log_dir.clone() else { return Ok(()) };
-        let settings = self.storage.stored_settings.clone().expect("stored settings are kept until loading finishes");
+        let Some(log_dir) = self.storage.dirs[dir_index].log_dir.clone() else { return Ok(()) };
+        let settings =
+            self.storage.stored_settings.clone().expect("stored settings are kept until loading finishes");
         // The names are sorted, so the partitions of a topic follow each other.
         let mut last: Option<(String, LogConfig)> = None;
-        for found in log_dir.partitions(names, with.disk)? {
+        for found in log_dir.partitions(names, loader.disk)? {
             let possible = settings.may_be_compacted(&found);
             let compaction = Compaction { possible, ..log_dir.compaction(&found.topic, found.partition) };
             match found.kind {
                 PartitionDirKind::Current => {
                     last.take_if(|(topic, _)| *topic != found.topic);
                     let (_, config) = last.get_or_insert_with(|| {
-                        (found.topic.clone(), settings.log_config(with.config, &found.topic))
+                        (found.topic.clone(), settings.log_config(loader.config, &found.topic))
                     });
-                    self.load_log(at, &log_dir, found, config.clone(), compaction, with)?;
+                    self.load_log(dir_index, &log_dir, found, config.clone(), compaction, loader)?;
                 }
                 PartitionDirKind::Deleted => {
-                    let delay = settings.default_log_config(with.config).file_delete_delay_ms;
-                    let due = with.now.mono.plus_millis(delay.max(0) as u64);
-                    self.bury(at, due, Dead::Path(found.path));
+                    let delay = settings.default_log_config(loader.config).file_delete_delay_ms;
+                    let due = loader.now.mono.plus_millis(delay.max(0) as u64);
+                    self.schedule_deletion(dir_index, due, PendingDeletion::Path(found.path));
                 }
                 PartitionDirKind::Future => {
                     // A broker that stops before it has caught up marks the directory clean without opening this log.
                     let state =
                         LoadState { clean: false, ..log_dir.load_state(&found.topic, found.partition) };
-                    self.storage.futures.push(FutureLog { dir: at, found, state, compaction });
+                    self.storage.futures.push(FutureLog { dir: dir_index, found, state, compaction });
                 }
                 PartitionDirKind::Stray => {}
             }
@@ -161,35 +175,35 @@ impl ReplicaManager {
 
     fn load_log(
         &mut self,
-        at: usize,
+        dir_index: usize,
         log_dir: &LogDir,
         found: PartitionDir,
         config: LogConfig,
         compaction: Compaction,
-        with: &mut Loader<'_>,
+        loader: &mut Loader<'_>,
     ) -> Result<(), LogError> {
         let state = log_dir.load_state(&found.topic, found.partition);
         let (mut log, recovered) =
-            Log::open_with(&found.path, config, state, compaction, with.now, with.disk, with.codecs)?;
+            Log::open_with(&found.path, config, state, compaction, loader.now, loader.disk, loader.codecs)?;
         log.set_cleaned_to(log_dir.cleaner_offset(&found.topic, found.partition));
         for ticket in log.take_tickets() {
-            self.register(at, ticket, Purpose::Other);
+            self.register_sync(dir_index, ticket, SyncOwner::Other);
         }
         let topic: Arc<str> = Arc::from(&*found.topic);
-        if recovered.bytes_cut > 0 {
-            with.out.event(|| Event::LogRecovered {
+        if recovered.bytes_truncated > 0 {
+            loader.out.event(|| Event::LogRecovered {
                 partition: TopicPartition { topic: topic.clone(), partition: found.partition },
-                bytes_cut: recovered.bytes_cut,
+                bytes_truncated: recovered.bytes_truncated,
                 log_end_offset: log.log_end_offset(),
             });
         }
-        tell_opened(with.out, &topic, found.topic_id, found.partition, &log);
-        let loaded = Loaded { log, topic_id: found.topic_id, dir: at };
+        emit_log_opened(loader.out, &topic, found.topic_id, found.partition, &log);
+        let loaded = UnclaimedLog { log, topic_id: found.topic_id, dir: dir_index };
         let mut key = (topic, found.partition, 0);
-        while self.storage.loaded.contains_key(&key) {
+        while self.storage.unclaimed.contains_key(&key) {
             key.2 += 1;
         }
-        self.storage.loaded.insert(key, loaded);
+        self.storage.unclaimed.insert(key, loaded);
         Ok(())
     }
 }

@@ -6,10 +6,10 @@
 
 mod checkpoint;
 mod load;
+mod maintenance;
 mod reconcile;
 mod shutdown;
 mod stored_settings;
-mod upkeep;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -17,7 +17,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::Uuid;
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 
 pub(crate) use load::Loader;
 pub(crate) use stored_settings::StoredSettings;
@@ -29,16 +29,16 @@ use crate::ctx::Ctx;
 use crate::disk::{DiskError, Ticket};
 use crate::event::{Event, TopicPartition};
 use crate::io::{Output, Outputs};
-use crate::log::{Compaction, LoadState, Log, LogDir, LogError, PartitionDir, Synced};
+use crate::log::{Compaction, LoadState, Log, LogDir, LogError, PartitionDir, SyncOutcome};
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicImage, directory};
 
 /// Maximum number of logs loaded or closed per call. Each takes several file operations, and heartbeats and
 /// the quorum must not be delayed.
-const STEP: usize = 200;
+const LOGS_PER_STEP: usize = 200;
 
 /// Progress of a log directory towards a clean shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum ShutdownStage {
     Open,
     /// Waiting for the logs and the high watermark checkpoint to become durable.
     Closing,
@@ -51,32 +51,32 @@ enum Stage {
 
 /// One of `log.dirs`.
 #[derive(Clone, Debug)]
-pub(super) struct Dir {
+pub(super) struct DirState {
     path: String,
     id: Uuid,
     /// `None` while the directory is offline.
     log_dir: Option<LogDir>,
-    stage: Stage,
+    stage: ShutdownStage,
     /// Number of pending syncs.
     pending: usize,
     /// True if logs were added or removed since the high watermark checkpoint was written.
     high_watermarks_stale: bool,
     /// `cleaner-offset-checkpoint` as last written by this process.
-    cleaned: Vec<(Arc<str>, i32, i64)>,
+    cleaner_offsets: Vec<(Arc<str>, i32, i64)>,
     /// Set if loading the directory's logs failed.
     load_error: Option<LogError>,
 }
 
 /// A log found on disk that has not yet been matched to a replica in the metadata.
 #[derive(Clone, Debug)]
-struct Loaded {
+struct UnclaimedLog {
     log: Log,
     topic_id: Option<Uuid>,
     dir: usize,
 }
 
 /// Topic, partition, and a number that distinguishes several logs of one partition: 0 for the first or only one.
-type LoadedKey = (Arc<str>, i32, usize);
+type UnclaimedKey = (Arc<str>, i32, usize);
 
 /// A `-future` directory: the target of a move between log directories. It is opened only if it becomes the current log.
 #[derive(Clone, Debug)]
@@ -89,17 +89,17 @@ struct FutureLog {
 
 /// A deleted log whose directory is scheduled for removal.
 #[derive(Clone, Debug)]
-enum Dead {
+enum PendingDeletion {
     Log(Box<Log>),
     Path(String),
 }
 
 /// The owner of a pending sync.
 #[derive(Clone, Debug)]
-enum Purpose {
+enum SyncOwner {
     Log(PartitionIx),
     /// A log that has not yet been matched to a replica in the metadata.
-    Loaded(LoadedKey),
+    Unclaimed(UnclaimedKey),
     /// A partition's `partition.metadata`.
     Creation(PartitionIx),
     Other,
@@ -108,20 +108,20 @@ enum Purpose {
 /// The log directories and their pending operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Storage {
-    dirs: Vec<Dir>,
+    dirs: Vec<DirState>,
     /// Partition directories found at startup that have not been loaded yet.
-    unloaded: VecDeque<load::Found>,
+    unloaded: VecDeque<load::PendingLoad>,
     /// Logs that remain to be closed during shutdown.
     unclosed: VecDeque<shutdown::Unclosed>,
     /// Time of the next loading or closing step.
     pub(super) step_at: Option<Instant>,
     /// Set while logs are being loaded.
     stored_settings: Option<Arc<StoredSettings>>,
-    loaded: BTreeMap<LoadedKey, Loaded>,
+    unclaimed: BTreeMap<UnclaimedKey, UnclaimedLog>,
     futures: Vec<FutureLog>,
-    tickets: BTreeMap<Ticket, (usize, Purpose)>,
-    dead: BTreeMap<(Instant, u64), (usize, Dead)>,
-    deaths: u64,
+    tickets: BTreeMap<Ticket, (usize, SyncOwner)>,
+    deletions: BTreeMap<(Instant, u64), (usize, PendingDeletion)>,
+    deletion_seq: u64,
     /// Ids of failed directories, not yet taken by the node.
     failed: Vec<Uuid>,
 }
@@ -130,25 +130,25 @@ impl Storage {
     /// Returns the time at which the next deleted log is to be removed.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.dead.first_key_value().map(|((at, _), _)| *at)
+        self.deletions.first_key_value().map(|((at, _), _)| *at)
     }
 
     /// Returns true if a log of this partition was found on disk and has not yet been matched to a replica.
-    pub(super) fn has_loaded(&self, topic: &Arc<str>, partition: i32) -> bool {
-        self.loaded.contains_key(&(topic.clone(), partition, 0))
+    pub(super) fn has_unclaimed(&self, topic: &Arc<str>, partition: i32) -> bool {
+        self.unclaimed.contains_key(&(topic.clone(), partition, 0))
     }
 }
 
 impl ReplicaManager {
-    fn register(&mut self, dir: usize, ticket: Ticket, purpose: Purpose) {
+    fn register_sync(&mut self, dir: usize, ticket: Ticket, owner: SyncOwner) {
         self.storage.dirs[dir].pending += 1;
-        let before = self.storage.tickets.insert(ticket, (dir, purpose));
+        let before = self.storage.tickets.insert(ticket, (dir, owner));
         assert!(before.is_none(), "a sync ticket was registered twice");
     }
 
-    fn bury(&mut self, dir: usize, due: Instant, dead: Dead) {
-        self.storage.deaths += 1;
-        self.storage.dead.insert((due, self.storage.deaths), (dir, dead));
+    fn schedule_deletion(&mut self, dir: usize, due: Instant, deletion: PendingDeletion) {
+        self.storage.deletion_seq += 1;
+        self.storage.deletions.insert((due, self.storage.deletion_seq), (dir, deletion));
     }
 
     /// Returns the ids of log directories that failed since the last call, for reporting to the controller.
@@ -165,7 +165,7 @@ impl ReplicaManager {
 
     /// Returns this broker's replica of a partition, using the log found on disk or creating one if needed.
     /// Returns `None` if its log directory is offline.
-    pub(super) fn replica(
+    pub(super) fn get_or_create_replica(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
@@ -176,16 +176,16 @@ impl ReplicaManager {
         if let Some(ix) = self.table.find(TopicRef::Id(topic.id), index) {
             return self.table.get(ix).log.is_some().then_some(ix);
         }
-        let (log, dir, new) = match self.storage.loaded.remove(&(topic.name.clone(), index, 0)) {
+        let (log, dir, new) = match self.storage.unclaimed.remove(&(topic.name.clone(), index, 0)) {
             Some(found) if found.topic_id == Some(topic.id) => (found.log, found.dir, false),
             other => {
                 // The topic was deleted and recreated while this broker was down. A log without a topic id
                 // may belong to such a topic too, so it is a stray, as in Kafka
                 // (`BrokerMetadataPublisher.initializeManagers`).
                 if let Some(old) = other {
-                    self.put_aside(ctx, &topic.name, index, old);
+                    self.mark_stray(ctx, &topic.name, index, old);
                 }
-                let dir = self.dir_for(registration)?;
+                let dir = self.choose_dir(registration)?;
                 (self.create_log(ctx, image, topic, index, dir)?, dir, true)
             }
         };
@@ -195,7 +195,7 @@ impl ReplicaManager {
         if new {
             self.table.get_mut(ix).creating = true;
             let ticket = LogDir::write_partition_metadata(ctx.disk, &path, topic.id);
-            self.register(dir, ticket, Purpose::Creation(ix));
+            self.register_sync(dir, ticket, SyncOwner::Creation(ix));
         }
         self.configure(ctx, image, ix);
         self.after_log_change(ix);
@@ -203,13 +203,13 @@ impl ReplicaManager {
     }
 
     /// Returns the directory assigned in the registration, or else the one with the fewest logs.
-    fn dir_for(&self, registration: &PartitionRegistration) -> Option<usize> {
+    fn choose_dir(&self, registration: &PartitionRegistration) -> Option<usize> {
         let assigned = registration.directory_of(self.node_id).unwrap_or(directory::UNASSIGNED);
         let online = || self.storage.dirs.iter().enumerate().filter(|(_, d)| d.log_dir.is_some());
         if !directory::is_reserved(assigned)
-            && let Some((at, _)) = online().find(|(_, d)| d.id == assigned)
+            && let Some((index, _)) = online().find(|(_, d)| d.id == assigned)
         {
-            return Some(at);
+            return Some(index);
         }
         let any_offline = self.storage.dirs.iter().any(|d| d.log_dir.is_none());
         if any_offline && assigned != directory::UNASSIGNED {
@@ -220,7 +220,7 @@ impl ReplicaManager {
         if online().nth(1).is_some() {
             self.table.iter().for_each(|(_, p)| logs[p.dir] += 1);
         }
-        online().min_by_key(|(at, _)| logs[*at]).map(|(at, _)| at)
+        online().min_by_key(|(index, _)| logs[*index]).map(|(index, _)| index)
     }
 
     fn create_log(
@@ -235,27 +235,27 @@ impl ReplicaManager {
         let config = self.topic_settings(ctx.config, image, &topic.name).log.clone();
         match Log::open(&path, config, LoadState::NEW, ctx.now, ctx.disk, ctx.codecs) {
             Ok((log, _)) => {
-                tell_opened(ctx.out, &topic.name, Some(topic.id), index, &log);
+                emit_log_opened(ctx.out, &topic.name, Some(topic.id), index, &log);
                 Some(log)
             }
             Err(error) => {
-                self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
+                self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
                 None
             }
         }
     }
 
     /// Unregisters the timer, syncs and cleaner pass of a replica that was removed from the table.
-    pub(super) fn forget_log(&mut self, now: Instant, ix: PartitionIx, partition: &Partition) {
+    pub(super) fn unregister_log(&mut self, now: Instant, ix: PartitionIx, partition: &Partition) {
         if let Some(due) = partition.log_timer {
             self.log_timers.remove(&(due, ix));
         }
-        for (_, purpose) in self.storage.tickets.values_mut() {
-            if matches!(purpose, Purpose::Log(of) | Purpose::Creation(of) if *of == ix) {
-                *purpose = Purpose::Other;
+        for (_, owner) in self.storage.tickets.values_mut() {
+            if matches!(owner, SyncOwner::Log(other_ix) | SyncOwner::Creation(other_ix) if *other_ix == ix) {
+                *owner = SyncOwner::Other;
             }
         }
-        self.cleaning_gone(ix, now);
+        self.cancel_cleaning(ix, now);
         self.storage.dirs[partition.dir].high_watermarks_stale = true;
     }
 
@@ -269,33 +269,33 @@ impl ReplicaManager {
     fn delete_log_in(&mut self, ctx: &mut Ctx<'_>, dir: usize, mut log: Log) {
         let unique = random_uuid(ctx);
         if let Err(error) = log.rename_for_delete(ctx.disk, unique) {
-            return self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
+            return self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
         }
         for ticket in log.take_tickets() {
-            self.register(dir, ticket, Purpose::Other);
+            self.register_sync(dir, ticket, SyncOwner::Other);
         }
         let delay = log.config().file_delete_delay_ms.max(0) as u64;
-        self.bury(dir, ctx.now.mono.plus_millis(delay), Dead::Log(Box::new(log)));
+        self.schedule_deletion(dir, ctx.now.mono.plus_millis(delay), PendingDeletion::Log(Box::new(log)));
     }
 
     /// Removes deleted logs whose delay has elapsed.
-    pub(super) fn remove_dead(&mut self, ctx: &mut Ctx<'_>) {
-        while let Some(entry) = self.storage.dead.first_entry()
+    pub(super) fn remove_deleted_logs(&mut self, ctx: &mut Ctx<'_>) {
+        while let Some(entry) = self.storage.deletions.first_entry()
             && entry.key().0 <= ctx.now.mono
         {
-            let (dir, dead) = entry.remove();
+            let (dir, deletion) = entry.remove();
             if self.storage.dirs[dir].log_dir.is_none() {
                 continue;
             }
-            let result = match dead {
-                Dead::Log(log) => log.delete(ctx.disk).map_err(|e| alloc::format!("{e}")),
-                Dead::Path(path) => match ctx.disk.remove(&path) {
+            let result = match deletion {
+                PendingDeletion::Log(log) => log.delete(ctx.disk).map_err(|e| alloc::format!("{e}")),
+                PendingDeletion::Path(path) => match ctx.disk.remove(&path) {
                     Ok(()) | Err(DiskError::NotFound) => Ok(()),
                     Err(error) => Err(alloc::format!("{path}: {error}")),
                 },
             };
-            if let Err(why) = result {
-                self.log_dir_failed(ctx, dir, &why);
+            if let Err(reason) = result {
+                self.fail_log_dir(ctx, dir, &reason);
             }
         }
     }
@@ -315,13 +315,13 @@ impl ReplicaManager {
             partition.flush_barrier = Some(end);
         }
         if log.deadline() != partition.log_timer || log.has_tickets() {
-            self.follow_log(ix);
+            self.register_log_activity(ix);
         }
     }
 
     /// Updates a log's registered deadline and registers its new syncs.
     #[inline(never)]
-    fn follow_log(&mut self, ix: PartitionIx) {
+    fn register_log_activity(&mut self, ix: PartitionIx) {
         let partition = self.table.get_mut(ix);
         let (due, dir) = (partition.log().deadline(), partition.dir);
         if due != partition.log_timer {
@@ -333,63 +333,64 @@ impl ReplicaManager {
             }
         }
         for ticket in self.table.get_mut(ix).log_mut().take_tickets() {
-            self.register(dir, ticket, Purpose::Log(ix));
+            self.register_sync(dir, ticket, SyncOwner::Log(ix));
         }
     }
 
     /// Handles a completed sync. Returns false if the ticket does not belong to the replica manager.
-    pub fn synced(
+    pub fn on_synced(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
         ticket: Ticket,
         result: Result<(), DiskError>,
     ) -> bool {
-        let Some((dir, purpose)) = self.storage.tickets.remove(&ticket) else { return false };
+        let Some((dir, owner)) = self.storage.tickets.remove(&ticket) else { return false };
         self.storage.dirs[dir].pending -= 1;
         if let Err(error) = result {
-            self.log_dir_failed(ctx, dir, &alloc::format!("sync failed: {error}"));
+            self.fail_log_dir(ctx, dir, &alloc::format!("sync failed: {error}"));
         }
-        match purpose {
-            Purpose::Log(ix) => {
+        match owner {
+            SyncOwner::Log(ix) => {
                 if let Some(log) = &mut self.table.get_mut(ix).log
-                    && let Synced::Flushed { recovery_point } = log.synced(ticket, result)
+                    && let SyncOutcome::Flushed { recovery_point } = log.on_synced(ticket, result)
                 {
-                    self.flushed(ctx, image, ix, recovery_point);
+                    self.on_flushed(ctx, image, ix, recovery_point);
                 }
-                self.cleaning_synced(ix, ctx.now.mono);
+                self.resume_cleaner_after_sync(ix, ctx.now.mono);
             }
-            Purpose::Loaded(key) => {
-                if let Some(loaded) = self.storage.loaded.get_mut(&key)
-                    && let Synced::Flushed { recovery_point: up_to } = loaded.log.synced(ticket, result)
+            SyncOwner::Unclaimed(key) => {
+                if let Some(found) = self.storage.unclaimed.get_mut(&key)
+                    && let SyncOutcome::Flushed { recovery_point: up_to } =
+                        found.log.on_synced(ticket, result)
                 {
                     let (topic, partition, _) = key;
                     let partition = TopicPartition { topic, partition };
                     ctx.out.event(|| Event::LogFlushed { partition, up_to });
                 }
             }
-            Purpose::Creation(ix) => {
+            SyncOwner::Creation(ix) => {
                 let partition = self.table.get_mut(ix);
                 partition.creating = false;
                 if partition.flush_barrier.is_none() {
-                    self.follower_flushed(ix);
+                    self.on_follower_flushed(ix);
                 }
             }
-            Purpose::Other => {}
+            SyncOwner::Other => {}
         }
         if !self.purgatory.held.is_empty() {
             self.release_held(ctx, image);
         }
         if !self.state_waiting.is_empty() {
-            self.state_durable();
+            self.notify_durable_state_leaders();
         }
         self.advance_shutdown(ctx, dir);
-        self.finish(ctx, image);
+        self.finish_input(ctx, image);
         true
     }
 
     /// Handles an advance of the recovery point.
-    fn flushed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx, recovery_point: i64) {
+    fn on_flushed(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, ix: PartitionIx, recovery_point: i64) {
         let partition = self.table.get(ix);
         ctx.out.event(|| Event::LogFlushed { partition: partition.name(), up_to: recovery_point });
         self.after_log_change(ix);
@@ -403,7 +404,7 @@ impl ReplicaManager {
             self.complete_flushed(ctx, image, ix);
             self.advance_high_watermark(ctx, image, ix);
         } else {
-            self.follower_flushed(ix);
+            self.on_follower_flushed(ix);
         }
     }
 
@@ -413,43 +414,44 @@ impl ReplicaManager {
 
     // --- failure
 
-    pub(super) fn log_failed(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: &LogError) {
+    pub(super) fn on_log_error(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx, error: &LogError) {
         let dir = self.table.get(ix).dir;
-        self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
+        self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
     }
 
     /// Takes a log directory and its replicas offline until the broker restarts. The broker halts if this was
     /// its last directory or the one with the metadata log.
-    pub(super) fn log_dir_failed(&mut self, ctx: &mut Ctx<'_>, at: usize, why: &str) {
-        let dir = &mut self.storage.dirs[at];
+    pub(super) fn fail_log_dir(&mut self, ctx: &mut Ctx<'_>, dir_index: usize, reason: &str) {
+        let dir = &mut self.storage.dirs[dir_index];
         if dir.log_dir.take().is_none() {
             return;
         }
         let (path, id) = (dir.path.clone(), dir.id);
         self.storage.failed.push(id);
-        self.storage.loaded.retain(|_, l| l.dir != at);
-        ctx.out.event(|| Event::LogDirOffline { dir: path.clone(), why: why.into() });
-        for ix in self.table.all() {
-            if self.table.get(ix).dir != at {
+        self.storage.unclaimed.retain(|_, l| l.dir != dir_index);
+        ctx.out.event(|| Event::LogDirOffline { dir: path.clone(), reason: reason.into() });
+        for ix in self.table.indexes() {
+            if self.table.get(ix).dir != dir_index {
                 continue;
             }
             self.stop_fetching(ix);
             let partition = self.table.get_mut(ix);
             partition.log = None;
-            partition.leading = None;
+            partition.leader_state = None;
             partition.flush_barrier = None;
             if let Some(due) = partition.log_timer.take() {
                 self.log_timers.remove(&(due, ix));
             }
-            self.cleaning_gone(ix, ctx.now.mono);
+            self.cancel_cleaning(ix, ctx.now.mono);
             self.offline.push(ix);
         }
         if self.storage.dirs.iter().all(|d| d.log_dir.is_none()) {
-            let why = alloc::format!("Shutdown broker because all log dirs have failed: {path}: {why}");
-            ctx.out.items.push(Output::Halt { why });
+            let reason = alloc::format!("Shutdown broker because all log dirs have failed: {path}: {reason}");
+            ctx.out.items.push(Output::Halt { reason });
         } else if path == ctx.config.metadata.dir {
-            let why = alloc::format!("Shutdown broker because the metadata log dir {path} has failed: {why}");
-            ctx.out.items.push(Output::Halt { why });
+            let reason =
+                alloc::format!("Shutdown broker because the metadata log dir {path} has failed: {reason}");
+            ctx.out.items.push(Output::Halt { reason });
         }
     }
 
@@ -479,7 +481,7 @@ impl ReplicaManager {
 
     /// Returns the index, path and online status of each directory, for DescribeLogDirs.
     pub(super) fn log_dirs(&self) -> impl Iterator<Item = (usize, &str, bool)> {
-        self.storage.dirs.iter().enumerate().map(|(at, d)| (at, &*d.path, d.log_dir.is_some()))
+        self.storage.dirs.iter().enumerate().map(|(index, d)| (index, &*d.path, d.log_dir.is_some()))
     }
 
     /// The id of a log directory; zero if it has none.
@@ -488,7 +490,7 @@ impl ReplicaManager {
     }
 }
 
-fn tell_opened(out: &mut Outputs, topic: &Arc<str>, topic_id: Option<Uuid>, partition: i32, log: &Log) {
+fn emit_log_opened(out: &mut Outputs, topic: &Arc<str>, topic_id: Option<Uuid>, partition: i32, log: &Log) {
     out.event(|| Event::LogOpened {
         partition: TopicPartition { topic: topic.clone(), partition },
         topic_id,

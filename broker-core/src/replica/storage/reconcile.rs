@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use wire::Uuid;
 
 use super::super::ReplicaManager;
-use super::{FutureLog, Loaded, Purpose, random_uuid, tell_opened};
+use super::{FutureLog, SyncOwner, UnclaimedLog, emit_log_opened, random_uuid};
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::log::{Log, LogError, stray_name};
@@ -22,7 +22,7 @@ impl ReplicaManager {
     /// Leaves at most one log for each partition. Call it once all logs are loaded and `image` has caught up, before the
     /// first [`ReplicaManager::on_metadata`]. After an error the broker must not start.
     pub fn reconcile_logs(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage) -> Result<(), String> {
-        while let Some((topic, partition, _)) = self.storage.loaded.keys().find(|key| key.2 > 0).cloned() {
+        while let Some((topic, partition, _)) = self.storage.unclaimed.keys().find(|key| key.2 > 0).cloned() {
             self.choose_copy(ctx, image, &topic, partition)?;
         }
         for future in core::mem::take(&mut self.storage.futures) {
@@ -33,9 +33,9 @@ impl ReplicaManager {
 
     /// Renames all logs that the metadata does not assign to this broker to `-stray`. Call this once the
     /// metadata has caught up.
-    pub fn metadata_caught_up(&mut self, ctx: &mut Ctx<'_>) {
-        while let Some(((topic, partition, _), loaded)) = self.storage.loaded.pop_first() {
-            self.put_aside(ctx, &topic, partition, loaded);
+    pub fn on_metadata_caught_up(&mut self, ctx: &mut Ctx<'_>) {
+        while let Some(((topic, partition, _), unclaimed)) = self.storage.unclaimed.pop_first() {
+            self.mark_stray(ctx, &topic, partition, unclaimed);
         }
     }
 
@@ -51,7 +51,7 @@ impl ReplicaManager {
         topic.partitions.get(&partition)?.directory_of(self.node_id)
     }
 
-    fn is_directory(&self, dir: usize, assigned: Option<Uuid>) -> bool {
+    fn is_assigned_directory(&self, dir: usize, assigned: Option<Uuid>) -> bool {
         assigned.is_some_and(|id| !directory::is_reserved(id) && id == self.storage.dirs[dir].id)
     }
 
@@ -65,11 +65,11 @@ impl ReplicaManager {
         partition: i32,
     ) -> Result<(), String> {
         let all = (topic.clone(), partition, 0)..=(topic.clone(), partition, usize::MAX);
-        let assigned = |copy: &Loaded| self.assigned_directory(image, topic, copy.topic_id, partition);
-        let copies = self.storage.loaded.range(all);
+        let assigned = |copy: &UnclaimedLog| self.assigned_directory(image, topic, copy.topic_id, partition);
+        let copies = self.storage.unclaimed.range(all);
         let valid: Vec<_> = copies.clone().filter(|(_, copy)| assigned(copy).is_some()).collect();
         let known: Vec<_> =
-            valid.iter().filter(|(_, copy)| self.is_directory(copy.dir, assigned(copy))).collect();
+            valid.iter().filter(|(_, copy)| self.is_assigned_directory(copy.dir, assigned(copy))).collect();
         let chosen = match (&valid[..], &known[..]) {
             ([], _) => None,
             ([(key, _)], _) | (_, &[(key, _)]) => Some(key.2),
@@ -84,31 +84,31 @@ impl ReplicaManager {
             }
         };
         let duplicate = chosen.map(|copy| {
-            let used = &self.storage.loaded[&(topic.clone(), partition, copy)].log;
+            let used = &self.storage.unclaimed[&(topic.clone(), partition, copy)].log;
             format!("is a duplicate of the assigned log {}", used.dir())
         });
         let unused: Vec<_> = (copies.filter(|(key, _)| Some(key.2) != chosen))
             .map(|(key, copy)| (key.clone(), duplicate.as_deref().filter(|_| assigned(copy).is_some())))
             .collect();
         // A failed rename takes the directory offline and removes its logs from `unclaimed`.
-        for (key, why) in unused {
-            if let Some(copy) = self.storage.loaded.remove(&key) {
+        for (key, reason) in unused {
+            if let Some(copy) = self.storage.unclaimed.remove(&key) {
                 copy.log.close_files(ctx.disk);
                 self.rename_to_stray(
                     ctx,
                     copy.dir,
                     copy.log.dir(),
                     (topic, partition),
-                    why.unwrap_or(NOT_ASSIGNED),
+                    reason.unwrap_or(NOT_ASSIGNED),
                 );
             }
         }
         if let Some(used) =
-            chosen.and_then(|copy| self.storage.loaded.remove(&(topic.clone(), partition, copy)))
+            chosen.and_then(|copy| self.storage.unclaimed.remove(&(topic.clone(), partition, copy)))
         {
             // The partition's latest `LogOpened` event may describe another copy.
-            tell_opened(ctx.out, topic, used.topic_id, partition, &used.log);
-            self.storage.loaded.insert((topic.clone(), partition, 0), used);
+            emit_log_opened(ctx.out, topic, used.topic_id, partition, &used.log);
+            self.storage.unclaimed.insert((topic.clone(), partition, 0), used);
         }
         Ok(())
     }
@@ -119,33 +119,33 @@ impl ReplicaManager {
         let FutureLog { dir, found, .. } = future;
         let (topic, partition): (Arc<str>, i32) = (Arc::from(&*found.topic), found.partition);
         let key = (topic.clone(), partition, 0);
-        if let Some(other) = self.storage.loaded.get(&key)
+        if let Some(other) = self.storage.unclaimed.get(&key)
             && self.assigned_directory(image, &topic, other.topic_id, partition).is_none()
         {
             // Its directory may have the name that the future log is about to get.
-            let other = self.storage.loaded.remove(&key).expect("the log was looked up above");
-            self.put_aside(ctx, &topic, partition, other);
+            let other = self.storage.unclaimed.remove(&key).expect("the log was looked up above");
+            self.mark_stray(ctx, &topic, partition, other);
         }
         if self.storage.dirs[*dir].log_dir.is_none() {
             return;
         }
         let assigned = self.assigned_directory(image, &topic, found.topic_id, partition);
-        let has_moved = self.storage.loaded.get(&key).is_some_and(|current| current.dir == *dir);
-        if has_moved || !self.is_directory(*dir, assigned) {
-            let why = "is left over from a move between log directories that cannot be resumed";
-            return self.rename_to_stray(ctx, *dir, &found.path, (&topic, partition), why);
+        let has_moved = self.storage.unclaimed.get(&key).is_some_and(|current| current.dir == *dir);
+        if has_moved || !self.is_assigned_directory(*dir, assigned) {
+            let reason = "is left over from a move between log directories that cannot be resumed";
+            return self.rename_to_stray(ctx, *dir, &found.path, (&topic, partition), reason);
         }
-        let log = match self.promote(ctx, image, &topic, future) {
+        let log = match self.promote_future_log(ctx, image, &topic, future) {
             Ok(log) => log,
             Err(error) => {
                 // The replica goes offline with its assigned directory. The source is left unchanged on disk.
-                if let Some(source) = self.storage.loaded.remove(&key) {
+                if let Some(source) = self.storage.unclaimed.remove(&key) {
                     source.log.close_files(ctx.disk);
                 }
-                return self.log_dir_failed(ctx, *dir, &format!("{error}"));
+                return self.fail_log_dir(ctx, *dir, &format!("{error}"));
             }
         };
-        tell_opened(ctx.out, &topic, found.topic_id, partition, &log);
+        emit_log_opened(ctx.out, &topic, found.topic_id, partition, &log);
         let text = format!(
             "{} is now {}: an interrupted move between log directories is complete",
             found.path,
@@ -153,14 +153,14 @@ impl ReplicaManager {
         );
         ctx.out.event(|| Event::Warning { text });
         if let Some(source) =
-            self.storage.loaded.insert(key, Loaded { log, topic_id: found.topic_id, dir: *dir })
+            self.storage.unclaimed.insert(key, UnclaimedLog { log, topic_id: found.topic_id, dir: *dir })
         {
             self.delete_log_in(ctx, source.dir, source.log);
         }
     }
 
     /// Renames a future log to the name of the current one, and recovers it.
-    fn promote(
+    fn promote_future_log(
         &mut self,
         ctx: &mut Ctx<'_>,
         image: &MetadataImage,
@@ -173,20 +173,26 @@ impl ReplicaManager {
             .rename(&found.path, &path)
             .map_err(|error| LogError::Disk { path: found.path.clone(), error })?;
         let renamed = ctx.disk.sync_dir(&self.storage.dirs[*dir].path);
-        self.register(*dir, renamed, Purpose::Other);
+        self.register_sync(*dir, renamed, SyncOwner::Other);
         let config = self.topic_settings(ctx.config, image, topic).log.clone();
         let (mut log, _) = Log::open_with(&path, config, *state, *compaction, ctx.now, ctx.disk, ctx.codecs)?;
         for ticket in log.take_tickets() {
-            self.register(*dir, ticket, Purpose::Other);
+            self.register_sync(*dir, ticket, SyncOwner::Other);
         }
         Ok(log)
     }
 
     /// Renames a log that does not belong to a replica of this broker. The metadata never asked to delete it.
-    pub(super) fn put_aside(&mut self, ctx: &mut Ctx<'_>, topic: &str, partition: i32, loaded: Loaded) {
-        let why = if loaded.topic_id.is_some() { NOT_ASSIGNED } else { "has no partition.metadata" };
-        loaded.log.close_files(ctx.disk);
-        self.rename_to_stray(ctx, loaded.dir, loaded.log.dir(), (topic, partition), why);
+    pub(super) fn mark_stray(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        topic: &str,
+        partition: i32,
+        unclaimed: UnclaimedLog,
+    ) {
+        let reason = if unclaimed.topic_id.is_some() { NOT_ASSIGNED } else { "has no partition.metadata" };
+        unclaimed.log.close_files(ctx.disk);
+        self.rename_to_stray(ctx, unclaimed.dir, unclaimed.log.dir(), (topic, partition), reason);
     }
 
     fn rename_to_stray(
@@ -195,15 +201,15 @@ impl ReplicaManager {
         dir: usize,
         from: &str,
         (topic, partition): (&str, i32),
-        why: &str,
+        reason: &str,
     ) {
         let parent = &self.storage.dirs[dir].path;
         let to = format!("{parent}/{}", stray_name(topic, partition, random_uuid(ctx)));
         if let Err(error) = ctx.disk.rename(from, &to) {
-            return self.log_dir_failed(ctx, dir, &format!("{from}: {error}"));
+            return self.fail_log_dir(ctx, dir, &format!("{from}: {error}"));
         }
         let ticket = ctx.disk.sync_dir(parent);
-        self.register(dir, ticket, Purpose::Other);
-        ctx.out.event(|| Event::Warning { text: format!("{from} {why} and is now {to}") });
+        self.register_sync(dir, ticket, SyncOwner::Other);
+        ctx.out.event(|| Event::Warning { text: format!("{from} {reason} and is now {to}") });
     }
 }

@@ -3,7 +3,7 @@
 
 use super::super::ReplicaManager;
 use super::super::partition::PartitionIx;
-use super::{LoadedKey, Purpose, STEP, Stage};
+use super::{LOGS_PER_STEP, ShutdownStage, SyncOwner, UnclaimedKey};
 use crate::ctx::Ctx;
 
 /// A log that remains to be closed during shutdown.
@@ -11,7 +11,7 @@ use crate::ctx::Ctx;
 pub(in crate::replica) enum Unclosed {
     Replica(PartitionIx),
     /// A log that has not yet been matched to a replica in the metadata.
-    Loaded(LoadedKey),
+    Unclaimed(UnclaimedKey),
 }
 
 impl ReplicaManager {
@@ -25,37 +25,37 @@ impl ReplicaManager {
         self.stop_fetchers(ctx);
         // The marker covers all logs, so finish loading them first.
         if !self.is_loading() {
-            self.begin_closing(ctx);
+            self.start_closing(ctx);
         }
     }
 
     /// Takes the next step of loading or closing.
-    pub(in crate::replica) fn next_step(&mut self, ctx: &mut Ctx<'_>) {
+    pub(in crate::replica) fn next_storage_step(&mut self, ctx: &mut Ctx<'_>) {
         if self.is_loading() {
             self.load_next(ctx);
             if self.stopping && !self.is_loading() {
-                self.begin_closing(ctx);
+                self.start_closing(ctx);
             }
         } else {
             self.close_next(ctx);
         }
     }
 
-    fn begin_closing(&mut self, ctx: &mut Ctx<'_>) {
+    fn start_closing(&mut self, ctx: &mut Ctx<'_>) {
         self.checkpoint_high_watermarks(ctx);
         // Close unclaimed logs too. The marker also covers them, and the changes made by their recovery are
         // not yet durable.
-        let loaded = self.storage.loaded.keys().cloned().map(Unclosed::Loaded);
+        let unclaimed = self.storage.unclaimed.keys().cloned().map(Unclosed::Unclaimed);
         self.storage.unclosed =
-            self.table.iter().map(|(ix, _)| Unclosed::Replica(ix)).chain(loaded).collect();
+            self.table.iter().map(|(ix, _)| Unclosed::Replica(ix)).chain(unclaimed).collect();
         self.close_next(ctx);
     }
 
     fn close_next(&mut self, ctx: &mut Ctx<'_>) {
-        for _ in 0..STEP {
+        for _ in 0..LOGS_PER_STEP {
             match self.storage.unclosed.pop_front() {
                 Some(Unclosed::Replica(ix)) => self.close_replica(ctx, ix),
-                Some(Unclosed::Loaded(key)) => self.close_loaded(ctx, key),
+                Some(Unclosed::Unclaimed(key)) => self.close_unclaimed(ctx, key),
                 None => break,
             }
         }
@@ -65,7 +65,7 @@ impl ReplicaManager {
         }
         self.storage.step_at = None;
         for dir in 0..self.storage.dirs.len() {
-            self.storage.dirs[dir].stage = Stage::Closing;
+            self.storage.dirs[dir].stage = ShutdownStage::Closing;
             self.advance_shutdown(ctx, dir);
         }
     }
@@ -73,19 +73,19 @@ impl ReplicaManager {
     fn close_replica(&mut self, ctx: &mut Ctx<'_>, ix: PartitionIx) {
         let Some(log) = &mut self.table.get_mut(ix).log else { return };
         if let Err(error) = log.close(ctx.now, ctx.disk, ctx.codecs) {
-            self.log_failed(ctx, ix, &error);
+            self.on_log_error(ctx, ix, &error);
         }
         self.after_log_change(ix);
     }
 
-    fn close_loaded(&mut self, ctx: &mut Ctx<'_>, key: LoadedKey) {
-        let Some(loaded) = self.storage.loaded.get_mut(&key) else { return };
-        let dir = loaded.dir;
-        if let Err(error) = loaded.log.close(ctx.now, ctx.disk, ctx.codecs) {
-            return self.log_dir_failed(ctx, dir, &alloc::format!("{error}"));
+    fn close_unclaimed(&mut self, ctx: &mut Ctx<'_>, key: UnclaimedKey) {
+        let Some(unclaimed) = self.storage.unclaimed.get_mut(&key) else { return };
+        let dir = unclaimed.dir;
+        if let Err(error) = unclaimed.log.close(ctx.now, ctx.disk, ctx.codecs) {
+            return self.fail_log_dir(ctx, dir, &alloc::format!("{error}"));
         }
-        for ticket in loaded.log.take_tickets() {
-            self.register(dir, ticket, Purpose::Loaded(key.clone()));
+        for ticket in unclaimed.log.take_tickets() {
+            self.register_sync(dir, ticket, SyncOwner::Unclaimed(key.clone()));
         }
     }
 
@@ -94,24 +94,25 @@ impl ReplicaManager {
             let state = &mut self.storage.dirs[dir];
             let Some(log_dir) = &state.log_dir else { return };
             match state.stage {
-                Stage::Open | Stage::Clean => return,
-                Stage::Closing => {
-                    state.stage = Stage::Checkpointing;
+                ShutdownStage::Open | ShutdownStage::Clean => return,
+                ShutdownStage::Closing => {
+                    state.stage = ShutdownStage::Checkpointing;
                     self.checkpoint_recovery_points(ctx, dir);
                     self.checkpoint_log_starts(ctx, dir);
                 }
-                Stage::Checkpointing => {
-                    state.stage = Stage::Marking;
+                ShutdownStage::Checkpointing => {
+                    state.stage = ShutdownStage::Marking;
                     let ticket = log_dir.mark_clean(ctx.disk, self.broker_epoch);
-                    self.register(dir, ticket, Purpose::Other);
+                    self.register_sync(dir, ticket, SyncOwner::Other);
                 }
-                Stage::Marking => state.stage = Stage::Clean,
+                ShutdownStage::Marking => state.stage = ShutdownStage::Clean,
             }
         }
     }
 
     /// Whether every directory that is online is marked clean.
     pub fn is_shut_down(&self) -> bool {
-        self.stopping && self.storage.dirs.iter().all(|d| d.log_dir.is_none() || d.stage == Stage::Clean)
+        self.stopping
+            && self.storage.dirs.iter().all(|d| d.log_dir.is_none() || d.stage == ShutdownStage::Clean)
     }
 }

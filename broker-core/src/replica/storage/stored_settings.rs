@@ -45,13 +45,13 @@ impl StoredSettings {
                 applied = settings.image.apply(&record, 0, &mut delta);
             }
             if let MetadataRecord::Config(config) = &record {
-                settings.note_compaction(config);
+                settings.track_compaction(config);
             }
         })?;
         applied.map(|()| settings).map_err(|error| alloc::format!("{error}"))
     }
 
-    fn note_compaction(&mut self, config: &ConfigRecord) {
+    fn track_compaction(&mut self, config: &ConfigRecord) {
         if !config.value.as_ref().is_some_and(|value| value.contains("compact")) {
             return;
         }
@@ -66,12 +66,12 @@ impl StoredSettings {
 
     /// Returns a topic's log config, or the broker's defaults if the topic is unknown.
     pub(super) fn log_config(&self, config: &NodeConfig, topic: &str) -> LogConfig {
-        config.log_config(Dynamic::of_topic(&self.image.configs, config.node_id, topic))
+        config.log_config(Dynamic::for_topic(&self.image.configs, config.node_id, topic))
     }
 
     /// Returns the broker's default log config.
     pub(super) fn default_log_config(&self, config: &NodeConfig) -> LogConfig {
-        config.log_config(Dynamic::of_broker(&self.image.configs, config.node_id))
+        config.log_config(Dynamic::for_broker(&self.image.configs, config.node_id))
     }
 
     /// Returns true if a log may have been compacted, regardless of its topic's current `cleanup.policy`.

@@ -13,7 +13,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Rope, Uuid};
 
-use super::cluster::{Asked, Cluster, TOPIC, TOPIC_ID, batch, produce_request};
+use super::cluster::{Cluster, SentRequest, TOPIC, TOPIC_ID, batch, produce_request};
 use crate::event::Event;
 
 pub(super) fn delete_records(partition: i32, offset: i64) -> DeleteRecordsRequest<'static> {
@@ -55,8 +55,8 @@ fn fetch(session: (i32, i32), offsets: &[(i32, i64)]) -> FetchRequest<'static> {
 /// Session id, top-level error, and for each partition its number, error, high watermark and bytes.
 type Fetched = (i32, ErrorCode, Vec<(i32, ErrorCode, i64, usize)>);
 
-fn fetched(c: &Cluster, asked: Asked) -> Option<Fetched> {
-    let frame = c.reply(asked)?;
+fn fetched(c: &Cluster, sent: SentRequest) -> Option<Fetched> {
+    let frame = c.reply(sent)?;
     let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 17).unwrap();
     let response: FetchResponse<'_> = response;
     let parts = response.responses.iter().flat_map(|t| &t.partitions).map(|p| {
@@ -67,7 +67,7 @@ fn fetched(c: &Cluster, asked: Asked) -> Option<Fetched> {
 }
 
 #[test]
-fn a_session_tells_only_what_is_new() {
+fn incremental_fetch_returns_only_changes() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 1);
     c.add_partition(1, &[1]);
@@ -75,67 +75,67 @@ fn a_session_tells_only_what_is_new() {
     c.produce_all(1, &["a"]);
     let conn = c.connect(1);
     // A full request lists all partitions, and so does its response.
-    let asked = c.ask_on(conn, 17, &fetch((0, 0), &[(0, 0), (1, 0)]));
+    let sent = c.send_request_on(conn, 17, &fetch((0, 0), &[(0, 0), (1, 0)]));
     c.run_ms(10);
-    let (session, error, parts) = fetched(&c, asked).unwrap();
+    let (session, error, parts) = fetched(&c, sent).unwrap();
     assert_eq!(error, ErrorCode::NONE);
     assert_ne!(session, 0);
     assert!(matches!(parts[..], [(0, ErrorCode::NONE, 1, 1..), (1, ErrorCode::NONE, 0, 0)]), "{parts:?}");
     // The fetch offset advanced, so there is nothing to report until the next produce.
-    let asked = c.ask_on(conn, 17, &fetch((session, 1), &[(0, 1)]));
+    let sent = c.send_request_on(conn, 17, &fetch((session, 1), &[(0, 1)]));
     c.run_ms(400);
-    assert_eq!(fetched(&c, asked), None, "it waits");
+    assert_eq!(fetched(&c, sent), None, "it waits");
     c.run_ms(200);
-    assert_eq!(fetched(&c, asked).unwrap(), (session, ErrorCode::NONE, vec![]));
-    assert_eq!(c.took_ms(asked), 502);
+    assert_eq!(fetched(&c, sent).unwrap(), (session, ErrorCode::NONE, vec![]));
+    assert_eq!(c.latency_ms(sent), 502);
     // An empty incremental request fetches all partitions in the session.
-    let asked = c.ask_on(conn, 17, &fetch((session, 2), &[]));
+    let sent = c.send_request_on(conn, 17, &fetch((session, 2), &[]));
     c.run_ms(100);
     let other = produce_request(-1, 1_000, 1, batch(&["b"]));
-    c.ask(1, 12, &other);
+    c.send_request(1, 12, &other);
     c.run_ms(10);
-    let (_, _, parts) = fetched(&c, asked).unwrap();
+    let (_, _, parts) = fetched(&c, sent).unwrap();
     assert!(matches!(parts[..], [(1, ErrorCode::NONE, 1, 1..)]), "{parts:?}");
     // The client did not advance its offset, so the records are sent again.
-    let asked = c.ask_on(conn, 17, &fetch((session, 3), &[]));
+    let sent = c.send_request_on(conn, 17, &fetch((session, 3), &[]));
     c.run_ms(10);
-    assert!(matches!(fetched(&c, asked).unwrap().2[..], [(1, ErrorCode::NONE, 1, 1..)]));
+    assert!(matches!(fetched(&c, sent).unwrap().2[..], [(1, ErrorCode::NONE, 1, 1..)]));
     // A wrong epoch, then an unknown session id.
-    let asked = c.ask_on(conn, 17, &fetch((session, 3), &[]));
+    let sent = c.send_request_on(conn, 17, &fetch((session, 3), &[]));
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked).unwrap().1, ErrorCode::INVALID_FETCH_SESSION_EPOCH);
-    let asked = c.ask_on(conn, 17, &fetch((session ^ 1, 4), &[]));
+    assert_eq!(fetched(&c, sent).unwrap().1, ErrorCode::INVALID_FETCH_SESSION_EPOCH);
+    let sent = c.send_request_on(conn, 17, &fetch((session ^ 1, 4), &[]));
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked).unwrap().1, ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
+    assert_eq!(fetched(&c, sent).unwrap().1, ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
     assert_eq!(c.broker(1).manager.fetch_sessions(), 1);
     // Close the session.
-    let asked = c.ask_on(conn, 17, &fetch((session, -1), &[(0, 0)]));
+    let sent = c.send_request_on(conn, 17, &fetch((session, -1), &[(0, 0)]));
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked).unwrap().0, 0);
+    assert_eq!(fetched(&c, sent).unwrap().0, 0);
     assert_eq!(c.broker(1).manager.fetch_sessions(), 0);
 }
 
 #[test]
-fn a_request_waits_for_min_bytes_and_gets_what_is_there_when_its_time_is_up() {
+fn fetch_waits_for_min_bytes_until_max_wait() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 1);
     let size = batch(&["a"]).len() as i32;
-    let asked = c.ask(1, 17, &FetchRequest { min_bytes: 2 * size, ..fetch((0, -1), &[(0, 0)]) });
+    let sent = c.send_request(1, 17, &FetchRequest { min_bytes: 2 * size, ..fetch((0, -1), &[(0, 0)]) });
     c.run_ms(10);
     c.produce(1, 1, &["a"]);
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked), None);
+    assert_eq!(fetched(&c, sent), None);
     c.produce(1, 1, &["b"]);
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 2, 2 * size as usize)]);
-    let asked = c.ask(1, 17, &FetchRequest { min_bytes: 3 * size, ..fetch((0, -1), &[(0, 0)]) });
+    assert_eq!(fetched(&c, sent).unwrap().2, [(0, ErrorCode::NONE, 2, 2 * size as usize)]);
+    let sent = c.send_request(1, 17, &FetchRequest { min_bytes: 3 * size, ..fetch((0, -1), &[(0, 0)]) });
     c.run_ms(600);
-    assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 2, 2 * size as usize)]);
-    assert_eq!(c.took_ms(asked), 502);
+    assert_eq!(fetched(&c, sent).unwrap().2, [(0, ErrorCode::NONE, 2, 2 * size as usize)]);
+    assert_eq!(c.latency_ms(sent), 502);
 }
 
 #[test]
-fn at_least_one_batch_comes_whatever_the_limits() {
+fn fetch_returns_one_batch_regardless_of_limits() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 1);
     c.add_partition(1, &[1]);
@@ -143,35 +143,36 @@ fn at_least_one_batch_comes_whatever_the_limits() {
     for partition in [0, 1] {
         for _ in 0..2 {
             let request = produce_request(1, 1_000, partition, batch(&["a long enough value"]));
-            c.ask(1, 12, &request);
+            c.send_request(1, 12, &request);
             c.run_ms(5);
         }
     }
     let size = batch(&["a long enough value"]).len();
     let mut request = fetch((0, -1), &[(0, 0), (1, 0)]);
     request.max_bytes = 10;
-    let asked = c.ask(1, 17, &request);
+    let sent = c.send_request(1, 17, &request);
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 2, size), (1, ErrorCode::NONE, 2, 0)]);
+    assert_eq!(fetched(&c, sent).unwrap().2, [(0, ErrorCode::NONE, 2, size), (1, ErrorCode::NONE, 2, 0)]);
     // In a session, a partition that returned data is served after the others.
     let conn = c.connect(1);
     request.session_epoch = 0;
-    let asked = c.ask_on(conn, 17, &request);
+    let sent = c.send_request_on(conn, 17, &request);
     c.run_ms(10);
-    let (session, _, parts) = fetched(&c, asked).unwrap();
+    let (session, _, parts) = fetched(&c, sent).unwrap();
     assert_eq!(parts[0].3, size);
     let turns: Vec<i32> = (1..=3)
         .map(|epoch| {
-            let asked = c.ask_on(conn, 17, &FetchRequest { max_bytes: 10, ..fetch((session, epoch), &[]) });
+            let sent =
+                c.send_request_on(conn, 17, &FetchRequest { max_bytes: 10, ..fetch((session, epoch), &[]) });
             c.run_ms(10);
-            fetched(&c, asked).unwrap().2.iter().find(|p| p.3 > 0).unwrap().0
+            fetched(&c, sent).unwrap().2.iter().find(|p| p.3 > 0).unwrap().0
         })
         .collect();
     assert_eq!(turns, [0, 1, 0]);
 }
 
 #[test]
-fn consumers_see_what_is_committed() {
+fn consumers_read_only_committed_records() {
     let mut c = Cluster::configured(2, &[("replica.lag.time.max.ms", "60000")]);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
@@ -179,30 +180,30 @@ fn consumers_see_what_is_committed() {
     c.produce(1, 1, &["b"]);
     c.run_ms(20);
     let size = batch(&["a"]).len();
-    let asked = c.ask(1, 17, &fetch((0, -1), &[(0, 0)]));
+    let sent = c.send_request(1, 17, &fetch((0, -1), &[(0, 0)]));
     c.run_ms(10);
-    assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 1, size)]);
+    assert_eq!(fetched(&c, sent).unwrap().2, [(0, ErrorCode::NONE, 1, size)]);
     // A fetch between the high watermark and the log end is empty. Past the log end it is an error.
-    let inside = c.ask(1, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 2)]) });
-    let beyond = c.ask(1, 17, &fetch((0, -1), &[(0, 3)]));
+    let inside = c.send_request(1, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 2)]) });
+    let beyond = c.send_request(1, 17, &fetch((0, -1), &[(0, 3)]));
     c.run_ms(10);
     assert_eq!(fetched(&c, inside).unwrap().2, [(0, ErrorCode::NONE, 1, 0)]);
     assert_eq!(fetched(&c, beyond).unwrap().2, [(0, ErrorCode::OFFSET_OUT_OF_RANGE, -1, 0)]);
     // A follower serves up to its own high watermark (KIP-392). Older versions are redirected to the leader.
-    let follower = c.ask(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 0)]) });
+    let follower = c.send_request(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 0)]) });
     c.run_ms(10);
     assert_eq!(fetched(&c, follower).unwrap().2[0].1, ErrorCode::NONE);
     // A commit completes a delayed consumer fetch.
-    let asked = c.ask(1, 17, &FetchRequest { max_wait_ms: 60_000, ..fetch((0, -1), &[(0, 1)]) });
+    let sent = c.send_request(1, 17, &FetchRequest { max_wait_ms: 60_000, ..fetch((0, -1), &[(0, 1)]) });
     c.run_ms(100);
-    assert_eq!(fetched(&c, asked), None);
+    assert_eq!(fetched(&c, sent), None);
     c.heal();
     c.run_ms(32_000);
-    assert_eq!(fetched(&c, asked).unwrap().2, [(0, ErrorCode::NONE, 2, size)]);
+    assert_eq!(fetched(&c, sent).unwrap().2, [(0, ErrorCode::NONE, 2, size)]);
 }
 
 #[test]
-fn epochs_fence_both_sides() {
+fn older_and_newer_leader_epochs_are_rejected() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     c.elect(2, &[1, 2]);
@@ -216,16 +217,16 @@ fn epochs_fence_both_sides() {
         let mut request = fetch((0, -1), &[(0, 0)]);
         request.max_wait_ms = 0;
         request.topics[0].partitions[0].current_leader_epoch = epoch;
-        let asked = c.ask(broker, 17, &request);
+        let sent = c.send_request(broker, 17, &request);
         c.run_ms(10);
-        assert_eq!(fetched(&c, asked).unwrap().2[0].1, expected, "epoch {epoch}");
+        assert_eq!(fetched(&c, sent).unwrap().2[0].1, expected, "epoch {epoch}");
     }
     // The error response identifies the leader (KIP-951).
     let mut request = fetch((0, -1), &[(0, 0)]);
     request.topics[0].partitions[0].current_leader_epoch = 0;
-    let asked = c.ask(2, 17, &request);
+    let sent = c.send_request(2, 17, &request);
     c.run_ms(10);
-    let frame = c.reply(asked).unwrap();
+    let frame = c.reply(sent).unwrap();
     let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 17).unwrap();
     assert_eq!(response.responses[0].partitions[0].current_leader.leader_id, 2);
     assert_eq!(response.responses[0].partitions[0].current_leader.leader_epoch, 1);
@@ -233,21 +234,21 @@ fn epochs_fence_both_sides() {
 }
 
 #[test]
-fn a_waiting_consumer_hears_of_a_new_leader() {
+fn leader_change_completes_a_delayed_fetch() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     let mut request = FetchRequest { max_wait_ms: 30_000, ..fetch((0, -1), &[(0, 0)]) };
     request.topics[0].partitions[0].current_leader_epoch = 0;
-    let asked = c.ask(1, 17, &request);
+    let sent = c.send_request(1, 17, &request);
     c.run_ms(100);
-    assert_eq!(fetched(&c, asked), None);
+    assert_eq!(fetched(&c, sent), None);
     c.elect(2, &[1, 2]);
     c.run_ms(20);
-    assert_eq!(fetched(&c, asked).unwrap().2[0].1, ErrorCode::FENCED_LEADER_EPOCH);
+    assert_eq!(fetched(&c, sent).unwrap().2[0].1, ErrorCode::FENCED_LEADER_EPOCH);
 }
 
 #[test]
-fn unknown_topics_and_partitions() {
+fn unknown_topics_and_partitions_return_errors() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1], 1);
     let mut unknown_id = fetch((0, -1), &[(0, 0)]);
@@ -257,20 +258,20 @@ fn unknown_topics_and_partitions() {
         (1, fetch((0, -1), &[(7, 0)]), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
         (2, fetch((0, -1), &[(0, 0)]), ErrorCode::NOT_LEADER_OR_FOLLOWER),
     ] {
-        let asked = c.ask(broker, 17, &request);
+        let sent = c.send_request(broker, 17, &request);
         c.run_ms(10);
-        assert_eq!(fetched(&c, asked).unwrap().2[0].1, expected);
+        assert_eq!(fetched(&c, sent).unwrap().2[0].1, expected);
     }
     let request = produce_request(1, 1_000, 3, batch(&["a"]));
-    let asked = c.ask(1, 12, &request);
+    let sent = c.send_request(1, 12, &request);
     let elsewhere = c.produce(2, -1, &["a"]);
     c.run_ms(10);
-    assert_eq!(c.produced(asked), Some((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, -1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, -1)));
     assert_eq!(c.produced(elsewhere), Some((ErrorCode::NOT_LEADER_OR_FOLLOWER, -1)));
 }
 
 #[test]
-fn produce_refuses_in_kafkas_words() {
+fn produce_errors_match_kafka() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 1);
     let two = {
@@ -294,9 +295,9 @@ fn produce_refuses_in_kafkas_words() {
     for (acks, records, expected) in cases {
         let mut request = produce_request(acks, 1_000, 0, Rope::new());
         request.topic_data[0].partition_data[0].records = records;
-        let asked = c.ask(1, 12, &request);
+        let sent = c.send_request(1, 12, &request);
         c.run_ms(10);
-        assert_eq!(c.produced(asked).unwrap().0, expected);
+        assert_eq!(c.produced(sent).unwrap().0, expected);
     }
     assert_eq!(c.end(1), 1);
     let refused = c.events_of(1, |e| match e {
@@ -307,7 +308,7 @@ fn produce_refuses_in_kafkas_words() {
 }
 
 #[test]
-fn acks_0_has_no_answer_and_closes_on_errors() {
+fn acks_0_has_no_response_and_closes_on_errors() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1], 1);
     let good = c.produce(1, 0, &["a"]);
@@ -326,9 +327,9 @@ fn produce_by_topic_id() {
     request.topic_data[0].name = "".into();
     for (id, expected) in [(TOPIC_ID, ErrorCode::NONE), (Uuid([3; 16]), ErrorCode::UNKNOWN_TOPIC_ID)] {
         request.topic_data[0].topic_id = id;
-        let asked = c.ask(1, 13, &request);
+        let sent = c.send_request(1, 13, &request);
         c.run_ms(10);
-        let frame = c.reply(asked).unwrap();
+        let frame = c.reply(sent).unwrap();
         let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, 13).unwrap();
         assert_eq!(response.responses[0].topic_id, id);
         assert_eq!(response.responses[0].partition_responses[0].error_code, expected.0);
@@ -348,16 +349,16 @@ fn list_offset(c: &mut Cluster, broker: i32, version: i16, timestamp: i64) -> (E
         }],
         ..ListOffsetsRequest::default()
     };
-    let asked = c.ask(broker, version, &request);
+    let sent = c.send_request(broker, version, &request);
     c.run_ms(10);
-    let frame = c.reply(asked).unwrap();
+    let frame = c.reply(sent).unwrap();
     let (_, response) = decode_response::<ListOffsetsRequest<'_>>(&frame, version).unwrap();
     let one = &response.topics[0].partitions[0];
     (ErrorCode(one.error_code), one.offset)
 }
 
 #[test]
-fn list_offsets_answers_start_end_and_times() {
+fn list_offsets_finds_start_end_and_timestamps() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a", "b", "c"]);
@@ -377,13 +378,13 @@ fn list_offsets_answers_start_end_and_times() {
 }
 
 #[test]
-fn a_new_leader_does_not_tell_an_end_that_lies_behind_its_epoch() {
+fn new_leader_withholds_latest_offset_until_high_watermark_reaches_its_epoch() {
     let mut c = Cluster::configured(2, &[("replica.lag.time.max.ms", "60000")]);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
-    let asked = c.produce(1, -1, &["b"]);
+    let sent = c.produce(1, -1, &["b"]);
     c.run_ms(8);
-    assert!(c.produced(asked).is_some());
+    assert!(c.produced(sent).is_some());
     assert!(c.high_watermark(2) < 2);
     c.kill(1);
     c.elect(2, &[1, 2]);
@@ -418,9 +419,9 @@ fn epochs_end_where_the_next_begins() {
                 }],
             }],
         };
-        let asked = c.ask(broker, 4, &request);
+        let sent = c.send_request(broker, 4, &request);
         c.run_ms(10);
-        let frame = c.reply(asked).unwrap();
+        let frame = c.reply(sent).unwrap();
         let (_, response) = decode_response::<OffsetForLeaderEpochRequest<'_>>(&frame, 4).unwrap();
         let one = &response.topics[0].partitions[0];
         assert_eq!((one.error_code, one.leader_epoch, one.end_offset), expected);
@@ -433,33 +434,33 @@ fn delete_records_waits_for_the_followers() {
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
     c.produce_all(1, &["b"]);
-    let deleted = |c: &Cluster, asked| {
-        let frame = c.reply(asked)?;
+    let deleted = |c: &Cluster, sent| {
+        let frame = c.reply(sent)?;
         let (_, response) = decode_response::<DeleteRecordsRequest<'_>>(&frame, 2).unwrap();
         let one = &response.topics[0].partitions[0];
         Some((ErrorCode(one.error_code), one.low_watermark))
     };
-    let asked = c.ask(1, 2, &delete_records(0, 1));
+    let sent = c.send_request(1, 2, &delete_records(0, 1));
     c.run_ms(3);
-    assert_eq!(deleted(&c, asked), None, "the follower still starts at 0");
+    assert_eq!(deleted(&c, sent), None, "the follower still starts at 0");
     c.run_ms(1_200);
-    assert_eq!(deleted(&c, asked), Some((ErrorCode::NONE, 1)));
+    assert_eq!(deleted(&c, sent), Some((ErrorCode::NONE, 1)));
     assert_eq!(c.replica(2).log.unwrap().log_start_offset(), 1);
-    let beyond = c.ask(1, 2, &delete_records(0, 3));
-    let negative = c.ask(1, 2, &delete_records(0, -2));
-    let elsewhere = c.ask(2, 2, &delete_records(0, 1));
+    let beyond = c.send_request(1, 2, &delete_records(0, 3));
+    let negative = c.send_request(1, 2, &delete_records(0, -2));
+    let elsewhere = c.send_request(2, 2, &delete_records(0, 1));
     c.run_ms(10);
     assert_eq!(deleted(&c, beyond), Some((ErrorCode::OFFSET_OUT_OF_RANGE, -1)));
     assert_eq!(deleted(&c, negative), Some((ErrorCode::OFFSET_OUT_OF_RANGE, -1)));
     assert_eq!(deleted(&c, elsewhere), Some((ErrorCode::NOT_LEADER_OR_FOLLOWER, -1)));
     // The request waits for a dead follower until it times out, but not for a fenced one.
     c.kill(2);
-    let asked = c.ask(1, 2, &delete_records(0, -1));
+    let sent = c.send_request(1, 2, &delete_records(0, -1));
     c.run_ms(100);
-    assert_eq!(deleted(&c, asked), None);
+    assert_eq!(deleted(&c, sent), None);
     c.fence(2);
     c.run_ms(10);
-    assert_eq!(deleted(&c, asked), Some((ErrorCode::NONE, 2)));
+    assert_eq!(deleted(&c, sent), Some((ErrorCode::NONE, 2)));
 }
 
 #[test]
@@ -467,15 +468,15 @@ fn a_consumer_is_sent_to_the_in_sync_replica_of_its_rack() {
     let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
     let preferred = |c: &mut Cluster, rack: &'static str, offset: i64| {
         let request = FetchRequest { max_wait_ms: 0, rack_id: rack.into(), ..fetch((0, -1), &[(0, offset)]) };
-        let asked = c.ask(1, 17, &request);
+        let sent = c.send_request(1, 17, &request);
         c.run_ms(20);
-        let frame = c.reply(asked).unwrap();
+        let frame = c.reply(sent).unwrap();
         let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 17).unwrap();
         let data = &response.responses[0].partitions[0];
         assert_eq!(data.records.as_ref().is_none_or(Rope::is_empty), data.preferred_read_replica >= 0);
         data.preferred_read_replica
     };
-    for (settings, want) in [(&[("replica.selector.class", selector)][..], 2), (&[], -1)] {
+    for (settings, expected_result) in [(&[("replica.selector.class", selector)][..], 2), (&[], -1)] {
         let mut c = Cluster::configured(3, settings);
         for (id, rack) in [(1, "a"), (2, "b"), (3, "c")] {
             c.set_rack(id, rack);
@@ -483,14 +484,14 @@ fn a_consumer_is_sent_to_the_in_sync_replica_of_its_rack() {
         c.create_topic(&[1, 2, 3], 1);
         c.produce_all(1, &["x", "y"]);
         c.run_ms(600);
-        assert_eq!(preferred(&mut c, "b", 1), want, "the replica there");
+        assert_eq!(preferred(&mut c, "b", 1), expected_result, "the replica there");
         assert_eq!(preferred(&mut c, "a", 1), -1, "the leader itself");
         assert_eq!(preferred(&mut c, "d", 1), -1, "nobody is there");
         assert_eq!(preferred(&mut c, "", 1), -1, "it did not say where it is");
         // A follower returns the records that it knows to be committed.
-        let asked = c.ask(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 1)]) });
+        let sent = c.send_request(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 1)]) });
         c.run_ms(20);
-        let (_, _, partitions) = fetched(&c, asked).unwrap();
+        let (_, _, partitions) = fetched(&c, sent).unwrap();
         assert_eq!((partitions[0].1, partitions[0].2), (ErrorCode::NONE, 2));
         c.kill(3);
         c.produce(1, 1, &["z"]);

@@ -13,13 +13,13 @@ fn strings(values: &[&str]) -> Vec<alloc::string::String> {
 }
 
 #[test]
-fn replicas_hold_what_was_acknowledged() {
+fn all_replicas_have_acknowledged_records() {
     let mut c = Cluster::new(3);
     c.create_topic(&[1, 2, 3], 2);
-    let asked = c.produce(1, -1, &["a", "b"]);
+    let sent = c.produce(1, -1, &["a", "b"]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 0)));
-    assert!(c.took_ms(asked) < 10, "a follower that waits is answered at once");
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 0)));
+    assert!(c.latency_ms(sent) < 10, "a follower that waits is answered at once");
     for id in 1..=3 {
         assert_eq!(c.log(id), strings(&["0:a@0", "1:b@0"]));
     }
@@ -31,19 +31,19 @@ fn replicas_hold_what_was_acknowledged() {
 }
 
 #[test]
-fn many_batches_in_both_directions_of_time() {
+fn concurrent_produce_requests_replicate_in_order() {
     let mut c = Cluster::new(3);
     c.create_topic(&[1, 2, 3], 2);
-    let asked: Vec<_> = (0..50)
+    let sent: Vec<_> = (0..50)
         .map(|_| {
-            let asked = c.produce(1, -1, &["x", "y", "z"]);
+            let sent = c.produce(1, -1, &["x", "y", "z"]);
             c.run_ms(1);
-            asked
+            sent
         })
         .collect();
     c.run_ms(50);
-    for (i, asked) in asked.iter().enumerate() {
-        assert_eq!(c.produced(*asked), Some((ErrorCode::NONE, 3 * i as i64)));
+    for (i, sent) in sent.iter().enumerate() {
+        assert_eq!(c.produced(*sent), Some((ErrorCode::NONE, 3 * i as i64)));
     }
     assert_eq!(c.log(2), c.log(1));
     assert_eq!(c.log(3), c.log(1));
@@ -53,13 +53,13 @@ fn many_batches_in_both_directions_of_time() {
 /// KIP-101, scenario 1 (anomaly A1): a restarted follower must not truncate acknowledged records, even though
 /// its own high watermark does not cover them yet.
 #[test]
-fn kip_101_a1_a_restarted_follower_keeps_what_was_acknowledged() {
+fn kip_101_a1_restarted_follower_keeps_acknowledged_records() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["m1"]);
     // (1) m2 is on both brokers and acknowledged, but broker 2 has not yet seen high watermark 2.
-    let asked = c.produce(1, -1, &["m2"]);
-    while c.produced(asked).is_none() {
+    let sent = c.produce(1, -1, &["m2"]);
+    while c.produced(sent).is_none() {
         c.run_ms(1);
     }
     assert_eq!((c.high_watermark(1), c.end(2)), (2, 2));
@@ -76,8 +76,8 @@ fn kip_101_a1_a_restarted_follower_keeps_what_was_acknowledged() {
     c.run_ms(2_000);
     assert_eq!(c.log(2), strings(&["0:m1@0", "1:m2@0"]));
     assert_eq!(c.log(1), c.log(2));
-    let cuts = c.events_of(1, |e| matches!(e, Event::LogTruncated { .. }).then_some(()));
-    assert!(cuts.is_empty());
+    let truncations = c.events_of(1, |e| matches!(e, Event::LogTruncated { .. }).then_some(()));
+    assert!(truncations.is_empty());
 }
 
 /// KIP-101, scenario 2 (anomaly A2): both brokers lose power, and the one that lost more becomes leader. The
@@ -110,11 +110,11 @@ fn kip_101_a2_logs_do_not_diverge_after_a_power_loss() {
     c.run_ms(2_000);
     assert_eq!(c.log(2), strings(&["0:m1@0", "1:m3@1"]));
     assert_eq!(c.log(1), c.log(2));
-    let cuts = c.events_of(1, |e| match e {
+    let truncations = c.events_of(1, |e| match e {
         Event::LogTruncated { from, to, .. } => Some((*from, *to)),
         _ => None,
     });
-    assert_eq!(cuts, [(2, 1)]);
+    assert_eq!(truncations, [(2, 1)]);
 }
 
 /// KIP-279 (anomaly A3): leadership moves from 1 to 2 and back before 1 has fetched, and both have written
@@ -127,14 +127,14 @@ fn kip_279_a3_fast_leader_changes_leave_no_mixed_log() {
     c.produce_all(1, &["a0", "a1", "a2"]);
     c.cut_both(1, 2);
     c.produce(1, 1, &["a3", "a4", "a5"]);
-    c.deaf.insert(1);
+    c.metadata_blocked.insert(1);
     c.elect(2, &[1, 2]);
     c.run_ms(20);
     c.produce(2, 1, &["b3", "b4"]);
     c.run_ms(20);
     // Broker 1, which never saw epoch 1, leads again. It writes nothing, but its new epoch is still recorded.
     c.elect(1, &[1, 2]);
-    c.deaf.clear();
+    c.metadata_blocked.clear();
     c.heal();
     c.set_isr(&[1, 2]);
     c.run_ms(3_000);
@@ -154,7 +154,7 @@ fn two_leaders_in_turn_write_at_the_same_offsets() {
     c.cut_both(1, 2);
     c.cut_both(1, 3);
     // The old leader gets no metadata and keeps accepting acks=1 writes.
-    c.deaf.insert(1);
+    c.metadata_blocked.insert(1);
     let lost = c.produce(1, 1, &["x1", "x2"]);
     c.run_ms(20);
     assert_eq!(c.produced(lost), Some((ErrorCode::NONE, 1)), "acks=1 is acknowledged, and will be lost");
@@ -162,7 +162,7 @@ fn two_leaders_in_turn_write_at_the_same_offsets() {
     c.run_ms(1_100);
     c.produce_all(2, &["y1"]);
     c.heal();
-    c.deaf.clear();
+    c.metadata_blocked.clear();
     c.elect(2, &[2, 3]);
     c.run_ms(3_000);
     assert_eq!(c.log(2), strings(&["0:a0@0", "1:y1@1"]));
@@ -177,9 +177,9 @@ fn acks_1_is_lost_with_its_leader() {
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["kept"]);
     c.cut_both(1, 2);
-    let asked = c.produce(1, 1, &["lost"]);
+    let sent = c.produce(1, 1, &["lost"]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 1)));
     c.kill(1);
     c.heal();
     c.elect(2, &[2]);
@@ -191,7 +191,7 @@ fn acks_1_is_lost_with_its_leader() {
 }
 
 #[test]
-fn an_unclean_leader_cuts_its_successor() {
+fn unclean_election_truncates_the_old_leader() {
     let mut c = Cluster::configured(3, &[("replica.lag.time.max.ms", "2000")]);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
@@ -211,25 +211,25 @@ fn an_unclean_leader_cuts_its_successor() {
     c.run_ms(3_000);
     assert_eq!(c.log(2), strings(&["0:a@0", "1:d@1"]));
     assert_eq!(c.log(1), c.log(2));
-    let cuts = c.events_of(1, |e| match e {
+    let truncations = c.events_of(1, |e| match e {
         Event::LogTruncated { from, to, .. } => Some((*from, *to)),
         _ => None,
     });
-    assert_eq!(cuts, [(3, 1)]);
+    assert_eq!(truncations, [(3, 1)]);
 }
 
 #[test]
-fn a_slow_follower_leaves_and_returns() {
+fn slow_follower_leaves_and_rejoins_the_isr() {
     let mut c = Cluster::configured(3, &[("replica.lag.time.max.ms", "10000")]);
     c.create_topic(&[1, 2, 3], 1);
     c.produce_all(1, &["a"]);
     c.cut_both(1, 3);
-    let asked = c.produce(1, -1, &["b"]);
+    let sent = c.produce(1, -1, &["b"]);
     c.run_ms(9_000);
-    assert_eq!(c.produced(asked), None, "the high watermark waits for the missing member");
+    assert_eq!(c.produced(sent), None, "the high watermark waits for the missing member");
     c.run_ms(7_000);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
-    assert!((10_000..=15_500).contains(&c.took_ms(asked)), "{}", c.took_ms(asked));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 1)));
+    assert!((10_000..=15_500).contains(&c.latency_ms(sent)), "{}", c.latency_ms(sent));
     assert_eq!(c.leader_isr(1), [1, 2]);
     assert_eq!(c.replica(1).leader_epoch, 0, "the leader epoch stays");
     c.heal();
@@ -252,15 +252,15 @@ fn an_idle_partition_keeps_its_isr() {
     c.produce_all(1, &["a"]);
     c.run_ms(20_000);
     // An append after a long idle period must not make the followers look out of sync.
-    let asked = c.produce(1, -1, &["b"]);
+    let sent = c.produce(1, -1, &["b"]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 1)));
     c.run_ms(5_000);
     assert!(c.proposals.is_empty(), "{:?}", c.proposals);
 }
 
 #[test]
-fn a_follower_that_fell_silent_while_idle_is_missed_only_after_the_next_append() {
+fn dead_follower_of_idle_partition_leaves_the_isr_only_after_an_append() {
     let mut c = Cluster::configured(2, &[("replica.lag.time.max.ms", "4000")]);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
@@ -303,11 +303,11 @@ fn the_isr_shrinks_below_the_minimum_after_the_append() {
     c.create_topic(&[1, 2, 3], 3);
     c.produce_all(1, &["a"]);
     c.cut_both(1, 3);
-    let asked = c.produce_within(1, -1, 5_000, &["b"]);
+    let sent = c.produce_within(1, -1, 5_000, &["b"]);
     c.run_ms(6_000);
     // The high watermark does not advance below the minimum ISR. The request times out, but its records stay
     // in the log.
-    assert_eq!(c.produced(asked), Some((ErrorCode::REQUEST_TIMED_OUT, 1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::REQUEST_TIMED_OUT, 1)));
     assert_eq!(c.end(1), 2);
 }
 
@@ -315,9 +315,9 @@ fn the_isr_shrinks_below_the_minimum_after_the_append() {
 fn one_replica_accepts_acks_all_whatever_the_minimum() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 2);
-    let asked = c.produce(1, -1, &["a"]);
+    let sent = c.produce(1, -1, &["a"]);
     c.run_ms(10);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 0)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 0)));
     assert_eq!(c.high_watermark(1), 1);
 }
 
@@ -329,34 +329,34 @@ fn a_new_leader_waits_for_its_isr_before_it_commits() {
     c.kill(1);
     c.cut_both(2, 3);
     c.elect(2, &[2, 3]);
-    let asked = c.produce_within(2, -1, 60_000, &["b"]);
+    let sent = c.produce_within(2, -1, 60_000, &["b"]);
     c.run_ms(3_000);
-    assert_eq!(c.produced(asked), None, "broker 3 has not fetched in the new epoch");
+    assert_eq!(c.produced(sent), None, "broker 3 has not fetched in the new epoch");
     c.heal();
     c.run_ms(32_000);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 1)));
 }
 
 #[test]
-fn what_waits_at_a_deposed_leader_is_answered() {
+fn delayed_requests_fail_when_leadership_is_lost() {
     let mut c = Cluster::new(3);
     c.create_topic(&[1, 2, 3], 2);
     c.produce_all(1, &["a"]);
     c.cut_both(1, 2);
     c.cut_both(1, 3);
-    let asked = c.produce(1, -1, &["b"]);
+    let sent = c.produce(1, -1, &["b"]);
     c.run_ms(100);
-    assert_eq!(c.produced(asked), None);
+    assert_eq!(c.produced(sent), None);
     c.elect(2, &[2, 3]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NOT_LEADER_OR_FOLLOWER, 1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NOT_LEADER_OR_FOLLOWER, 1)));
     let late = c.produce(1, -1, &["c"]);
     c.run_ms(20);
     assert_eq!(c.produced(late), Some((ErrorCode::NOT_LEADER_OR_FOLLOWER, -1)));
 }
 
 #[test]
-fn a_proposal_is_repeated_until_the_controller_answers() {
+fn isr_proposal_is_retried_until_the_controller_responds() {
     let mut c = Cluster::configured(
         2,
         &[("replica.lag.time.max.ms", "2000"), ("controller.socket.timeout.ms", "1000")],
@@ -369,7 +369,7 @@ fn a_proposal_is_repeated_until_the_controller_answers() {
     c.run_ms(8_000);
     assert!(c.proposals.len() >= 3, "{:?}", c.proposals);
     assert_eq!(c.high_watermark(1), 1, "the maximal ISR still has broker 2");
-    c.controller = Controller::Decides;
+    c.controller = Controller::Applies;
     c.run_ms(3_000);
     assert_eq!((c.leader_isr(1), c.high_watermark(1)), (vec![1], 2));
 }
@@ -380,18 +380,18 @@ fn a_refused_proposal_falls_back_to_the_committed_isr() {
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
     c.set_isr(&[1]);
-    c.controller = Controller::Refuses(ErrorCode::INELIGIBLE_REPLICA);
+    c.controller = Controller::Rejects(ErrorCode::INELIGIBLE_REPLICA);
     c.run_ms(3_000);
     let refused = c.proposals.len();
     assert!(refused >= 2, "each fetch proposes anew: {refused}");
     assert_eq!(c.leader_isr(1), [1]);
     // If the proposal may have been applied, the leader waits for the metadata instead.
-    c.controller = Controller::Refuses(ErrorCode::INVALID_UPDATE_VERSION);
+    c.controller = Controller::Rejects(ErrorCode::INVALID_UPDATE_VERSION);
     c.run_ms(3_000);
     let waiting = c.proposals.len();
     c.run_ms(3_000);
     assert_eq!(c.proposals.len(), waiting);
-    c.controller = Controller::Decides;
+    c.controller = Controller::Applies;
     c.set_isr(&[1]);
     c.run_ms(2_000);
     assert_eq!(c.leader_isr(1), [1, 2]);
@@ -407,9 +407,9 @@ fn a_fenced_follower_is_not_proposed() {
     assert!(c.proposals.is_empty());
     // A fenced follower does not hold back the high watermark either.
     c.cut_both(1, 2);
-    let asked = c.produce(1, -1, &["a"]);
+    let sent = c.produce(1, -1, &["a"]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 0)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 0)));
     c.heal();
     c.unfence(2);
     c.run_ms(32_000);
@@ -420,7 +420,7 @@ fn a_fenced_follower_is_not_proposed() {
 }
 
 #[test]
-fn a_follower_far_behind_starts_over() {
+fn follower_below_the_log_start_truncates_fully() {
     let mut c = Cluster::configured(2, &[("replica.lag.time.max.ms", "2000")]);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a", "b"]);
@@ -430,7 +430,7 @@ fn a_follower_far_behind_starts_over() {
         c.produce_all(1, &[["c", "d", "e", "f", "g"][i]]);
     }
     let request = super::clients::delete_records(0, 5);
-    c.ask(1, 2, &request);
+    c.send_request(1, 2, &request);
     c.run_ms(20);
     c.start(2);
     c.run_ms(3_000);
@@ -466,7 +466,7 @@ fn a_zombie_leader_acknowledges_nothing_with_acks_all() {
     c.cut_controller(1, true);
     c.cut_both(1, 2);
     c.cut_both(1, 3);
-    c.deaf.insert(1);
+    c.metadata_blocked.insert(1);
     c.fence(1);
     c.elect(2, &[2, 3]);
     c.run_ms(1_500);
@@ -477,7 +477,7 @@ fn a_zombie_leader_acknowledges_nothing_with_acks_all() {
     assert_eq!(c.high_watermark(1), 1, "its proposals never arrive, its high watermark stands still");
     c.cut_controller(1, false);
     c.heal();
-    c.deaf.clear();
+    c.metadata_blocked.clear();
     c.unfence(1);
     c.run_ms(35_000);
     assert_eq!(c.log(1), strings(&["0:a@0", "1:b@1"]));

@@ -4,8 +4,8 @@
 mod clients;
 mod cluster;
 mod failover;
+mod fast_path;
 mod rules;
 mod sessions;
 mod storage;
 mod throttle;
-mod ways;

@@ -2,11 +2,11 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use crate::mutant::Mutants;
 
-use super::super::isr::{BrokerStanding, Brokers, Follower, IsrState, LeaderView, PendingIsr};
+use super::super::isr::{BrokerStatus, Brokers, Follower, IsrState, LeaderView, PendingIsr};
 
 const LAG: Nanos = Nanos::from_secs(30);
 
@@ -47,12 +47,12 @@ fn isr(text: &str) -> IsrState {
 }
 
 fn brokers() -> Brokers {
-    let standing = |id| BrokerStanding { id, epoch: 7, fenced: id == 8, in_controlled_shutdown: id == 9 };
-    Brokers((1..=9).map(standing).collect())
+    let status = |id| BrokerStatus { id, epoch: 7, fenced: id == 8, in_controlled_shutdown: id == 9 };
+    Brokers((1..=9).map(status).collect())
 }
 
 #[test]
-fn high_watermark() {
+fn high_watermark_follows_the_maximal_isr() {
     // Leader 1, log end 10, now 100 s, lag 30 s: followers, ISR, min.insync.replicas → high watermark.
     let table: &[(&str, &str, i32, Option<i64>)] = &[
         ("2 10 100, 3 10 100", "1,2,3", 1, Some(10)),
@@ -93,7 +93,7 @@ fn high_watermark() {
 }
 
 #[test]
-fn who_leaves_and_who_may_join() {
+fn isr_shrink_and_expand_candidates() {
     // Followers, ISR → out-of-sync followers, followers that may join (high watermark 5, epoch start 6).
     let table: &[(&str, &str, &[i32], &[i32])] = &[
         ("2 10 -, 3 9 100", "1,2,3", &[], &[]),
@@ -140,13 +140,13 @@ fn caught_up_while_trailing_by_one_fetch() {
     assert_eq!(f.last_caught_up_at, None);
     // A busy leader's log has always grown by the next fetch. Fetch n starts at the log end as of fetch n -
     // 1.
-    f.fetched(5, 0, at_s(1), 10, 7);
+    f.on_fetch(5, 0, at_s(1), 10, 7);
     assert_eq!(f.last_caught_up_at, None, "the first fetch since the reset proves nothing");
-    f.fetched(10, 0, at_s(2), 20, 7);
+    f.on_fetch(10, 0, at_s(2), 20, 7);
     assert_eq!(f.last_caught_up_at, Some(at_s(1)));
-    f.fetched(15, 0, at_s(3), 30, 7);
+    f.on_fetch(15, 0, at_s(3), 30, 7);
     assert_eq!(f.last_caught_up_at, Some(at_s(1)), "it falls behind");
-    f.fetched(30, 0, at_s(4), 30, 7);
+    f.on_fetch(30, 0, at_s(4), 30, 7);
     assert_eq!(f.last_caught_up_at, Some(at_s(4)));
     // After a re-election, an ISR member keeps its position and gets the full lag time.
     f.reset(at_s(9), 30, false, true);

@@ -2,11 +2,12 @@
 
 use alloc::vec::Vec;
 use rand_core::SeedableRng;
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::{ErrorCode, Uuid};
 
 use super::super::session::{
-    Begun, FetchSets, FollowerId, SHARDS, SessionRequest, SetIx, TopicKey, TopicRef, Wanted, next_epoch,
+    ContextIx, FetchContexts, FollowerId, PartitionFetch, ResolvedContext, SHARDS, SessionRequest, TopicKey,
+    TopicRef, next_epoch,
 };
 use crate::ctx::Rng;
 
@@ -23,14 +24,14 @@ fn request(session: (i32, i32), follower: bool) -> SessionRequest {
     }
 }
 
-struct Bench {
-    sets: FetchSets,
+struct Fixture {
+    contexts: FetchContexts,
     rng: Rng,
 }
 
-impl Bench {
-    fn new(slots_per_shard: usize) -> Bench {
-        Bench { sets: FetchSets::new(slots_per_shard * SHARDS), rng: Rng::seed_from_u64(1) }
+impl Fixture {
+    fn new(slots_per_shard: usize) -> Fixture {
+        Fixture { contexts: FetchContexts::new(slots_per_shard * SHARDS), rng: Rng::seed_from_u64(1) }
     }
 
     /// Sends a full request for `partitions` partitions and removes any evicted context. Returns the session
@@ -40,36 +41,39 @@ impl Bench {
     }
 
     /// Like `full`, but picks the shard round-robin, as a broker does.
-    fn full_in_turn(&mut self, at: u64, follower: bool) -> i32 {
-        let shard = self.sets.next_shard();
+    fn full_round_robin(&mut self, at: u64, follower: bool) -> i32 {
+        let shard = self.contexts.next_shard();
         self.full_in(shard, at, follower, 1)
     }
 
     fn full_in(&mut self, shard: usize, at: u64, follower: bool, partitions: i32) -> i32 {
-        let Begun::Full(set) = self.sets.begin(at_s(at), &request((0, 0), follower)) else { panic!() };
+        let ResolvedContext::Full(context_ix) = self.contexts.resolve(at_s(at), &request((0, 0), follower))
+        else {
+            panic!()
+        };
         for partition in 0..partitions {
-            want(&mut self.sets, set, partition);
+            add_partition(&mut self.contexts, context_ix, partition);
         }
-        let (cached, evicted) = self.sets.try_cache(set, shard, at_s(at), &mut self.rng);
+        let (cached, evicted) = self.contexts.try_cache(context_ix, shard, at_s(at), &mut self.rng);
         if let Some(evicted) = evicted {
-            self.sets.remove(evicted);
+            self.contexts.remove(evicted);
         }
-        let id = self.sets.get(set).session_id;
+        let id = self.contexts.get(context_ix).session_id;
         assert_eq!(cached, id != 0);
         if !cached {
-            self.sets.remove(set);
+            self.contexts.remove(context_ix);
         }
         id
     }
 
     fn has(&self, id: i32) -> bool {
-        self.sets.session(id).is_some()
+        self.contexts.session(id).is_some()
     }
 }
 
-fn want(sets: &mut FetchSets, set: SetIx, partition: i32) {
+fn add_partition(contexts: &mut FetchContexts, context_ix: ContextIx, partition: i32) {
     let id = Uuid([1; 16]);
-    let wanted = Wanted {
+    let requested = PartitionFetch {
         partition,
         current_leader_epoch: -1,
         fetch_offset: 0,
@@ -77,13 +81,13 @@ fn want(sets: &mut FetchSets, set: SetIx, partition: i32) {
         log_start_offset: -1,
         max_bytes: 1,
     };
-    sets.get_mut(set).want(TopicRef::Id(id), wanted, || TopicKey::Id(id));
+    contexts.get_mut(context_ix).upsert(TopicRef::Id(id), requested, || TopicKey::Id(id));
 }
 
 #[test]
-fn epochs_of_a_session() {
+fn session_epoch_is_validated_and_incremented() {
     assert_eq!([next_epoch(0), next_epoch(1), next_epoch(i32::MAX), next_epoch(-1)], [1, 2, 1, -1]);
-    let mut b = Bench::new(10);
+    let mut b = Fixture::new(10);
     let id = b.full(0, false, 2);
     for (session, expected) in [
         ((id, 1), None),
@@ -92,20 +96,23 @@ fn epochs_of_a_session() {
         ((id ^ 1, 3), Some(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)),
         ((id, 3), None),
     ] {
-        let begun = b.sets.begin(at_s(1), &request(session, false));
+        let resolved = b.contexts.resolve(at_s(1), &request(session, false));
         match expected {
-            Some(error) => assert_eq!(begun, Begun::Refused(error)),
-            None => assert!(matches!(begun, Begun::Incremental(_)), "{session:?}: {begun:?}"),
+            Some(error) => assert_eq!(resolved, ResolvedContext::Error(error)),
+            None => assert!(matches!(resolved, ResolvedContext::Incremental(_)), "{session:?}: {resolved:?}"),
         }
     }
     let by_name = SessionRequest { uses_topic_ids: false, ..request((id, 4), false) };
-    assert_eq!(b.sets.begin(at_s(1), &by_name), Begun::Refused(ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR));
+    assert_eq!(
+        b.contexts.resolve(at_s(1), &by_name),
+        ResolvedContext::Error(ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR)
+    );
 }
 
 #[test]
-fn eviction_is_kafkas() {
+fn eviction_matches_kafka() {
     // In a full cache, a new consumer session does not evict a young one, but a follower session does.
-    let mut b = Bench::new(2);
+    let mut b = Fixture::new(2);
     let (first, second) = (b.full(0, false, 3), b.full(1, false, 5));
     assert_eq!(b.full(2, false, 9), 0);
     let follower = b.full(3, true, 1);
@@ -121,30 +128,30 @@ fn eviction_is_kafkas() {
 #[test]
 fn slots_are_divided_among_eight_shards_and_rounded_down() {
     for (slots, sessions) in [(0, 0), (7, 0), (8, 8), (15, 8), (16, 16)] {
-        let mut b = Bench { sets: FetchSets::new(slots), ..Bench::new(0) };
-        assert_eq!((0..20).filter(|_| b.full_in_turn(0, false) != 0).count(), sessions, "{slots} slots");
+        let mut b = Fixture { contexts: FetchContexts::new(slots), ..Fixture::new(0) };
+        assert_eq!((0..20).filter(|_| b.full_round_robin(0, false) != 0).count(), sessions, "{slots} slots");
     }
 }
 
 #[test]
 fn a_session_is_evicted_only_within_its_shard() {
-    let mut b = Bench::new(1);
-    let ids: Vec<i32> = (0..8).map(|shard| b.full_in_turn(0, shard != 1)).collect();
+    let mut b = Fixture::new(1);
+    let ids: Vec<i32> = (0..8).map(|shard| b.full_round_robin(0, shard != 1)).collect();
     assert!(ids.iter().zip(0..).all(|(id, shard)| id / (i32::MAX / 8) == shard), "{ids:?}");
-    assert_eq!(b.full_in_turn(1, true), 0, "the only consumer is in the next shard");
-    assert_ne!(b.full_in_turn(1, true), 0);
+    assert_eq!(b.full_round_robin(1, true), 0, "the only consumer is in the next shard");
+    assert_ne!(b.full_round_robin(1, true), 0);
     assert_eq!(ids.iter().filter(|id| !b.has(**id)).collect::<Vec<_>>(), [&ids[1]]);
 }
 
 #[test]
-fn an_old_session_goes_for_a_larger_one() {
-    let mut b = Bench::new(1);
+fn old_session_is_evicted_for_a_larger_one() {
+    let mut b = Fixture::new(1);
     let old = b.full(0, false, 3);
     // The session is active and older than two minutes.
     for epoch in 1..=13 {
         assert!(matches!(
-            b.sets.begin(at_s(10 * epoch as u64), &request((old, epoch), false)),
-            Begun::Incremental(_)
+            b.contexts.resolve(at_s(10 * epoch as u64), &request((old, epoch), false)),
+            ResolvedContext::Incremental(_)
         ));
     }
     assert_eq!(b.full(131, false, 2), 0);
@@ -154,12 +161,14 @@ fn an_old_session_goes_for_a_larger_one() {
 
 #[test]
 fn entries_are_found_forgotten_and_kept_in_order() {
-    let mut b = Bench::new(1);
-    let Begun::Full(set) = b.sets.begin(at_s(0), &request((0, 0), false)) else { panic!() };
+    let mut b = Fixture::new(1);
+    let ResolvedContext::Full(context_ix) = b.contexts.resolve(at_s(0), &request((0, 0), false)) else {
+        panic!()
+    };
     for partition in 0..100 {
-        want(&mut b.sets, set, partition);
+        add_partition(&mut b.contexts, context_ix, partition);
     }
-    let s = b.sets.get_mut(set);
+    let s = b.contexts.get_mut(context_ix);
     let topic = TopicRef::Id(Uuid([1; 16]));
     assert!((0..100).all(|p| s.find(topic, p).is_some()));
     for partition in (0..100).step_by(2) {
@@ -170,12 +179,12 @@ fn entries_are_found_forgotten_and_kept_in_order() {
     s.move_to_end(s.find(topic, 1).unwrap());
     let mut dirty = Vec::new();
     s.dirty_in_order(&mut dirty);
-    let order: Vec<i32> = dirty.iter().map(|read| s.entry(read.entry).wanted.partition).collect();
+    let order: Vec<i32> = dirty.iter().map(|read| s.entry(read.entry).requested.partition).collect();
     assert_eq!(order[..3], [3, 5, 7]);
     assert_eq!(order[49], 1);
-    s.clean(|e| e.wanted.partition > 90);
+    s.clean(|e| e.requested.partition > 90);
     dirty.clear();
     s.dirty_in_order(&mut dirty);
     assert_eq!(dirty.len(), 5);
-    assert!(!s.mark(dirty[0].entry) && s.mark(s.find(topic, 3).unwrap()));
+    assert!(!s.mark_dirty(dirty[0].entry) && s.mark_dirty(s.find(topic, 3).unwrap()));
 }

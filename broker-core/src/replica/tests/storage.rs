@@ -18,7 +18,7 @@ fn names(c: &mut Cluster, id: i32) -> Vec<String> {
 }
 
 #[test]
-fn a_clean_shutdown_leaves_everything_behind_it() {
+fn clean_shutdown_makes_logs_and_checkpoints_durable() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 1);
     c.produce_all(1, &["a", "b"]);
@@ -53,7 +53,7 @@ fn the_high_watermark_is_written_every_five_seconds() {
 
 /// The failure of an idle directory is detected by the periodic high watermark checkpoint.
 #[test]
-fn a_directory_that_is_quiet_is_seen_to_fail() {
+fn failure_of_idle_directory_is_detected() {
     let mut c = Cluster::configured(2, &[("log.dirs", "data,more")]);
     c.create_topic(&[1, 2], 1);
     c.add_partition(1, &[1, 2]);
@@ -67,7 +67,7 @@ fn a_directory_that_is_quiet_is_seen_to_fail() {
 
 /// Creating thousands of partitions at once must not block the broker until all logs exist.
 #[test]
-fn no_call_makes_more_than_a_hundred_logs() {
+fn at_most_100_logs_are_created_per_call() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     (1..=250).for_each(|partition| c.add_partition(partition, &[1 + partition % 2, 2 - partition % 2]));
@@ -110,7 +110,7 @@ fn a_deleted_topic_is_renamed_and_removed_later() {
 }
 
 #[test]
-fn a_log_that_is_no_longer_of_this_broker_is_put_aside() {
+fn unassigned_log_is_renamed_to_stray() {
     let mut c = Cluster::new(1);
     c.create_topic(&[1], 1);
     c.produce_all(1, &["a"]);
@@ -136,9 +136,9 @@ fn a_failed_write_takes_the_log_directory_offline() {
     let dir = String::from(c.replica(1).log.unwrap().dir().split('/').next().unwrap());
     let fault = Fault { op: Op::Append, path_contains: dir.clone(), error: DiskError::Io, times: 1 };
     c.disk_mut(1).inject(fault);
-    let asked = c.produce(1, 1, &["b"]);
+    let sent = c.produce(1, 1, &["b"]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::KAFKA_STORAGE_ERROR, -1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::KAFKA_STORAGE_ERROR, -1)));
     assert_eq!(c.produced(waiting), Some((ErrorCode::KAFKA_STORAGE_ERROR, 0)));
     assert_eq!(c.replica(1).role, ReplicaRole::Offline);
     let again = c.produce(1, 1, &["c"]);
@@ -162,9 +162,9 @@ fn a_full_disk_halts_a_broker_with_one_directory() {
     c.create_topic(&[1], 1);
     c.produce_all(1, &["a"]);
     c.disk_mut(1).set_capacity(Some(1));
-    let asked = c.produce(1, -1, &["b"]);
+    let sent = c.produce(1, -1, &["b"]);
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::KAFKA_STORAGE_ERROR, -1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::KAFKA_STORAGE_ERROR, -1)));
     assert!(c.broker(1).stopped);
 }
 
@@ -176,20 +176,20 @@ fn nothing_is_appended_before_the_epoch_is_durable() {
     c.disk_mut(2).set_manual(true);
     c.elect(2, &[1, 2]);
     c.run_ms(20);
-    let asked = c.produce(2, 1, &["b"]);
+    let sent = c.produce(2, 1, &["b"]);
     c.run_ms(50);
-    assert_eq!((c.produced(asked), c.end(2)), (None, 1));
+    assert_eq!((c.produced(sent), c.end(2)), (None, 1));
     c.disk_mut(2).set_manual(false);
     for (ticket, result) in c.disk_mut(2).complete_all() {
-        c.with(2, |m, ctx, image| m.synced(ctx, image, ticket, result));
+        c.with(2, |m, ctx, image| m.on_synced(ctx, image, ticket, result));
     }
     c.run_ms(20);
-    assert_eq!(c.produced(asked), Some((ErrorCode::NONE, 1)));
+    assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 1)));
 }
 
 /// A follower removes the empty epoch from its time as leader, without truncating any record.
 #[test]
-fn an_epoch_without_records_is_cut_and_a_clean_shutdown_does_not_wait_for_it() {
+fn empty_epoch_is_truncated_and_does_not_block_clean_shutdown() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     c.produce_all(1, &["a"]);
@@ -205,7 +205,7 @@ fn an_epoch_without_records_is_cut_and_a_clean_shutdown_does_not_wait_for_it() {
 }
 
 #[test]
-fn flush_messages_1_acknowledges_only_what_is_durable() {
+fn flush_messages_1_acknowledges_only_durable_records() {
     let mut c = Cluster::new(2);
     c.create_topic(&[1, 2], 1);
     c.set_topic_config("flush.messages", "1");
@@ -214,27 +214,27 @@ fn flush_messages_1_acknowledges_only_what_is_durable() {
     for acks in [1, -1] {
         c.disk_mut(1).set_manual(true);
         let before = c.high_watermark(1);
-        let asked = c.produce(1, acks, &["b"]);
+        let sent = c.produce(1, acks, &["b"]);
         c.run_ms(1_000);
-        assert_eq!((c.produced(asked), c.high_watermark(1)), (None, before), "acks={acks}");
+        assert_eq!((c.produced(sent), c.high_watermark(1)), (None, before), "acks={acks}");
         c.disk_mut(1).set_manual(false);
         for (ticket, result) in c.disk_mut(1).complete_all() {
-            c.with(1, |m, ctx, image| m.synced(ctx, image, ticket, result));
+            c.with(1, |m, ctx, image| m.on_synced(ctx, image, ticket, result));
         }
         c.run_ms(600);
-        assert_eq!(c.produced(asked).unwrap().0, ErrorCode::NONE);
+        assert_eq!(c.produced(sent).unwrap().0, ErrorCode::NONE);
     }
     // A follower's fetch acknowledges its earlier records, so it waits for its own flush.
     c.disk_mut(2).set_manual(true);
-    let asked = c.produce(1, -1, &["c"]);
+    let sent = c.produce(1, -1, &["c"]);
     c.run_ms(1_000);
-    assert_eq!(c.produced(asked), None);
+    assert_eq!(c.produced(sent), None);
     c.disk_mut(2).set_manual(false);
     for (ticket, result) in c.disk_mut(2).complete_all() {
-        c.with(2, |m, ctx, image| m.synced(ctx, image, ticket, result));
+        c.with(2, |m, ctx, image| m.on_synced(ctx, image, ticket, result));
     }
     c.run_ms(600);
-    assert_eq!(c.produced(asked).unwrap().0, ErrorCode::NONE);
+    assert_eq!(c.produced(sent).unwrap().0, ErrorCode::NONE);
     c.power_off(1, Unsynced::Lost);
     c.power_off(2, Unsynced::Lost);
     c.start(1);
@@ -243,7 +243,7 @@ fn flush_messages_1_acknowledges_only_what_is_durable() {
 }
 
 #[test]
-fn compacted_logs_are_cleaned_in_steps_and_the_checkpoint_says_how_far() {
+fn compacted_logs_are_cleaned_in_steps_and_checkpointed() {
     let mut c = Cluster::configured(2, &[("log.cleaner.backoff.ms", "1000")]);
     c.create_topic(&[1, 2], 1);
     c.set_topic_config("cleanup.policy", "compact");
@@ -251,9 +251,9 @@ fn compacted_logs_are_cleaned_in_steps_and_the_checkpoint_says_how_far() {
     c.run_ms(10);
     for i in 0..20 {
         let batch = keyed(&alloc::format!("key-{}", i % 3));
-        let asked = c.ask(1, 12, &produce_request(-1, 1_000, 0, batch));
+        let sent = c.send_request(1, 12, &produce_request(-1, 1_000, 0, batch));
         c.run_ms(20);
-        assert_eq!(c.produced(asked).unwrap().0, ErrorCode::NONE);
+        assert_eq!(c.produced(sent).unwrap().0, ErrorCode::NONE);
     }
     c.run_ms(5_000);
     let cleaned = |c: &Cluster, id| {

@@ -96,7 +96,7 @@ fn only_replicas_in_the_lists_are_throttled() {
 }
 
 #[test]
-fn the_rate_of_a_broker_goes_before_that_of_all() {
+fn per_broker_rate_overrides_the_cluster_default() {
     let mut c = with_data();
     throttle(&mut c, &[LEADER, FOLLOWER], 1);
     for side in [LEADER, FOLLOWER] {
@@ -116,10 +116,10 @@ fn replicas_that_are_in_sync_are_never_throttled() {
         c.set_topic_config(&format!("{side}.replicas"), "*");
     }
     for _ in 0..50 {
-        let asked = c.produce(1, -1, &["x"]);
+        let sent = c.produce(1, -1, &["x"]);
         c.run_ms(20);
-        assert_eq!(c.produced(asked).map(|(error, _)| error), Some(ErrorCode::NONE));
-        assert!(c.took_ms(asked) < 10);
+        assert_eq!(c.produced(sent).map(|(error, _)| error), Some(ErrorCode::NONE));
+        assert!(c.latency_ms(sent) < 10);
     }
     assert_eq!(c.leader_isr(1), [1, 2]);
 }
@@ -140,8 +140,8 @@ fn a_throttled_fetcher_neither_spins_nor_stalls() {
         }
         // Each append takes three frames: its request, broker 2's fetch and the response. Broker 3 fetches at
         // most twice per second.
-        let of_throttled = (c.frames - before).saturating_sub(appends * 3);
-        assert!(of_throttled < 40, "{side}: {of_throttled} frames in five seconds");
+        let throttled_frames = (c.frames - before).saturating_sub(appends * 3);
+        assert!(throttled_frames < 40, "{side}: {throttled_frames} frames in five seconds");
         assert_eq!(c.end(3), end, "{side}: it takes nothing");
 
         set_rate(&mut c, "", side, None);
@@ -150,7 +150,7 @@ fn a_throttled_fetcher_neither_spins_nor_stalls() {
 }
 
 #[test]
-fn a_throttle_ends_with_its_lists() {
+fn clearing_the_replica_lists_ends_the_throttle() {
     let mut c = with_data();
     throttle(&mut c, &[LEADER, FOLLOWER], 1);
     add_replica(&mut c);
@@ -186,7 +186,7 @@ fn throttled_replicas_follow_new_leaders_and_restart() {
 
 /// Traffic of in-sync replicas counts too, so a joining replica gets only the remaining bandwidth.
 #[test]
-fn all_that_is_throttled_shares_the_rate() {
+fn all_throttled_replicas_share_the_rate() {
     let mut c = with_data();
     throttle(&mut c, &[LEADER, FOLLOWER], 50_000);
     let value = "y".repeat(10_000);

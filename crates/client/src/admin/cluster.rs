@@ -8,7 +8,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::{Endpoint, Now};
 use wire::error::ErrorCode;
 use wire::messages::api_versions_request::ApiVersionsRequest;
 use wire::messages::describe_cluster_request::DescribeClusterRequest;
@@ -17,37 +16,38 @@ use wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionDa
 use wire::messages::describe_quorum_response::ReplicaState;
 use wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
+use wire::sans_io::{Endpoint, Now};
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, Answer, CallId, ClusterDescription, Each, FeatureMetadata, Link, LogDirDescription,
-    NextRequest, NodeInfo, Op, QuorumInfo, QuorumReplica, ReplicaInfo, Route, Step, UpgradeType, Versions,
-    all_failed, outcome,
+    Admin, AdminResult, CallId, ClusterDescription, FeatureMetadata, LogDirDescription, NextRequest,
+    NodeInfo, Op, QuorumInfo, QuorumReplica, RawResponse, ReplicaInfo, RequestSender, ResultMap, Route, Step,
+    UpgradeType, VersionRange, all_failed, to_result,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
-use crate::net::CONTROLLERS;
+use crate::net::CONTROLLER_ENDPOINT_TYPE;
 
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Admin {
     /// Describes the cluster's id and brokers. Fenced brokers are included if `include_fenced` is set.
-    pub fn describe_cluster(&mut self, now: Now, fenced: bool) -> CallId {
-        let endpoint_type = if self.net.metadata.is_of_controllers() { CONTROLLERS } else { 1 };
+    pub fn describe_cluster(&mut self, now: Now, include_fenced: bool) -> CallId {
+        let endpoint_type = if self.net.metadata.uses_controllers() { CONTROLLER_ENDPOINT_TYPE } else { 1 };
         // Java's client names this call "listNodes".
-        self.begin(now, "listNodes", Route::Any, Box::new(DescribeCluster { fenced, endpoint_type }))
+        self.start(now, "listNodes", Route::Any, Box::new(DescribeCluster { include_fenced, endpoint_type }))
     }
 
     /// Describes the supported feature and API versions and the finalized feature levels, as seen by `node`,
     /// or by any broker if it is `None`.
     pub fn describe_features(&mut self, now: Now, node: Option<i32>) -> CallId {
         let route = node.map_or(Route::Any, Route::Node);
-        self.begin(now, "describeFeatures", route, Box::new(DescribeFeatures))
+        self.start(now, "describeFeatures", route, Box::new(DescribeFeatures))
     }
 
     /// Like `describe_features`, for one specific broker.
     pub fn api_versions(&mut self, now: Now, node: i32) -> CallId {
-        self.begin(now, "apiVersions", Route::Node(node), Box::new(DescribeFeatures))
+        self.start(now, "apiVersions", Route::Node(node), Box::new(DescribeFeatures))
     }
 
     /// Changes finalized feature levels atomically.
@@ -58,53 +58,53 @@ impl Admin {
         validate_only: bool,
     ) -> CallId {
         let op = Box::new(UpdateFeatures { updates, validate_only });
-        self.begin(now, "updateFeatures", Route::Controller, op)
+        self.start(now, "updateFeatures", Route::Controller, op)
     }
 
     pub fn describe_quorum(&mut self, now: Now) -> CallId {
-        self.begin(now, "describeMetadataQuorum", Route::Any, Box::new(DescribeQuorum))
+        self.start(now, "describeMetadataQuorum", Route::Any, Box::new(DescribeQuorum))
     }
 
     pub fn describe_log_dirs(&mut self, now: Now, brokers: &[i32]) -> CallId {
         if brokers.is_empty() {
-            return self.begin_done(AdminResult::LogDirs(SortedMap::new()));
+            return self.start_completed(AdminResult::LogDirs(SortedMap::new()));
         }
         let request = |&broker: &i32| NextRequest {
             name: "describeLogDirs".into(),
             route: Route::Node(broker),
             op: Box::new(DescribeLogDirs { broker }),
         };
-        self.begin_all(now, brokers.iter().map(request).collect())
+        self.start_all(now, brokers.iter().map(request).collect())
     }
 
     /// Removes a permanently stopped broker from the cluster metadata.
     pub fn unregister_broker(&mut self, now: Now, broker: i32) -> CallId {
-        self.begin(now, "unregisterBroker", Route::Any, Box::new(UnregisterBroker { broker }))
+        self.start(now, "unregisterBroker", Route::Any, Box::new(UnregisterBroker { broker }))
     }
 }
 
 #[derive(Clone)]
 struct DescribeCluster {
-    fenced: bool,
+    include_fenced: bool,
     endpoint_type: i8,
 }
 
 impl Op for DescribeCluster {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeCluster
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let request = DescribeClusterRequest {
             endpoint_type: self.endpoint_type,
-            include_fenced_brokers: self.fenced && link.version >= 2,
+            include_fenced_brokers: self.include_fenced && link.version >= 2,
             ..DescribeClusterRequest::default()
         };
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeClusterRequest>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeClusterRequest>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -130,7 +130,7 @@ impl Op for DescribeCluster {
         })))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Cluster(Err(error))
     }
 }
@@ -139,11 +139,11 @@ impl Op for DescribeCluster {
 struct DescribeFeatures;
 
 impl Op for DescribeFeatures {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::ApiVersions
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&ApiVersionsRequest {
             client_software_name: Cow::Borrowed("apache-kafka-java"),
             client_software_version: Cow::Borrowed("4.3.1"),
@@ -151,15 +151,15 @@ impl Op for DescribeFeatures {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ApiVersionsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ApiVersionsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         if response.error_code != 0 {
             return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
         }
-        let versions = |min, max| Versions { min, max };
+        let versions = |min, max| VersionRange { min, max };
         let supported = response.supported_features.iter();
         let finalized = response.finalized_features.iter();
         Step::Done(AdminResult::Features(Ok(FeatureMetadata {
@@ -178,7 +178,7 @@ impl Op for DescribeFeatures {
         })))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Features(Err(error))
     }
 }
@@ -190,28 +190,28 @@ struct UpdateFeatures {
 }
 
 impl Op for UpdateFeatures {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::UpdateFeatures
     }
 
-    fn send(&self, link: Link<'_>) {
-        let old = link.version == 0;
+    fn send(&self, link: RequestSender<'_>) {
+        let is_v0 = link.version == 0;
         let update = |(feature, &(level, kind)): (&String, &(i16, UpgradeType))| FeatureUpdateKey {
             feature: Cow::Owned(feature.clone()),
             max_version_level: level,
-            allow_downgrade: old && kind != UpgradeType::Upgrade,
-            upgrade_type: if old { 1 } else { kind as i8 },
+            allow_downgrade: is_v0 && kind != UpgradeType::Upgrade,
+            upgrade_type: if is_v0 { 1 } else { kind as i8 },
         };
         let request = UpdateFeaturesRequest {
             timeout_ms: link.timeout_ms(),
             feature_updates: self.updates.iter().map(update).collect(),
-            validate_only: self.validate_only && !old,
+            validate_only: self.validate_only && !is_v0,
         };
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<UpdateFeaturesRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<UpdateFeaturesRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -219,15 +219,16 @@ impl Op for UpdateFeatures {
             let code = ErrorCode(response.error_code);
             return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
         }
-        let mut results: Each<String, ()> = self.updates.keys().map(|name| (name.clone(), Ok(()))).collect();
-        for told in &response.results {
-            let result = outcome(told.error_code, told.error_message.as_deref(), || ());
-            results.insert(told.feature.to_string(), result);
+        let mut results: ResultMap<String, ()> =
+            self.updates.keys().map(|name| (name.clone(), Ok(()))).collect();
+        for feature_result in &response.results {
+            let result = to_result(feature_result.error_code, feature_result.error_message.as_deref(), || ());
+            results.insert(feature_result.feature.to_string(), result);
         }
         Step::Done(AdminResult::Done(results))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Done(all_failed(self.updates.keys().cloned(), &error))
     }
 }
@@ -236,11 +237,11 @@ impl Op for UpdateFeatures {
 struct DescribeQuorum;
 
 impl Op for DescribeQuorum {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeQuorum
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&DescribeQuorumRequest {
             topics: vec![TopicData {
                 topic_name: Cow::Borrowed(METADATA_TOPIC),
@@ -249,8 +250,8 @@ impl Op for DescribeQuorum {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeQuorumRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeQuorumRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -289,7 +290,7 @@ impl Op for DescribeQuorum {
         })))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Quorum(Err(error))
     }
 }
@@ -310,16 +311,16 @@ struct DescribeLogDirs {
 }
 
 impl Op for DescribeLogDirs {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeLogDirs
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&DescribeLogDirsRequest { topics: None });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeLogDirsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeLogDirsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -341,7 +342,7 @@ impl Op for DescribeLogDirs {
             }
             dirs.push(LogDirDescription {
                 path: dir.log_dir.to_string(),
-                error: outcome(dir.error_code, None, || ()).err(),
+                error: to_result(dir.error_code, None, || ()).err(),
                 total_bytes: dir.total_bytes,
                 usable_bytes: dir.usable_bytes,
                 replicas,
@@ -350,7 +351,7 @@ impl Op for DescribeLogDirs {
         Step::Done(AdminResult::LogDirs(SortedMap::from([(self.broker, Ok(dirs))])))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::LogDirs(all_failed([self.broker], &error))
     }
 }
@@ -361,26 +362,26 @@ struct UnregisterBroker {
 }
 
 impl Op for UnregisterBroker {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::UnregisterBroker
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&UnregisterBrokerRequest { broker_id: self.broker });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<UnregisterBrokerRequest>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<UnregisterBrokerRequest>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        match outcome(response.error_code, response.error_message.as_deref(), || ()) {
+        match to_result(response.error_code, response.error_message.as_deref(), || ()) {
             Ok(()) => Step::Done(AdminResult::Unregistered(Ok(()))),
             Err(error) => Step::Failed(error),
         }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Unregistered(Err(error))
     }
 }

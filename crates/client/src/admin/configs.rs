@@ -7,16 +7,16 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Now;
 use wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, AlterConfig, Answer, CallId, ConfigEntry, ConfigResource, Each, Link, NextRequest,
-    Op, Route, Step, all_failed, outcome,
+    Admin, AdminResult, AlterConfig, CallId, ConfigEntry, ConfigResource, NextRequest, Op, RawResponse,
+    RequestSender, ResultMap, Route, Step, all_failed, to_result,
 };
 use crate::error::ClientError;
 
@@ -24,19 +24,19 @@ use crate::error::ClientError;
 const BROKER: i8 = 4;
 const BROKER_LOGGER: i8 = 8;
 
-fn route_of(resource: &ConfigResource) -> Route {
+fn route_for(resource: &ConfigResource) -> Route {
     let id = resource.name.parse().ok().filter(|_| matches!(resource.kind, BROKER | BROKER_LOGGER));
     id.map_or(Route::Any, Route::Node)
 }
 
 /// Groups resources by the node that must handle them, preserving their order.
-fn by_route<T>(
+fn group_by_route<T>(
     all: impl IntoIterator<Item = T>,
     resource: impl Fn(&T) -> &ConfigResource,
 ) -> Vec<(Route, Vec<T>)> {
     let mut routes: Vec<(Route, Vec<T>)> = Vec::new();
     for item in all {
-        let route = route_of(resource(&item));
+        let route = route_for(resource(&item));
         match routes.iter_mut().find(|(known, _)| *known == route) {
             Some((_, items)) => items.push(item),
             None => routes.push((route, alloc::vec![item])),
@@ -58,11 +58,11 @@ impl Admin {
             route,
             op: Box::new(DescribeConfigs { resources, synonyms, documentation }),
         };
-        let routes = by_route(resources.iter().cloned(), |resource| resource);
+        let routes = group_by_route(resources.iter().cloned(), |resource| resource);
         if routes.is_empty() {
-            return self.begin_done(AdminResult::Configs(SortedMap::new()));
+            return self.start_completed(AdminResult::Configs(SortedMap::new()));
         }
-        self.begin_all(now, routes.into_iter().map(request).collect())
+        self.start_all(now, routes.into_iter().map(request).collect())
     }
 
     pub fn incremental_alter_configs(
@@ -76,11 +76,11 @@ impl Admin {
             route,
             op: Box::new(AlterConfigs { resources, validate_only }),
         };
-        let routes = by_route(resources, |(resource, _)| resource);
+        let routes = group_by_route(resources, |(resource, _)| resource);
         if routes.is_empty() {
-            return self.begin_done(AdminResult::ConfigsAltered(SortedMap::new()));
+            return self.start_completed(AdminResult::ConfigsAltered(SortedMap::new()));
         }
-        self.begin_all(now, routes.into_iter().map(request).collect())
+        self.start_all(now, routes.into_iter().map(request).collect())
     }
 }
 
@@ -92,11 +92,11 @@ struct DescribeConfigs {
 }
 
 impl Op for DescribeConfigs {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeConfigs
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let resource = |resource: &ConfigResource| DescribeConfigsResource {
             resource_type: resource.kind,
             resource_name: Cow::Owned(resource.name.clone()),
@@ -110,14 +110,17 @@ impl Op for DescribeConfigs {
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeConfigsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeConfigsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let mut described: Each<ConfigResource, Vec<ConfigEntry>> = SortedMap::new();
-        for told in &response.results {
-            let resource = ConfigResource { kind: told.resource_type, name: told.resource_name.to_string() };
+        let mut described: ResultMap<ConfigResource, Vec<ConfigEntry>> = SortedMap::new();
+        for resource_result in &response.results {
+            let resource = ConfigResource {
+                kind: resource_result.resource_type,
+                name: resource_result.resource_name.to_string(),
+            };
             let owned = |value: &Option<Cow<'_, str>>| value.as_deref().map(str::to_string);
             let entry =
                 |config: &wire::messages::describe_configs_response::DescribeConfigsResourceResult<'_>| {
@@ -133,18 +136,19 @@ impl Op for DescribeConfigs {
                         documentation: owned(&config.documentation),
                     }
                 };
-            let result = outcome(told.error_code, told.error_message.as_deref(), || {
-                told.configs.iter().map(entry).collect()
-            });
+            let result =
+                to_result(resource_result.error_code, resource_result.error_message.as_deref(), || {
+                    resource_result.configs.iter().map(entry).collect()
+                });
             described.insert(resource, result);
         }
         for resource in &self.resources {
-            described.entry(resource.clone()).or_insert_with(|| Err(no_answer(resource)));
+            described.entry(resource.clone()).or_insert_with(|| Err(missing_result_error(resource)));
         }
         Step::Done(AdminResult::Configs(described))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Configs(all_failed(self.resources.iter().cloned(), &error))
     }
 }
@@ -156,11 +160,11 @@ struct AlterConfigs {
 }
 
 impl Op for AlterConfigs {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::IncrementalAlterConfigs
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let config = |alter: &AlterConfig| AlterableConfig {
             name: Cow::Owned(alter.name.clone()),
             config_operation: alter.op as i8,
@@ -178,28 +182,34 @@ impl Op for AlterConfigs {
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<IncrementalAlterConfigsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<IncrementalAlterConfigsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let mut altered: Each<ConfigResource, ()> = SortedMap::new();
-        for told in &response.responses {
-            let resource = ConfigResource { kind: told.resource_type, name: told.resource_name.to_string() };
-            altered.insert(resource, outcome(told.error_code, told.error_message.as_deref(), || ()));
+        let mut altered: ResultMap<ConfigResource, ()> = SortedMap::new();
+        for resource_result in &response.responses {
+            let resource = ConfigResource {
+                kind: resource_result.resource_type,
+                name: resource_result.resource_name.to_string(),
+            };
+            altered.insert(
+                resource,
+                to_result(resource_result.error_code, resource_result.error_message.as_deref(), || ()),
+            );
         }
         for (resource, _) in &self.resources {
-            altered.entry(resource.clone()).or_insert_with(|| Err(no_answer(resource)));
+            altered.entry(resource.clone()).or_insert_with(|| Err(missing_result_error(resource)));
         }
         Step::Done(AdminResult::ConfigsAltered(altered))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::ConfigsAltered(all_failed(self.resources.iter().map(|(r, _)| r.clone()), &error))
     }
 }
 
-fn no_answer(resource: &ConfigResource) -> ClientError {
+fn missing_result_error(resource: &ConfigResource) -> ClientError {
     let text =
         alloc::format!("The broker response did not contain a result for config resource {}", resource.name);
     ClientError::from_code(wire::error::ErrorCode::UNKNOWN_SERVER_ERROR, Some(&text))

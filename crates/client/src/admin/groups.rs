@@ -11,7 +11,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::{Endpoint, Now};
 use wire::error::ErrorCode;
 use wire::framing::decode_versioned_or_later;
 use wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
@@ -29,34 +28,45 @@ use wire::messages::offset_delete_request::{
 };
 use wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use wire::records::ConsumerProtocolAssignment;
+use wire::sans_io::{Endpoint, Now};
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, Answer, CallId, CommittedOffset, Each, GroupDescription, GroupListing, Link,
-    MemberDescription, NextRequest, NodeInfo, Op, Route, Step, outcome,
+    Admin, AdminResult, CallId, CommittedOffset, GroupDescription, GroupListing, MemberDescription,
+    NextRequest, NodeInfo, Op, RawResponse, RequestSender, ResultMap, Route, Step, to_result,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
 const GROUP: i8 = 0;
 /// Last version of OffsetFetch and OffsetCommit that identifies topics by name rather than id.
-const LAST_WITH_NAMES: i16 = 9;
+const LAST_VERSION_WITH_TOPIC_NAMES: i16 = 9;
 
 impl Admin {
     /// Lists the groups of all brokers. Non-empty `states` and `types` filter the result.
     pub fn list_groups(&mut self, now: Now, states: &[String], types: &[String]) -> CallId {
         let op = FindBrokers { states: states.to_vec(), types: types.to_vec() };
-        self.begin(now, "findAllBrokers", Route::Any, Box::new(op))
+        self.start(now, "findAllBrokers", Route::Any, Box::new(op))
     }
 
     /// Describes groups and their members.
     pub fn describe_groups(&mut self, now: Now, groups: &[String]) -> CallId {
-        self.of_groups(now, groups, &Wanted::Description, AdminResult::GroupDescriptions(SortedMap::new()))
+        self.start_group_calls(
+            now,
+            groups,
+            &GroupAction::Describe,
+            AdminResult::GroupDescriptions(SortedMap::new()),
+        )
     }
 
     /// Lists the committed offsets of a group.
     pub fn list_group_offsets(&mut self, now: Now, group: &str) -> CallId {
-        self.of_groups(now, &[group.into()], &Wanted::Offsets, AdminResult::GroupOffsets(SortedMap::new()))
+        self.start_group_calls(
+            now,
+            &[group.into()],
+            &GroupAction::FetchOffsets,
+            AdminResult::GroupOffsets(SortedMap::new()),
+        )
     }
 
     /// Commits offsets for a group without members.
@@ -66,30 +76,41 @@ impl Admin {
         group: &str,
         offsets: SortedMap<TopicPartition, i64>,
     ) -> CallId {
-        let none = AdminResult::Partitions(Ok(SortedMap::new()));
+        let empty_result = AdminResult::Partitions(Ok(SortedMap::new()));
         if offsets.is_empty() {
-            return self.begin_done(none);
+            return self.start_completed(empty_result);
         }
-        self.of_groups(now, &[group.into()], &Wanted::Commit(offsets), none)
+        self.start_group_calls(now, &[group.into()], &GroupAction::CommitOffsets(offsets), empty_result)
     }
 
     /// Deletes committed offsets of a group.
     pub fn delete_group_offsets(&mut self, now: Now, group: &str, partitions: &[TopicPartition]) -> CallId {
-        let none = AdminResult::Partitions(Ok(SortedMap::new()));
-        self.of_groups(now, &[group.into()], &Wanted::OffsetDeletion(partitions.to_vec()), none)
+        let empty_result = AdminResult::Partitions(Ok(SortedMap::new()));
+        self.start_group_calls(
+            now,
+            &[group.into()],
+            &GroupAction::DeleteOffsets(partitions.to_vec()),
+            empty_result,
+        )
     }
 
     /// Deletes groups without members.
     pub fn delete_groups(&mut self, now: Now, groups: &[String]) -> CallId {
-        self.of_groups(now, groups, &Wanted::Deletion, AdminResult::Done(SortedMap::new()))
+        self.start_group_calls(now, groups, &GroupAction::Delete, AdminResult::Done(SortedMap::new()))
     }
 
-    fn of_groups(&mut self, now: Now, groups: &[String], wanted: &Wanted, none: AdminResult) -> CallId {
+    fn start_group_calls(
+        &mut self,
+        now: Now,
+        groups: &[String],
+        action: &GroupAction,
+        empty_result: AdminResult,
+    ) -> CallId {
         if groups.is_empty() {
-            return self.begin_done(none);
+            return self.start_completed(empty_result);
         }
-        let lookup = |group: &String| wanted.lookup(group.clone());
-        self.begin_all(now, groups.iter().map(lookup).collect())
+        let lookup = |group: &String| action.lookup(group.clone());
+        self.start_all(now, groups.iter().map(lookup).collect())
     }
 }
 
@@ -103,16 +124,16 @@ struct FindBrokers {
 }
 
 impl Op for FindBrokers {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeCluster
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&DescribeClusterRequest { endpoint_type: 1, ..DescribeClusterRequest::default() });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeClusterRequest>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeClusterRequest>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -121,12 +142,12 @@ impl Op for FindBrokers {
             route: Route::Node(id),
             op: Box::new(ListGroups { states: self.states.clone(), types: self.types.clone() }),
         };
-        let known = Some(AdminResult::Groups(Ok(Vec::new())));
+        let partial = Some(AdminResult::Groups(Ok(Vec::new())));
         let next = response.brokers.iter().map(|broker| list(broker.broker_id)).collect();
-        Step::Next { known, next, after_error: false }
+        Step::Next { partial, next, after_error: false }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Groups(Err(error))
     }
 }
@@ -138,11 +159,11 @@ struct ListGroups {
 }
 
 impl Op for ListGroups {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::ListGroups
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let filter = |texts: &[String]| {
             texts.iter().map(|text| Cow::Owned(text.clone())).collect::<Vec<Cow<'_, str>>>()
         };
@@ -152,8 +173,8 @@ impl Op for ListGroups {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ListGroupsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ListGroupsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -163,13 +184,13 @@ impl Op for ListGroups {
             state: group.group_state.to_string(),
             kind: group.group_type.to_string(),
         };
-        match outcome(response.error_code, None, || response.groups.iter().map(listing).collect()) {
+        match to_result(response.error_code, None, || response.groups.iter().map(listing).collect()) {
             Ok(groups) => Step::Done(AdminResult::Groups(Ok(groups))),
             Err(error) => Step::Failed(error),
         }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Groups(Err(error))
     }
 }
@@ -178,56 +199,60 @@ impl Op for ListGroups {
 
 /// An operation that the group's coordinator handles.
 #[derive(Clone)]
-enum Wanted {
-    Description,
-    Offsets,
-    Commit(SortedMap<TopicPartition, i64>),
-    OffsetDeletion(Vec<TopicPartition>),
-    Deletion,
+enum GroupAction {
+    Describe,
+    FetchOffsets,
+    CommitOffsets(SortedMap<TopicPartition, i64>),
+    DeleteOffsets(Vec<TopicPartition>),
+    Delete,
 }
 
-impl Wanted {
+impl GroupAction {
     fn name(&self) -> &'static str {
         match self {
-            Wanted::Description => "describeConsumerGroups",
-            Wanted::Offsets => "listConsumerGroupOffsets",
-            Wanted::Commit(_) => "alterConsumerGroupOffsets",
-            Wanted::OffsetDeletion(_) => "deleteConsumerGroupOffsets",
-            Wanted::Deletion => "deleteConsumerGroups",
+            GroupAction::Describe => "describeConsumerGroups",
+            GroupAction::FetchOffsets => "listConsumerGroupOffsets",
+            GroupAction::CommitOffsets(_) => "alterConsumerGroupOffsets",
+            GroupAction::DeleteOffsets(_) => "deleteConsumerGroupOffsets",
+            GroupAction::Delete => "deleteConsumerGroups",
         }
     }
 
     fn lookup(&self, group: String) -> NextRequest {
-        let op = Box::new(FindCoordinator { group, wanted: self.clone() });
+        let op = Box::new(FindCoordinator { group, action: self.clone() });
         NextRequest { name: "findCoordinator".into(), route: Route::Any, op }
     }
 
-    fn fulfil(&self, group: String, coordinator: NodeInfo) -> NextRequest {
+    fn request_to(&self, group: String, coordinator: NodeInfo) -> NextRequest {
         let route = Route::Node(coordinator.id);
         let op: Box<dyn Op> = match self {
-            Wanted::Description => Box::new(Describe { group, coordinator, classic: false }),
-            wanted => Box::new(Act { group, wanted: wanted.clone() }),
+            GroupAction::Describe => Box::new(Describe { group, coordinator, classic: false }),
+            action => Box::new(CoordinatorOp { group, action: action.clone() }),
         };
         NextRequest { name: self.name().into(), route, op }
     }
 
-    fn failed(&self, group: &str, error: ClientError) -> AdminResult {
+    fn on_failure(&self, group: &str, error: ClientError) -> AdminResult {
         match self {
-            Wanted::Description => {
+            GroupAction::Describe => {
                 AdminResult::GroupDescriptions(SortedMap::from([(group.into(), Err(error))]))
             }
-            Wanted::Offsets => AdminResult::GroupOffsets(SortedMap::from([(group.into(), Err(error))])),
-            Wanted::Commit(_) | Wanted::OffsetDeletion(_) => AdminResult::Partitions(Err(error)),
-            Wanted::Deletion => AdminResult::Done(SortedMap::from([(group.into(), Err(error))])),
+            GroupAction::FetchOffsets => {
+                AdminResult::GroupOffsets(SortedMap::from([(group.into(), Err(error))]))
+            }
+            GroupAction::CommitOffsets(_) | GroupAction::DeleteOffsets(_) => {
+                AdminResult::Partitions(Err(error))
+            }
+            GroupAction::Delete => AdminResult::Done(SortedMap::from([(group.into(), Err(error))])),
         }
     }
 
     /// Handles a group-level error (`CoordinatorStrategy.java` and the handlers).
-    fn error(&self, group: &str, code: i16, message: Option<&str>) -> Step {
+    fn on_error(&self, group: &str, code: i16, message: Option<&str>) -> Step {
         match ErrorCode(code) {
             // The coordinator has moved or is not available yet: look it up again.
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
-                Step::Next { known: None, next: vec![self.lookup(group.into())], after_error: true }
+                Step::Next { partial: None, next: vec![self.lookup(group.into())], after_error: true }
             }
             code => Step::Failed(ClientError::from_code(code, message)),
         }
@@ -238,15 +263,15 @@ impl Wanted {
 #[derive(Clone)]
 struct FindCoordinator {
     group: String,
-    wanted: Wanted,
+    action: GroupAction,
 }
 
 impl Op for FindCoordinator {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::FindCoordinator
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let key = Cow::Owned(self.group.clone());
         link.send(&FindCoordinatorRequest {
             key_type: GROUP,
@@ -255,8 +280,8 @@ impl Op for FindCoordinator {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<FindCoordinatorRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<FindCoordinatorRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -273,12 +298,12 @@ impl Op for FindCoordinator {
             rack: None,
             fenced: false,
         };
-        let next = vec![self.wanted.fulfil(self.group.clone(), coordinator)];
-        Step::Next { known: None, next, after_error: false }
+        let next = vec![self.action.request_to(self.group.clone(), coordinator)];
+        Step::Next { partial: None, next, after_error: false }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        self.wanted.failed(&self.group, error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        self.action.on_failure(&self.group, error)
     }
 }
 
@@ -293,7 +318,7 @@ struct Describe {
 impl Describe {
     fn as_classic(&self) -> NextRequest {
         NextRequest {
-            name: Wanted::Description.name().into(),
+            name: GroupAction::Describe.name().into(),
             route: Route::Node(self.coordinator.id),
             op: Box::new(Describe { classic: true, ..self.clone() }),
         }
@@ -303,8 +328,8 @@ impl Describe {
         Step::Done(AdminResult::GroupDescriptions(SortedMap::from([(self.group.clone(), Ok(description))])))
     }
 
-    fn consumer(&self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ConsumerGroupDescribeRequest<'_>>() {
+    fn on_consumer_group_response(&self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ConsumerGroupDescribeRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -314,9 +339,11 @@ impl Describe {
         match ErrorCode(group.error_code) {
             ErrorCode::NONE => {}
             ErrorCode::GROUP_ID_NOT_FOUND | ErrorCode::UNSUPPORTED_VERSION => {
-                return Step::Next { known: None, next: vec![self.as_classic()], after_error: false };
+                return Step::Next { partial: None, next: vec![self.as_classic()], after_error: false };
             }
-            code => return Wanted::Description.error(&self.group, code.0, group.error_message.as_deref()),
+            code => {
+                return GroupAction::Describe.on_error(&self.group, code.0, group.error_message.as_deref());
+            }
         }
         let member = |m: &wire::messages::consumer_group_describe_response::Member<'_>| MemberDescription {
             id: m.member_id.to_string(),
@@ -324,8 +351,8 @@ impl Describe {
             client_id: m.client_id.to_string(),
             host: m.client_host.to_string(),
             epoch: Some(m.member_epoch),
-            assignment: partitions_of(&m.assignment),
-            target: Some(partitions_of(&m.target_assignment)),
+            assignment: assigned_partitions(&m.assignment),
+            target: Some(assigned_partitions(&m.target_assignment)),
         };
         self.done(GroupDescription {
             consumer: true,
@@ -338,8 +365,8 @@ impl Describe {
         })
     }
 
-    fn classic(&self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeGroupsRequest<'_>>() {
+    fn on_classic_group_response(&self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeGroupsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -348,7 +375,7 @@ impl Describe {
         };
         if group.error_code != 0 {
             let message = group.error_message.as_deref().filter(|text| !text.is_empty());
-            return Wanted::Description.error(&self.group, group.error_code, message);
+            return GroupAction::Describe.on_error(&self.group, group.error_code, message);
         }
         let member =
             |m: &wire::messages::describe_groups_response::DescribedGroupMember<'_>| MemberDescription {
@@ -357,7 +384,7 @@ impl Describe {
                 client_id: m.client_id.to_string(),
                 host: m.client_host.to_string(),
                 epoch: None,
-                assignment: assignment_of(&m.member_assignment),
+                assignment: decode_assignment(&m.member_assignment),
                 target: None,
             };
         self.done(GroupDescription {
@@ -373,11 +400,11 @@ impl Describe {
 }
 
 impl Op for Describe {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         if self.classic { ApiKey::DescribeGroups } else { ApiKey::ConsumerGroupDescribe }
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let ids = vec![Cow::Owned(self.group.clone())];
         if self.classic {
             link.send(&DescribeGroupsRequest { groups: ids, ..DescribeGroupsRequest::default() });
@@ -389,66 +416,66 @@ impl Op for Describe {
         }
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        if self.classic { self.classic(answer) } else { self.consumer(answer) }
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        if self.classic { self.on_classic_group_response(raw) } else { self.on_consumer_group_response(raw) }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        Wanted::Description.failed(&self.group, error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        GroupAction::Describe.on_failure(&self.group, error)
     }
 
-    fn unsupported(&mut self) -> Option<NextRequest> {
+    fn fallback(&mut self) -> Option<NextRequest> {
         (!self.classic).then(|| self.as_classic())
     }
 }
 
 /// Returns the partitions in a consumer group member's assignment.
-fn partitions_of(assignment: &Assignment<'_>) -> Vec<TopicPartition> {
-    let of_topic = |topic: &wire::messages::consumer_group_describe_response::TopicPartitions<'_>| {
+fn assigned_partitions(assignment: &Assignment<'_>) -> Vec<TopicPartition> {
+    let topic_partitions = |topic: &wire::messages::consumer_group_describe_response::TopicPartitions<'_>| {
         topic.partitions.iter().map(|p| TopicPartition::new(&*topic.topic_name, *p)).collect::<Vec<_>>()
     };
-    assignment.topic_partitions.iter().flat_map(of_topic).collect()
+    assignment.topic_partitions.iter().flat_map(topic_partitions).collect()
 }
 
 /// Decodes a classic group member's assignment. Returns no partitions if it is malformed.
-fn assignment_of(bytes: &[u8]) -> Vec<TopicPartition> {
-    let Ok((told, _)) = decode_versioned_or_later::<ConsumerProtocolAssignment>(bytes) else {
+fn decode_assignment(bytes: &[u8]) -> Vec<TopicPartition> {
+    let Ok((assignment, _)) = decode_versioned_or_later::<ConsumerProtocolAssignment>(bytes) else {
         return Vec::new();
     };
-    let all = told.assigned_partitions.iter();
-    all.flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(&*topic.topic, *p))).collect()
+    let topics = assignment.assigned_partitions.iter();
+    topics.flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(&*topic.topic, *p))).collect()
 }
 
 /// Performs any `GroupAction` other than `Describe`.
 #[derive(Clone)]
-struct Act {
+struct CoordinatorOp {
     group: String,
-    wanted: Wanted,
+    action: GroupAction,
 }
 
-impl Op for Act {
-    fn key(&self) -> ApiKey {
-        match self.wanted {
-            Wanted::Description => ApiKey::DescribeGroups,
-            Wanted::Offsets => ApiKey::OffsetFetch,
-            Wanted::Commit(_) => ApiKey::OffsetCommit,
-            Wanted::OffsetDeletion(_) => ApiKey::OffsetDelete,
-            Wanted::Deletion => ApiKey::DeleteGroups,
+impl Op for CoordinatorOp {
+    fn api_key(&self) -> ApiKey {
+        match self.action {
+            GroupAction::Describe => ApiKey::DescribeGroups,
+            GroupAction::FetchOffsets => ApiKey::OffsetFetch,
+            GroupAction::CommitOffsets(_) => ApiKey::OffsetCommit,
+            GroupAction::DeleteOffsets(_) => ApiKey::OffsetDelete,
+            GroupAction::Delete => ApiKey::DeleteGroups,
         }
     }
 
-    fn latest(&self) -> i16 {
-        match self.wanted {
-            Wanted::Offsets | Wanted::Commit(_) => LAST_WITH_NAMES,
+    fn max_version(&self) -> i16 {
+        match self.action {
+            GroupAction::FetchOffsets | GroupAction::CommitOffsets(_) => LAST_VERSION_WITH_TOPIC_NAMES,
             _ => i16::MAX,
         }
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let group = Cow::Owned(self.group.clone());
-        match &self.wanted {
-            Wanted::Description => unreachable!("describing a group is handled by the Describe operation"),
-            Wanted::Offsets => link.send(&OffsetFetchRequest {
+        match &self.action {
+            GroupAction::Describe => unreachable!("describing a group is handled by the Describe operation"),
+            GroupAction::FetchOffsets => link.send(&OffsetFetchRequest {
                 groups: vec![OffsetFetchRequestGroup {
                     group_id: group,
                     member_epoch: -1,
@@ -457,8 +484,8 @@ impl Op for Act {
                 }],
                 ..OffsetFetchRequest::default()
             }),
-            Wanted::Commit(offsets) => link.send(&commit_request(group, offsets)),
-            Wanted::OffsetDeletion(partitions) => {
+            GroupAction::CommitOffsets(offsets) => link.send(&commit_request(group, offsets)),
+            GroupAction::DeleteOffsets(partitions) => {
                 let mut topics: SortedMap<&str, Vec<OffsetDeleteRequestPartition>> = SortedMap::new();
                 for p in partitions {
                     let partition = OffsetDeleteRequestPartition { partition_index: p.partition };
@@ -470,23 +497,23 @@ impl Op for Act {
                 let topics = topics.into_iter().map(topic).collect();
                 link.send(&OffsetDeleteRequest { group_id: group, topics });
             }
-            Wanted::Deletion => link.send(&DeleteGroupsRequest { groups_names: vec![group] }),
+            GroupAction::Delete => link.send(&DeleteGroupsRequest { groups_names: vec![group] }),
         }
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let step = match self.wanted {
-            Wanted::Description => unreachable!("describing a group is handled by the Describe operation"),
-            Wanted::Offsets => self.offsets(answer),
-            Wanted::Commit(_) => self.committed(answer),
-            Wanted::OffsetDeletion(_) => self.offsets_deleted(answer),
-            Wanted::Deletion => self.deleted(answer),
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let step = match self.action {
+            GroupAction::Describe => unreachable!("describing a group is handled by the Describe operation"),
+            GroupAction::FetchOffsets => self.offsets(raw),
+            GroupAction::CommitOffsets(_) => self.on_offset_commit_response(raw),
+            GroupAction::DeleteOffsets(_) => self.on_offset_delete_response(raw),
+            GroupAction::Delete => self.on_delete_groups_response(raw),
         };
         step.unwrap_or_else(|step| step)
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        self.wanted.failed(&self.group, error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        self.action.on_failure(&self.group, error)
     }
 }
 
@@ -517,70 +544,70 @@ fn commit_request<'r>(
     }
 }
 
-impl Act {
-    fn offsets(&self, answer: &Answer<'_>) -> Result<Step, Step> {
-        let response = answer.decode::<OffsetFetchRequest<'_>>()?;
+impl CoordinatorOp {
+    fn offsets(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+        let response = raw.decode::<OffsetFetchRequest<'_>>()?;
         let Some(group) = response.groups.iter().find(|group| group.group_id == self.group) else {
             return Err(Step::Failed(ClientError::kafka("The coordinator answered another group")));
         };
         if group.error_code != 0 {
-            return Err(self.wanted.error(&self.group, group.error_code, None));
+            return Err(self.action.on_error(&self.group, group.error_code, None));
         }
         let mut offsets = SortedMap::new();
         for topic in &group.topics {
             for p in topic.partitions.iter().filter(|p| p.error_code == 0 && p.committed_offset >= 0) {
-                let told = CommittedOffset {
+                let committed = CommittedOffset {
                     offset: p.committed_offset,
                     leader_epoch: Some(p.committed_leader_epoch).filter(|epoch| *epoch >= 0),
                 };
-                offsets.insert(TopicPartition::new(&*topic.name, p.partition_index), told);
+                offsets.insert(TopicPartition::new(&*topic.name, p.partition_index), committed);
             }
         }
         Ok(Step::Done(AdminResult::GroupOffsets(SortedMap::from([(self.group.clone(), Ok(offsets))]))))
     }
 
-    fn committed(&self, answer: &Answer<'_>) -> Result<Step, Step> {
-        let response = answer.decode::<OffsetCommitRequest<'_>>()?;
-        let mut each: Each<TopicPartition, ()> = SortedMap::new();
+    fn on_offset_commit_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+        let response = raw.decode::<OffsetCommitRequest<'_>>()?;
+        let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.topics {
             for p in &topic.partitions {
-                let again = [ErrorCode::NOT_COORDINATOR, ErrorCode::COORDINATOR_NOT_AVAILABLE];
-                if again.contains(&ErrorCode(p.error_code)) {
-                    return Err(self.wanted.error(&self.group, p.error_code, None));
+                let coordinator_moved = [ErrorCode::NOT_COORDINATOR, ErrorCode::COORDINATOR_NOT_AVAILABLE];
+                if coordinator_moved.contains(&ErrorCode(p.error_code)) {
+                    return Err(self.action.on_error(&self.group, p.error_code, None));
                 }
                 if ErrorCode(p.error_code).retriable() {
                     return Err(Step::Failed(ClientError::from_code(ErrorCode(p.error_code), None)));
                 }
-                let at = TopicPartition::new(&*topic.name, p.partition_index);
-                each.insert(at, outcome(p.error_code, None, || ()));
+                let topic_partition = TopicPartition::new(&*topic.name, p.partition_index);
+                results.insert(topic_partition, to_result(p.error_code, None, || ()));
             }
         }
-        Ok(Step::Done(AdminResult::Partitions(Ok(each))))
+        Ok(Step::Done(AdminResult::Partitions(Ok(results))))
     }
 
-    fn offsets_deleted(&self, answer: &Answer<'_>) -> Result<Step, Step> {
-        let response = answer.decode::<OffsetDeleteRequest<'_>>()?;
+    fn on_offset_delete_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+        let response = raw.decode::<OffsetDeleteRequest<'_>>()?;
         if response.error_code != 0 {
-            return Err(self.wanted.error(&self.group, response.error_code, None));
+            return Err(self.action.on_error(&self.group, response.error_code, None));
         }
-        let mut each: Each<TopicPartition, ()> = SortedMap::new();
+        let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.topics {
             for p in &topic.partitions {
-                let at = TopicPartition::new(&*topic.name, p.partition_index);
-                each.insert(at, outcome(p.error_code, None, || ()));
+                let topic_partition = TopicPartition::new(&*topic.name, p.partition_index);
+                results.insert(topic_partition, to_result(p.error_code, None, || ()));
             }
         }
-        Ok(Step::Done(AdminResult::Partitions(Ok(each))))
+        Ok(Step::Done(AdminResult::Partitions(Ok(results))))
     }
 
-    fn deleted(&self, answer: &Answer<'_>) -> Result<Step, Step> {
-        let response = answer.decode::<DeleteGroupsRequest<'_>>()?;
+    fn on_delete_groups_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+        let response = raw.decode::<DeleteGroupsRequest<'_>>()?;
         let Some(group) = response.results.iter().find(|group| group.group_id == self.group) else {
             return Err(Step::Failed(ClientError::kafka("The coordinator answered another group")));
         };
         if group.error_code != 0 {
             let message = group.error_message.as_deref().filter(|text| !text.is_empty());
-            return Err(self.wanted.error(&self.group, group.error_code, message));
+            return Err(self.action.on_error(&self.group, group.error_code, message));
         }
         Ok(Step::Done(AdminResult::Done(SortedMap::from([(self.group.clone(), Ok(()))]))))
     }

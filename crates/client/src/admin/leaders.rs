@@ -8,11 +8,11 @@ use wire::ErrorCode;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{MetadataRequest, MetadataResponse};
 
-use super::Link;
+use super::RequestSender;
 use crate::event::TopicPartition;
 
 /// Sends a Metadata request for the topics of `partitions`, which must be sorted.
-pub(super) fn ask<'a>(partitions: impl Iterator<Item = &'a TopicPartition>, link: Link<'_>) {
+pub(super) fn send_lookup<'a>(partitions: impl Iterator<Item = &'a TopicPartition>, link: RequestSender<'_>) {
     let mut topics: Vec<&str> = partitions.map(|partition| &*partition.topic).collect();
     topics.dedup();
     let topic = |name: &str| MetadataRequestTopic {
@@ -37,10 +37,10 @@ pub(super) fn leader_of(
     if topic.error_code != ErrorCode::NONE.0 {
         return Err(ErrorCode(topic.error_code));
     }
-    let told = topic.partitions.iter().find(|told| told.partition_index == partition.partition);
-    let told = told.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-    if told.error_code != ErrorCode::NONE.0 || told.leader_id < 0 {
+    let metadata = topic.partitions.iter().find(|metadata| metadata.partition_index == partition.partition);
+    let metadata = metadata.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+    if metadata.error_code != ErrorCode::NONE.0 || metadata.leader_id < 0 {
         return Err(ErrorCode::LEADER_NOT_AVAILABLE);
     }
-    Ok(told.leader_id)
+    Ok(metadata.leader_id)
 }

@@ -26,8 +26,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use wire::drive::{Endpoint, Instant, Nanos, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Request, Rope};
 
@@ -38,9 +38,9 @@ use crate::error::ClientError;
 use crate::event::ClientEvent;
 use crate::io::{Input, Outputs};
 use crate::metadata::Metadata;
-use crate::net::{Done, NetworkClient, Outcome, SendOptions, sooner};
-pub use fetch::{BatchSeen, ReplicaFetch, ReplicaSeen};
-pub use topics::PAGE;
+use crate::net::{Completion, NetworkClient, Outcome, SendOptions, min_deadline};
+pub use fetch::{FetchedBatch, FetchedPartition, ReplicaFetch};
+pub use topics::DEFAULT_PAGE_SIZE;
 pub use transactions::{
     AbortSpec, ProducerInfo, TransactionDescription, TransactionFilter, TransactionListing,
 };
@@ -68,7 +68,7 @@ enum Step {
     /// Continue with follow-up requests.
     Next {
         /// The part of the result that is already available.
-        known: Option<AdminResult>,
+        partial: Option<AdminResult>,
         /// Requests that replace this one. Not empty if `partial` is `None`.
         next: Vec<NextRequest>,
         /// True if the requests are retries, which wait for a backoff.
@@ -85,21 +85,21 @@ struct NextRequest {
 
 /// One kind of request: builds it and interprets its response.
 trait Op: OpClone + Send + Sync {
-    fn key(&self) -> ApiKey;
+    fn api_key(&self) -> ApiKey;
     /// Highest API version that the operation can use.
-    fn latest(&self) -> i16 {
+    fn max_version(&self) -> i16 {
         i16::MAX
     }
-    fn send(&self, link: Link<'_>);
-    fn answered(&mut self, answer: &Answer<'_>) -> Step;
+    fn send(&self, sender: RequestSender<'_>);
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step;
     /// Builds the result for an error that fails the whole request.
-    fn failed(&mut self, error: ClientError) -> AdminResult;
+    fn on_failure(&mut self, error: ClientError) -> AdminResult;
     /// True if the request is never retried, and so fails with its connection.
-    fn once(&self) -> bool {
+    fn is_single_attempt(&self) -> bool {
         false
     }
     /// Returns the request to send instead if the broker does not support this API.
-    fn unsupported(&mut self) -> Option<NextRequest> {
+    fn fallback(&mut self) -> Option<NextRequest> {
         None
     }
 }
@@ -122,7 +122,7 @@ impl Clone for Box<dyn Op> {
 }
 
 /// Sends an operation's request to the chosen node.
-struct Link<'a> {
+struct RequestSender<'a> {
     net: &'a mut NetworkClient<u64>,
     out: &'a mut Outputs,
     now: Instant,
@@ -132,25 +132,26 @@ struct Link<'a> {
     request: u64,
 }
 
-impl Link<'_> {
+impl RequestSender<'_> {
     /// Returns the timeout to put into the request, in milliseconds.
     fn timeout_ms(&self) -> i32 {
         self.timeout.as_millis().min(i32::MAX as u64) as i32
     }
 
     fn send<'r, R: Request<'r>>(self, request: &R) {
-        let options = SendOptions { version: self.version, timeout: Some(self.timeout), answered: true };
+        let options =
+            SendOptions { version: self.version, timeout: Some(self.timeout), expects_response: true };
         self.net.send(self.now, self.node, request, options, self.request, self.out);
     }
 }
 
 /// The undecoded response to an operation's request.
-struct Answer<'a> {
-    done: &'a Done<u64>,
+struct RawResponse<'a> {
+    done: &'a Completion<u64>,
     frame: &'a Rope,
 }
 
-impl<'a> Answer<'a> {
+impl<'a> RawResponse<'a> {
     /// Decodes the body. The error is the step that fails the request.
     fn decode<R: Request<'a>>(&self) -> Result<R::Response<'a>, Step> {
         self.done.decode::<R>(self.frame).map_err(|error| {
@@ -171,7 +172,7 @@ enum State {
 }
 
 #[derive(Clone)]
-struct Outstanding {
+struct OpenRequest {
     call: CallId,
     name: String,
     route: Route,
@@ -189,7 +190,7 @@ struct Outstanding {
 /// A call in progress: its number of open requests and its partial result.
 #[derive(Clone, Debug, Default)]
 struct Call {
-    open: usize,
+    open_requests: usize,
     result: Option<AdminResult>,
 }
 
@@ -200,15 +201,15 @@ pub struct Admin {
     rng: Rng,
     calls: SortedMap<CallId, Call>,
     /// Keyed by an increasing id, so iteration follows creation order.
-    requests: SortedMap<u64, Outstanding>,
+    requests: SortedMap<u64, OpenRequest>,
     results: VecDeque<(CallId, AdminResult)>,
-    next: u64,
+    next_id: u64,
     driven_at: Instant,
 }
 
 impl Admin {
     pub fn new(config: AdminConfig, client_id: &str, bootstrap: Vec<Endpoint>, mut rng: Rng) -> Admin {
-        let own = fork(&mut rng);
+        let admin_rng = fork(&mut rng);
         let net = NetworkClient::new(
             bootstrap,
             config.common.net(client_id, 1),
@@ -218,19 +219,24 @@ impl Admin {
         Admin {
             config,
             net,
-            rng: own,
+            rng: admin_rng,
             calls: SortedMap::new(),
             requests: SortedMap::new(),
             results: VecDeque::new(),
-            next: 0,
+            next_id: 0,
             driven_at: Instant(0),
         }
     }
 
     /// Creates a client that bootstraps from controllers and sends requests to the active one (KIP-919).
-    pub fn of_controllers(config: AdminConfig, client_id: &str, bootstrap: Vec<Endpoint>, rng: Rng) -> Admin {
+    pub fn for_controllers(
+        config: AdminConfig,
+        client_id: &str,
+        bootstrap: Vec<Endpoint>,
+        rng: Rng,
+    ) -> Admin {
         let mut admin = Admin::new(config, client_id, bootstrap, rng);
-        admin.net.metadata.ask_for_controllers();
+        admin.net.metadata.use_controllers();
         admin
     }
 
@@ -256,8 +262,8 @@ impl Admin {
             // Request timeouts are checked on every wakeup, whatever its cause: see `next_deadline`.
             self.net.handle(now.mono, &Input::Timer, out);
         }
-        while let Some(done) = self.net.next_done() {
-            self.request_done(now, done, out);
+        while let Some(done) = self.net.next_completion() {
+            self.on_request_done(now, done, out);
         }
     }
 
@@ -266,11 +272,11 @@ impl Admin {
         self.net.sync_nodes();
         self.expire(now, out);
         loop {
-            let before = self.next;
+            let before = self.next_id;
             self.assign(now, out);
             self.send_assigned(now, out);
             // A broker that lacks an API may have caused a fallback request, which needs another pass.
-            if self.next == before {
+            if self.next_id == before {
                 break;
             }
         }
@@ -284,17 +290,17 @@ impl Admin {
     /// broker therefore blocks a call for `default.api.timeout.ms`, unless something else wakes the client
     /// after `request.timeout.ms`. The client does not sleep while calls wait for a node assignment.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let awake = self.requests.values().any(|request| matches!(request.state, State::Pending));
-        let mut earliest = match awake {
+        let has_pending = self.requests.values().any(|request| matches!(request.state, State::Pending));
+        let mut earliest = match has_pending {
             true => self.net.next_deadline(),
-            false => self.net.next_deadline_of_connections(),
+            false => self.net.next_connection_deadline(),
         };
         for request in self.requests.values() {
-            earliest = sooner(earliest, Some(request.deadline));
+            earliest = min_deadline(earliest, Some(request.deadline));
             // Once its backoff has elapsed, a request waits for a broker, which the connection deadlines
             // cover.
             if matches!(request.state, State::Pending) && request.next_try > self.driven_at {
-                earliest = sooner(earliest, Some(request.next_try));
+                earliest = min_deadline(earliest, Some(request.next_try));
             }
         }
         earliest
@@ -309,17 +315,17 @@ impl Admin {
 
     // --- starting calls
 
-    fn begin(&mut self, now: Now, name: &str, route: Route, op: Box<dyn Op>) -> CallId {
-        self.begin_all(now, alloc::vec![NextRequest { name: name.into(), route, op }])
+    fn start(&mut self, now: Now, name: &str, route: Route, op: Box<dyn Op>) -> CallId {
+        self.start_all(now, alloc::vec![NextRequest { name: name.into(), route, op }])
     }
 
-    fn begin_all(&mut self, now: Now, requests: Vec<NextRequest>) -> CallId {
+    fn start_all(&mut self, now: Now, requests: Vec<NextRequest>) -> CallId {
         let timeout = self.config.api_timeout;
-        self.begin_all_within(now, timeout, requests)
+        self.start_all_with_timeout(now, timeout, requests)
     }
 
     /// Like `start`, with a timeout other than `default.api.timeout.ms`.
-    fn begin_within(
+    fn start_with_timeout(
         &mut self,
         now: Now,
         timeout: Nanos,
@@ -327,12 +333,12 @@ impl Admin {
         route: Route,
         op: Box<dyn Op>,
     ) -> CallId {
-        self.begin_all_within(now, timeout, alloc::vec![NextRequest { name: name.into(), route, op }])
+        self.start_all_with_timeout(now, timeout, alloc::vec![NextRequest { name: name.into(), route, op }])
     }
 
-    fn begin_all_within(&mut self, now: Now, timeout: Nanos, requests: Vec<NextRequest>) -> CallId {
-        self.next += 1;
-        let call = CallId(self.next);
+    fn start_all_with_timeout(&mut self, now: Now, timeout: Nanos, requests: Vec<NextRequest>) -> CallId {
+        self.next_id += 1;
+        let call = CallId(self.next_id);
         self.calls.insert(call, Call::default());
         let deadline = (now.mono + timeout, now.wall_ms + timeout.as_millis() as i64);
         for request in requests {
@@ -342,17 +348,20 @@ impl Admin {
     }
 
     /// Starts a call that needs no request and completes immediately.
-    fn begin_done(&mut self, result: AdminResult) -> CallId {
-        self.next += 1;
-        let call = CallId(self.next);
+    fn start_completed(&mut self, result: AdminResult) -> CallId {
+        self.next_id += 1;
+        let call = CallId(self.next_id);
         self.results.push_back((call, result));
         call
     }
 
     fn add(&mut self, call: CallId, request: NextRequest, (deadline, deadline_wall_ms): (Instant, i64)) {
-        self.calls.get_mut(&call).expect("a call stays registered while it has open requests").open += 1;
-        self.next += 1;
-        let outstanding = Outstanding {
+        self.calls
+            .get_mut(&call)
+            .expect("a call stays registered while it has open requests")
+            .open_requests += 1;
+        self.next_id += 1;
+        let open_request = OpenRequest {
             call,
             name: request.name,
             route: request.route,
@@ -365,7 +374,7 @@ impl Admin {
             state: State::Pending,
             connecting: false,
         };
-        self.requests.insert(self.next, outstanding);
+        self.requests.insert(self.next_id, open_request);
     }
 
     // --- sending
@@ -380,10 +389,11 @@ impl Admin {
             .collect();
         for (id, route) in pending {
             let node = self.node_for(now.mono, route, out);
-            let request = self.requests.get_mut(&id).expect("the id was collected from the open requests above");
+            let request =
+                self.requests.get_mut(&id).expect("the id was collected from the open requests above");
             match node {
                 Some(node) => request.state = State::Assigned { node },
-                None if request.op.once() => {
+                None if request.op.is_single_attempt() => {
                     self.fail(now, id, ClientError::disconnected("There is no such broker."));
                 }
                 None => {}
@@ -399,7 +409,7 @@ impl Admin {
         let node = match route {
             // Another call may just have taken the connection, so any broker that will become ready is
             // accepted.
-            Route::Any if !self.net.metadata.is_of_controllers() => return self.net.least_loaded(now, out),
+            Route::Any if !self.net.metadata.uses_controllers() => return self.net.least_loaded(now, out),
             Route::Any | Route::Controller => self.net.metadata.controller(),
             Route::Node(id) => Some(id),
         };
@@ -426,8 +436,9 @@ impl Admin {
             }
             let unavailable = self.net.is_unavailable(now.mono, node);
             let known = self.net.metadata.broker(node).is_some();
-            let request = self.requests.get_mut(&id).expect("the id was collected from the open requests above");
-            if request.op.once() {
+            let request =
+                self.requests.get_mut(&id).expect("the id was collected from the open requests above");
+            if request.op.is_single_attempt() {
                 // A broker that was unreachable before this request gets one connection attempt. The request
                 // fails if that attempt fails or the broker leaves the metadata.
                 if unavailable && (request.connecting || !known) {
@@ -446,42 +457,43 @@ impl Admin {
 
     fn send(&mut self, now: Now, id: u64, node: i32, out: &mut Outputs) {
         let request = self.requests.get_mut(&id).expect("the caller passes the id of an open request");
-        let Some(version) = self.net.version(node, request.op.key(), request.op.latest()) else {
-            return self.unsupported(id, node);
+        let Some(version) = self.net.version(node, request.op.api_key(), request.op.max_version()) else {
+            return self.on_unsupported_api(id, node);
         };
         request.state = State::InFlight { node };
         let timeout = request.deadline.since(now.mono).min(self.config.common.request_timeout);
-        let link = Link { net: &mut self.net, out, now: now.mono, node, version, timeout, request: id };
-        request.op.send(link);
+        let sender =
+            RequestSender { net: &mut self.net, out, now: now.mono, node, version, timeout, request: id };
+        request.op.send(sender);
     }
 
-    fn unsupported(&mut self, id: u64, node: i32) {
+    fn on_unsupported_api(&mut self, id: u64, node: i32) {
         let mut request = self.requests.remove(&id).expect("the caller passes the id of an open request");
         let deadline = (request.deadline, request.deadline_wall_ms);
-        if let Some(next) = request.op.unsupported() {
+        if let Some(next) = request.op.fallback() {
             self.add(request.call, next, deadline);
             return self.close_request(request.call, None);
         }
-        let key = screaming(request.op.key().name());
-        let text = match self.net.broker_versions(node, request.op.key()) {
+        let key = screaming_snake_case(request.op.api_key().name());
+        let text = match self.net.broker_versions(node, request.op.api_key()) {
             None => format!("The node does not support {key}"),
             Some(range) => format!(
                 "The node does not support {key} with version in range [{},{}].",
                 range.min, range.max
             ),
         };
-        let result = request.op.failed(ClientError::unsupported_version(text));
+        let result = request.op.on_failure(ClientError::unsupported_version(text));
         self.close_request(request.call, Some(result));
     }
 
     // --- completing calls
 
-    fn request_done(&mut self, now: Now, done: Done<u64>, out: &mut Outputs) {
+    fn on_request_done(&mut self, now: Now, done: Completion<u64>, out: &mut Outputs) {
         let Some(request) = self.requests.get_mut(&done.call) else { return };
         let step = match &done.outcome {
-            Outcome::Answered(frame) => {
-                let answer = Answer { done: &done, frame };
-                request.op.answered(&answer)
+            Outcome::Response(frame) => {
+                let raw = RawResponse { done: &done, frame };
+                request.op.on_response(&raw)
             }
             Outcome::Sent => unreachable!("every admin request expects a response"),
             Outcome::Disconnected | Outcome::TimedOut => Step::Failed(ClientError::disconnected(format!(
@@ -500,33 +512,33 @@ impl Admin {
                 out.event(|| ClientEvent::RequestFailed { api, error: error.code.name() });
                 self.fail(now, done.call, error);
             }
-            Step::Next { known, next, after_error } => {
+            Step::Next { partial, next, after_error } => {
                 let (call, deadline) = (request.call, (request.deadline, request.deadline_wall_ms));
                 let tries = request.tries + u32::from(after_error);
                 self.requests.remove(&done.call);
                 for next in next {
                     self.add(call, next, deadline);
-                    self.requests.get_mut(&self.next).expect("the request was added above").tries = tries;
+                    self.requests.get_mut(&self.next_id).expect("the request was added above").tries = tries;
                     if after_error {
-                        self.delay(now, tries);
+                        self.back_off_last(now, tries);
                     }
                 }
-                self.close_request(call, known);
+                self.close_request(call, partial);
             }
         }
     }
 
     /// Applies the retry backoff to the most recently added request.
-    fn delay(&mut self, now: Now, tries: u32) {
+    fn back_off_last(&mut self, now: Now, tries: u32) {
         let backoff = self.config.common.retry_backoff.after(tries - 1, &mut self.rng);
-        let request = self.requests.get_mut(&self.next).expect("the caller has just added a request");
+        let request = self.requests.get_mut(&self.next_id).expect("the caller has just added a request");
         request.next_try = now.mono + backoff;
         request.next_try_wall_ms = now.wall_ms + backoff.as_millis() as i64;
     }
 
     /// Retries a failed request, or completes it with the error (`Call.fail`).
     fn fail(&mut self, now: Now, id: u64, error: ClientError) {
-        let moved = self.net.metadata.is_of_controllers() && error.code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
+        let moved = self.net.metadata.uses_controllers() && error.code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
         if error.code == ErrorCode::NOT_CONTROLLER || moved {
             self.net.metadata.request_update();
         }
@@ -538,25 +550,25 @@ impl Admin {
         request.tries += 1;
         request.next_try = now.mono + backoff;
         request.next_try_wall_ms = now.wall_ms + backoff.as_millis() as i64;
-        let late = request.deadline <= now.mono || request.op.once();
-        if !late && error.code.retriable() && request.tries <= self.config.retries {
+        let expired = request.deadline <= now.mono || request.op.is_single_attempt();
+        if !expired && error.code.retriable() && request.tries <= self.config.retries {
             request.state = State::Pending;
             return;
         }
-        let error = if late || error.code.retriable() { request.timed_out(now, error) } else { error };
+        let error = if expired || error.code.retriable() { request.timed_out(now, error) } else { error };
         let mut request = self.requests.remove(&id).expect("the request was looked up above");
-        let result = request.op.failed(error);
+        let result = request.op.on_failure(error);
         self.close_request(request.call, Some(result));
     }
 
     fn close_request(&mut self, id: CallId, result: Option<AdminResult>) {
         let call = self.calls.get_mut(&id).expect("a call stays registered while it has open requests");
-        call.open -= 1;
+        call.open_requests -= 1;
         call.result = match (call.result.take(), result) {
-            (Some(a), Some(b)) => Some(a.join(b)),
+            (Some(a), Some(b)) => Some(a.merge(b)),
             (a, b) => a.or(b),
         };
-        if call.open == 0 {
+        if call.open_requests == 0 {
             let call = self.calls.remove(&id).expect("the call was looked up above");
             let result = call.result.expect("the last request of a call has a result");
             self.results.push_back((id, result));
@@ -564,9 +576,9 @@ impl Admin {
     }
 
     fn expire(&mut self, now: Now, out: &mut Outputs) {
-        let late: Vec<u64> =
+        let expired: Vec<u64> =
             self.requests.iter().filter(|(_, r)| r.deadline <= now.mono).map(|(&id, _)| id).collect();
-        for id in late {
+        for id in expired {
             let request = self.requests.get(&id).expect("the id was collected from the open requests above");
             let text = match request.state {
                 State::Pending => "Timed out waiting for a node assignment.",
@@ -579,13 +591,13 @@ impl Admin {
             let text = format!("{text} Call: {}", request.name);
             self.fail(now, id, ClientError::timeout(text));
         }
-        while let Some(done) = self.net.next_done() {
-            self.request_done(now, done, out);
+        while let Some(done) = self.net.next_completion() {
+            self.on_request_done(now, done, out);
         }
     }
 }
 
-impl Outstanding {
+impl OpenRequest {
     /// Builds the error for an expired deadline or exhausted retries (`handleTimeoutFailure`).
     fn timed_out(&self, now: Now, cause: ClientError) -> ClientError {
         if cause.code == ErrorCode::REQUEST_TIMED_OUT {
@@ -600,7 +612,7 @@ impl Outstanding {
 }
 
 /// Converts an API name to that of Java's enum: `DescribeTopicPartitions` to `DESCRIBE_TOPIC_PARTITIONS`.
-fn screaming(name: &str) -> String {
+fn screaming_snake_case(name: &str) -> String {
     let mut text = String::new();
     for (i, c) in name.chars().enumerate() {
         if c.is_ascii_uppercase() && i > 0 {
@@ -612,7 +624,7 @@ fn screaming(name: &str) -> String {
 }
 
 /// Converts an error code and message into a `Result`.
-fn outcome<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> Result<T, ClientError> {
+fn to_result<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> Result<T, ClientError> {
     match ErrorCode(code) {
         ErrorCode::NONE => Ok(value()),
         code => Err(ClientError::from_code(code, message)),
@@ -620,6 +632,6 @@ fn outcome<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> Re
 }
 
 /// Maps every key to the same error.
-fn all_failed<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClientError) -> Each<K, V> {
+fn all_failed<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClientError) -> ResultMap<K, V> {
     keys.into_iter().map(|key| (key, Err(error.clone()))).collect()
 }

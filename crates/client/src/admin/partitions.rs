@@ -6,7 +6,6 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Now;
 use wire::error::ErrorCode;
 use wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -15,10 +14,12 @@ use wire::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions
 use wire::messages::list_partition_reassignments_request::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
 };
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, Answer, CallId, Each, ElectionType, Link, Op, Reassignment, Route, Step, outcome,
+    Admin, AdminResult, CallId, ElectionType, Op, RawResponse, Reassignment, RequestSender, ResultMap, Route,
+    Step, to_result,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -31,7 +32,7 @@ impl Admin {
         kind: ElectionType,
         partitions: Option<Vec<TopicPartition>>,
     ) -> CallId {
-        self.begin(now, "electLeaders", Route::Controller, Box::new(ElectLeaders { kind, partitions }))
+        self.start(now, "electLeaders", Route::Controller, Box::new(ElectLeaders { kind, partitions }))
     }
 
     /// Reassigns partitions. `None` cancels a partition's ongoing reassignment. The number of replicas may
@@ -40,16 +41,16 @@ impl Admin {
         &mut self,
         now: Now,
         partitions: SortedMap<TopicPartition, Option<Vec<i32>>>,
-        other_factor: bool,
+        allow_replication_factor_change: bool,
     ) -> CallId {
         if partitions.is_empty() {
-            return self.begin_done(AdminResult::Partitions(Ok(SortedMap::new())));
+            return self.start_completed(AdminResult::Partitions(Ok(SortedMap::new())));
         }
-        self.begin(
+        self.start(
             now,
             "alterPartitionReassignments",
             Route::Controller,
-            Box::new(AlterReassignments { partitions, other_factor }),
+            Box::new(AlterReassignments { partitions, allow_replication_factor_change }),
         )
     }
 
@@ -59,7 +60,7 @@ impl Admin {
         now: Now,
         partitions: Option<Vec<TopicPartition>>,
     ) -> CallId {
-        self.begin(
+        self.start(
             now,
             "listPartitionReassignments",
             Route::Controller,
@@ -69,7 +70,7 @@ impl Admin {
 }
 
 /// Groups partitions by topic, preserving their order.
-fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(&'a str, Vec<i32>)> {
+fn group_by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(&'a str, Vec<i32>)> {
     let mut topics: Vec<(&str, Vec<i32>)> = Vec::new();
     for partition in partitions {
         match topics.iter_mut().find(|(topic, _)| *topic == &*partition.topic) {
@@ -87,45 +88,45 @@ struct ElectLeaders {
 }
 
 impl Op for ElectLeaders {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::ElectLeaders
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let topic = |(topic, partitions)| TopicPartitions { topic: Cow::Borrowed(topic), partitions };
         let request = ElectLeadersRequest {
             election_type: if link.version >= 1 { self.kind as i8 } else { 0 },
             topic_partitions: self
                 .partitions
                 .as_ref()
-                .map(|all| by_topic(all).into_iter().map(topic).collect()),
+                .map(|all| group_by_topic(all).into_iter().map(topic).collect()),
             timeout_ms: link.timeout_ms(),
         };
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ElectLeadersRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ElectLeadersRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         if response.error_code != 0 {
             return Step::Failed(ClientError::from_code(ErrorCode(response.error_code), None));
         }
-        let mut results: Each<TopicPartition, ()> = SortedMap::new();
+        let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.replica_election_results {
-            for told in &topic.partition_result {
-                if ErrorCode(told.error_code) == ErrorCode::NOT_CONTROLLER {
+            for entry in &topic.partition_result {
+                if ErrorCode(entry.error_code) == ErrorCode::NOT_CONTROLLER {
                     return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
                 }
-                let partition = TopicPartition::new(topic.topic.as_ref(), told.partition_id);
-                results.insert(partition, outcome(told.error_code, told.error_message.as_deref(), || ()));
+                let partition = TopicPartition::new(topic.topic.as_ref(), entry.partition_id);
+                results.insert(partition, to_result(entry.error_code, entry.error_message.as_deref(), || ()));
             }
         }
         Step::Done(AdminResult::Partitions(Ok(results)))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Partitions(Err(error))
     }
 }
@@ -133,38 +134,38 @@ impl Op for ElectLeaders {
 #[derive(Clone)]
 struct AlterReassignments {
     partitions: SortedMap<TopicPartition, Option<Vec<i32>>>,
-    other_factor: bool,
+    allow_replication_factor_change: bool,
 }
 
 impl Op for AlterReassignments {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::AlterPartitionReassignments
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let mut topics: Vec<ReassignableTopic<'_>> = Vec::new();
         for (partition, replicas) in &self.partitions {
-            let wanted =
+            let reassignable =
                 ReassignablePartition { partition_index: partition.partition, replicas: replicas.clone() };
             match topics.last_mut().filter(|topic| topic.name == *partition.topic) {
-                Some(topic) => topic.partitions.push(wanted),
+                Some(topic) => topic.partitions.push(reassignable),
                 None => topics.push(ReassignableTopic {
                     name: Cow::Borrowed(&*partition.topic),
-                    partitions: alloc::vec![wanted],
+                    partitions: alloc::vec![reassignable],
                 }),
             }
         }
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: link.timeout_ms(),
             // Version 0 lacks this field, and always allows the change.
-            allow_replication_factor_change: self.other_factor || link.version < 1,
+            allow_replication_factor_change: self.allow_replication_factor_change || link.version < 1,
             topics,
         };
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<AlterPartitionReassignmentsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<AlterPartitionReassignmentsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -172,17 +173,17 @@ impl Op for AlterReassignments {
             let code = ErrorCode(response.error_code);
             return Step::Failed(ClientError::from_code(code, response.error_message.as_deref()));
         }
-        let mut results: Each<TopicPartition, ()> = SortedMap::new();
+        let mut results: ResultMap<TopicPartition, ()> = SortedMap::new();
         for topic in &response.responses {
-            for told in &topic.partitions {
-                let partition = TopicPartition::new(topic.name.as_ref(), told.partition_index);
-                results.insert(partition, outcome(told.error_code, told.error_message.as_deref(), || ()));
+            for entry in &topic.partitions {
+                let partition = TopicPartition::new(topic.name.as_ref(), entry.partition_index);
+                results.insert(partition, to_result(entry.error_code, entry.error_message.as_deref(), || ()));
             }
         }
         Step::Done(AdminResult::Partitions(Ok(results)))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Partitions(Err(error))
     }
 }
@@ -193,24 +194,24 @@ struct ListReassignments {
 }
 
 impl Op for ListReassignments {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::ListPartitionReassignments
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let topic = |(name, partition_indexes): (&str, Vec<i32>)| ListPartitionReassignmentsTopics {
             name: Cow::Owned(name.to_string()),
             partition_indexes,
         };
         let request = ListPartitionReassignmentsRequest {
             timeout_ms: link.timeout_ms(),
-            topics: self.partitions.as_ref().map(|all| by_topic(all).into_iter().map(topic).collect()),
+            topics: self.partitions.as_ref().map(|all| group_by_topic(all).into_iter().map(topic).collect()),
         };
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ListPartitionReassignmentsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ListPartitionReassignmentsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -220,19 +221,19 @@ impl Op for ListReassignments {
         }
         let mut ongoing = SortedMap::new();
         for topic in &response.topics {
-            for told in &topic.partitions {
+            for entry in &topic.partitions {
                 let reassignment = Reassignment {
-                    replicas: told.replicas.clone(),
-                    adding: told.adding_replicas.clone(),
-                    removing: told.removing_replicas.clone(),
+                    replicas: entry.replicas.clone(),
+                    adding: entry.adding_replicas.clone(),
+                    removing: entry.removing_replicas.clone(),
                 };
-                ongoing.insert(TopicPartition::new(topic.name.as_ref(), told.partition_index), reassignment);
+                ongoing.insert(TopicPartition::new(topic.name.as_ref(), entry.partition_index), reassignment);
             }
         }
         Step::Done(AdminResult::Reassignments(Ok(ongoing)))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Reassignments(Err(error))
     }
 }

@@ -7,16 +7,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Now;
 use wire::error::ErrorCode;
 use wire::messages::alter_client_quotas_request::{AlterClientQuotasRequest, EntityData, EntryData, OpData};
 use wire::messages::describe_client_quotas_request::{ComponentData, DescribeClientQuotasRequest};
 use wire::messages::list_config_resources_request::ListConfigResourcesRequest;
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, Answer, CallId, ConfigResource, Link, Op, QuotaEntity, QuotaMatch, Route, Step,
-    outcome,
+    Admin, AdminResult, CallId, ConfigResource, Op, QuotaEntity, QuotaMatch, RawResponse, RequestSender,
+    Route, Step, to_result,
 };
 use crate::error::ClientError;
 
@@ -30,7 +30,7 @@ impl Admin {
         strict: bool,
     ) -> CallId {
         let op = Box::new(DescribeQuotas { components, strict });
-        self.begin(now, "describeClientQuotas", Route::Any, op)
+        self.start(now, "describeClientQuotas", Route::Any, op)
     }
 
     /// Sets quotas of an entity, or removes those that are `None`. Values are `f64` bit patterns.
@@ -40,13 +40,13 @@ impl Admin {
         entity: QuotaEntity,
         quotas: SortedMap<String, Option<u64>>,
     ) -> CallId {
-        self.begin(now, "alterClientQuotas", Route::Any, Box::new(AlterQuotas { entity, quotas }))
+        self.start(now, "alterClientQuotas", Route::Any, Box::new(AlterQuotas { entity, quotas }))
     }
 
     /// Lists the config resources of the given types, or of all types if `kinds` is empty.
     pub fn list_config_resources(&mut self, now: Now, kinds: &[i8]) -> CallId {
         let op = Box::new(ListResources { kinds: kinds.to_vec() });
-        self.begin(now, "listConfigResources", Route::Any, op)
+        self.start(now, "listConfigResources", Route::Any, op)
     }
 }
 
@@ -57,13 +57,13 @@ struct DescribeQuotas {
 }
 
 impl Op for DescribeQuotas {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeClientQuotas
     }
 
-    fn send(&self, link: Link<'_>) {
-        let component = |(kind, wanted): (&String, &QuotaMatch)| {
-            let (match_type, name) = match wanted {
+    fn send(&self, link: RequestSender<'_>) {
+        let component = |(kind, filter): (&String, &QuotaMatch)| {
+            let (match_type, name) = match filter {
                 QuotaMatch::Name(name) => (0, Some(Cow::Owned(name.clone()))),
                 QuotaMatch::Default => (1, None),
                 QuotaMatch::Any => (2, None),
@@ -76,8 +76,8 @@ impl Op for DescribeQuotas {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeClientQuotasRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeClientQuotasRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -95,7 +95,7 @@ impl Op for DescribeQuotas {
         Step::Done(AdminResult::Quotas(Ok(quotas.collect())))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Quotas(Err(error))
     }
 }
@@ -107,11 +107,11 @@ struct AlterQuotas {
 }
 
 impl Op for AlterQuotas {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::AlterClientQuotas
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let part = |(kind, name): (&String, &Option<String>)| EntityData {
             entity_type: Cow::Owned(kind.clone()),
             entity_name: name.clone().map(Cow::Owned),
@@ -128,22 +128,22 @@ impl Op for AlterQuotas {
         link.send(&AlterClientQuotasRequest { entries: alloc::vec![entry], validate_only: false });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<AlterClientQuotasRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<AlterClientQuotasRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let told = response
+        let results = response
             .entries
             .iter()
-            .map(|entry| outcome(entry.error_code, entry.error_message.as_deref(), || ()));
-        match told.collect::<Result<Vec<()>, ClientError>>() {
+            .map(|entry| to_result(entry.error_code, entry.error_message.as_deref(), || ()));
+        match results.collect::<Result<Vec<()>, ClientError>>() {
             Ok(_) => Step::Done(AdminResult::Unregistered(Ok(()))),
             Err(error) => Step::Failed(error),
         }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Unregistered(Err(error))
     }
 }
@@ -154,17 +154,17 @@ struct ListResources {
 }
 
 impl Op for ListResources {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::ListConfigResources
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let resource_types = if link.version >= 1 { self.kinds.clone() } else { Vec::new() };
         link.send(&ListConfigResourcesRequest { resource_types });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ListConfigResourcesRequest>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ListConfigResourcesRequest>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -178,7 +178,7 @@ impl Op for ListResources {
         Step::Done(AdminResult::ConfigResources(Ok(resources.collect())))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::ConfigResources(Err(error))
     }
 }

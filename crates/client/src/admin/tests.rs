@@ -6,13 +6,13 @@ use alloc::string::ToString;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Now};
 use wire::error::ErrorCode;
 use wire::frame::encode_response;
 use wire::messages::create_topics_request::CreateTopicsRequest;
 use wire::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
 use wire::messages::describe_topic_partitions_request::DescribeTopicPartitionsRequest;
 use wire::messages::describe_topic_partitions_response::*;
+use wire::sans_io::{Instant, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Codecs, Message};
 
@@ -21,14 +21,14 @@ use crate::config::{AdminConfig, Isolation};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
-use crate::testing::{Fake, Fall, Machine, TOPIC, bootstrap, ms, rng, settings};
+use crate::testing::{FakeCluster, Machine, RequestAction, TOPIC, bootstrap, ms, rng, settings};
 
-type Begin = Box<dyn FnOnce(&mut Admin, Now) -> CallId>;
+type StartCall = Box<dyn FnOnce(&mut Admin, Now) -> CallId>;
 
 /// An application that makes one call at startup.
 struct Caller {
     admin: Admin,
-    call: Option<Begin>,
+    call: Option<StartCall>,
     results: Vec<(Instant, AdminResult)>,
 }
 
@@ -56,7 +56,7 @@ fn caller(config: &[(&str, &str)], call: impl FnOnce(&mut Admin, Now) -> CallId 
 }
 
 /// Runs until the call completes, and returns its result.
-fn run(fake: &mut Fake, mut caller: Caller) -> (Instant, AdminResult) {
+fn run(fake: &mut FakeCluster, mut caller: Caller) -> (Instant, AdminResult) {
     fake.start(&mut caller);
     for second in 1..200 {
         fake.run(&mut caller, ms(second * 1000));
@@ -83,14 +83,15 @@ fn one_topic() -> Vec<NewTopic> {
 
 #[test]
 fn lists_topics() {
-    let (_, result) = run(&mut Fake::new(3, 2), caller(&[], |admin, now| admin.list_topics(now, false)));
+    let (_, result) =
+        run(&mut FakeCluster::new(3, 2), caller(&[], |admin, now| admin.list_topics(now, false)));
     let AdminResult::Topics(Ok(topics)) = result else { panic!("{result:?}") };
     assert_eq!(topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>(), [TOPIC]);
 }
 
 #[test]
-fn nobody_there_times_out_waiting_for_a_node() {
-    let mut fake = Fake::new(1, 1);
+fn unreachable_cluster_times_out_waiting_for_node_assignment() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.down.push(1);
     let config = [("default.api.timeout.ms", "5000"), ("request.timeout.ms", "2000")];
     let (at, result) = run(&mut fake, caller(&config, |admin, now| admin.list_topics(now, false)));
@@ -101,8 +102,8 @@ fn nobody_there_times_out_waiting_for_a_node() {
 }
 
 #[test]
-fn an_unanswered_call_names_itself_and_what_it_waited_for() {
-    let mut fake = Fake::new(1, 1);
+fn timeout_error_names_the_call_and_its_cause() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, Box::new(|_, _, _| None));
     let config = [("default.api.timeout.ms", "4000"), ("request.timeout.ms", "4000")];
     let (at, result) = run(
@@ -113,8 +114,8 @@ fn an_unanswered_call_names_itself_and_what_it_waited_for() {
     assert_eq!(at, ms(4000));
     let wall = 1_767_225_604_000_i64;
     let text = &error.message;
-    let begins = alloc::format!("Call(callName=createTopics, deadlineMs={wall}, tries=1, nextAllowedTryMs=");
-    assert!(text.starts_with(&begins), "{text}");
+    let starts = alloc::format!("Call(callName=createTopics, deadlineMs={wall}, tries=1, nextAllowedTryMs=");
+    assert!(text.starts_with(&starts), "{text}");
     assert!(text.ends_with(&alloc::format!(") timed out at {wall} after 1 attempt(s)")), "{text}");
     let cause = error.cause.unwrap();
     assert_eq!(cause.class, "org.apache.kafka.common.errors.DisconnectException");
@@ -129,10 +130,10 @@ fn an_unanswered_call_names_itself_and_what_it_waited_for() {
 /// Matches Apache Kafka 4.3.1 with the quorum lost: ListPartitionReassignments was sent once, with a timeout
 /// of 30 s, and the failure was reported after 60 s.
 #[test]
-fn a_request_is_given_up_when_the_client_wakes_up_and_nothing_wakes_it_before_the_call_is_late() {
+fn request_timeout_is_only_detected_on_wakeup() {
     let create =
         |admin: &mut Admin, now: Now| admin.create_topics(now, one_topic(), false, TopicOptions::default());
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, Box::new(|_, _, _| None));
     let (at, result) = run(&mut fake, caller(&[], create));
     assert_eq!((at, fake.count(ApiKey::CreateTopics)), (ms(60_000), 1));
@@ -140,7 +141,7 @@ fn a_request_is_given_up_when_the_client_wakes_up_and_nothing_wakes_it_before_th
     assert!(error.message.ends_with(" after 1 attempt(s)"), "{}", error.message);
 
     // The metadata is refreshed after 40 s.
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, Box::new(|_, _, _| None));
     let (at, _) = run(&mut fake, caller(&[("metadata.max.age.ms", "40000")], create));
     assert_eq!((at, fake.count(ApiKey::CreateTopics)), (ms(60_000), 2));
@@ -149,9 +150,11 @@ fn a_request_is_given_up_when_the_client_wakes_up_and_nothing_wakes_it_before_th
 }
 
 #[test]
-fn a_call_is_tried_again_until_its_time_is_over_also_when_the_broker_goes_away() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = Box::new(|seen| if seen.key == ApiKey::CreateTopics { Fall::Break } else { Fall::Answer });
+fn call_is_retried_until_deadline_when_broker_stops() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = Box::new(|seen| {
+        if seen.key == ApiKey::CreateTopics { RequestAction::Disconnect } else { RequestAction::Respond }
+    });
     fake.handlers.insert(ApiKey::CreateTopics, Box::new(|_, _, _| None));
     let mut caller =
         caller(&[], |admin, now| admin.create_topics(now, one_topic(), false, TopicOptions::default()));
@@ -162,23 +165,27 @@ fn a_call_is_tried_again_until_its_time_is_over_also_when_the_broker_goes_away()
     assert!(fake.count(ApiKey::CreateTopics) > 8, "{}", fake.count(ApiKey::CreateTopics));
     let (at, result) = caller.results.pop().unwrap();
     assert_eq!(at, ms(60_000));
-    assert_eq!(error_of(result).class_simple(), "TimeoutException");
+    assert_eq!(error_of(result).simple_class_name(), "TimeoutException");
 }
 
 #[test]
-fn a_broken_connection_is_tried_again() {
-    let mut fake = Fake::new(1, 1);
+fn call_is_retried_after_disconnect() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut metadata = 0;
     fake.rule = Box::new(move |seen| {
         metadata += usize::from(seen.key == ApiKey::Metadata);
         // The first Metadata request is the client's own refresh, the second is the call.
-        if seen.key == ApiKey::Metadata && metadata == 2 { Fall::Break } else { Fall::Answer }
+        if seen.key == ApiKey::Metadata && metadata == 2 {
+            RequestAction::Disconnect
+        } else {
+            RequestAction::Respond
+        }
     });
     let (_, result) = run(&mut fake, caller(&[], |admin, now| admin.list_topics(now, false)));
     assert!(matches!(result, AdminResult::Topics(Ok(_))), "{result:?}");
 }
 
-fn create_topics_answer(
+fn create_topics_response(
     version: i16,
     correlation: i32,
     error: ErrorCode,
@@ -197,17 +204,17 @@ fn create_topics_answer(
 }
 
 #[test]
-fn errors_are_the_brokers_words_and_not_controller_is_tried_again() {
-    let mut fake = Fake::new(1, 1);
-    let mut asked = 0;
+fn errors_keep_broker_message_and_not_controller_is_retried() {
+    let mut fake = FakeCluster::new(1, 1);
+    let mut requested = 0;
     let handler = move |version, correlation, r: &mut wire::Reader<'_>| {
         CreateTopicsRequest::decode(r, version).unwrap();
-        asked += 1;
-        let (error, text) = match asked {
+        requested += 1;
+        let (error, text) = match requested {
             1 => (ErrorCode::NOT_CONTROLLER, None),
             _ => (ErrorCode::TOPIC_ALREADY_EXISTS, Some("Topic 'late' already exists.")),
         };
-        Some(create_topics_answer(version, correlation, error, text))
+        Some(create_topics_response(version, correlation, error, text))
     };
     fake.handlers.insert(ApiKey::CreateTopics, Box::new(handler));
     let (_, result) = run(
@@ -222,12 +229,12 @@ fn errors_are_the_brokers_words_and_not_controller_is_tried_again() {
 
 /// Returns a handler that throttles `times` requests, each for one second.
 fn throttled(times: usize) -> crate::testing::Handler {
-    let mut asked = 0;
+    let mut requested = 0;
     Box::new(move |version, correlation, r: &mut wire::Reader<'_>| {
         CreateTopicsRequest::decode(r, version).unwrap();
-        asked += 1;
-        if asked > times {
-            return Some(create_topics_answer(version, correlation, ErrorCode::NONE, None));
+        requested += 1;
+        if requested > times {
+            return Some(create_topics_response(version, correlation, ErrorCode::NONE, None));
         }
         let topic = CreatableTopicResult {
             name: Cow::Borrowed("late"),
@@ -240,37 +247,37 @@ fn throttled(times: usize) -> crate::testing::Handler {
 }
 
 #[test]
-fn what_a_quota_refuses_is_asked_for_again_when_the_broker_wants_it() {
-    let mut fake = Fake::new(1, 1);
+fn throttled_request_is_retried_after_throttle_time() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, throttled(2));
     let call =
         caller(&[], |admin, now| admin.create_topics(now, one_topic(), false, TopicOptions::default()));
     let (_, result) = run(&mut fake, call);
     let AdminResult::Created(created) = result else { panic!("{result:?}") };
     assert!(created["late"].is_ok());
-    let asked = fake.seen.iter().filter(|seen| seen.key == ApiKey::CreateTopics).map(|seen| seen.at);
-    let asked: Vec<_> = asked.collect();
-    let waits: Vec<u64> = asked.windows(2).map(|pair| pair[1].since(pair[0]).as_millis()).collect();
+    let requested = fake.seen.iter().filter(|seen| seen.key == ApiKey::CreateTopics).map(|seen| seen.at);
+    let requested: Vec<_> = requested.collect();
+    let waits: Vec<u64> = requested.windows(2).map(|pair| pair[1].since(pair[0]).as_millis()).collect();
     assert!(waits.len() == 2 && waits.iter().all(|wait| (1000..1010).contains(wait)), "{waits:?}");
 }
 
 #[test]
-fn a_quota_that_refuses_until_the_time_is_over_is_why_the_call_failed() {
-    let mut fake = Fake::new(1, 1);
+fn throttling_until_deadline_fails_with_quota_error() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, throttled(usize::MAX));
     let config = [("default.api.timeout.ms", "4500"), ("request.timeout.ms", "2000")];
     let call =
         caller(&config, |admin, now| admin.create_topics(now, one_topic(), false, TopicOptions::default()));
     let (at, result) = run(&mut fake, call);
     let error = error_of(result);
-    assert_eq!(error.class_simple(), "ThrottlingQuotaExceededException");
+    assert_eq!(error.simple_class_name(), "ThrottlingQuotaExceededException");
     assert_eq!(error.message, "The throttling quota has been exceeded.");
     assert_eq!((at, fake.count(ApiKey::CreateTopics)), (ms(4500), 5));
 }
 
 #[test]
-fn who_does_not_want_to_wait_for_a_quota_is_told_at_once() {
-    let mut fake = Fake::new(1, 1);
+fn quota_error_is_immediate_when_retry_is_disabled() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.handlers.insert(ApiKey::CreateTopics, throttled(usize::MAX));
     let call = caller(&[], |admin, now| {
         let options = TopicOptions { retry_on_quota_violation: false };
@@ -282,8 +289,8 @@ fn who_does_not_want_to_wait_for_a_quota_is_told_at_once() {
 }
 
 #[test]
-fn descriptions_come_page_by_page() {
-    let mut fake = Fake::new(1, 1);
+fn describe_topics_follows_pagination_cursor() {
+    let mut fake = FakeCluster::new(1, 1);
     let handler = |version, correlation, r: &mut wire::Reader<'_>| {
         let request = DescribeTopicPartitionsRequest::decode(r, version).unwrap();
         let partition = |partition_index| DescribeTopicPartitionsResponsePartition {
@@ -325,12 +332,12 @@ fn descriptions_come_page_by_page() {
     assert_eq!((numbers("a"), numbers("b")), (vec![0], vec![0, 1]));
     assert_eq!(each["a"].as_ref().unwrap().partitions[0].elr, Some(vec![2]));
     let error = each["c"].as_ref().unwrap_err();
-    assert_eq!(error.class_simple(), "UnknownTopicOrPartitionException");
+    assert_eq!(error.simple_class_name(), "UnknownTopicOrPartitionException");
 }
 
 #[test]
-fn brokers_that_cannot_page_are_asked_through_metadata() {
-    let mut fake = Fake::new(1, 2);
+fn describe_topics_falls_back_to_metadata() {
+    let mut fake = FakeCluster::new(1, 2);
     fake.versions.insert(ApiKey::DescribeTopicPartitions, (5, 5));
     let names = vec![TOPIC.to_string()];
     let (_, result) = run(&mut fake, caller(&[], move |admin, now| admin.describe_topics(now, &names)));
@@ -340,16 +347,16 @@ fn brokers_that_cannot_page_are_asked_through_metadata() {
 }
 
 #[test]
-fn offsets_are_asked_of_each_leader_and_again_when_it_has_moved() {
-    let mut fake = Fake::new(3, 3);
+fn list_offsets_goes_to_each_leader_and_retries_after_leader_change() {
+    let mut fake = FakeCluster::new(3, 3);
     fake.produce(0, &["a", "b"]);
     fake.produce(2, &["c"]);
-    let mut asked = 0;
+    let mut requested = 0;
     fake.rule = Box::new(move |seen| {
-        asked += usize::from(seen.key == ApiKey::ListOffsets);
+        requested += usize::from(seen.key == ApiKey::ListOffsets);
         match seen.key {
-            ApiKey::ListOffsets if asked == 1 => Fall::Refuse(ErrorCode::NOT_LEADER_OR_FOLLOWER),
-            _ => Fall::Answer,
+            ApiKey::ListOffsets if requested == 1 => RequestAction::Reject(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+            _ => RequestAction::Respond,
         }
     });
     let partitions: SortedMap<_, _> = (0..3).map(|p| (TopicPartition::new(TOPIC, p), -1)).collect();
@@ -362,21 +369,21 @@ fn offsets_are_asked_of_each_leader_and_again_when_it_has_moved() {
 }
 
 #[test]
-fn offsets_without_a_leader_time_out() {
-    let mut fake = Fake::new(1, 1);
+fn list_offsets_without_leader_times_out() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.partitions[0].leader = -1;
     let partitions = SortedMap::from([(TopicPartition::new(TOPIC, 0), -1)]);
     let call = move |admin: &mut Admin, now| admin.list_offsets(now, partitions, Isolation::ReadUncommitted);
     let (at, result) = run(&mut fake, caller(&[], call));
     let error = error_of(result);
     assert!(at >= ms(60_000) && at <= ms(61_000), "{at:?}");
-    assert_eq!(error.class_simple(), "TimeoutException");
+    assert_eq!(error.simple_class_name(), "TimeoutException");
 }
 
 #[test]
-fn answers_that_are_damaged_break_nothing() {
+fn corrupt_responses_do_not_panic() {
     for seed in 0..300 {
-        let mut fake = Fake::new(2, 2);
+        let mut fake = FakeCluster::new(2, 2);
         fake.mangle = Some(rng(seed));
         let partitions =
             SortedMap::from([(TopicPartition::new(TOPIC, 0), -1), (TopicPartition::new(TOPIC, 1), -2)]);
@@ -387,14 +394,14 @@ fn answers_that_are_damaged_break_nothing() {
 }
 
 #[test]
-fn apis_that_the_broker_lacks_are_named() {
-    let mut fake = Fake::new(1, 1);
+fn unsupported_version_error_names_the_api() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.versions.insert(ApiKey::CreateTopics, (90, 91));
     let (_, result) = run(
         &mut fake,
         caller(&[], |admin, now| admin.create_topics(now, one_topic(), false, TopicOptions::default())),
     );
     let error = error_of(result);
-    assert_eq!(error.class_simple(), "UnsupportedVersionException");
+    assert_eq!(error.simple_class_name(), "UnsupportedVersionException");
     assert_eq!(error.message, "The node does not support CREATE_TOPICS with version in range [90,91].");
 }

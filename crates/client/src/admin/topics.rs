@@ -8,7 +8,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Now;
 use wire::error::ErrorCode;
 use wire::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
@@ -22,38 +21,40 @@ use wire::messages::describe_topic_partitions_request::{
 };
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::{
-    Admin, AdminResult, Answer, CallId, CreatedTopic, Each, Link, NewPartitions, NewTopic, NextRequest, Op,
-    PartitionDescription, Route, Step, TopicDescription, TopicListing, TopicOptions, all_failed, outcome,
+    Admin, AdminResult, CallId, CreatedTopic, NewPartitions, NewTopic, NextRequest, Op, PartitionDescription,
+    RawResponse, RequestSender, ResultMap, Route, Step, TopicDescription, TopicListing, TopicOptions,
+    all_failed, to_result,
 };
 use crate::error::ClientError;
 
 /// Default number of partitions per DescribeTopicPartitions response.
-pub const PAGE: i32 = 2000;
+pub const DEFAULT_PAGE_SIZE: i32 = 2000;
 
 impl Admin {
     /// Lists all topics, sorted by name. Internal topics are included if `internal` is set.
     pub fn list_topics(&mut self, now: Now, internal: bool) -> CallId {
-        self.begin(now, "listTopics", Route::Any, Box::new(ListTopics { internal }))
+        self.start(now, "listTopics", Route::Any, Box::new(ListTopics { internal }))
     }
 
     /// Describes topics and their partitions.
     pub fn describe_topics(&mut self, now: Now, names: &[String]) -> CallId {
-        self.describe_topics_by_pages(now, names, PAGE)
+        self.describe_topics_paginated(now, names, DEFAULT_PAGE_SIZE)
     }
 
     /// Like `describe_topics`, with at most `limit` partitions per response.
-    pub fn describe_topics_by_pages(&mut self, now: Now, names: &[String], limit: i32) -> CallId {
+    pub fn describe_topics_paginated(&mut self, now: Now, names: &[String], limit: i32) -> CallId {
         if names.is_empty() {
-            return self.begin_done(AdminResult::TopicDescriptions(SortedMap::new()));
+            return self.start_completed(AdminResult::TopicDescriptions(SortedMap::new()));
         }
-        let mut left = names.to_vec();
-        left.sort();
-        left.dedup();
-        let op = DescribeTopicPartitions { left, limit, page: None, partial: None };
-        self.begin(now, "describeTopicPartitions", Route::Any, Box::new(op))
+        let mut remaining = names.to_vec();
+        remaining.sort();
+        remaining.dedup();
+        let op = DescribeTopicPartitions { remaining, limit, page: None, partial: None };
+        self.start(now, "describeTopicPartitions", Route::Any, Box::new(op))
     }
 
     /// Creates topics, or only validates the request if `validate_only` is set.
@@ -65,18 +66,18 @@ impl Admin {
         options: TopicOptions,
     ) -> CallId {
         if topics.is_empty() {
-            return self.begin_done(AdminResult::Created(SortedMap::new()));
+            return self.start_completed(AdminResult::Created(SortedMap::new()));
         }
         let op = CreateTopics { topics, validate_only, quota: QuotaRetry::new(options) };
-        self.begin(now, CreateTopics::NAME, Route::Controller, Box::new(op))
+        self.start(now, CreateTopics::NAME, Route::Controller, Box::new(op))
     }
 
     pub fn delete_topics(&mut self, now: Now, names: &[String], options: TopicOptions) -> CallId {
         if names.is_empty() {
-            return self.begin_done(AdminResult::Done(SortedMap::new()));
+            return self.start_completed(AdminResult::Done(SortedMap::new()));
         }
         let op = DeleteTopics { names: names.to_vec(), quota: QuotaRetry::new(options) };
-        self.begin(now, DeleteTopics::NAME, Route::Controller, Box::new(op))
+        self.start(now, DeleteTopics::NAME, Route::Controller, Box::new(op))
     }
 
     /// Adds partitions to topics.
@@ -87,10 +88,10 @@ impl Admin {
         options: TopicOptions,
     ) -> CallId {
         if topics.is_empty() {
-            return self.begin_done(AdminResult::Done(SortedMap::new()));
+            return self.start_completed(AdminResult::Done(SortedMap::new()));
         }
         let op = CreatePartitions { topics, quota: QuotaRetry::new(options) };
-        self.begin(now, CreatePartitions::NAME, Route::Controller, Box::new(op))
+        self.start(now, CreatePartitions::NAME, Route::Controller, Box::new(op))
     }
 }
 
@@ -109,15 +110,15 @@ impl QuotaRetry {
 
     /// Removes throttled topics from `results`. Returns their names and the state for the retry, or `None` if
     /// there is nothing to retry.
-    fn take<V>(&self, results: &mut Each<String, V>) -> Option<(Vec<String>, QuotaRetry)> {
+    fn take_throttled<V>(&self, results: &mut ResultMap<String, V>) -> Option<(Vec<String>, QuotaRetry)> {
         let exceeded = |result: &Result<V, ClientError>| {
             result.as_ref().err().filter(|e| e.code == ErrorCode::THROTTLING_QUOTA_EXCEEDED).cloned()
         };
-        let why = results.values().find_map(exceeded).filter(|_| self.enabled)?;
-        let again: Vec<String> =
+        let quota_error = results.values().find_map(exceeded).filter(|_| self.enabled)?;
+        let throttled: Vec<String> =
             results.iter().filter(|(_, r)| exceeded(r).is_some()).map(|(name, _)| name.clone()).collect();
-        again.iter().for_each(|name| _ = results.remove(name));
-        Some((again, QuotaRetry { enabled: true, exceeded: Some(why) }))
+        throttled.iter().for_each(|name| _ = results.remove(name));
+        Some((throttled, QuotaRetry { enabled: true, exceeded: Some(quota_error) }))
     }
 
     /// Returns the error for the remaining topics: a timeout after throttling is reported as the quota error
@@ -132,15 +133,15 @@ impl QuotaRetry {
 
 /// Retries the throttled topics and keeps the results of the others. No backoff is needed, because the
 /// connection observes the broker's throttle time.
-fn again<V>(
+fn retry_throttled<V>(
     name: &str,
     op: Box<dyn Op>,
-    known: Each<String, V>,
-    result: fn(Each<String, V>) -> AdminResult,
+    partial_result: ResultMap<String, V>,
+    result: fn(ResultMap<String, V>) -> AdminResult,
 ) -> Step {
     let next = NextRequest { name: name.into(), route: Route::Controller, op };
-    let known = (!known.is_empty()).then(|| result(known));
-    Step::Next { known, next: vec![next], after_error: false }
+    let partial_result = (!partial_result.is_empty()).then(|| result(partial_result));
+    Step::Next { partial: partial_result, next: vec![next], after_error: false }
 }
 
 #[derive(Clone)]
@@ -149,11 +150,11 @@ struct ListTopics {
 }
 
 impl Op for ListTopics {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::Metadata
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&MetadataRequest {
             topics: None,
             allow_auto_topic_creation: true,
@@ -161,8 +162,8 @@ impl Op for ListTopics {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<MetadataRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<MetadataRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -180,7 +181,7 @@ impl Op for ListTopics {
         Step::Done(AdminResult::Topics(Ok(topics)))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Topics(Err(error))
     }
 }
@@ -188,7 +189,7 @@ impl Op for ListTopics {
 /// Describes the remaining topics, one page per request.
 #[derive(Clone)]
 struct DescribeTopicPartitions {
-    left: Vec<String>,
+    remaining: Vec<String>,
     limit: i32,
     page: Option<(String, i32)>,
     /// A topic whose first partitions were on an earlier page.
@@ -196,16 +197,16 @@ struct DescribeTopicPartitions {
 }
 
 impl Op for DescribeTopicPartitions {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeTopicPartitions
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let cursor = self.page.as_ref().map(|(topic, partition)| Cursor {
             topic_name: Cow::Borrowed(topic.as_str()),
             partition_index: *partition,
         });
-        let topics = self.left.iter().map(|name| TopicRequest { name: Cow::Borrowed(name.as_str()) });
+        let topics = self.remaining.iter().map(|name| TopicRequest { name: Cow::Borrowed(name.as_str()) });
         link.send(&DescribeTopicPartitionsRequest {
             topics: topics.collect(),
             response_partition_limit: self.limit,
@@ -213,12 +214,12 @@ impl Op for DescribeTopicPartitions {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeTopicPartitionsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeTopicPartitionsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let mut described: Each<String, TopicDescription> = SortedMap::new();
+        let mut described: ResultMap<String, TopicDescription> = SortedMap::new();
         for topic in &response.topics {
             let name = topic.name.as_deref().unwrap_or_default().to_string();
             if topic.error_code != 0 {
@@ -237,44 +238,45 @@ impl Op for DescribeTopicPartitions {
         }
         let Some(cursor) = response.next_cursor else {
             // Topics missing from the response are unknown to the broker.
-            for name in core::mem::take(&mut self.left) {
+            for name in core::mem::take(&mut self.remaining) {
                 described.entry(name).or_insert_with(|| Err(unknown_topic()));
             }
             return Step::Done(AdminResult::TopicDescriptions(described));
         };
-        let cut = cursor.topic_name.to_string();
-        let partial = described.remove(&cut).and_then(Result::ok);
-        let left: Vec<String> = self.left.drain(..).filter(|name| !described.contains_key(name)).collect();
-        let page = Some((cut, cursor.partition_index));
-        let next = DescribeTopicPartitions { left, limit: self.limit, page, partial };
+        let cursor_topic = cursor.topic_name.to_string();
+        let partial = described.remove(&cursor_topic).and_then(Result::ok);
+        let remaining: Vec<String> =
+            self.remaining.drain(..).filter(|name| !described.contains_key(name)).collect();
+        let page = Some((cursor_topic, cursor.partition_index));
+        let next = DescribeTopicPartitions { remaining, limit: self.limit, page, partial };
         let next =
             NextRequest { name: "describeTopicPartitions".into(), route: Route::Any, op: Box::new(next) };
-        let known = Some(AdminResult::TopicDescriptions(described));
-        Step::Next { known, next: vec![next], after_error: false }
+        let partial_result = Some(AdminResult::TopicDescriptions(described));
+        Step::Next { partial: partial_result, next: vec![next], after_error: false }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        AdminResult::TopicDescriptions(all_failed(self.left.iter().cloned(), &error))
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        AdminResult::TopicDescriptions(all_failed(self.remaining.iter().cloned(), &error))
     }
 
     /// Falls back to Metadata for brokers before 3.7, which returns everything except the eligible leader
     /// replicas.
-    fn unsupported(&mut self) -> Option<NextRequest> {
-        let op = DescribeTopicsByMetadata { names: core::mem::take(&mut self.left) };
+    fn fallback(&mut self) -> Option<NextRequest> {
+        let op = DescribeTopicsByMetadata { names: core::mem::take(&mut self.remaining) };
         Some(NextRequest { name: "describeTopics".into(), route: Route::Any, op: Box::new(op) })
     }
 }
 
-fn described_partition(told: &DescribeTopicPartitionsResponsePartition) -> PartitionDescription {
+fn described_partition(entry: &DescribeTopicPartitionsResponsePartition) -> PartitionDescription {
     PartitionDescription {
-        partition: told.partition_index,
-        leader: (told.leader_id >= 0).then_some(told.leader_id),
-        leader_epoch: told.leader_epoch,
-        replicas: told.replica_nodes.clone(),
-        isr: told.isr_nodes.clone(),
-        elr: Some(told.eligible_leader_replicas.clone().unwrap_or_default()),
-        last_known_elr: Some(told.last_known_elr.clone().unwrap_or_default()),
-        offline: told.offline_replicas.clone(),
+        partition: entry.partition_index,
+        leader: (entry.leader_id >= 0).then_some(entry.leader_id),
+        leader_epoch: entry.leader_epoch,
+        replicas: entry.replica_nodes.clone(),
+        isr: entry.isr_nodes.clone(),
+        elr: Some(entry.eligible_leader_replicas.clone().unwrap_or_default()),
+        last_known_elr: Some(entry.last_known_elr.clone().unwrap_or_default()),
+        offline: entry.offline_replicas.clone(),
     }
 }
 
@@ -288,11 +290,11 @@ struct DescribeTopicsByMetadata {
 }
 
 impl Op for DescribeTopicsByMetadata {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::Metadata
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let topic = |name: &String| MetadataRequestTopic {
             name: Some(Cow::Owned(name.clone())),
             ..MetadataRequestTopic::default()
@@ -304,12 +306,12 @@ impl Op for DescribeTopicsByMetadata {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<MetadataRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<MetadataRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let mut described: Each<String, TopicDescription> = SortedMap::new();
+        let mut described: ResultMap<String, TopicDescription> = SortedMap::new();
         for topic in &response.topics {
             let name = topic.name.as_deref().unwrap_or_default().to_string();
             let partition =
@@ -323,7 +325,7 @@ impl Op for DescribeTopicsByMetadata {
                     last_known_elr: None,
                     offline: p.offline_replicas.clone(),
                 };
-            let description = outcome(topic.error_code, None, || {
+            let description = to_result(topic.error_code, None, || {
                 let mut partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
                 partitions.sort_by_key(|p| p.partition);
                 TopicDescription {
@@ -344,7 +346,7 @@ impl Op for DescribeTopicsByMetadata {
         Step::Done(AdminResult::TopicDescriptions(described))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::TopicDescriptions(all_failed(self.names.iter().cloned(), &error))
     }
 }
@@ -361,11 +363,11 @@ impl CreateTopics {
 }
 
 impl Op for CreateTopics {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::CreateTopics
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let creatable = |topic: &NewTopic| {
             let assigned = !topic.assignment.is_empty();
             let assignment = |(i, brokers): (usize, &Vec<i32>)| CreatableReplicaAssignment {
@@ -392,34 +394,34 @@ impl Op for CreateTopics {
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<CreateTopicsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<CreateTopicsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         if response.topics.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::NOT_CONTROLLER) {
             return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
         }
-        let mut created: Each<String, CreatedTopic> = SortedMap::new();
+        let mut created: ResultMap<String, CreatedTopic> = SortedMap::new();
         for topic in &response.topics {
-            let result = outcome(topic.error_code, topic.error_message.as_deref(), || CreatedTopic {
+            let result = to_result(topic.error_code, topic.error_message.as_deref(), || CreatedTopic {
                 id: topic.topic_id,
                 partitions: topic.num_partitions,
                 replication_factor: topic.replication_factor,
             });
             created.insert(topic.name.to_string(), result);
         }
-        let asked = self.topics.iter().map(|topic| &topic.name);
-        let mut created = unmentioned(created, asked, "topic");
-        let Some((names, quota)) = self.quota.take(&mut created) else {
+        let requested = self.topics.iter().map(|topic| &topic.name);
+        let mut created = fail_missing(created, requested, "topic");
+        let Some((names, quota)) = self.quota.take_throttled(&mut created) else {
             return Step::Done(AdminResult::Created(created));
         };
         let topics = self.topics.drain(..).filter(|topic| names.contains(&topic.name)).collect();
         let op = Box::new(CreateTopics { topics, validate_only: self.validate_only, quota });
-        again(CreateTopics::NAME, op, created, AdminResult::Created)
+        retry_throttled(CreateTopics::NAME, op, created, AdminResult::Created)
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         let error = self.quota.error(error);
         AdminResult::Created(all_failed(self.topics.iter().map(|topic| topic.name.clone()), &error))
     }
@@ -436,11 +438,11 @@ impl DeleteTopics {
 }
 
 impl Op for DeleteTopics {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DeleteTopics
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let mut request =
             DeleteTopicsRequest { timeout_ms: link.timeout_ms(), ..DeleteTopicsRequest::default() };
         let names = self.names.iter().map(|name| Cow::Borrowed(name.as_str()));
@@ -454,27 +456,32 @@ impl Op for DeleteTopics {
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DeleteTopicsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DeleteTopicsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         if response.responses.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::NOT_CONTROLLER) {
             return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
         }
-        let mut deleted: Each<String, ()> = SortedMap::new();
+        let mut deleted: ResultMap<String, ()> = SortedMap::new();
         for topic in &response.responses {
-            let result = outcome(topic.error_code, topic.error_message.as_deref(), || ());
+            let result = to_result(topic.error_code, topic.error_message.as_deref(), || ());
             deleted.insert(topic.name.as_deref().unwrap_or_default().to_string(), result);
         }
-        let mut deleted = unmentioned(deleted, &self.names, "topic");
-        let Some((names, quota)) = self.quota.take(&mut deleted) else {
+        let mut deleted = fail_missing(deleted, &self.names, "topic");
+        let Some((names, quota)) = self.quota.take_throttled(&mut deleted) else {
             return Step::Done(AdminResult::Done(deleted));
         };
-        again(DeleteTopics::NAME, Box::new(DeleteTopics { names, quota }), deleted, AdminResult::Done)
+        retry_throttled(
+            DeleteTopics::NAME,
+            Box::new(DeleteTopics { names, quota }),
+            deleted,
+            AdminResult::Done,
+        )
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         let error = self.quota.error(error);
         AdminResult::Done(all_failed(self.names.iter().cloned(), &error))
     }
@@ -491,11 +498,11 @@ impl CreatePartitions {
 }
 
 impl Op for CreatePartitions {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::CreatePartitions
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let assignment = |brokers: &Vec<i32>| CreatePartitionsAssignment { broker_ids: brokers.clone() };
         let topic = |(name, new): (&String, &NewPartitions)| CreatePartitionsTopic {
             name: Cow::Owned(name.clone()),
@@ -510,43 +517,48 @@ impl Op for CreatePartitions {
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<CreatePartitionsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<CreatePartitionsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         if response.results.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::NOT_CONTROLLER) {
             return Step::Failed(ClientError::from_code(ErrorCode::NOT_CONTROLLER, None));
         }
-        let mut done: Each<String, ()> = SortedMap::new();
+        let mut done: ResultMap<String, ()> = SortedMap::new();
         for topic in &response.results {
-            let result = outcome(topic.error_code, topic.error_message.as_deref(), || ());
+            let result = to_result(topic.error_code, topic.error_message.as_deref(), || ());
             done.insert(topic.name.to_string(), result);
         }
-        let mut done = unmentioned(done, self.topics.keys(), "topic");
-        let Some((names, quota)) = self.quota.take(&mut done) else {
+        let mut done = fail_missing(done, self.topics.keys(), "topic");
+        let Some((names, quota)) = self.quota.take_throttled(&mut done) else {
             return Step::Done(AdminResult::Done(done));
         };
         let mut topics = core::mem::take(&mut self.topics);
         topics.retain(|name, _| names.contains(name));
-        again(CreatePartitions::NAME, Box::new(CreatePartitions { topics, quota }), done, AdminResult::Done)
+        retry_throttled(
+            CreatePartitions::NAME,
+            Box::new(CreatePartitions { topics, quota }),
+            done,
+            AdminResult::Done,
+        )
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         let error = self.quota.error(error);
         AdminResult::Done(all_failed(self.topics.keys().cloned(), &error))
     }
 }
 
 /// Adds an error for each requested name that the response omits.
-fn unmentioned<'a, V>(
-    mut results: Each<String, V>,
-    asked: impl IntoIterator<Item = &'a String>,
-    what: &str,
-) -> Each<String, V> {
-    for name in asked {
+fn fail_missing<'a, V>(
+    mut results: ResultMap<String, V>,
+    requested: impl IntoIterator<Item = &'a String>,
+    resource_kind: &str,
+) -> ResultMap<String, V> {
+    for name in requested {
         results.entry(name.clone()).or_insert_with(|| {
-            let text = format!("The controller response did not contain a result for {what} {name}");
+            let text = format!("The controller response did not contain a result for {resource_kind} {name}");
             let code = ErrorCode::UNKNOWN_SERVER_ERROR;
             Err(ClientError::from_code(code, Some(&text)))
         });

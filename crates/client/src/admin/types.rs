@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use wire::Uuid;
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
 
 use super::transactions::{ProducerInfo, TransactionDescription, TransactionListing};
@@ -12,7 +12,7 @@ use crate::error::ClientError;
 use crate::event::TopicPartition;
 
 /// One result per requested key.
-pub type Each<K, V> = SortedMap<K, Result<V, ClientError>>;
+pub type ResultMap<K, V> = SortedMap<K, Result<V, ClientError>>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeInfo {
@@ -222,7 +222,7 @@ pub struct QuorumInfo {
 
 /// Inclusive version range of an API or feature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Versions {
+pub struct VersionRange {
     pub min: i16,
     pub max: i16,
 }
@@ -231,13 +231,13 @@ pub struct Versions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureMetadata {
     /// Versions that the broker supports, by feature.
-    pub supported: SortedMap<String, Versions>,
+    pub supported: SortedMap<String, VersionRange>,
     /// Finalized levels of the cluster, by feature.
-    pub finalized: SortedMap<String, Versions>,
+    pub finalized: SortedMap<String, VersionRange>,
     /// Epoch of the finalized features.
     pub epoch: Option<i64>,
     /// The versions of each API, by key.
-    pub apis: SortedMap<i16, Versions>,
+    pub apis: SortedMap<i16, VersionRange>,
 }
 
 /// The kind of change that `updateFeatures` may make to a feature level.
@@ -358,22 +358,22 @@ pub enum AdminResult {
     /// `listTopics`, by name.
     Topics(Result<Vec<TopicListing>, ClientError>),
     /// `describeTopics`, by topic.
-    TopicDescriptions(Each<String, TopicDescription>),
+    TopicDescriptions(ResultMap<String, TopicDescription>),
     /// `createTopics`, by topic.
-    Created(Each<String, CreatedTopic>),
+    Created(ResultMap<String, CreatedTopic>),
     /// `deleteTopics`, `createPartitions`, `deleteConsumerGroups`: by topic or group.
-    Done(Each<String, ()>),
+    Done(ResultMap<String, ()>),
     /// `describeConfigs`, by resource.
-    Configs(Each<ConfigResource, Vec<ConfigEntry>>),
+    Configs(ResultMap<ConfigResource, Vec<ConfigEntry>>),
     /// `incrementalAlterConfigs`, by resource.
-    ConfigsAltered(Each<ConfigResource, ()>),
+    ConfigsAltered(ResultMap<ConfigResource, ()>),
     /// `electLeaders`, `alterPartitionReassignments`, changes to a group's offsets: by partition, or a
     /// top-level error.
-    Partitions(Result<Each<TopicPartition, ()>, ClientError>),
+    Partitions(Result<ResultMap<TopicPartition, ()>, ClientError>),
     /// `listOffsets`, by partition.
-    Offsets(Each<TopicPartition, OffsetInfo>),
+    Offsets(ResultMap<TopicPartition, OffsetInfo>),
     /// `deleteRecords`, by partition: the new low watermark.
-    LowWatermarks(Each<TopicPartition, i64>),
+    LowWatermarks(ResultMap<TopicPartition, i64>),
     /// `describeMetadataQuorum`.
     Quorum(Result<QuorumInfo, ClientError>),
     /// `describeFeatures`, or the API versions of one broker.
@@ -381,7 +381,7 @@ pub enum AdminResult {
     /// `listPartitionReassignments`, by partition.
     Reassignments(Result<SortedMap<TopicPartition, Reassignment>, ClientError>),
     /// `describeLogDirs`, by broker.
-    LogDirs(Each<i32, Vec<LogDirDescription>>),
+    LogDirs(ResultMap<i32, Vec<LogDirDescription>>),
     /// `describeClientQuotas`: values by entity, as `f64` bit patterns.
     Quotas(Result<Vec<EntityQuotas>, ClientError>),
     /// `listConfigResources`: names.
@@ -391,36 +391,38 @@ pub enum AdminResult {
     /// `listGroups`, of all brokers.
     Groups(Result<Vec<GroupListing>, ClientError>),
     /// `describeConsumerGroups`, by group.
-    GroupDescriptions(Each<String, GroupDescription>),
+    GroupDescriptions(ResultMap<String, GroupDescription>),
     /// `listTransactions`, by coordinator.
     Transactions(Result<SortedMap<i32, Vec<TransactionListing>>, ClientError>),
     /// `describeTransactions`, by transactional id.
-    TransactionDescriptions(Each<String, TransactionDescription>),
+    TransactionDescriptions(ResultMap<String, TransactionDescription>),
     /// `describeProducers`, by partition.
-    Producers(Each<TopicPartition, Vec<ProducerInfo>>),
+    Producers(ResultMap<TopicPartition, Vec<ProducerInfo>>),
     /// `listConsumerGroupOffsets`, by group.
-    GroupOffsets(Each<String, SortedMap<TopicPartition, CommittedOffset>>),
+    GroupOffsets(ResultMap<String, SortedMap<TopicPartition, CommittedOffset>>),
     /// `fetch_replica`, by partition.
-    Replicas(Result<SortedMap<TopicPartition, super::ReplicaSeen>, ClientError>),
+    Replicas(Result<SortedMap<TopicPartition, super::FetchedPartition>, ClientError>),
 }
 
 impl AdminResult {
     /// Merges the results of the requests that one call was split into.
-    pub(super) fn join(self, other: AdminResult) -> AdminResult {
+    pub(super) fn merge(self, other: AdminResult) -> AdminResult {
         use AdminResult::*;
         match (self, other) {
-            (TopicDescriptions(a), TopicDescriptions(b)) => TopicDescriptions(joined(a, b)),
-            (Configs(a), Configs(b)) => Configs(joined(a, b)),
-            (ConfigsAltered(a), ConfigsAltered(b)) => ConfigsAltered(joined(a, b)),
-            (Offsets(a), Offsets(b)) => Offsets(joined(a, b)),
-            (LowWatermarks(a), LowWatermarks(b)) => LowWatermarks(joined(a, b)),
-            (LogDirs(a), LogDirs(b)) => LogDirs(joined(a, b)),
-            (Created(a), Created(b)) => Created(joined(a, b)),
-            (Done(a), Done(b)) => Done(joined(a, b)),
-            (GroupDescriptions(a), GroupDescriptions(b)) => GroupDescriptions(joined(a, b)),
-            (GroupOffsets(a), GroupOffsets(b)) => GroupOffsets(joined(a, b)),
-            (TransactionDescriptions(a), TransactionDescriptions(b)) => TransactionDescriptions(joined(a, b)),
-            (Producers(a), Producers(b)) => Producers(joined(a, b)),
+            (TopicDescriptions(a), TopicDescriptions(b)) => TopicDescriptions(merge_maps(a, b)),
+            (Configs(a), Configs(b)) => Configs(merge_maps(a, b)),
+            (ConfigsAltered(a), ConfigsAltered(b)) => ConfigsAltered(merge_maps(a, b)),
+            (Offsets(a), Offsets(b)) => Offsets(merge_maps(a, b)),
+            (LowWatermarks(a), LowWatermarks(b)) => LowWatermarks(merge_maps(a, b)),
+            (LogDirs(a), LogDirs(b)) => LogDirs(merge_maps(a, b)),
+            (Created(a), Created(b)) => Created(merge_maps(a, b)),
+            (Done(a), Done(b)) => Done(merge_maps(a, b)),
+            (GroupDescriptions(a), GroupDescriptions(b)) => GroupDescriptions(merge_maps(a, b)),
+            (GroupOffsets(a), GroupOffsets(b)) => GroupOffsets(merge_maps(a, b)),
+            (TransactionDescriptions(a), TransactionDescriptions(b)) => {
+                TransactionDescriptions(merge_maps(a, b))
+            }
+            (Producers(a), Producers(b)) => Producers(merge_maps(a, b)),
             (Transactions(Ok(mut a)), Transactions(Ok(b))) => {
                 a.extend(b);
                 Transactions(Ok(a))
@@ -439,7 +441,7 @@ impl AdminResult {
     }
 }
 
-fn joined<K: Ord, V>(mut a: Each<K, V>, b: Each<K, V>) -> Each<K, V> {
+fn merge_maps<K: Ord, V>(mut a: ResultMap<K, V>, b: ResultMap<K, V>) -> ResultMap<K, V> {
     a.extend(b);
     a
 }

@@ -5,13 +5,13 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use wire::drive::{Endpoint, Now};
 use wire::error::ErrorCode;
 use wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
+use wire::sans_io::{Endpoint, Now};
 use wire::{ApiKey, Uuid};
 
-use super::{Admin, AdminResult, Answer, CallId, Link, Op, Route, Step};
+use super::{Admin, AdminResult, CallId, Op, RawResponse, RequestSender, Route, Step};
 use crate::error::ClientError;
 
 impl Admin {
@@ -23,16 +23,16 @@ impl Admin {
         directory_id: Uuid,
         listeners: Vec<(String, Endpoint)>,
     ) -> CallId {
-        let of_controllers = self.net.metadata.is_of_controllers();
-        let op = Box::new(AddVoter { id, directory_id, listeners, of_controllers });
-        self.begin(now, "addRaftVoter", Route::Any, op)
+        let bootstrap_controllers = self.net.metadata.uses_controllers();
+        let op = Box::new(AddVoter { id, directory_id, listeners, bootstrap_controllers });
+        self.start(now, "addRaftVoter", Route::Any, op)
     }
 
     /// Removes a voter from the quorum.
     pub fn remove_raft_voter(&mut self, now: Now, id: i32, directory_id: Uuid) -> CallId {
-        let of_controllers = self.net.metadata.is_of_controllers();
-        let op = Box::new(RemoveVoter { id, directory_id, of_controllers });
-        self.begin(now, "removeRaftVoter", Route::Any, op)
+        let bootstrap_controllers = self.net.metadata.uses_controllers();
+        let op = Box::new(RemoveVoter { id, directory_id, bootstrap_controllers });
+        self.start(now, "removeRaftVoter", Route::Any, op)
     }
 }
 
@@ -41,19 +41,19 @@ struct AddVoter {
     id: i32,
     directory_id: Uuid,
     listeners: Vec<(String, Endpoint)>,
-    of_controllers: bool,
+    bootstrap_controllers: bool,
 }
 
 impl Op for AddVoter {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::AddRaftVoter
     }
 
-    fn send(&self, link: Link<'_>) {
-        let listener = |(name, at): &(String, Endpoint)| Listener {
+    fn send(&self, link: RequestSender<'_>) {
+        let listener = |(name, endpoint): &(String, Endpoint)| Listener {
             name: Cow::Owned(name.clone()),
-            host: Cow::Owned(String::from(&*at.host)),
-            port: at.port,
+            host: Cow::Owned(String::from(&*endpoint.host)),
+            port: endpoint.port,
         };
         let request = AddRaftVoterRequest {
             cluster_id: None,
@@ -66,14 +66,18 @@ impl Op for AddVoter {
         link.send(&request);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        match answer.decode::<AddRaftVoterRequest<'_>>() {
-            Ok(it) => ended(self.of_controllers, it.error_code, it.error_message.as_deref()),
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        match raw.decode::<AddRaftVoterRequest<'_>>() {
+            Ok(response) => step_for_error_code(
+                self.bootstrap_controllers,
+                response.error_code,
+                response.error_message.as_deref(),
+            ),
             Err(step) => step,
         }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Unregistered(Err(error))
     }
 }
@@ -82,15 +86,15 @@ impl Op for AddVoter {
 struct RemoveVoter {
     id: i32,
     directory_id: Uuid,
-    of_controllers: bool,
+    bootstrap_controllers: bool,
 }
 
 impl Op for RemoveVoter {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::RemoveRaftVoter
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&RemoveRaftVoterRequest {
             cluster_id: None,
             voter_id: self.id,
@@ -98,27 +102,31 @@ impl Op for RemoveVoter {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        match answer.decode::<RemoveRaftVoterRequest<'_>>() {
-            Ok(it) => ended(self.of_controllers, it.error_code, it.error_message.as_deref()),
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        match raw.decode::<RemoveRaftVoterRequest<'_>>() {
+            Ok(response) => step_for_error_code(
+                self.bootstrap_controllers,
+                response.error_code,
+                response.error_message.as_deref(),
+            ),
             Err(step) => step,
         }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Unregistered(Err(error))
     }
 }
 
 /// Retries only errors that point to another controller. Any other error completes the call, even a retriable
 /// one.
-fn ended(of_controllers: bool, code: i16, message: Option<&str>) -> Step {
+fn step_for_error_code(bootstrap_controllers: bool, code: i16, message: Option<&str>) -> Step {
     let code = ErrorCode(code);
     if code == ErrorCode::NONE {
         return Step::Done(AdminResult::Unregistered(Ok(())));
     }
-    let elsewhere = of_controllers && code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
-    if code == ErrorCode::NOT_CONTROLLER || elsewhere {
+    let leader_moved = bootstrap_controllers && code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
+    if code == ErrorCode::NOT_CONTROLLER || leader_moved {
         return Step::Failed(ClientError::from_code(code, None));
     }
     Step::Done(AdminResult::Unregistered(Err(ClientError::from_code(code, message))))

@@ -13,15 +13,15 @@ use alloc::vec::Vec;
 pub(super) struct Arg {
     pub name: &'static str,
     pub short: Option<&'static str>,
-    pub value: bool,
+    pub takes_value: bool,
 }
 
 pub(super) const fn arg(name: &'static str, short: Option<&'static str>) -> Arg {
-    Arg { name, short, value: true }
+    Arg { name, short, takes_value: true }
 }
 
 pub(super) const fn switch(name: &'static str) -> Arg {
-    Arg { name, short: None, value: false }
+    Arg { name, short: None, takes_value: false }
 }
 
 /// Declaration of a tool or of one of its subcommands.
@@ -45,9 +45,9 @@ pub(super) struct Arguments {
 
 /// A parse error, or a request for help.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Unread {
+pub(super) enum ParseError {
     /// `message` describes the error; `text` is the full output for stderr, with the usage.
-    Error { why: String, text: String },
+    Error { message: String, text: String },
     /// The usage text, for stdout.
     Help(String),
 }
@@ -84,14 +84,14 @@ impl Arguments {
         tool: &'static Parser,
         commands: &'static [Parser],
         words: &[String],
-    ) -> Result<Arguments, Unread> {
+    ) -> Result<Arguments, ParseError> {
         let mut arguments = Arguments { command: "", given: Vec::new() };
         let mut parser = tool;
         let mut words = words.iter();
-        let error = |parser: &Parser, text: String| misused(program, parser.usage, &text);
+        let error = |parser: &Parser, text: String| usage_error(program, parser.usage, &text);
         while let Some(word) = words.next() {
             if word == "-h" || word == "--help" {
-                return Err(Unread::Help(format!("usage: {}\n", parser.usage)));
+                return Err(ParseError::Help(format!("usage: {}\n", parser.usage)));
             }
             if !word.starts_with('-') || word == "-" {
                 if !arguments.command.is_empty() {
@@ -110,7 +110,7 @@ impl Arguments {
                 _ => (word.as_str(), None),
             };
             let arg = find(parser, name).map_err(|text| error(parser, text))?;
-            let value = match (arg.value, attached) {
+            let value = match (arg.takes_value, attached) {
                 (true, Some(attached)) => Some(attached),
                 (true, None) => {
                     let next = words.next().filter(|next| !next.starts_with('-')).cloned();
@@ -151,23 +151,23 @@ impl Arguments {
 }
 
 /// Builds a parse error whose text is the usage followed by the message, wrapped at 75 columns.
-pub(super) fn misused(program: &str, usage: &str, text: &str) -> Unread {
-    let lines = justified(&format!("{program}: error: {text}"));
-    Unread::Error { why: text.into(), text: format!("usage: {usage}\n{lines}\n") }
+pub(super) fn usage_error(program: &str, usage: &str, text: &str) -> ParseError {
+    let lines = justify(&format!("{program}: error: {text}"));
+    ParseError::Error { message: text.into(), text: format!("usage: {usage}\n{lines}\n") }
 }
 
 /// Wraps and justifies text at 75 columns like argparse4j's `TextHelper`: all lines but the last are padded
 /// between their words.
-fn justified(text: &str) -> String {
+fn justify(text: &str) -> String {
     const WIDTH: usize = 75;
     let mut lines: Vec<String> = Vec::new();
     let mut line = String::new();
-    let mut pieces = pieces(text).into_iter().peekable();
+    let mut pieces = breakable_pieces(text).into_iter().peekable();
     while let Some(piece) = pieces.next() {
         // The space after a word must fit too, as must the end of the last line.
         let end = usize::from(pieces.peek().is_none());
         if line.chars().count() + piece.chars().count() + end > WIDTH && !line.is_empty() {
-            lines.push(spread(line.trim_end(), WIDTH));
+            lines.push(pad_line(line.trim_end(), WIDTH));
             line.clear();
         }
         line.push_str(piece);
@@ -177,45 +177,45 @@ fn justified(text: &str) -> String {
 }
 
 /// Pads a line to `width`. Spaces that cannot be distributed evenly go to the middle gaps.
-fn spread(line: &str, width: usize) -> String {
+fn pad_line(line: &str, width: usize) -> String {
     let words: Vec<&str> = line.split(' ').collect();
     let gaps = words.len() - 1;
     if gaps == 0 {
         return line.into();
     }
-    let lacking = width.saturating_sub(line.chars().count());
-    let (each, rest) = (lacking / gaps, lacking % gaps);
+    let padding = width.saturating_sub(line.chars().count());
+    let (per_gap, rest) = (padding / gaps, padding % gaps);
     let first = (gaps - rest) / 2;
     let mut text = String::new();
     for (i, word) in words.iter().enumerate() {
         text.push_str(word);
         let Some(from_right) = (gaps - 1).checked_sub(i) else { break };
-        let more = usize::from((first..first + rest).contains(&from_right));
-        text.extend(core::iter::repeat_n(' ', 1 + each + more));
+        let extra = usize::from((first..first + rest).contains(&from_right));
+        text.extend(core::iter::repeat_n(' ', 1 + per_gap + extra));
     }
     text
 }
 
 /// Splits text at the break opportunities of Java's `BreakIterator.getLineInstance`: after spaces, hyphens
 /// and closing punctuation, and before opening brackets, but not inside numbers.
-fn pieces(line: &str) -> Vec<&str> {
-    let mut pieces = Vec::new();
+fn breakable_pieces(line: &str) -> Vec<&str> {
+    let mut breakable_pieces = Vec::new();
     let mut start = 0;
     for (at, c) in line.char_indices() {
-        if at > start && breaks(&line[start..at], c) {
-            pieces.push(&line[start..at]);
+        if at > start && can_break(&line[start..at], c) {
+            breakable_pieces.push(&line[start..at]);
             start = at;
         }
     }
-    pieces.push(&line[start..]);
-    pieces
+    breakable_pieces.push(&line[start..]);
+    breakable_pieces
 }
 
 /// True if a line may break between `piece` and the next character.
-fn breaks(piece: &str, next: char) -> bool {
-    const ENDS: &str = ".,:;!?%)]}\"";
+fn can_break(piece: &str, next: char) -> bool {
+    const CLOSING_PUNCTUATION: &str = ".,:;!?%)]}\"";
     let last = piece.chars().next_back().unwrap_or(' ');
-    if next == ' ' || next == '\'' && last != ' ' || ENDS.contains(next) {
+    if next == ' ' || next == '\'' && last != ' ' || CLOSING_PUNCTUATION.contains(next) {
         return false;
     }
     let has_word = piece.contains(|c: char| c.is_alphanumeric());
@@ -225,7 +225,7 @@ fn breaks(piece: &str, next: char) -> bool {
         '-' => next != '-' && (has_word || !next.is_ascii_digit()),
         '.' | ',' if is_number => !next.is_ascii_digit(),
         '"' => has_word,
-        last if ENDS.contains(last) => true,
+        last if CLOSING_PUNCTUATION.contains(last) => true,
         _ => "([{".contains(next) && (has_word || piece.ends_with('=')),
     }
 }
@@ -261,7 +261,7 @@ mod tests {
 
     /// Expected values come from Java 17.
     #[test]
-    fn lines_break_where_javas_do() {
+    fn line_breaks_match_java() {
         let cases = [
             "a.|b.|c |d",
             "k1=v1,|k2=|[v1,|v2]",
@@ -280,13 +280,13 @@ mod tests {
         ];
         for broken in cases {
             let line: String = broken.split('|').collect();
-            assert_eq!(pieces(&line), broken.split('|').collect::<Vec<_>>());
+            assert_eq!(breakable_pieces(&line), broken.split('|').collect::<Vec<_>>());
         }
     }
 
     /// Expected values were captured from Apache Kafka 4.3.1's tools.
     #[test]
-    fn what_is_wrong_is_told_in_lines_of_75_characters() {
+    fn errors_are_justified_to_75_columns() {
         let cases = [
             "kafka-cluster: error: argument --id/-i is required",
             "kafka-producer-perf-test:  error:  --num-records  should  be  greater  than\nzero.",
@@ -306,7 +306,7 @@ mod tests {
         for text in cases {
             let joined = text.replace("--\n", "--").replace('\n', " ");
             let words: Vec<&str> = joined.split_whitespace().collect();
-            assert_eq!(justified(&words.join(" ")), text);
+            assert_eq!(justify(&words.join(" ")), text);
         }
     }
 }

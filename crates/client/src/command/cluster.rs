@@ -7,7 +7,7 @@ use alloc::vec;
 use wire::error::ErrorCode;
 
 use super::arguments::{self, Arg, Arguments, Parser, arg, switch};
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 
 const TOOL: Parser = Parser {
     name: "",
@@ -55,28 +55,28 @@ const COMMANDS: &[Parser] = &[
     },
 ];
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let arguments = match Arguments::parse("kafka-cluster", &TOOL, COMMANDS, s.arguments()) {
         Ok(arguments) => arguments,
-        Err(unread) => return Err(s.unread(unread)),
+        Err(error) => return Err(s.unread(error)),
     };
     let broker = match (arguments.command, arguments.value("--id")) {
-        ("unregister", None) => return Err(misused(s, "argument --id/-i is required")),
+        ("unregister", None) => return Err(usage_error(s, "argument --id/-i is required")),
         ("unregister", Some(text)) => match text.parse::<i32>() {
             Ok(id) => id,
             Err(_) => {
                 let text = format!(
                     "argument --id/-i: could not convert '{text}' to Integer (For input string: \"{text}\")"
                 );
-                return Err(misused(s, &text));
+                return Err(usage_error(s, &text));
             }
         },
         _ => -1,
     };
     let settings = s.settings(arguments.value("--command-config").or(arguments.value("--config")))?;
     let Some(bootstrap) = arguments.value("--bootstrap-server") else {
-        s.complain("--bootstrap-controller is not supported: use --bootstrap-server.");
-        return Err(Stop::Exit(1));
+        s.eprintln("--bootstrap-controller is not supported: use --bootstrap-server.");
+        return Err(Interrupt::Exit(1));
     };
     s.connect(bootstrap, settings)?;
     match arguments.command {
@@ -86,24 +86,24 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     }
 }
 
-fn misused(s: &mut Session<'_>, text: &str) -> Stop {
+fn usage_error(s: &mut Session<'_>, text: &str) -> Interrupt {
     let usage = COMMANDS[1].usage;
-    s.unread(arguments::misused("kafka-cluster", usage, text))
+    s.unread(arguments::usage_error("kafka-cluster", usage, text))
 }
 
-fn cluster_id(s: &mut Session<'_>) -> Ran {
-    let asked = s.ask(|admin, now| admin.describe_cluster(now, false))?;
-    let cluster = got(result_of!(asked, Cluster))?;
-    s.line(format!("Cluster ID: {}", cluster.cluster_id));
+fn cluster_id(s: &mut Session<'_>) -> ToolResult {
+    let response = s.call(|admin, now| admin.describe_cluster(now, false))?;
+    let cluster = future_get(result_of!(response, Cluster))?;
+    s.println(format!("Cluster ID: {}", cluster.cluster_id));
     Ok(())
 }
 
-fn unregister(s: &mut Session<'_>, broker: i32) -> Ran {
-    let asked = s.ask(|admin, now| admin.unregister_broker(now, broker))?;
-    match result_of!(asked, Unregistered) {
-        Ok(()) => s.line(format!("Broker {broker} is no longer registered.")),
+fn unregister(s: &mut Session<'_>, broker: i32) -> ToolResult {
+    let response = s.call(|admin, now| admin.unregister_broker(now, broker))?;
+    match result_of!(response, Unregistered) {
+        Ok(()) => s.println(format!("Broker {broker} is no longer registered.")),
         Err(error) if error.code == ErrorCode::UNSUPPORTED_VERSION => {
-            s.line("The target cluster does not support the broker unregistration API.");
+            s.println("The target cluster does not support the broker unregistration API.");
         }
         Err(error) => {
             let text = format!(
@@ -117,9 +117,9 @@ fn unregister(s: &mut Session<'_>, broker: i32) -> Ran {
     Ok(())
 }
 
-fn list_endpoints(s: &mut Session<'_>, fenced: bool) -> Ran {
-    let asked = s.ask(|admin, now| admin.describe_cluster(now, fenced))?;
-    let nodes = got(result_of!(asked, Cluster))?.nodes;
+fn list_endpoints(s: &mut Session<'_>, fenced: bool) -> ToolResult {
+    let response = s.call(|admin, now| admin.describe_cluster(now, fenced))?;
+    let nodes = future_get(result_of!(response, Cluster))?.nodes;
     let host_width = nodes.iter().map(|node| node.endpoint.host.chars().count()).max().unwrap_or(100);
     let rack_width =
         nodes.iter().filter_map(|node| node.rack.as_ref()).map(|rack| rack.chars().count()).max();
@@ -137,7 +137,7 @@ fn list_endpoints(s: &mut Session<'_>, fenced: bool) -> Ran {
     }));
     for (i, [id, host, port, rack, state]) in rows.into_iter().enumerate() {
         let kind = if i == 0 { "ENDPOINT_TYPE" } else { "broker" };
-        s.line(format!("{id:10} {host:host_width$} {port:10} {rack:rack_width$} {state:10} {kind:15}"));
+        s.println(format!("{id:10} {host:host_width$} {port:10} {rack:rack_width$} {state:10} {kind:15}"));
     }
     Ok(())
 }

@@ -10,22 +10,24 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::CommandSpec;
 use super::console_producer::key_values;
 use super::formatter::Formatter;
 use super::options::{Help, Options};
-use super::running::{self, not_begun};
-use super::session::{Console, Exception, Ran, Stop, Terminal, failed_construct, known_settings};
+use super::running::{self, startup_exit_code};
+use super::session::{
+    Console, Exception, Interrupt, Terminal, ToolResult, construction_error, normalize_settings,
+};
 use crate::Rng;
 use crate::backoff::{below, fork};
 use crate::config::{ClientKind, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, StartAt, Subscription};
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
-use crate::net::sooner;
+use crate::net::min_deadline;
 
 const ABOUT: &str = "This tool helps to read data from Kafka topics and outputs it to standard output.";
 
@@ -55,7 +57,7 @@ pub(super) struct ConsoleConsumer {
 
 /// Logs an exception from the consumer. One from option handling is printed as uncaught, as it would end the
 /// JVM.
-fn tell(exception: &Exception, terminal: &mut Terminal<'_>) {
+fn report_startup_exception(exception: &Exception, terminal: &mut Terminal<'_>) {
     if exception.class.starts_with("org.apache.kafka.common") {
         terminal.log_error("Unknown error when running consumer: ", LOGGER, Some(exception));
     } else {
@@ -64,15 +66,17 @@ fn tell(exception: &Exception, terminal: &mut Terminal<'_>) {
     }
 }
 
-impl running::Work for ConsoleConsumer {
-    fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ConsoleConsumer, i32> {
-        let begun = ConsoleConsumer::set_up(spec, terminal, rng);
-        begun.map_err(|stop| not_begun(stop, |exception| tell(exception, terminal)))
+impl running::LongRunningTool for ConsoleConsumer {
+    fn start(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ConsoleConsumer, i32> {
+        let result = ConsoleConsumer::try_new(spec, terminal, rng);
+        result.map_err(|interrupt| {
+            startup_exit_code(interrupt, |exception| report_startup_exception(exception, terminal))
+        })
     }
 
     fn deadline(&self) -> Option<Instant> {
         let timeout = self.timeout_at().filter(|_| self.closing.is_none());
-        sooner(timeout, self.consumer.next_deadline())
+        min_deadline(timeout, self.consumer.next_deadline())
     }
 
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
@@ -92,26 +96,30 @@ impl running::Work for ConsoleConsumer {
                 message: None,
                 ..Exception::new("org.apache.kafka.common.errors.TimeoutException", "")
             };
-            self.give_up(now, &timeout, out);
+            self.on_poll_error(now, &timeout, out);
         }
     }
 
-    fn ended(&self) -> Option<i32> {
+    fn exit_code(&self) -> Option<i32> {
         self.closing.filter(|_| self.consumer.is_closed())
     }
 
-    fn end(&mut self, now: Now, _: i32, out: &mut Outputs) {
+    fn finish(&mut self, now: Now, _: i32, out: &mut Outputs) {
         self.consumer.finish_close(out);
         let mut terminal = Terminal { now, out };
-        terminal.complain(format!("Processed a total of {} messages", self.count));
+        terminal.eprintln(format!("Processed a total of {} messages", self.count));
         if self.systest_events {
-            terminal.line("shutdown_complete");
+            terminal.println("shutdown_complete");
         }
     }
 }
 
 impl ConsoleConsumer {
-    fn set_up(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Ran<ConsoleConsumer> {
+    fn try_new(
+        spec: &CommandSpec,
+        terminal: &mut Terminal<'_>,
+        rng: &mut Rng,
+    ) -> ToolResult<ConsoleConsumer> {
         let words = spec.words.get(1..).unwrap_or_default();
         let options = match Options::parse(OPTIONS, words) {
             Ok(options) => options,
@@ -125,11 +133,11 @@ impl ConsoleConsumer {
         let start = start_at(&options, terminal)?;
         let timeout = options.number::<i64>("timeout-ms")?.and_then(|ms| u64::try_from(ms).ok());
         let formatter = formatter(spec, &options, terminal)?;
-        known_settings(ClientKind::Consumer, &mut settings, &spec.config);
+        normalize_settings(ClientKind::Consumer, &mut settings, &spec.config);
         let config = ConsumerConfig::parse(&settings).map_err(Exception::from)?;
         let bootstrap = spec
             .bootstrap_servers(options.required("bootstrap-server")?)
-            .map_err(|cause| failed_construct("Failed to construct kafka consumer", cause))?;
+            .map_err(|cause| construction_error("Failed to construct kafka consumer", cause))?;
         let mut consumer = Consumer::new(config, "console-consumer", bootstrap, fork(rng));
         let topic: Arc<str> = options.required("topic")?.into();
         match (partition, options.value("include")?) {
@@ -139,9 +147,9 @@ impl ConsoleConsumer {
             (None, Some(include)) => {
                 let subscribed = consumer.subscribe(Subscription::Pattern(include.into()));
                 if subscribed.is_err() {
-                    let thrown = super::java::pattern_syntax(include);
+                    let thrown = super::java::pattern_syntax_exception(include);
                     terminal.log_error("Unknown error when running consumer: ", LOGGER, Some(&thrown));
-                    return Err(Stop::Exit(1));
+                    return Err(Interrupt::Exit(1));
                 }
             }
             (None, None) => consumer.subscribe(Subscription::Topics(vec![topic]))?,
@@ -181,26 +189,26 @@ impl ConsoleConsumer {
             }
             let mut text = Vec::new();
             let mut failure = None;
-            let left = self.max_messages.map_or(u64::MAX, |max| max - self.count);
-            let (formatter, skips) = (&self.formatter, self.skip_errors);
+            let remaining = self.max_messages.map_or(u64::MAX, |max| max - self.count);
+            let (formatter, skip_errors) = (&self.formatter, self.skip_errors);
             let mut taken = 0;
-            let mut complaints = Vec::new();
-            let mut untouched: SortedMap<TopicPartition, i64> = SortedMap::new();
-            self.consumer.begin_poll(now, out);
+            let mut skipped_errors = Vec::new();
+            let mut unprinted: SortedMap<TopicPartition, i64> = SortedMap::new();
+            self.consumer.start_poll(now, out);
             let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
-                if taken == left || failure.is_some() {
-                    untouched.entry(partition.clone()).or_insert(record.offset);
+                if taken == remaining || failure.is_some() {
+                    unprinted.entry(partition.clone()).or_insert(record.offset);
                     return;
                 }
                 taken += 1;
                 match formatter.write(partition, record, &mut text) {
                     Ok(()) => {}
-                    Err(error) if skips => complaints.push(error),
+                    Err(error) if skip_errors => skipped_errors.push(error),
                     Err(error) => failure = Some(error),
                 }
             });
             // Rewind, so that records that were not printed are not committed.
-            for (partition, offset) in untouched {
+            for (partition, offset) in unprinted {
                 self.consumer.seek(&partition, offset);
             }
             self.count += taken;
@@ -209,7 +217,7 @@ impl ConsoleConsumer {
             }
             let mut terminal = Terminal { now, out };
             terminal.print_both(String::from_utf8_lossy(&text).into_owned(), String::new());
-            for error in complaints {
+            for error in skipped_errors {
                 let text = "Error processing message, skipping this message: ";
                 terminal.log_error(text, LOGGER, Some(&error));
             }
@@ -218,13 +226,13 @@ impl ConsoleConsumer {
                 return self.close(1, now, out);
             }
             if let Err(error) = polled {
-                return self.give_up(now, &error.into(), out);
+                return self.on_poll_error(now, &error.into(), out);
             }
         }
     }
 
     /// Logs an exception from `poll` and closes the consumer. The exit code is still 0.
-    fn give_up(&mut self, now: Now, thrown: &Exception, out: &mut Outputs) {
+    fn on_poll_error(&mut self, now: Now, thrown: &Exception, out: &mut Outputs) {
         let text = "Error processing message, terminating consumer process: ";
         Terminal { now, out }.log_error(text, LOGGER, Some(thrown));
         self.close(0, now, out);
@@ -232,18 +240,18 @@ impl ConsoleConsumer {
 
     fn close(&mut self, code: i32, now: Now, out: &mut Outputs) {
         self.closing = Some(code);
-        self.consumer.begin_close(now, out);
+        self.consumer.start_close(now, out);
     }
 }
 
 // --- options
 
-fn check_options(options: &Options, terminal: &mut Terminal<'_>) -> Ran {
+fn check_options(options: &Options, terminal: &mut Terminal<'_>) -> ToolResult {
     if options.has("topic") == options.has("include") {
         let text = "Exactly one of the following arguments is required: [topic], [include]";
         return Err(terminal.usage(OPTIONS, text));
     }
-    let why = match (options.has("partition"), options.has("offset")) {
+    let problem = match (options.has("partition"), options.has("offset")) {
         (true, _) if !options.has("topic") => Some("The topic is required when partition is specified."),
         (true, true) if options.has("from-beginning") => {
             Some("Options from-beginning and offset cannot be specified together.")
@@ -251,10 +259,10 @@ fn check_options(options: &Options, terminal: &mut Terminal<'_>) -> Ran {
         (false, true) => Some("The partition is required when offset is specified."),
         _ => None,
     };
-    if let Some(why) = why {
-        return Err(terminal.usage(OPTIONS, why));
+    if let Some(problem) = problem {
+        return Err(terminal.usage(OPTIONS, problem));
     }
-    terminal.check(OPTIONS, options.missing(&["bootstrap-server"]))?;
+    terminal.check(OPTIONS, options.check_present(&["bootstrap-server"]))?;
     for (old, new) in RENAMED {
         if options.has(old) && options.has(new) {
             let text = format!("Options --{old} and --{new} cannot be specified together.");
@@ -264,17 +272,21 @@ fn check_options(options: &Options, terminal: &mut Terminal<'_>) -> Ran {
     Ok(())
 }
 
-fn renamed(options: &Options, terminal: &mut Terminal<'_>, old: &str, new: &str) {
+fn warn_if_deprecated(options: &Options, terminal: &mut Terminal<'_>, old: &str, new: &str) {
     if options.has(old) {
-        terminal.line(format!(
+        terminal.println(format!(
             "Option --{old} is deprecated and will be removed in a future version. Use --{new} instead."
         ));
     }
 }
 
-fn consumer_settings(spec: &CommandSpec, options: &Options, terminal: &mut Terminal<'_>) -> Ran<Settings> {
+fn consumer_settings(
+    spec: &CommandSpec,
+    options: &Options,
+    terminal: &mut Terminal<'_>,
+) -> ToolResult<Settings> {
     for (old, new) in RENAMED {
-        renamed(options, terminal, old, new);
+        warn_if_deprecated(options, terminal, old, new);
     }
     let file = options.value("consumer.config")?.or(options.value("command-config")?);
     let mut settings = spec.settings(file)?;
@@ -283,11 +295,11 @@ fn consumer_settings(spec: &CommandSpec, options: &Options, terminal: &mut Termi
     let from_beginning = options.has("from-beginning");
     match settings.get("auto.offset.reset").filter(|reset| *reset != "earliest") {
         Some(reset) if from_beginning => {
-            terminal.complain(format!(
+            terminal.eprintln(format!(
                 "Can't simultaneously specify --from-beginning and 'auto.offset.reset={reset}', please remove one \
                  option"
             ));
-            return Err(Stop::Exit(1));
+            return Err(Interrupt::Exit(1));
         }
         _ => {}
     }
@@ -300,7 +312,12 @@ fn consumer_settings(spec: &CommandSpec, options: &Options, terminal: &mut Termi
 }
 
 /// Sets `group.id` from the options, or generates one.
-fn set_group(options: &Options, settings: &mut Settings, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Ran {
+fn set_group(
+    options: &Options,
+    settings: &mut Settings,
+    terminal: &mut Terminal<'_>,
+    rng: &mut Rng,
+) -> ToolResult {
     let groups: SortedSet<&str> =
         options.values("group").chain(settings.get("group.id").map(String::as_str)).collect();
     if groups.len() > 1 {
@@ -331,7 +348,7 @@ fn set_group(options: &Options, settings: &mut Settings, terminal: &mut Terminal
     Ok(())
 }
 
-fn start_at(options: &Options, terminal: &mut Terminal<'_>) -> Ran<StartAt> {
+fn start_at(options: &Options, terminal: &mut Terminal<'_>) -> ToolResult<StartAt> {
     let Some(text) = options.value("offset")? else {
         return Ok(if options.has("from-beginning") { StartAt::Beginning } else { StartAt::End });
     };
@@ -349,12 +366,12 @@ fn start_at(options: &Options, terminal: &mut Terminal<'_>) -> Ran<StartAt> {
     }
 }
 
-fn formatter(spec: &CommandSpec, options: &Options, terminal: &mut Terminal<'_>) -> Ran<Formatter> {
+fn formatter(spec: &CommandSpec, options: &Options, terminal: &mut Terminal<'_>) -> ToolResult<Formatter> {
     if options.has("property") && options.has("formatter-property") {
         let text = "Options --property and --formatter-property cannot be specified together.";
         return Err(terminal.usage(OPTIONS, text));
     }
-    renamed(options, terminal, "property", "formatter-property");
+    warn_if_deprecated(options, terminal, "property", "formatter-property");
     let mut properties = spec.settings(options.value("formatter-config")?)?;
     for (option, name) in
         [("key-deserializer", "key.deserializer"), ("value-deserializer", "value.deserializer")]

@@ -6,19 +6,19 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 
 use super::CommandSpec;
 use super::get_offsets::check_bootstrap;
 use super::line_reader::{LineReader, LineRecord};
 use super::options::{Help, Options};
-use super::running::{self, not_begun};
-use super::session::{Console, Exception, Ran, Terminal, failed_construct, known_settings};
+use super::running::{self, startup_exit_code};
+use super::session::{Console, Exception, Terminal, ToolResult, construction_error, normalize_settings};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ClientKind, ProducerConfig, Settings};
 use crate::error::ClientError;
-use crate::event::Made;
+use crate::event::SubmittedMessage;
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError};
@@ -30,7 +30,7 @@ const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 const OPTIONS: Help = Help(super::help::CONSOLE_PRODUCER);
 
 /// Producer settings, each with the option that sets it and the tool's default.
-const MERGED: [(&str, &str, &str); 11] = [
+const SETTING_OPTIONS: [(&str, &str, &str); 11] = [
     ("linger.ms", "timeout", "1000"),
     ("acks", "request-required-acks", "-1"),
     ("request.timeout.ms", "request-timeout-ms", "1500"),
@@ -61,20 +61,20 @@ pub(super) struct ConsoleProducer {
     /// Input after the last complete line.
     partial: Vec<u8>,
     lines: VecDeque<Vec<u8>>,
-    ended: bool,
+    stdin_closed: bool,
     /// The record on which `send` is blocked.
-    blocked: Option<(LineRecord, Made)>,
+    blocked: Option<(LineRecord, SubmittedMessage)>,
     /// Key and value sizes of the records without a result yet, by record number.
-    sent: BTreeMap<u64, (Option<usize>, Option<usize>)>,
-    next: u64,
+    in_flight: BTreeMap<u64, (Option<usize>, Option<usize>)>,
+    next_number: u64,
     /// The exit code, once the producer is closing.
     closing: Option<i32>,
 }
 
 /// Prints an exception as `main` does: only the message for invalid options, otherwise `printStackTrace`.
-fn tell(exception: &Exception, terminal: &mut Terminal<'_>) {
+fn report_startup_exception(exception: &Exception, terminal: &mut Terminal<'_>) {
     if exception.class.starts_with("joptsimple.") {
-        terminal.complain(exception.message_text());
+        terminal.eprintln(exception.message_text());
     } else {
         terminal.print_both(String::new(), exception.stack_trace());
     }
@@ -86,10 +86,12 @@ pub(super) fn key_values<'a>(arguments: impl Iterator<Item = &'a str>) -> Settin
     pairs.map(|(key, value)| (key.to_string(), value.to_string())).collect()
 }
 
-impl running::Work for ConsoleProducer {
-    fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ConsoleProducer, i32> {
-        let begun = ConsoleProducer::set_up(spec, terminal, rng);
-        begun.map_err(|stop| not_begun(stop, |exception| tell(exception, terminal)))
+impl running::LongRunningTool for ConsoleProducer {
+    fn start(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ConsoleProducer, i32> {
+        let result = ConsoleProducer::try_new(spec, terminal, rng);
+        result.map_err(|interrupt| {
+            startup_exit_code(interrupt, |exception| report_startup_exception(exception, terminal))
+        })
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -99,9 +101,9 @@ impl running::Work for ConsoleProducer {
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
         self.producer.handle(now, input, codecs, out);
         match input {
-            Input::Stdin { bytes } => self.take_input(bytes),
+            Input::Stdin { bytes } => self.buffer_input(bytes),
             Input::StdinClosed => {
-                self.ended = true;
+                self.stdin_closed = true;
                 if !self.partial.is_empty() {
                     let line = core::mem::take(&mut self.partial);
                     self.lines.push_back(line);
@@ -110,18 +112,18 @@ impl running::Work for ConsoleProducer {
             Input::Stop => self.close(super::TERMINATED, out),
             _ => {}
         }
-        self.tell_results(now, out);
+        self.report_results(now, out);
         // Sending can produce a result immediately, which may unblock the next record.
         loop {
             self.send_lines(now, out);
-            let before = self.sent.len();
-            self.tell_results(now, out);
-            if self.sent.len() == before {
+            let before = self.in_flight.len();
+            self.report_results(now, out);
+            if self.in_flight.len() == before {
                 break;
             }
         }
         self.producer.drive(now, codecs, out);
-        self.tell_results(now, out);
+        self.report_results(now, out);
     }
 
     /// Java does not read a line until it has sent the previous one.
@@ -129,24 +131,28 @@ impl running::Work for ConsoleProducer {
         self.lines.is_empty()
     }
 
-    fn ended(&self) -> Option<i32> {
+    fn exit_code(&self) -> Option<i32> {
         self.closing.filter(|_| self.producer.incomplete() == 0)
     }
 
-    fn end(&mut self, _: Now, _: i32, out: &mut Outputs) {
+    fn finish(&mut self, _: Now, _: i32, out: &mut Outputs) {
         self.producer.finish_close(out);
     }
 }
 
 impl ConsoleProducer {
-    fn set_up(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Ran<ConsoleProducer> {
+    fn try_new(
+        spec: &CommandSpec,
+        terminal: &mut Terminal<'_>,
+        rng: &mut Rng,
+    ) -> ToolResult<ConsoleProducer> {
         let words = spec.words.get(1..).unwrap_or_default();
         let options = match Options::parse(OPTIONS, words) {
             Ok(options) => options,
             Err(error) => return Err(terminal.usage(OPTIONS, error.message_text())),
         };
         terminal.help_or_version(&options, OPTIONS, ABOUT)?;
-        terminal.check(OPTIONS, options.missing(&["topic"]))?;
+        terminal.check(OPTIONS, options.check_present(&["topic"]))?;
         let bootstrap = options.required("bootstrap-server")?.to_string();
         terminal.check(OPTIONS, check_bootstrap(&bootstrap))?;
         for (new, old) in RENAMED {
@@ -155,7 +161,7 @@ impl ConsoleProducer {
                 return Err(terminal.usage(OPTIONS, &text));
             }
         }
-        warn(&options, terminal);
+        warn_deprecated(&options, terminal);
         let class = options.value("line-reader")?.unwrap_or(LINE_READER);
         if class != LINE_READER {
             return Err(Exception::new("java.lang.ClassNotFoundException", class).into());
@@ -164,11 +170,11 @@ impl ConsoleProducer {
         properties.extend(key_values(options.values("property").chain(options.values("reader-property"))));
         let reader = LineReader::new(&properties)?;
         let mut settings = producer_settings(spec, &options)?;
-        known_settings(ClientKind::Producer, &mut settings, &spec.config);
+        normalize_settings(ClientKind::Producer, &mut settings, &spec.config);
         let config = ProducerConfig::parse(&settings).map_err(Exception::from)?;
         let endpoints = spec
             .bootstrap_servers(&bootstrap)
-            .map_err(|cause| failed_construct("Failed to construct kafka producer", cause))?;
+            .map_err(|cause| construction_error("Failed to construct kafka producer", cause))?;
         let mut producer = Producer::new(config, "console-producer", endpoints, fork(rng));
         producer.keep_results();
         producer.keep_warnings();
@@ -180,15 +186,15 @@ impl ConsoleProducer {
             sync: options.has("sync"),
             partial: Vec::new(),
             lines: VecDeque::new(),
-            ended: false,
+            stdin_closed: false,
             blocked: None,
-            sent: BTreeMap::new(),
-            next: 0,
+            in_flight: BTreeMap::new(),
+            next_number: 0,
             closing: None,
         })
     }
 
-    fn take_input(&mut self, bytes: &[u8]) {
+    fn buffer_input(&mut self, bytes: &[u8]) {
         for &byte in bytes {
             match byte {
                 b'\n' => {
@@ -207,15 +213,15 @@ impl ConsoleProducer {
         if let (Some((_, made)), Some(topic)) = (self.blocked.take(), self.index) {
             self.producer.abandon(topic, made, out);
         }
-        self.producer.begin_close();
+        self.producer.start_close();
     }
 
     fn send_lines(&mut self, now: Now, out: &mut Outputs) {
         while self.closing.is_none() {
-            if self.sync && !self.sent.is_empty() && self.blocked.is_none() {
+            if self.sync && !self.in_flight.is_empty() && self.blocked.is_none() {
                 return;
             }
-            let (record, made) = match self.blocked.take() {
+            let (record, message) = match self.blocked.take() {
                 Some(blocked) => blocked,
                 None => match self.next_record(now, out) {
                     Some(next) => next,
@@ -231,12 +237,12 @@ impl ConsoleProducer {
                 key: record.key.as_deref(),
                 value: record.value.as_deref(),
                 headers: &headers,
-                made,
+                message,
             };
             match self.producer.send(now, index, &new, out) {
-                Ok(_) | Err(SendError::Refused(_)) => {}
+                Ok(_) | Err(SendError::Rejected(_)) => {}
                 Err(SendError::Blocked) => {
-                    self.blocked = Some((record, made));
+                    self.blocked = Some((record, message));
                     return;
                 }
             }
@@ -244,19 +250,19 @@ impl ConsoleProducer {
     }
 
     /// Parses the next line into a record. Closes the producer at the end of input or on an invalid line.
-    fn next_record(&mut self, now: Now, out: &mut Outputs) -> Option<(LineRecord, Made)> {
+    fn next_record(&mut self, now: Now, out: &mut Outputs) -> Option<(LineRecord, SubmittedMessage)> {
         let Some(line) = self.lines.pop_front() else {
-            if self.ended && (!self.sync || self.sent.is_empty()) {
+            if self.stdin_closed && (!self.sync || self.in_flight.is_empty()) {
                 self.close(0, out);
             }
             return None;
         };
         match self.reader.read(&String::from_utf8_lossy(&line)) {
             Ok(record) => {
-                let made = Made { number: self.next, at: now.mono };
-                self.next += 1;
+                let made = SubmittedMessage { number: self.next_number, at: now.mono };
+                self.next_number += 1;
                 let sizes = (record.key.as_ref().map(Vec::len), record.value.as_ref().map(Vec::len));
-                self.sent.insert(made.number, sizes);
+                self.in_flight.insert(made.number, sizes);
                 Some((record, made))
             }
             Err(exception) => {
@@ -268,19 +274,20 @@ impl ConsoleProducer {
     }
 
     /// Reports failed records like `ErrorLoggingCallback`, or with `--sync` like the exception from `get`.
-    fn tell_results(&mut self, now: Now, out: &mut Outputs) {
+    fn report_results(&mut self, now: Now, out: &mut Outputs) {
         Terminal { now, out }.log_warnings(&mut self.producer);
         for result in self.producer.take_results() {
             for made in result.records.iter() {
-                let sizes = self.sent.remove(&made.number).expect("every sent record gets exactly one result");
+                let sizes =
+                    self.in_flight.remove(&made.number).expect("every sent record gets exactly one result");
                 if let Err((error, _)) = &result.result {
-                    self.tell_failure(now, sizes, error, out);
+                    self.report_failure(now, sizes, error, out);
                 }
             }
         }
     }
 
-    fn tell_failure(
+    fn report_failure(
         &mut self,
         now: Now,
         (key, value): (Option<usize>, Option<usize>),
@@ -305,16 +312,16 @@ impl ConsoleProducer {
     }
 }
 
-fn warn(options: &Options, terminal: &mut Terminal<'_>) {
+fn warn_deprecated(options: &Options, terminal: &mut Terminal<'_>) {
     for (new, old) in RENAMED {
         if options.has(old) {
-            terminal.line(format!(
+            terminal.println(format!(
                 "Warning: --{old} is deprecated and will be removed in a future version. Use --{new} instead."
             ));
         }
     }
     if options.has("max-partition-memory-bytes") {
-        terminal.line(
+        terminal.println(
             "Warning: --max-partition-memory-bytes is deprecated and will be removed in Apache Kafka 5.0. Use \
              --batch-size instead.",
         );
@@ -331,7 +338,7 @@ fn producer_settings(spec: &CommandSpec, options: &Options) -> Result<Settings, 
         false => "none",
     };
     settings.insert("compression.type".into(), compression.into());
-    for (name, option, default) in MERGED {
+    for (name, option, default) in SETTING_OPTIONS {
         if options.has(option) {
             settings.insert(name.into(), options.required(option)?.into());
         } else if !settings.contains_key(name) && !spec.config.contains_key(name) {

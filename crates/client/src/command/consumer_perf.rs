@@ -5,21 +5,21 @@ use alloc::format;
 use alloc::string::{String, ToString};
 
 use wire::Codecs;
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 
 use super::CommandSpec;
 use super::console_producer::key_values;
 use super::java::{self, log_time};
 use super::metrics::Meter;
 use super::options::{Help, Options};
-use super::running::{self, not_begun};
-use super::session::{Console, Exception, Ran, Terminal, failed_construct, known_settings};
+use super::running::{self, startup_exit_code};
+use super::session::{Console, Exception, Terminal, ToolResult, construction_error, normalize_settings};
 use crate::Rng;
 use crate::backoff::{below, fork};
 use crate::config::{ClientKind, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, Subscription};
 use crate::io::{Input, Outputs};
-use crate::net::sooner;
+use crate::net::min_deadline;
 
 const ABOUT: &str = "This tool is used to verify the consumer performance.";
 
@@ -53,7 +53,7 @@ impl Amount {
 #[derive(Clone)]
 pub(super) struct ConsumerPerf {
     consumer: Consumer,
-    wanted: i64,
+    target_records: i64,
     timeout_ms: i64,
     format: DateFormat,
     detailed: bool,
@@ -71,13 +71,15 @@ pub(super) struct ConsumerPerf {
     /// Present with `--print-metrics`.
     meter: Option<Meter>,
     /// The exit code, once the consumer is closing.
-    ended: Option<i32>,
+    closing: Option<i32>,
 }
 
-impl running::Work for ConsumerPerf {
-    fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ConsumerPerf, i32> {
-        let begun = ConsumerPerf::set_up(spec, terminal, rng);
-        begun.map_err(|stop| not_begun(stop, |exception| terminal.print_exception(exception)))
+impl running::LongRunningTool for ConsumerPerf {
+    fn start(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ConsumerPerf, i32> {
+        let result = ConsumerPerf::try_new(spec, terminal, rng);
+        result.map_err(|interrupt| {
+            startup_exit_code(interrupt, |exception| terminal.print_exception(exception))
+        })
     }
 
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
@@ -90,11 +92,11 @@ impl running::Work for ConsumerPerf {
             self.close(now, super::TERMINATED, out);
         }
         loop {
-            if self.ended.is_none() {
+            if self.closing.is_none() {
                 self.poll(now, codecs, out);
             }
             self.consumer.drive(now, out);
-            if self.ended.is_some() || !self.consumer.has_records() {
+            if self.closing.is_some() || !self.consumer.has_records() {
                 break;
             }
         }
@@ -104,15 +106,15 @@ impl running::Work for ConsumerPerf {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let limit = self.ended.is_none().then(|| self.late_at());
-        sooner(limit, self.consumer.next_deadline())
+        let limit = self.closing.is_none().then(|| self.timeout_at());
+        min_deadline(limit, self.consumer.next_deadline())
     }
 
-    fn ended(&self) -> Option<i32> {
-        self.ended.filter(|_| self.consumer.is_closed())
+    fn exit_code(&self) -> Option<i32> {
+        self.closing.filter(|_| self.consumer.is_closed())
     }
 
-    fn end(&mut self, now: Now, code: i32, out: &mut Outputs) {
+    fn finish(&mut self, now: Now, code: i32, out: &mut Outputs) {
         if let Some(meter) = self.meter.as_ref().filter(|_| code == 0) {
             meter.print(now, &mut Terminal { now, out });
         }
@@ -121,7 +123,7 @@ impl running::Work for ConsumerPerf {
 }
 
 impl ConsumerPerf {
-    fn set_up(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Ran<ConsumerPerf> {
+    fn try_new(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> ToolResult<ConsumerPerf> {
         let words = spec.words.get(1..).unwrap_or_default();
         let options = match Options::parse(OPTIONS, words) {
             Ok(options) => options,
@@ -132,20 +134,20 @@ impl ConsumerPerf {
         if !options.has("hide-header") {
             let time =
                 if options.has("show-detailed-stats") { "time, threadId" } else { "start.time, end.time" };
-            terminal.line(format!("{time}, {HEADER}"));
+            terminal.println(format!("{time}, {HEADER}"));
         }
         let mut settings = settings(spec, &options, rng)?;
-        known_settings(ClientKind::Consumer, &mut settings, &spec.config);
+        normalize_settings(ClientKind::Consumer, &mut settings, &spec.config);
         let now = terminal.now;
         let client_id = settings.get("client.id").map_or(CLIENT_ID, String::as_str);
         let meter =
             || Meter::new("consumer-metrics", client_id, &[(METRICS, RECORDS), (METRICS, BYTES)], now);
         let meter = options.has("print-metrics").then(meter);
         let config = ConsumerConfig::parse(&settings).map_err(Exception::from)?;
-        let failed = |cause| failed_construct("Failed to construct kafka consumer", cause);
+        let failed = |cause| construction_error("Failed to construct kafka consumer", cause);
         let endpoints = spec.bootstrap_servers(options.required("bootstrap-server")?).map_err(failed)?;
         let mut consumer = Consumer::new(config, CLIENT_ID, endpoints, fork(rng));
-        let wanted = match options.has("messages") {
+        let target_records = match options.has("messages") {
             true => options.number("messages")?,
             false => options.number("num-records")?,
         };
@@ -158,12 +160,14 @@ impl ConsumerPerf {
         let subscription = subscription(&options)?;
         let pattern = matches!(subscription, Subscription::Pattern(_));
         match consumer.subscribe(subscription) {
-            Err(_) if pattern => return Err(java::pattern_syntax(options.required("include")?).into()),
+            Err(_) if pattern => {
+                return Err(java::pattern_syntax_exception(options.required("include")?).into());
+            }
             subscribed => subscribed?,
         }
         Ok(ConsumerPerf {
             consumer,
-            wanted: wanted.unwrap_or(0),
+            target_records: target_records.unwrap_or(0),
             timeout_ms,
             format,
             detailed: options.has("show-detailed-stats"),
@@ -176,17 +180,17 @@ impl ConsumerPerf {
             read: Amount::default(),
             reported: (now.wall_ms, Amount::default()),
             meter,
-            ended: None,
+            closing: None,
         })
     }
 
     /// Returns the time at which `--timeout` expires unless another record arrives.
-    fn late_at(&self) -> Instant {
+    fn timeout_at(&self) -> Instant {
         self.last_record.mono + Nanos::from_millis(u64::try_from(self.timeout_ms).unwrap_or(0))
     }
 
     /// Tracks the time spent without partitions, like the Java tool's rebalance listener.
-    fn note_partitions(&mut self, now: Now) {
+    fn track_rebalance_time(&mut self, now: Now) {
         match (self.consumer.assignment().next().is_some(), self.joining_since) {
             (true, Some(since)) => {
                 self.joining_ms += now.wall_ms - since;
@@ -199,9 +203,9 @@ impl ConsumerPerf {
     }
 
     fn poll(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
-        self.note_partitions(now);
+        self.track_rebalance_time(now);
         // The tool is always inside `poll`, so records are counted as soon as they arrive.
-        self.consumer.begin_poll(now, out);
+        self.consumer.start_poll(now, out);
         let mut read = self.read;
         let mut due = now.wall_ms - self.reported.0 >= self.interval_ms;
         let mut report = None;
@@ -218,52 +222,52 @@ impl ConsumerPerf {
             return self.close(now, 1, out);
         }
         if let Some(read) = report {
-            self.progress(now, read, out);
+            self.report_interval(now, read, out);
         }
-        let more = read.since(self.read);
-        if more.records > 0 {
+        let delta = read.since(self.read);
+        if delta.records > 0 {
             self.last_record = now;
             self.read = read;
             if let Some(meter) = &mut self.meter {
-                meter.count(now, METRICS, RECORDS, more.records);
-                meter.count(now, METRICS, BYTES, more.bytes);
+                meter.count(now, METRICS, RECORDS, delta.records);
+                meter.count(now, METRICS, BYTES, delta.bytes);
             }
         }
-        let all = i64::try_from(self.read.records).unwrap_or(i64::MAX) >= self.wanted;
-        let late = !all && (self.timeout_ms < 0 || self.late_at() <= now.mono);
-        if late {
+        let finished = i64::try_from(self.read.records).unwrap_or(i64::MAX) >= self.target_records;
+        let timed_out = !finished && (self.timeout_ms < 0 || self.timeout_at() <= now.mono);
+        if timed_out {
             let text = format!(
                 "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can \
                  use the --timeout option to increase the timeout.",
                 self.timeout_ms
             );
-            Terminal { now, out }.line(text);
+            Terminal { now, out }.println(text);
         }
-        if late || all {
+        if timed_out || finished {
             self.report(now, out);
             self.close(now, 0, out);
         }
     }
 
     fn close(&mut self, now: Now, code: i32, out: &mut Outputs) {
-        if self.ended.is_none() {
-            self.ended = Some(code);
-            self.consumer.begin_close(now, out);
+        if self.closing.is_none() {
+            self.closing = Some(code);
+            self.consumer.start_close(now, out);
         }
     }
 
     /// Starts a new reporting interval, printing a row if `--show-detailed-stats` is set.
-    fn progress(&mut self, now: Now, read: Amount, out: &mut Outputs) {
+    fn report_interval(&mut self, now: Now, read: Amount, out: &mut Outputs) {
         let joining_ms = core::mem::take(&mut self.joining_ms_in_round);
         let (since, before) = core::mem::replace(&mut self.reported, (now.wall_ms, read));
         if !self.detailed {
             return;
         }
-        let (elapsed_ms, more) = (now.wall_ms - since, read.since(before));
+        let (elapsed_ms, delta) = (now.wall_ms - since, read.since(before));
         let fetch_ms = elapsed_ms - joining_ms;
         let fetched = |amount: f64| if fetch_ms <= 0 { 0.0 } else { 1000.0 * amount / fetch_ms as f64 };
-        let (megabytes, records) = (more.megabytes(), more.records as f64);
-        Terminal { now, out }.line(format!(
+        let (megabytes, records) = (delta.megabytes(), delta.records as f64);
+        Terminal { now, out }.println(format!(
             "{}, 0, {:.4}, {:.4}, {}, {:.4}, {joining_ms}, {fetch_ms}, {:.4}, {:.4}",
             self.format.text(now.wall_ms),
             read.megabytes(),
@@ -283,7 +287,7 @@ impl ConsumerPerf {
         let fetch_ms = elapsed_ms - self.joining_ms;
         let per_second = |amount: f64, ms: i64| java_decimal(amount / (ms as f64 / 1000.0));
         let (megabytes, records) = (self.read.megabytes(), self.read.records as f64);
-        Terminal { now, out }.line(format!(
+        Terminal { now, out }.println(format!(
             "{}, {}, {megabytes:.4}, {}, {}, {}, {}, {fetch_ms}, {}, {}",
             self.format.text(self.start.wall_ms),
             self.format.text(now.wall_ms),
@@ -307,24 +311,24 @@ fn java_decimal(value: f64) -> String {
 
 // --- options
 
-fn check_options(options: &Options, terminal: &mut Terminal<'_>) -> Ran {
-    terminal.check(OPTIONS, options.missing(&["bootstrap-server"]))?;
+fn check_options(options: &Options, terminal: &mut Terminal<'_>) -> ToolResult {
+    terminal.check(OPTIONS, options.check_present(&["bootstrap-server"]))?;
     for [a, b] in [["topic", "include"], ["messages", "num-records"]] {
         if options.has(a) == options.has(b) {
             let text = format!("Exactly one of the following arguments is required: [{a}], [{b}]");
             return Err(terminal.usage(OPTIONS, &text));
         }
     }
-    terminal.check(OPTIONS, options.conflict("consumer.config", &["command-config"]))?;
+    terminal.check(OPTIONS, options.check_conflicts("consumer.config", &["command-config"]))?;
     for (old, new) in [("messages", "num-records"), ("consumer.config", "command-config")] {
         if options.has(old) {
-            terminal.line(format!("Warning: --{old} is deprecated. Use --{new} instead."));
+            terminal.println(format!("Warning: --{old} is deprecated. Use --{new} instead."));
         }
     }
     Ok(())
 }
 
-fn settings(spec: &CommandSpec, options: &Options, rng: &mut Rng) -> Ran<Settings> {
+fn settings(spec: &CommandSpec, options: &Options, rng: &mut Rng) -> ToolResult<Settings> {
     let mut settings =
         spec.settings(options.value("consumer.config")?.or(options.value("command-config")?))?;
     settings.extend(key_values(options.values("command-property")));
@@ -343,14 +347,14 @@ fn settings(spec: &CommandSpec, options: &Options, rng: &mut Rng) -> Ran<Setting
         return Err(Exception::new(class, text).into());
     }
     let size = options.number::<i32>("fetch-size")?.unwrap_or(1_048_576);
-    let own = [
+    let overrides = [
         ("group.id", group),
         ("receive.buffer.bytes", buffer.to_string()),
         ("max.partition.fetch.bytes", size.to_string()),
         ("auto.offset.reset", reset.into()),
         ("check.crcs", "false".into()),
     ];
-    settings.extend(own.map(|(name, value)| (name.to_string(), value)));
+    settings.extend(overrides.map(|(name, value)| (name.to_string(), value)));
     Ok(settings)
 }
 
@@ -389,9 +393,9 @@ impl DateFormat {
         let (mut rest, mut quoted) = (self.pattern.as_str(), false);
         while let Some(letter) = rest.chars().next() {
             // Two quotes produce one, inside or outside quoted text.
-            if let Some(behind) = rest.strip_prefix("''") {
+            if let Some(after) = rest.strip_prefix("''") {
                 text.push('\'');
-                rest = behind;
+                rest = after;
                 continue;
             }
             if letter == '\'' || quoted {
@@ -400,12 +404,12 @@ impl DateFormat {
                 rest = &rest[letter.len_utf8()..];
                 continue;
             }
-            let same = rest.find(|other| other != letter).unwrap_or(rest.len());
+            let run_len = rest.find(|other| other != letter).unwrap_or(rest.len());
             match letter.is_ascii_alphabetic() {
-                true => text.push_str(&field(letter, same, wall_ms)),
-                false => text.push_str(&rest[..same]),
+                true => text.push_str(&field(letter, run_len, wall_ms)),
+                false => text.push_str(&rest[..run_len]),
             }
-            rest = &rest[same..];
+            rest = &rest[run_len..];
         }
         text
     }
@@ -461,7 +465,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_written_as_java_writes_them() {
+    fn date_format_matches_java() {
         let cases = [
             ("yyyy-MM-dd HH:mm:ss:SSS", "2026-11-21 08:40:46:253"),
             ("yyyy", "2026"),

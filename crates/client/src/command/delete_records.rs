@@ -7,35 +7,35 @@ use alloc::vec::Vec;
 use wire::ErrorCode;
 use wire::sorted::SortedMap;
 
-use super::java::{DEFAULT_ROOM, hash_of_partition, hash_order};
+use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code};
 use super::json::{self, Value};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Ran, Session, result_of};
+use super::session::{Console, Exception, Session, ToolResult, result_of};
 use crate::event::TopicPartition;
 
 const ABOUT: &str = "This tool helps to delete records of the given partitions down to the specified offset.";
 
 const OPTIONS: Help = Help(super::help::DELETE_RECORDS);
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let options = Options::parse(OPTIONS, s.arguments())?;
     s.help_or_version(&options, OPTIONS, ABOUT)?;
-    s.check(OPTIONS, options.missing(&["bootstrap-server", "offset-json-file"]))?;
+    s.check(OPTIONS, options.check_present(&["bootstrap-server", "offset-json-file"]))?;
     let settings = s.settings(options.value("command-config")?)?;
     s.connect(options.required("bootstrap-server")?, settings)?;
-    let offsets = offsets(&s.file(options.required("offset-json-file")?)?)?;
-    let order = hash_order(DEFAULT_ROOM, offsets.keys().cloned(), hash_of_partition);
-    s.line("Executing records delete operation");
-    let asked = s.ask(|admin, now| admin.delete_records(now, offsets))?;
-    s.line("Records delete operation completed:");
-    let mut results = result_of!(asked, LowWatermarks);
+    let offsets = requested_offsets(&s.file(options.required("offset-json-file")?)?)?;
+    let order = hash_order(DEFAULT_CAPACITY, offsets.keys().cloned(), partition_hash_code);
+    s.println("Executing records delete operation");
+    let response = s.call(|admin, now| admin.delete_records(now, offsets))?;
+    s.println("Records delete operation completed:");
+    let mut results = result_of!(response, LowWatermarks);
     for partition in order {
         match results.remove(&partition).expect("every partition has a result") {
-            Ok(low) => s.line(format!("partition: {partition}\tlow_watermark: {low}")),
+            Ok(low) => s.println(format!("partition: {partition}\tlow_watermark: {low}")),
             Err(error) => {
-                log_refusal(s, &partition, error.code);
-                let why = Exception::execution(error);
-                s.line(format!("partition: {partition}\terror: {}", why.message_text()));
+                log_partition_error(s, &partition, error.code);
+                let exception = Exception::execution(error);
+                s.println(format!("partition: {partition}\terror: {}", exception.message_text()));
             }
         }
     }
@@ -44,7 +44,7 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
 
 /// Logs a non-retriable partition error as Kafka's admin client does
 /// (`DeleteRecordsHandler.handlePartitionError`).
-fn log_refusal(s: &mut Session<'_>, partition: &TopicPartition, code: ErrorCode) {
+fn log_partition_error(s: &mut Session<'_>, partition: &TopicPartition, code: ErrorCode) {
     if code.retriable() {
         return;
     }
@@ -80,29 +80,29 @@ pub(super) fn check_version(json: &Value) -> Result<(), Exception> {
     }
 }
 
-fn offsets(text: &str) -> Result<SortedMap<TopicPartition, i64>, Exception> {
+fn requested_offsets(text: &str) -> Result<SortedMap<TopicPartition, i64>, Exception> {
     let json = json::parse(text).ok_or_else(|| bad_data("The input string is not a valid JSON"))?;
     check_version(&json)?;
     let list = json.get("partitions").ok_or_else(|| bad_data("Missing partitions field"))?;
-    let mut offsets = SortedMap::new();
-    let mut twice: Vec<TopicPartition> = Vec::new();
+    let mut requested_offsets = SortedMap::new();
+    let mut duplicates: Vec<TopicPartition> = Vec::new();
     for item in list.as_array().ok_or_else(|| malformed("Expected JSON array"))? {
         let topic = field(item, "topic")?.as_str().ok_or_else(|| malformed("Expected `String` value"))?;
         let number = json::integer(field(item, "partition")?);
         let number = number.ok_or_else(|| malformed("Expected `Integer` value"))?;
         let offset = field(item, "offset")?.as_i64().ok_or_else(|| malformed("Expected `Long` value"))?;
         let partition = TopicPartition::new(topic, number);
-        if offsets.insert(partition.clone(), offset).is_some() && !twice.contains(&partition) {
-            twice.push(partition);
+        if requested_offsets.insert(partition.clone(), offset).is_some() && !duplicates.contains(&partition) {
+            duplicates.push(partition);
         }
     }
-    if twice.is_empty() {
-        return Ok(offsets);
+    if duplicates.is_empty() {
+        return Ok(requested_offsets);
     }
-    let twice = hash_order(DEFAULT_ROOM, twice, hash_of_partition);
-    let twice: Vec<String> = twice.iter().map(ToString::to_string).collect();
+    let duplicates = hash_order(DEFAULT_CAPACITY, duplicates, partition_hash_code);
+    let duplicates: Vec<String> = duplicates.iter().map(ToString::to_string).collect();
     Err(Exception::new(
         "org.apache.kafka.tools.AdminCommandFailedException",
-        format!("Offset json file contains duplicate topic partitions: {}", twice.join(",")),
+        format!("Offset json file contains duplicate topic partitions: {}", duplicates.join(",")),
     ))
 }

@@ -10,22 +10,24 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 
 use super::CommandSpec;
 use super::java::Random;
 use super::options::{Help, Options};
-use super::running::{self, not_begun};
-use super::session::{Console, Exception, Ran, Stop, Terminal, failed_construct, known_settings, result_of};
+use super::running::{self, startup_exit_code};
+use super::session::{
+    Console, Exception, Interrupt, Terminal, ToolResult, construction_error, normalize_settings, result_of,
+};
 use crate::Rng;
 use crate::admin::{Admin, NewTopic, TopicOptions};
 use crate::backoff::fork;
 use crate::config::{AdminConfig, ClientKind, ConsumerConfig, ProducerConfig, Settings};
 use crate::consumer::{Consumer, StartAt};
-use crate::event::{Made, TopicPartition};
+use crate::event::{SubmittedMessage, TopicPartition};
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
-use crate::net::sooner;
+use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer};
 
 const ABOUT: &str =
@@ -56,7 +58,7 @@ struct Plan {
 
 /// The Java call that the tool is waiting in.
 #[derive(Clone)]
-enum Doing {
+enum State {
     /// `listTopics`.
     Listing,
     /// `createTopics`, if the topic does not exist.
@@ -64,9 +66,9 @@ enum Doing {
     /// `partitionsFor`, then the position of each partition.
     Positions,
     /// `send(…).get()`.
-    Sending { sent: Sent },
+    Sending { sent: SentRecord },
     /// `poll`.
-    Polling { sent: Sent, until: Instant },
+    Polling { sent: SentRecord, until: Instant },
     /// `commitSync`, after which the tool ends, with `failure` if there is one.
     Committing { failure: Option<Exception> },
     /// `close` of both clients.
@@ -75,16 +77,16 @@ enum Doing {
 
 /// The record in flight.
 #[derive(Clone)]
-struct Sent {
-    begin: Instant,
+struct SentRecord {
+    sent_at: Instant,
     key: Vec<u8>,
     value: Vec<u8>,
     headers: Vec<(String, Option<Vec<u8>>)>,
     /// True once the producer has accepted the record.
-    taken: bool,
+    accepted: bool,
 }
 
-struct Read {
+struct ReceivedRecord {
     key: Option<Vec<u8>>,
     value: Option<Vec<u8>>,
     headers: Vec<(String, Option<Vec<u8>>)>,
@@ -93,9 +95,9 @@ struct Read {
 #[derive(Clone)]
 pub(super) struct EndToEndLatency {
     plan: Plan,
-    doing: Doing,
+    state: State,
     /// Exit code of an immediate exit, which does not wait for the clients to close.
-    gave_up: Option<i32>,
+    abort_code: Option<i32>,
     admin: Admin,
     consumer: Consumer,
     producer: Producer,
@@ -103,55 +105,57 @@ pub(super) struct EndToEndLatency {
     random: Random,
     latencies: Vec<u64>,
     /// Sum of all latencies, in nanoseconds.
-    total: u64,
+    total_ns: u64,
 }
 
-impl running::Work for EndToEndLatency {
-    fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<EndToEndLatency, i32> {
-        let begun = plan(spec, terminal)
-            .and_then(|plan| EndToEndLatency::set_up(plan, spec, terminal.now, terminal.out, rng));
-        begun.map_err(|stop| not_begun(stop, |exception| terminal.print_exception(exception)))
+impl running::LongRunningTool for EndToEndLatency {
+    fn start(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<EndToEndLatency, i32> {
+        let result = parse_plan(spec, terminal)
+            .and_then(|plan| EndToEndLatency::try_new(plan, spec, terminal.now, terminal.out, rng));
+        result.map_err(|interrupt| {
+            startup_exit_code(interrupt, |exception| terminal.print_exception(exception))
+        })
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let admin = match &self.doing {
-            Doing::Listing | Doing::Creating => self.admin.next_deadline(),
+        let admin = match &self.state {
+            State::Listing | State::Creating => self.admin.next_deadline(),
             _ => None,
         };
-        let until = match &self.doing {
-            Doing::Polling { until, .. } => Some(*until),
+        let until = match &self.state {
+            State::Polling { until, .. } => Some(*until),
             _ => None,
         };
         let consumer = self.consumer_runs().then(|| self.consumer.next_deadline()).flatten();
-        sooner(sooner(admin, until), sooner(consumer, self.producer.next_deadline()))
+        min_deadline(min_deadline(admin, until), min_deadline(consumer, self.producer.next_deadline()))
     }
 
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
         if matches!(input, Input::Start) {
             return;
         }
-        match self.take(now, input, codecs, out) {
-            Ok(()) | Err(Stop::Wait) => {}
-            Err(Stop::Exit(code)) => self.gave_up = Some(code),
-            Err(Stop::Thrown(exception)) => {
+        match self.on_input(now, input, codecs, out) {
+            Ok(()) | Err(Interrupt::Wait) => {}
+            Err(Interrupt::Exit(code)) => self.abort_code = Some(code),
+            Err(Interrupt::Thrown(exception)) => {
                 Terminal { now, out }.print_exception(&exception);
-                self.gave_up = Some(1);
+                self.abort_code = Some(1);
             }
         }
     }
 
     /// Returns the exit code once both clients are closed, or immediately after an abort.
-    fn ended(&self) -> Option<i32> {
-        match self.doing {
-            _ if self.gave_up.is_some() => self.gave_up,
-            Doing::Closing { code } if self.producer.incomplete() == 0 && self.consumer.is_closed() => {
+    fn exit_code(&self) -> Option<i32> {
+        match self.state {
+            _ if self.abort_code.is_some() => self.abort_code,
+            State::Closing { code } if self.producer.incomplete() == 0 && self.consumer.is_closed() => {
                 Some(code)
             }
             _ => None,
         }
     }
 
-    fn end(&mut self, _: Now, _: i32, out: &mut Outputs) {
+    fn finish(&mut self, _: Now, _: i32, out: &mut Outputs) {
         self.admin.close(out);
         self.producer.finish_close(out);
         self.consumer.finish_close(out);
@@ -159,72 +163,72 @@ impl running::Work for EndToEndLatency {
 }
 
 impl EndToEndLatency {
-    fn set_up(
+    fn try_new(
         plan: Plan,
         spec: &CommandSpec,
         now: Now,
         out: &mut Outputs,
         rng: &mut Rng,
-    ) -> Ran<EndToEndLatency> {
-        let settings = |kind, own: &[(&str, String)]| {
+    ) -> ToolResult<EndToEndLatency> {
+        let settings = |kind, overrides: &[(&str, String)]| {
             let mut settings = plan.settings.clone();
-            settings.extend(own.iter().map(|(name, value)| (name.to_string(), value.clone())));
-            known_settings(kind, &mut settings, &spec.config);
+            settings.extend(overrides.iter().map(|(name, value)| (name.to_string(), value.clone())));
+            normalize_settings(kind, &mut settings, &spec.config);
             settings
         };
-        let own = [
+        let overrides = [
             ("group.id", format!("test-group-{}", now.wall_ms)),
             ("enable.auto.commit", "false".into()),
             ("auto.offset.reset", "latest".into()),
             ("fetch.max.wait.ms", "0".into()),
         ];
-        let consumer = ConsumerConfig::parse(&settings(ClientKind::Consumer, &own))
-            .map_err(|error| failed_construct("Failed to construct kafka consumer", error.into()))?;
-        let own =
+        let consumer = ConsumerConfig::parse(&settings(ClientKind::Consumer, &overrides))
+            .map_err(|error| construction_error("Failed to construct kafka consumer", error.into()))?;
+        let overrides =
             [("linger.ms", "0".into()), ("max.block.ms", i64::MAX.to_string()), ("acks", plan.acks.clone())];
-        let producer = ProducerConfig::parse(&settings(ClientKind::Producer, &own))
-            .map_err(|error| failed_construct("Failed to construct kafka producer", error.into()))?;
+        let producer = ProducerConfig::parse(&settings(ClientKind::Producer, &overrides))
+            .map_err(|error| construction_error("Failed to construct kafka producer", error.into()))?;
         let admin = AdminConfig::parse(&settings(ClientKind::Admin, &[])).map_err(Exception::from)?;
         let servers = || plan.bootstrap.clone();
-        let group = own_client_id("consumer-test-group", now.wall_ms);
+        let group = default_client_id("consumer-test-group", now.wall_ms);
         let mut producer = Producer::new(producer, "producer-1", servers(), fork(rng));
         producer.keep_results();
         producer.keep_warnings();
         let topic = producer.topic(&plan.topic);
-        let mut work = EndToEndLatency {
-            gave_up: None,
-            doing: Doing::Listing,
+        let mut tool = EndToEndLatency {
+            abort_code: None,
+            state: State::Listing,
             admin: Admin::new(admin, "adminclient-1", servers(), fork(rng)),
             consumer: Consumer::new(consumer, &group, servers(), fork(rng)),
             producer,
             topic,
             random: Random::new(0),
             latencies: Vec::with_capacity(plan.records.min(1 << 20)),
-            total: 0,
+            total_ns: 0,
             plan,
         };
-        work.admin.list_topics(now, true);
-        work.admin.drive(now, out);
-        Ok(work)
+        tool.admin.list_topics(now, true);
+        tool.admin.drive(now, out);
+        Ok(tool)
     }
 
     /// True if the consumer is driven. As in Java, it only makes progress while the application is inside one
     /// of its calls.
     fn consumer_runs(&self) -> bool {
-        !matches!(self.doing, Doing::Listing | Doing::Creating | Doing::Sending { .. })
+        !matches!(self.state, State::Listing | State::Creating | State::Sending { .. })
     }
 
-    fn take(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) -> Ran {
+    fn on_input(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) -> ToolResult {
         if matches!(input, Input::Stop) {
-            return Err(Stop::Exit(super::TERMINATED));
+            return Err(Interrupt::Exit(super::TERMINATED));
         }
         self.admin.handle(now, input, out);
         self.consumer.handle(now, input, out);
         self.producer.handle(now, input, codecs, out);
         loop {
-            let mut went_on = false;
+            let mut advanced = false;
             while self.step(now, codecs, out)? {
-                went_on = true;
+                advanced = true;
             }
             self.admin.drive(now, out);
             self.producer.drive(now, codecs, out);
@@ -232,46 +236,46 @@ impl EndToEndLatency {
                 self.consumer.drive(now, out);
             }
             // Driving a client may have completed the awaited operation.
-            if !went_on && !self.is_due() {
+            if !advanced && !self.can_advance() {
                 return Ok(());
             }
         }
     }
 
     /// True if the awaited result is available, which can change by driving the clients.
-    fn is_due(&self) -> bool {
-        match &self.doing {
-            Doing::Polling { .. } => self.consumer.has_records(),
-            Doing::Committing { .. } => self.consumer.has_commit_result(),
+    fn can_advance(&self) -> bool {
+        match &self.state {
+            State::Polling { .. } => self.consumer.has_records(),
+            State::Committing { .. } => self.consumer.has_commit_result(),
             _ => false,
         }
     }
 
     /// Advances the state machine if the awaited result is available. Returns true if it advanced.
-    fn step(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> Ran<bool> {
-        match self.doing.clone() {
-            Doing::Listing | Doing::Creating => self.take_topics(now, out),
-            Doing::Positions => Ok(self.find_positions(now)),
-            Doing::Sending { sent } => self.send(now, sent, out),
-            Doing::Polling { sent, until } => self.poll(now, &sent, until, codecs, out),
-            Doing::Committing { failure } => self.take_commit(now, failure, out),
-            Doing::Closing { .. } => Ok(false),
+    fn step(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> ToolResult<bool> {
+        match self.state.clone() {
+            State::Listing | State::Creating => self.on_topics_result(now, out),
+            State::Positions => Ok(self.find_positions(now)),
+            State::Sending { sent } => self.send(now, sent, out),
+            State::Polling { sent, until } => self.poll(now, &sent, until, codecs, out),
+            State::Committing { failure } => self.on_commit_result(now, failure, out),
+            State::Closing { .. } => Ok(false),
         }
     }
 
-    fn take_topics(&mut self, now: Now, out: &mut Outputs) -> Ran<bool> {
+    fn on_topics_result(&mut self, now: Now, out: &mut Outputs) -> ToolResult<bool> {
         let Some((_, result)) = self.admin.take_result() else { return Ok(false) };
         let topic = self.plan.topic.clone();
-        if matches!(self.doing, Doing::Creating) {
+        if matches!(self.state, State::Creating) {
             let mut created = result_of!(result, Created);
             if let Some(Err(error)) = created.remove(&topic) {
-                Terminal { now, out }.line(format!("Creation of topic {topic} failed"));
+                Terminal { now, out }.println(format!("Creation of topic {topic} failed"));
                 return Err(Exception::runtime(Exception::execution(error)).into());
             }
         } else {
             let topics = result_of!(result, Topics).map_err(listing_failed)?;
             if !topics.iter().any(|listed| listed.name == topic) {
-                Terminal { now, out }.line(format!(
+                Terminal { now, out }.println(format!(
                     "Topic \"{topic}\" does not exist. Will create topic with 1 partition(s) and replication factor = 1"
                 ));
                 let new = NewTopic {
@@ -281,19 +285,19 @@ impl EndToEndLatency {
                     ..NewTopic::default()
                 };
                 self.admin.create_topics(now, vec![new], false, TopicOptions::default());
-                self.doing = Doing::Creating;
+                self.state = State::Creating;
                 return Ok(true);
             }
         }
         self.consumer.add_topic(&topic);
-        self.doing = Doing::Positions;
+        self.state = State::Positions;
         Ok(true)
     }
 
     /// Assigns all partitions at their log end. Returns true once all positions are known.
     fn find_positions(&mut self, now: Now) -> bool {
         let metadata = self.consumer.metadata();
-        let Some(index) = metadata.topic_named(&self.plan.topic) else { return false };
+        let Some(index) = metadata.topic_by_name(&self.plan.topic) else { return false };
         let count = metadata.topic(index).partitions.len() as i32;
         for partition in 0..count {
             self.consumer.assign(&TopicPartition::new(&*self.plan.topic, partition), StartAt::End);
@@ -316,12 +320,12 @@ impl EndToEndLatency {
             let value = plan.header_size.map(|size| random_bytes(random, size));
             headers.push((String::from_utf8_lossy(&key).into_owned(), value));
         }
-        let sent = Sent { begin: now.mono, key, value, headers, taken: false };
-        self.doing = Doing::Sending { sent };
+        let sent = SentRecord { sent_at: now.mono, key, value, headers, accepted: false };
+        self.state = State::Sending { sent };
     }
 
-    fn send(&mut self, now: Now, mut sent: Sent, out: &mut Outputs) -> Ran<bool> {
-        if !sent.taken {
+    fn send(&mut self, now: Now, mut sent: SentRecord, out: &mut Outputs) -> ToolResult<bool> {
+        if !sent.accepted {
             let headers: Vec<(&str, Option<&[u8]>)> =
                 sent.headers.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
             let record = NewRecord {
@@ -330,40 +334,40 @@ impl EndToEndLatency {
                 key: Some(&sent.key),
                 value: Some(&sent.value),
                 headers: &headers,
-                made: Made { number: self.latencies.len() as u64, at: now.mono },
+                message: SubmittedMessage { number: self.latencies.len() as u64, at: now.mono },
             };
             // A rejected record still gets a result; a blocked one is sent again.
-            sent.taken = !matches!(
+            sent.accepted = !matches!(
                 self.producer.send(now, self.topic, &record, out),
                 Err(crate::producer::SendError::Blocked)
             );
-            let taken = sent.taken;
-            self.doing = Doing::Sending { sent };
-            return Ok(taken);
+            let accepted = sent.accepted;
+            self.state = State::Sending { sent };
+            return Ok(accepted);
         }
         Terminal { now, out }.log_warnings(&mut self.producer);
         let Some(result) = self.producer.take_results().pop() else { return Ok(false) };
         result.result.map_err(|(error, _)| Exception::execution(error))?;
-        self.doing = Doing::Polling { sent, until: now.mono + POLL_TIMEOUT };
+        self.state = State::Polling { sent, until: now.mono + POLL_TIMEOUT };
         Ok(true)
     }
 
     fn poll(
         &mut self,
         now: Now,
-        sent: &Sent,
+        sent: &SentRecord,
         until: Instant,
         codecs: &dyn Codecs,
         out: &mut Outputs,
-    ) -> Ran<bool> {
+    ) -> ToolResult<bool> {
         let mut read = Vec::new();
         if self.consumer.has_records() {
-            self.consumer.begin_poll(now, out);
+            self.consumer.start_poll(now, out);
             let polled = self.consumer.poll(codecs, out, &mut |_, record| {
                 let header = |header: wire::batch::Header<'_>| {
                     (header.key.to_string(), header.value.map(<[u8]>::to_vec))
                 };
-                read.push(Read {
+                read.push(ReceivedRecord {
                     key: record.key.map(<[u8]>::to_vec),
                     value: record.value.map(<[u8]>::to_vec),
                     headers: record.headers.map(header).collect(),
@@ -375,7 +379,7 @@ impl EndToEndLatency {
         if read.is_empty() && now.mono < until {
             return Ok(false);
         }
-        let elapsed = now.mono.since(sent.begin).0;
+        let elapsed = now.mono.since(sent.sent_at).0;
         if let Err(text) = validate(sent, &read) {
             let failure = Exception::new("java.lang.RuntimeException", text);
             self.commit(now, Some(failure), out);
@@ -383,9 +387,9 @@ impl EndToEndLatency {
         }
         let milliseconds = elapsed as f64 / 1000.0 / 1000.0;
         if self.latencies.len().is_multiple_of(1000) {
-            Terminal { now, out }.line(format!("{}\t{milliseconds:?}", self.latencies.len()));
+            Terminal { now, out }.println(format!("{}\t{milliseconds:?}", self.latencies.len()));
         }
-        self.total += elapsed;
+        self.total_ns += elapsed;
         self.latencies.push(elapsed / 1_000_000);
         if self.latencies.len() < self.plan.records {
             self.next_record(now);
@@ -399,34 +403,39 @@ impl EndToEndLatency {
     fn report(&mut self, now: Now, out: &mut Outputs) {
         let count = self.latencies.len();
         let mut terminal = Terminal { now, out };
-        let average = self.total as f64 / count as f64 / 1000.0 / 1000.0;
-        terminal.line(format!("Avg latency: {average:.4} ms"));
+        let average = self.total_ns as f64 / count as f64 / 1000.0 / 1000.0;
+        terminal.println(format!("Avg latency: {average:.4} ms"));
         self.latencies.sort_unstable();
         let [p50, p99, p999] = [500, 990, 999].map(|permille| self.latencies[count * permille / 1000]);
-        terminal.line(format!("Percentiles: 50th = {p50}, 99th = {p99}, 99.9th = {p999}"));
+        terminal.println(format!("Percentiles: 50th = {p50}, 99th = {p99}, 99.9th = {p999}"));
     }
 
     fn commit(&mut self, now: Now, failure: Option<Exception>, out: &mut Outputs) {
         self.consumer.commit_sync(now, None, out);
-        self.doing = Doing::Committing { failure };
+        self.state = State::Committing { failure };
     }
 
-    fn take_commit(&mut self, now: Now, failure: Option<Exception>, out: &mut Outputs) -> Ran<bool> {
+    fn on_commit_result(
+        &mut self,
+        now: Now,
+        failure: Option<Exception>,
+        out: &mut Outputs,
+    ) -> ToolResult<bool> {
         let Some(result) = self.consumer.take_commit_result() else { return Ok(false) };
         result.map_err(Exception::from)?;
         let code = match failure {
             Some(failure) => return Err(failure.into()),
             None => 0,
         };
-        self.producer.begin_close();
-        self.consumer.begin_close(now, out);
-        self.doing = Doing::Closing { code };
+        self.producer.start_close();
+        self.consumer.start_close(now, out);
+        self.state = State::Closing { code };
         Ok(true)
     }
 }
 
 /// Returns the default `client.id`, which a consumer derives from its group id.
-fn own_client_id(prefix: &str, wall_ms: i64) -> String {
+fn default_client_id(prefix: &str, wall_ms: i64) -> String {
     format!("{prefix}-{wall_ms}-1")
 }
 
@@ -442,11 +451,11 @@ fn listing_failed(error: crate::error::ClientError) -> Exception {
 
 /// Returns one random letter repeated `length` times.
 fn random_bytes(random: &mut Random, length: usize) -> Vec<u8> {
-    vec![b'A' + random.below(26) as u8; length]
+    vec![b'A' + random.next_int(26) as u8; length]
 }
 
 /// Checks that exactly the sent record was read back.
-fn validate(sent: &Sent, read: &[Read]) -> Result<(), String> {
+fn validate(sent: &SentRecord, read: &[ReceivedRecord]) -> Result<(), String> {
     let Some(first) = read.first() else {
         let ms = POLL_TIMEOUT.as_millis();
         return Err(format!("poll() timed out before finding a result (timeout:[{ms}ms])"));
@@ -485,15 +494,15 @@ fn validate_headers(
     if read.is_empty() {
         return Err("Expected message headers but received none".into());
     }
-    let told = |(key, value): &(String, Option<Vec<u8>>)| {
+    let header_text = |(key, value): &(String, Option<Vec<u8>>)| {
         let value = value.as_ref().map_or_else(|| "null".to_string(), |bytes| format!("{bytes:?}"));
         format!("{key}:{value}")
     };
     if let Some((sent, read)) = sent.iter().zip(read).find(|(sent, read)| sent != read) {
         return Err(format!(
             "The message header read [{}] did not match the message header sent [{}]",
-            told(read),
-            told(sent)
+            header_text(read),
+            header_text(sent)
         ));
     }
     if sent.len() != read.len() {
@@ -504,24 +513,24 @@ fn validate_headers(
 
 // --- options
 
-fn plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> Ran<Plan> {
-    let words = named(spec.words.get(1..).unwrap_or_default(), terminal)?;
+fn parse_plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> ToolResult<Plan> {
+    let words = to_named_arguments(spec.words.get(1..).unwrap_or_default(), terminal)?;
     let options = match Options::parse(OPTIONS, &words) {
         Ok(options) => options,
         Err(error) => return Err(terminal.usage(OPTIONS, error.message_text())),
     };
     terminal.help_or_version(&options, OPTIONS, ABOUT)?;
-    terminal.check(OPTIONS, options.missing(&REQUIRED))?;
+    terminal.check(OPTIONS, options.check_present(&REQUIRED))?;
     let acks = options.required("producer-acks")?.to_string();
     if !["1", "all"].contains(&acks.as_str()) {
         let text = "Invalid value for --producer-acks. Latency testing requires synchronous acknowledgement. Please \
                     use '1' or 'all'.";
         return Err(terminal.usage(OPTIONS, text));
     }
-    let mut number = |name: &'static str, least: i64, what: &str| -> Ran<i64> {
+    let mut number = |name: &'static str, minimum: i64, expected: &str| -> ToolResult<i64> {
         let number = options.number::<i32>(name)?.map_or(0, i64::from);
-        match number < least {
-            true => Err(terminal.usage(OPTIONS, &format!("Value for --{name} must be a {what}."))),
+        match number < minimum {
+            true => Err(terminal.usage(OPTIONS, &format!("Value for --{name} must be a {expected}."))),
             false => Ok(number),
         }
     };
@@ -532,12 +541,12 @@ fn plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> Ran<Plan> {
     let header_size = number("record-header-size", -1, "non-negative integer or -1 for null header value")?;
     let headers = number("num-headers", 0, "non-negative integer")?;
     // Even an empty header takes heap space.
-    let of_headers = headers.saturating_mul(32 + header_key_size + header_size);
-    Exception::unless_in_heap(of_headers.saturating_add(key_size + value_size))?;
+    let header_bytes = headers.saturating_mul(32 + header_key_size + header_size);
+    Exception::check_heap_size(header_bytes.saturating_add(key_size + value_size))?;
     let settings = spec.settings(options.value("command-config")?)?;
     let bootstrap = spec
         .bootstrap_servers(options.required("bootstrap-server")?)
-        .map_err(|cause| failed_construct("Failed to construct kafka consumer", cause))?;
+        .map_err(|cause| construction_error("Failed to construct kafka consumer", cause))?;
     Ok(Plan {
         bootstrap,
         topic: options.required("topic")?.to_string(),
@@ -553,20 +562,20 @@ fn plan(spec: &CommandSpec, terminal: &mut Terminal<'_>) -> Ran<Plan> {
 }
 
 /// Converts positional arguments, the syntax before Kafka 4.2, into named ones.
-fn named(words: &[String], terminal: &mut Terminal<'_>) -> Ran<Vec<String>> {
+fn to_named_arguments(words: &[String], terminal: &mut Terminal<'_>) -> ToolResult<Vec<String>> {
     let is_named = |word: &String| word.strip_prefix("--").is_some_and(|name| REQUIRED.contains(&name));
     if words.is_empty() || words.iter().any(is_named) {
         return Ok(words.to_vec());
     }
     if words.len() != 5 && words.len() != 6 {
-        terminal.complain(format!(
+        terminal.eprintln(format!(
             "Invalid number of arguments. Expected 5 or 6 positional arguments, but got {}. Usage: bootstrap-server \
              topic num-records producer-acks record-size [optional] command-config",
             words.len()
         ));
-        return Err(Stop::Exit(1));
+        return Err(Interrupt::Exit(1));
     }
-    terminal.line(
+    terminal.println(
         "WARNING: Positional argument usage is deprecated and will be removed in Apache Kafka 5.0. Please use named \
          arguments instead: --bootstrap-server, --topic, --num-records, --producer-acks, --record-size, \
          --command-config",

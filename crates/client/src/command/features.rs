@@ -6,15 +6,15 @@ use alloc::vec::Vec;
 
 use wire::sorted::SortedMap;
 
-use super::arguments::{Arg, Arguments, Parser, Unread, arg, switch};
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::arguments::{Arg, Arguments, ParseError, Parser, arg, switch};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use crate::admin::UpgradeType;
 
 const METADATA_VERSION: &str = "metadata.version";
 
 /// Level of the oldest metadata version that Kafka 4.x supports. [`RELEASES`] has consecutive levels starting
 /// here.
-const OLDEST: i16 = 7;
+const OLDEST_LEVEL: i16 = 7;
 
 /// The metadata versions of Kafka 4.3, from 3.3-IV3 on.
 const RELEASES: [&str; 24] = [
@@ -29,11 +29,11 @@ struct Level {
     /// First metadata version at which new clusters start with this level.
     bootstrap: &'static str,
     /// Minimum metadata version that this level requires.
-    needs: Option<&'static str>,
+    requires: Option<&'static str>,
 }
 
-const fn level(level: i16, bootstrap: &'static str, needs: Option<&'static str>) -> Level {
-    Level { level, bootstrap, needs }
+const fn level(level: i16, bootstrap: &'static str, requires: Option<&'static str>) -> Level {
+    Level { level, bootstrap, requires }
 }
 
 /// All features except `metadata.version`, in the order in which the tool prints them.
@@ -47,7 +47,7 @@ const FEATURES: [(&str, &[Level]); 6] = [
 ];
 
 /// Mutually exclusive options that locate the cluster.
-const CLUSTERS: [&str; 2] = ["--bootstrap-server", "--bootstrap-controller"];
+const BOOTSTRAP_OPTIONS: [&str; 2] = ["--bootstrap-server", "--bootstrap-controller"];
 
 const TOOL: Parser = Parser {
     name: "",
@@ -108,47 +108,47 @@ const COMMANDS: &[Parser] = &[
     command("feature-dependencies", &[FEATURE], "kafka-features feature-dependencies [-h] --feature FEATURE"),
 ];
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
-    execute(s).map_err(|stop| match stop {
-        Stop::Thrown(exception) => {
-            s.complain(exception.message_text());
-            Stop::Exit(1)
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
+    execute(s).map_err(|interrupt| match interrupt {
+        Interrupt::Thrown(exception) => {
+            s.eprintln(exception.message_text());
+            Interrupt::Exit(1)
         }
         other => other,
     })
 }
 
 /// Reports a parse error in this tool's own format, which differs from argparse4j's.
-fn refused(s: &mut Session<'_>, unread: Unread) -> Stop {
-    match unread {
-        Unread::Error { why, .. } => misused(s, &why),
+fn report_parse_error(s: &mut Session<'_>, error: ParseError) -> Interrupt {
+    match error {
+        ParseError::Error { message, .. } => usage_error(s, &message),
         help => s.unread(help),
     }
 }
 
-fn misused(s: &mut Session<'_>, why: &str) -> Stop {
-    s.print_both(String::new(), format!("Command line error: {why}. Type --help for help."));
-    Stop::Exit(1)
+fn usage_error(s: &mut Session<'_>, message: &str) -> Interrupt {
+    s.print_both(String::new(), format!("Command line error: {message}. Type --help for help."));
+    Interrupt::Exit(1)
 }
 
-fn execute(s: &mut Session<'_>) -> Ran {
+fn execute(s: &mut Session<'_>) -> ToolResult {
     let arguments = match Arguments::parse("kafka-features", &TOOL, COMMANDS, s.arguments()) {
         Ok(arguments) => arguments,
-        Err(unread) => return Err(refused(s, unread)),
+        Err(error) => return Err(report_parse_error(s, error)),
     };
     let node = match arguments.value("--node-id").map(|text| (text, text.parse::<i32>())) {
         None => None,
         Some((_, Ok(node))) => Some(node),
         Some((text, Err(_))) => {
-            let why = format!(
+            let message = format!(
                 "argument --node-id: could not convert '{text}' to Integer (For input string: \"{text}\")"
             );
-            return Err(misused(s, &why));
+            return Err(usage_error(s, &message));
         }
     };
-    let given = arguments.in_order(&CLUSTERS);
+    let given = arguments.in_order(&BOOTSTRAP_OPTIONS);
     if let [first, second] = given[..] {
-        return Err(misused(s, &format!("argument {second}: not allowed with argument {first}")));
+        return Err(usage_error(s, &format!("argument {second}: not allowed with argument {first}")));
     }
     match arguments.command {
         "version-mapping" => return version_mapping(s, arguments.value("--release-version")),
@@ -157,24 +157,24 @@ fn execute(s: &mut Session<'_>) -> Ran {
     }
     let settings = s.settings(arguments.value("--command-config"))?;
     if given.is_empty() {
-        return Err(misused(s, "You must specify either --bootstrap-controller or --bootstrap-server."));
+        return Err(usage_error(s, "You must specify either --bootstrap-controller or --bootstrap-server."));
     }
     let Some(bootstrap) = arguments.value("--bootstrap-server") else {
         return Err(terse("--bootstrap-controller is not supported: use --bootstrap-server.").into());
     };
     s.connect(bootstrap, settings)?;
-    let lowered = match arguments.has("--unsafe") {
+    let downgrade_type = match arguments.has("--unsafe") {
         true => UpgradeType::UnsafeDowngrade,
         false => UpgradeType::SafeDowngrade,
     };
     match arguments.command {
         "describe" => describe(s, node),
         "upgrade" => change(s, &arguments, "upgrade", UpgradeType::Upgrade),
-        "downgrade" => change(s, &arguments, "downgrade", lowered),
+        "downgrade" => change(s, &arguments, "downgrade", downgrade_type),
         _ => {
             let mut updates = SortedMap::new();
             for feature in arguments.values("--feature") {
-                add(&mut updates, feature, 0, lowered)?;
+                add(&mut updates, feature, 0, downgrade_type)?;
             }
             update(s, "disable", updates, arguments.has("--dry-run"))
         }
@@ -188,29 +188,29 @@ fn terse(text: impl Into<String>) -> Exception {
 // --- metadata versions
 
 /// Returns the name of a metadata version level, such as `4.3-IV0`.
-fn release_of(level: i16) -> Option<&'static str> {
-    RELEASES.get(usize::try_from(level - OLDEST).ok()?).copied()
+fn release_name(level: i16) -> Option<&'static str> {
+    RELEASES.get(usize::try_from(level - OLDEST_LEVEL).ok()?).copied()
 }
 
 /// Parses a metadata version. `4.3` and `4.3.1` both mean the latest `4.3-IVn`.
-fn level_of(release: &str) -> Option<i16> {
+fn parse_release(release: &str) -> Option<i16> {
     let at = RELEASES.iter().position(|known| *known == release).or_else(|| {
         let mut parts = release.split('.');
         let (major, minor) = (parts.next()?, parts.next()?);
         let prefix = format!("{major}.{minor}-");
         RELEASES.iter().rposition(|known| known.starts_with(&prefix))
     })?;
-    Some(OLDEST + at as i16)
+    Some(OLDEST_LEVEL + at as i16)
 }
 
 /// Returns the level that a feature has in a new cluster of this metadata version.
 fn default_level(levels: &[Level], metadata: i16) -> i16 {
-    let had = |level: &&Level| level_of(level.bootstrap).is_some_and(|from| from <= metadata);
-    levels.iter().filter(had).map(|level| level.level).max().unwrap_or(0)
+    let is_enabled = |level: &&Level| parse_release(level.bootstrap).is_some_and(|from| from <= metadata);
+    levels.iter().filter(is_enabled).map(|level| level.level).max().unwrap_or(0)
 }
 
 fn level_text(feature: &str, level: i16) -> String {
-    match (feature, release_of(level)) {
+    match (feature, release_name(level)) {
         (METADATA_VERSION, Some(release)) => release.into(),
         (METADATA_VERSION, None) => format!("UNKNOWN [{level}]"),
         _ => level.to_string(),
@@ -219,12 +219,12 @@ fn level_text(feature: &str, level: i16) -> String {
 
 // --- the commands
 
-fn describe(s: &mut Session<'_>, node: Option<i32>) -> Ran {
-    let asked = s.ask(|admin, now| admin.describe_features(now, node))?;
-    let features = got(result_of!(asked, Features))?;
+fn describe(s: &mut Session<'_>, node: Option<i32>) -> ToolResult {
+    let response = s.call(|admin, now| admin.describe_features(now, node))?;
+    let features = future_get(result_of!(response, Features))?;
     for (name, range) in &features.supported {
         let finalized = features.finalized.get(name).map_or(0, |range| range.max);
-        s.line(format!(
+        s.println(format!(
             "Feature: {name:40}  SupportedMinVersion: {:15}  SupportedMaxVersion: {:15}  FinalizedVersionLevel: {:15}  \
              Epoch: {}",
             level_text(name, range.min),
@@ -245,7 +245,7 @@ fn add(updates: &mut Updates, feature: &str, level: i16, kind: UpgradeType) -> R
     }
 }
 
-fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeType) -> Ran {
+fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeType) -> ToolResult {
     let (metadata, release) = (arguments.value("--metadata"), arguments.value("--release-version"));
     let mut updates = Updates::new();
     let unknown = |version: &str| {
@@ -256,7 +256,7 @@ fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeTyp
         if metadata.is_some() || arguments.has("--feature") {
             return Err(terse("Can not specify `release-version` with other feature flags.").into());
         }
-        let level = level_of(release).ok_or_else(|| unknown(release))?;
+        let level = parse_release(release).ok_or_else(|| unknown(release))?;
         add(&mut updates, METADATA_VERSION, level, kind)?;
         for (feature, levels) in FEATURES {
             let level = default_level(levels, level);
@@ -267,8 +267,8 @@ fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeTyp
         }
     }
     if let Some(metadata) = metadata {
-        s.line(" `metadata` flag is deprecated and may be removed in a future release.");
-        let level = level_of(metadata).ok_or_else(|| unknown(metadata))?;
+        s.println(" `metadata` flag is deprecated and may be removed in a future release.");
+        let level = parse_release(metadata).ok_or_else(|| unknown(metadata))?;
         add(&mut updates, METADATA_VERSION, level, kind)?;
     }
     for feature in arguments.values("--feature") {
@@ -279,38 +279,38 @@ fn change(s: &mut Session<'_>, arguments: &Arguments, op: &str, kind: UpgradeTyp
 }
 
 fn name_and_level(text: &str) -> Result<(&str, i16), Exception> {
-    let fails = |why: String| terse(format!("Can't parse feature=level string {text}: {why}"));
-    let (name, level) = text.split_once('=').ok_or_else(|| fails("equals sign not found.".into()))?;
+    let parse_error = |message: String| terse(format!("Can't parse feature=level string {text}: {message}"));
+    let (name, level) = text.split_once('=').ok_or_else(|| parse_error("equals sign not found.".into()))?;
     let level = level.trim();
-    let number = level.parse().map_err(|_| fails(format!("unable to parse {level} as a short.")))?;
+    let number = level.parse().map_err(|_| parse_error(format!("unable to parse {level} as a short.")))?;
     Ok((name.trim(), number))
 }
 
-fn update(s: &mut Session<'_>, op: &str, updates: Updates, dry_run: bool) -> Ran {
+fn update(s: &mut Session<'_>, op: &str, updates: Updates, dry_run: bool) -> ToolResult {
     if updates.is_empty() {
         return Err(terse(format!("You must specify at least one feature to {op}")).into());
     }
-    let asked = s.ask(|admin, now| admin.update_features(now, updates.clone(), dry_run))?;
+    let response = s.call(|admin, now| admin.update_features(now, updates.clone(), dry_run))?;
     let mut failures = 0;
-    for (feature, result) in result_of!(asked, Done) {
+    for (feature, result) in result_of!(response, Done) {
         let level = updates.get(&feature).map_or(0, |(level, _)| *level);
         match result {
             Err(error) => {
                 let helper = if dry_run { "Can not" } else { "Could not" };
-                let what = match op {
+                let action = match op {
                     "disable" => format!("disable {feature}"),
                     op => format!("{op} {feature} to {level}"),
                 };
-                s.line(format!("{helper} {what}. {}", error.message));
+                s.println(format!("{helper} {action}. {}", error.message));
                 failures += 1;
             }
             Ok(()) => {
                 let verb = if dry_run { "can be" } else { "was" };
-                let what = match op {
+                let action = match op {
                     "disable" => "disabled.".into(),
                     op => format!("{op}d to {level}."),
                 };
-                s.line(format!("{feature} {verb} {what}"));
+                s.println(format!("{feature} {verb} {action}"));
             }
         }
     }
@@ -320,31 +320,31 @@ fn update(s: &mut Session<'_>, op: &str, updates: Updates, dry_run: bool) -> Ran
     }
 }
 
-fn version_mapping(s: &mut Session<'_>, release: Option<&str>) -> Ran {
+fn version_mapping(s: &mut Session<'_>, release: Option<&str>) -> ToolResult {
     let latest = RELEASES[RELEASES.len() - 1];
     let release = release.unwrap_or(latest);
-    let level = level_of(release).ok_or_else(|| {
+    let level = parse_release(release).ok_or_else(|| {
         let range = format!("{} to {latest}", RELEASES[0]);
         terse(format!("Unknown release version '{release}'. Supported versions are: {range}"))
     })?;
-    s.line(format!("{METADATA_VERSION}={level} ({release})"));
+    s.println(format!("{METADATA_VERSION}={level} ({release})"));
     for (feature, levels) in FEATURES {
-        s.line(format!("{feature}={}", default_level(levels, level)));
+        s.println(format!("{feature}={}", default_level(levels, level)));
     }
     Ok(())
 }
 
-fn dependencies(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
-    let wanted: Vec<&str> = arguments.values("--feature").collect();
-    if wanted.is_empty() {
-        return Err(misused(s, "argument --feature is required"));
+fn dependencies(s: &mut Session<'_>, arguments: &Arguments) -> ToolResult {
+    let requested: Vec<&str> = arguments.values("--feature").collect();
+    if requested.is_empty() {
+        return Err(usage_error(s, "argument --feature is required"));
     }
-    for text in wanted {
+    for text in requested {
         let (name, number) = name_and_level(text)?;
         if name == METADATA_VERSION {
             let release =
-                release_of(number).ok_or_else(|| terse(format!("Unknown metadata.version {number}")))?;
-            s.line(format!("{name}={number} ({release}) has no dependencies."));
+                release_name(number).ok_or_else(|| terse(format!("Unknown metadata.version {number}")))?;
+            s.println(format!("{name}={number} ({release}) has no dependencies."));
             continue;
         }
         let levels = FEATURES.iter().find(|(known, _)| *known == name).map(|(_, levels)| *levels);
@@ -354,11 +354,12 @@ fn dependencies(s: &mut Session<'_>, arguments: &Arguments) -> Ran {
             let text = format!("No feature:{name} with feature level {number}");
             return Err(terse(text).into());
         }
-        match known.and_then(|level| level.needs) {
-            None => s.line(format!("{name}={number} has no dependencies.")),
-            Some(needs) => {
-                let level = level_of(needs).expect("every dependency in FEATURES is listed in RELEASES");
-                s.line(format!("{name}={number} requires:\n    {METADATA_VERSION}={level} ({needs})"));
+        match known.and_then(|level| level.requires) {
+            None => s.println(format!("{name}={number} has no dependencies.")),
+            Some(requires) => {
+                let level =
+                    parse_release(requires).expect("every dependency in FEATURES is listed in RELEASES");
+                s.println(format!("{name}={number} requires:\n    {METADATA_VERSION}={level} ({requires})"));
             }
         }
     }

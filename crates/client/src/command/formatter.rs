@@ -19,7 +19,7 @@ enum Deserializer {
 }
 
 impl Deserializer {
-    fn named(class: &str) -> Option<Deserializer> {
+    fn from_class(class: &str) -> Option<Deserializer> {
         Some(match class.strip_prefix("org.apache.kafka.common.serialization.")? {
             "StringDeserializer" | "ByteArrayDeserializer" => Deserializer::Raw,
             "LongDeserializer" => Deserializer::Number(8, "LongDeserializer"),
@@ -97,7 +97,7 @@ impl Formatter {
         let mut unknown = Vec::new();
         let mut deserializer = |name: &str| {
             let Some(class) = properties.get(name) else { return Deserializer::Raw };
-            Deserializer::named(class).unwrap_or_else(|| {
+            Deserializer::from_class(class).unwrap_or_else(|| {
                 unknown.push(class.clone());
                 Deserializer::Raw
             })
@@ -141,31 +141,31 @@ impl Formatter {
             (self.delivery, "Delivery:NOT_PRESENT".to_string()),
             (self.epoch, "Epoch:NOT_PRESENT".to_string()),
         ];
-        let mut to_come = columns.iter().filter(|(wanted, _)| *wanted).count();
-        to_come += [self.headers, self.key, self.value].iter().filter(|&&wanted| wanted).count();
-        for (_, column) in columns.into_iter().filter(|(wanted, _)| *wanted) {
+        let mut remaining = columns.iter().filter(|(enabled, _)| *enabled).count();
+        remaining += [self.headers, self.key, self.value].iter().filter(|&&enabled| enabled).count();
+        for (_, column) in columns.into_iter().filter(|(enabled, _)| *enabled) {
             text.extend_from_slice(column.as_bytes());
-            self.end_column(&mut to_come, text);
+            self.end_column(&mut remaining, text);
         }
         if self.headers {
             self.write_headers(record, text)?;
-            self.end_column(&mut to_come, text);
+            self.end_column(&mut remaining, text);
         }
         if self.key {
             self.deserialize(KEY, record.key, text)?;
-            self.end_column(&mut to_come, text);
+            self.end_column(&mut remaining, text);
         }
         if self.value {
             self.deserialize(VALUE, record.value, text)?;
-            self.end_column(&mut to_come, text);
+            self.end_column(&mut remaining, text);
         }
         Ok(())
     }
 
     /// Writes the column separator, or the line separator after the last column.
-    fn end_column(&self, to_come: &mut usize, text: &mut Vec<u8>) {
-        *to_come -= 1;
-        let end = if *to_come == 0 { &self.line_separator } else { &self.key_separator };
+    fn end_column(&self, remaining: &mut usize, text: &mut Vec<u8>) {
+        *remaining -= 1;
+        let end = if *remaining == 0 { &self.line_separator } else { &self.key_separator };
         text.extend_from_slice(end.as_bytes());
     }
 
@@ -185,8 +185,8 @@ impl Formatter {
         Ok(())
     }
 
-    fn deserialize(&self, which: usize, bytes: Option<&[u8]>, text: &mut Vec<u8>) -> Result<(), Exception> {
-        self.deserializers[which].write(bytes.unwrap_or(self.null_literal.as_bytes()), text)
+    fn deserialize(&self, index: usize, bytes: Option<&[u8]>, text: &mut Vec<u8>) -> Result<(), Exception> {
+        self.deserializers[index].write(bytes.unwrap_or(self.null_literal.as_bytes()), text)
     }
 }
 

@@ -6,9 +6,9 @@ use alloc::vec::Vec;
 
 use wire::sorted::SortedMap;
 
-use super::java::described_order;
+use super::java::describe_topics_order;
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use super::topic_filter::TopicFilter;
 use crate::config::Isolation;
 use crate::event::TopicPartition;
@@ -17,14 +17,14 @@ const ABOUT: &str = "An interactive shell for getting topic-partition offsets.";
 
 const OPTIONS: Help = Help(super::help::GET_OFFSETS);
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
-    execute(s).map_err(|stop| match stop {
-        Stop::Thrown(exception) => {
-            s.complain(format!("Error occurred: {}", exception.message_text()));
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
+    execute(s).map_err(|interrupt| match interrupt {
+        Interrupt::Thrown(exception) => {
+            s.eprintln(format!("Error occurred: {}", exception.message_text()));
             if exception.class != TERSE {
-                s.complain(exception.stack_trace());
+                s.eprintln(exception.stack_trace());
             }
-            Stop::Exit(1)
+            Interrupt::Exit(1)
         }
         other => other,
     })
@@ -37,13 +37,13 @@ fn terse(text: impl Into<String>) -> Exception {
     Exception::new(TERSE, text)
 }
 
-fn execute(s: &mut Session<'_>) -> Ran {
+fn execute(s: &mut Session<'_>) -> ToolResult {
     let options = match Options::parse(OPTIONS, s.arguments()) {
         Ok(options) => options,
         Err(error) => return Err(terse(error.message_text()).into()),
     };
     s.help_or_version(&options, OPTIONS, ABOUT)?;
-    s.check(OPTIONS, options.missing(&["bootstrap-server"]))?;
+    s.check(OPTIONS, options.check_present(&["bootstrap-server"]))?;
     let bootstrap = options.required("bootstrap-server")?;
     s.check(OPTIONS, check_bootstrap(bootstrap))?;
     if options.has("topic-partitions") && (options.has("topic") || options.has("partitions")) {
@@ -54,14 +54,14 @@ fn execute(s: &mut Session<'_>) -> Ran {
     let settings = s.settings(options.value("command-config")?)?;
     s.connect(bootstrap, settings)?;
 
-    let partitions = matching(s, &filters, !options.has("exclude-internal-topics"))?;
+    let partitions = matching_partitions(s, &filters, !options.has("exclude-internal-topics"))?;
     if partitions.is_empty() {
         return Err(terse("Could not match any topic-partitions with the specified filters").into());
     }
-    let wanted: SortedMap<TopicPartition, i64> =
+    let timestamps: SortedMap<TopicPartition, i64> =
         partitions.iter().map(|partition| (partition.clone(), timestamp)).collect();
-    let asked = s.ask(|admin, now| admin.list_offsets(now, wanted, Isolation::ReadUncommitted))?;
-    let mut found = result_of!(asked, Offsets);
+    let response = s.call(|admin, now| admin.list_offsets(now, timestamps, Isolation::ReadUncommitted))?;
+    let mut found = result_of!(response, Offsets);
     // Sorted as text, so t-10 comes before t-2.
     let mut lines: SortedMap<String, String> = SortedMap::new();
     for partition in partitions {
@@ -72,14 +72,14 @@ fn execute(s: &mut Session<'_>) -> Ran {
             }
             Ok(_) => {}
             Err(error) => {
-                let why = Exception::from(error).text();
-                s.complain(format!(
-                    "Skip getting offsets for topic-partition {partition} due to error: {why}"
+                let reason = Exception::from(error).text();
+                s.eprintln(format!(
+                    "Skip getting offsets for topic-partition {partition} due to error: {reason}"
                 ));
             }
         }
     }
-    lines.into_values().for_each(|line| s.line(line));
+    lines.into_values().for_each(|line| s.println(line));
     Ok(())
 }
 
@@ -113,21 +113,25 @@ fn timestamp(text: &str) -> Result<i64, Exception> {
 }
 
 /// Returns the partitions that match the filters.
-fn matching(s: &mut Session<'_>, filters: &[Filter], internal: bool) -> Ran<Vec<TopicPartition>> {
-    let asked = s.ask(|admin, now| admin.list_topics(now, internal))?;
-    let topics = got(result_of!(asked, Topics))?.into_iter().map(|topic| topic.name);
+fn matching_partitions(
+    s: &mut Session<'_>,
+    filters: &[Filter],
+    internal: bool,
+) -> ToolResult<Vec<TopicPartition>> {
+    let response = s.call(|admin, now| admin.list_topics(now, internal))?;
+    let topics = future_get(result_of!(response, Topics))?.into_iter().map(|topic| topic.name);
     let names: Vec<String> =
         topics.filter(|name| filters.iter().any(|filter| filter.topic.allows(name, false))).collect();
-    let asked = s.ask(|admin, now| admin.describe_topics(now, &names))?;
-    let mut described = result_of!(asked, TopicDescriptions);
+    let response = s.call(|admin, now| admin.describe_topics(now, &names))?;
+    let mut described = result_of!(response, TopicDescriptions);
     let mut partitions = Vec::new();
-    for name in described_order(described.keys().cloned().collect::<Vec<_>>()) {
-        let topic = got(described.remove(&name).expect("the name is a key of the descriptions"))?;
+    for name in describe_topics_order(described.keys().cloned().collect::<Vec<_>>()) {
+        let topic = future_get(described.remove(&name).expect("the name is a key of the descriptions"))?;
         for partition in topic.partitions {
-            let wanted = |filter: &Filter| {
+            let accepts = |filter: &Filter| {
                 filter.topic.allows(&name, false) && filter.partitions.allow(partition.partition)
             };
-            if filters.iter().any(wanted) {
+            if filters.iter().any(accepts) {
                 partitions.push(TopicPartition::new(&*name, partition.partition));
             }
         }
@@ -158,7 +162,7 @@ impl Partitions {
 
 fn filters(options: &Options) -> Result<Vec<Filter>, Exception> {
     if let Some(rules) = options.value("topic-partitions")? {
-        return rules.split(',').map(rule).collect();
+        return rules.split(',').map(parse_rule).collect();
     }
     let partitions = match options.value("partitions")?.filter(|text| !text.is_empty()) {
         None => Partitions::All,
@@ -176,10 +180,10 @@ fn filters(options: &Options) -> Result<Vec<Filter>, Exception> {
 }
 
 /// Parses a rule: `TOPIC`, `TOPIC:1`, `TOPIC:1-`, `TOPIC:1-3`, `:-3` …
-fn rule(text: &str) -> Result<Filter, Exception> {
+fn parse_rule(text: &str) -> Result<Filter, Exception> {
     let invalid = || Exception::runtime(terse(format!("Invalid rule specification: {text}")));
-    let number = |text: &str, otherwise: i32| match text {
-        "" => Ok(otherwise),
+    let number = |text: &str, default: i32| match text {
+        "" => Ok(default),
         digits if digits.bytes().all(|byte| byte.is_ascii_digit()) => digits.parse().map_err(|_| invalid()),
         _ => Err(invalid()),
     };
@@ -210,12 +214,12 @@ mod tests {
             ("t:2-", "t", 1, false),
         ];
         for (text, topic, partition, allowed) in cases {
-            let filter = rule(text).ok().unwrap();
+            let filter = parse_rule(text).ok().unwrap();
             let allows = filter.topic.allows(topic, false) && filter.partitions.allow(partition);
             assert_eq!(allows, allowed, "{text} {topic}-{partition}");
         }
         for wrong in ["t:x", "t:1:2", "t:1-2-3"] {
-            assert!(rule(wrong).is_err(), "{wrong}");
+            assert!(parse_rule(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -5,9 +5,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::consumer_groups::capitalized;
-use super::java::{DEFAULT_ROOM, hash_of_text, hash_order};
+use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 
 const ABOUT: &str = "This tool helps to list groups of all types.";
 
@@ -15,45 +15,45 @@ const OPTIONS: Help = Help(super::help::GROUPS);
 
 const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let options = match Options::parse(OPTIONS, s.arguments()) {
         Ok(options) => options,
         Err(error) => return Err(s.usage(OPTIONS, error.message_text())),
     };
     s.help_or_version(&options, OPTIONS, ABOUT)?;
     check(s, &options)?;
-    list(s, &options).map_err(|stop| match stop {
-        Stop::Thrown(exception) => {
-            s.complain(format!("Error: {}", exception.message_text()));
-            Stop::Exit(1)
+    list(s, &options).map_err(|interrupt| match interrupt {
+        Interrupt::Thrown(exception) => {
+            s.eprintln(format!("Error: {}", exception.message_text()));
+            Interrupt::Exit(1)
         }
         other => other,
     })
 }
 
-fn check(s: &mut Session<'_>, options: &Options) -> Ran {
+fn check(s: &mut Session<'_>, options: &Options) -> ToolResult {
     if !options.has("list") {
         return Err(s.usage(OPTIONS, "Command must include exactly one action: --list."));
     }
-    s.check(OPTIONS, options.missing(&["bootstrap-server"]))?;
-    s.check(OPTIONS, options.conflict("consumer", &["group-type", "protocol", "share", "streams"]))?;
-    s.check(OPTIONS, options.conflict("share", &["consumer", "group-type", "protocol", "streams"]))?;
-    s.check(OPTIONS, options.conflict("streams", &["consumer", "group-type", "protocol", "share"]))?;
+    s.check(OPTIONS, options.check_present(&["bootstrap-server"]))?;
+    s.check(OPTIONS, options.check_conflicts("consumer", &["group-type", "protocol", "share", "streams"]))?;
+    s.check(OPTIONS, options.check_conflicts("share", &["consumer", "group-type", "protocol", "streams"]))?;
+    s.check(OPTIONS, options.check_conflicts("streams", &["consumer", "group-type", "protocol", "share"]))?;
     match options.value("group-type")? {
         Some(kind) if !TYPES.iter().any(|known| known.eq_ignore_ascii_case(kind)) => {
             let text = "--group-type must be a valid group type.";
             let exception = Exception::illegal_argument(text);
             s.print_exception(&exception);
-            Err(Stop::Exit(1))
+            Err(Interrupt::Exit(1))
         }
         _ => Ok(()),
     }
 }
 
-fn list(s: &mut Session<'_>, options: &Options) -> Ran {
+fn list(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let settings = s.settings(options.value("command-config")?)?;
     s.connect(options.required("bootstrap-server")?, settings)?;
-    let asked = s.ask(|admin, now| admin.list_groups(now, &[], &[]))?;
+    let response = s.call(|admin, now| admin.list_groups(now, &[], &[]))?;
     let kind = match options.value("group-type")? {
         Some(kind) => Some(kind.to_ascii_lowercase()),
         None if options.has("share") => Some("share".into()),
@@ -61,7 +61,7 @@ fn list(s: &mut Session<'_>, options: &Options) -> Ran {
         None => None,
     };
     let protocol = options.value("protocol")?;
-    let wanted = |group: &crate::admin::GroupListing| {
+    let is_selected = |group: &crate::admin::GroupListing| {
         let is_consumer = group.kind.eq_ignore_ascii_case("consumer")
             || group.kind.eq_ignore_ascii_case("classic")
                 && ["", "consumer"].contains(&group.protocol.as_str());
@@ -69,9 +69,10 @@ fn list(s: &mut Session<'_>, options: &Options) -> Ran {
             && protocol.is_none_or(|protocol| protocol == group.protocol)
             && (!options.has("consumer") || is_consumer)
     };
-    let listed = got(result_of!(asked, Groups))
+    let listed = future_get(result_of!(response, Groups))
         .map_err(|e| e.cause.map_or_else(|| Exception::illegal_argument(""), |c| *c))?;
-    let groups = hash_order(DEFAULT_ROOM, listed.into_iter().filter(wanted), |g| hash_of_text(&g.id));
+    let groups =
+        hash_order(DEFAULT_CAPACITY, listed.into_iter().filter(is_selected), |g| string_hash_code(&g.id));
     let widths = groups.iter().flat_map(|g| [&g.id, &g.kind, &g.protocol]).map(|cell| cell.chars().count());
     let width = widths.max().unwrap_or(0).max(20);
     let mut lines: Vec<String> = Vec::new();
@@ -81,6 +82,6 @@ fn list(s: &mut Session<'_>, options: &Options) -> Ran {
             .iter()
             .map(|g| format!("{:<width$} {:<width$} {:<width$} ", g.id, capitalized(&g.kind), g.protocol)),
     );
-    lines.into_iter().for_each(|line| s.line(line));
+    lines.into_iter().for_each(|line| s.println(line));
     Ok(())
 }

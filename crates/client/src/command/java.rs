@@ -12,23 +12,25 @@ use super::session::Exception;
 use crate::event::TopicPartition;
 
 /// `String.hashCode`, computed over UTF-16 code units.
-pub(super) fn hash_of_text(text: &str) -> i32 {
+pub(super) fn string_hash_code(text: &str) -> i32 {
     text.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit as i32))
 }
 
 /// `TopicPartition.hashCode`.
-pub(super) fn hash_of_partition(partition: &TopicPartition) -> i32 {
+pub(super) fn partition_hash_code(partition: &TopicPartition) -> i32 {
     let hash = 31i32.wrapping_add(partition.partition);
-    hash.wrapping_mul(31).wrapping_add(hash_of_text(&partition.topic))
+    hash.wrapping_mul(31).wrapping_add(string_hash_code(&partition.topic))
 }
 
 /// `Node.hashCode`, of a broker that is not fenced.
-pub(super) fn hash_of_node(host: &str, id: i32, port: i32, rack: Option<&str>) -> i32 {
+pub(super) fn node_hash_code(host: &str, id: i32, port: i32, rack: Option<&str>) -> i32 {
     /// `Boolean.hashCode` of false.
     const NOT_FENCED: i32 = 1237;
-    [id, port, rack.map_or(0, hash_of_text), NOT_FENCED]
+    [id, port, rack.map_or(0, string_hash_code), NOT_FENCED]
         .into_iter()
-        .fold(31i32.wrapping_add(hash_of_text(host)), |hash, part| hash.wrapping_mul(31).wrapping_add(part))
+        .fold(31i32.wrapping_add(string_hash_code(host)), |hash, part| {
+            hash.wrapping_mul(31).wrapping_add(part)
+        })
 }
 
 /// Returns `keys` in the iteration order of a `java.util.HashMap` with capacity `initial`, filled in the
@@ -54,7 +56,7 @@ pub(super) fn hash_order<T>(
 }
 
 /// Initial capacity of `new HashMap<>()`.
-pub(super) const DEFAULT_ROOM: usize = 16;
+pub(super) const DEFAULT_CAPACITY: usize = 16;
 
 /// `java.util.Random`, whose sequence for a given seed is fixed by its specification.
 #[derive(Clone, Debug)]
@@ -75,7 +77,7 @@ impl Random {
     }
 
     /// `nextInt(bound)`.
-    pub fn below(&mut self, bound: i32) -> i32 {
+    pub fn next_int(&mut self, bound: i32) -> i32 {
         if bound.count_ones() == 1 {
             return ((i64::from(bound) * i64::from(self.next())) >> 31) as i32;
         }
@@ -91,7 +93,7 @@ impl Random {
 }
 
 /// Builds the exception that `Pattern.compile` throws for an invalid expression.
-pub(super) fn pattern_syntax(expression: &str) -> Exception {
+pub(super) fn pattern_syntax_exception(expression: &str) -> Exception {
     let length = expression.chars().count();
     let (open, closed) = (expression.matches('(').count(), expression.matches(')').count());
     let first = expression.chars().next();
@@ -116,9 +118,9 @@ pub(super) fn pattern_syntax(expression: &str) -> Exception {
 
 /// Returns topic names in the iteration order of Java's `describeTopics` result, which copies a map of
 /// futures into a map of descriptions.
-pub(super) fn described_order(names: impl IntoIterator<Item = String>) -> Vec<String> {
-    let futures = hash_order(DEFAULT_ROOM, names, |name| hash_of_text(name));
-    hash_order(futures.len(), futures, |name| hash_of_text(name))
+pub(super) fn describe_topics_order(names: impl IntoIterator<Item = String>) -> Vec<String> {
+    let futures = hash_order(DEFAULT_CAPACITY, names, |name| string_hash_code(name));
+    hash_order(futures.len(), futures, |name| string_hash_code(name))
 }
 
 /// Formats a wall-clock time as log4j does, in UTC: `2026-01-01 00:00:00,000`.
@@ -131,7 +133,7 @@ pub(super) fn log_time(wall_ms: i64) -> String {
 
 /// Parses `YYYY-MM-DDTHH:mm:ss.SSS` into epoch milliseconds (`Utils.getDateTime`). `Z` or an offset such as
 /// `+0100` may follow; the default is UTC.
-pub(super) fn wall_ms_of(text: &str) -> Option<i64> {
+pub(super) fn parse_date_time(text: &str) -> Option<i64> {
     let (date, time) = text.split_once('T')?;
     // The limit keeps the arithmetic below from overflowing.
     let number = |part: &str| part.parse::<i64>().ok().filter(|n| (0..100_000_000).contains(n));
@@ -209,25 +211,25 @@ mod tests {
     use alloc::string::ToString;
 
     fn topics(names: &[&str]) -> Vec<String> {
-        described_order(names.iter().map(ToString::to_string))
+        describe_topics_order(names.iter().map(ToString::to_string))
     }
 
     #[test]
-    fn random_numbers_are_javas() {
+    fn random_matches_java() {
         let mut random = Random::new(0);
-        let text: String = (0..40).map(|_| char::from(b'A' + random.below(26) as u8)).collect();
+        let text: String = (0..40).map(|_| char::from(b'A' + random.next_int(26) as u8)).collect();
         assert_eq!(text, "SSXVNJHPDQDXVCRASTVYBCWVMGNYKRXVZXKGXTSP");
         // A bound large enough to cause rejections, and a power of two.
         let mut random = Random::new(-7);
-        let numbers: Vec<i32> = (0..5).map(|_| random.below(1 << 30 | 12345)).collect();
+        let numbers: Vec<i32> = (0..5).map(|_| random.next_int(1 << 30 | 12345)).collect();
         assert_eq!(numbers, [577_934_662, 314_447_087, 677_675_436, 184_135_245, 425_474_944]);
         let mut random = Random::new(42);
-        let numbers: Vec<i32> = (0..5).map(|_| random.below(64)).collect();
+        let numbers: Vec<i32> = (0..5).map(|_| random.next_int(64)).collect();
         assert_eq!(numbers, [46, 3, 43, 3, 19]);
     }
 
     #[test]
-    fn topics_are_walked_as_java_walks_them() {
+    fn topic_order_matches_java_hash_map() {
         assert_eq!(topics(&["a.b", "orders", "purchases", "ra"]), ["orders", "a.b", "purchases", "ra"]);
         assert_eq!(
             topics(&["__consumer_offsets", "p2", "purchases"]),
@@ -236,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn partitions_are_walked_as_java_walks_them() {
+    fn partition_order_matches_java_hash_map() {
         // Order captured from a leader election for these partitions.
         let captured = [
             ("__consumer_offsets", 15),
@@ -268,11 +270,11 @@ mod tests {
         let captured: Vec<_> = captured.iter().map(|&(topic, p)| TopicPartition::new(topic, p)).collect();
         let mut sorted = captured.clone();
         sorted.sort();
-        assert_eq!(hash_order(DEFAULT_ROOM, sorted, hash_of_partition), captured);
+        assert_eq!(hash_order(DEFAULT_CAPACITY, sorted, partition_hash_code), captured);
     }
 
     #[test]
-    fn log_times() {
+    fn log_time_matches_log4j() {
         let cases = [
             (0, "1970-01-01 00:00:00,000"),
             (1_767_225_600_000, "2026-01-01 00:00:00,000"),
@@ -286,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn date_times() {
+    fn date_times_are_parsed() {
         let cases = [
             ("1970-01-01T00:00:00.000", Some(0)),
             ("2026-11-20T21:24:27.482Z", Some(1_795_209_867_482)),
@@ -296,7 +298,7 @@ mod tests {
             ("yesterday", None),
         ];
         for (text, wall_ms) in cases {
-            assert_eq!(wall_ms_of(text), wall_ms, "{text}");
+            assert_eq!(parse_date_time(text), wall_ms, "{text}");
         }
     }
 }

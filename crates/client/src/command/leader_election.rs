@@ -9,10 +9,10 @@ use alloc::vec::Vec;
 use wire::error::ErrorCode;
 use wire::sorted::SortedSet;
 
-use super::java::{DEFAULT_ROOM, hash_of_partition, hash_order};
+use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code};
 use super::json::{self, Value};
 use super::options::{Help, Options, cannot_parse};
-use super::session::{Console, Exception, Ran, Session, Stop, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, result_of};
 use crate::admin::ElectionType;
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -30,22 +30,22 @@ fn bad_data(text: impl Into<String>) -> Exception {
     Exception::new("org.apache.kafka.tools.AdminOperationException", text)
 }
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let options = Options::parse(OPTIONS, s.arguments())?;
     s.help_or_version(&options, OPTIONS, ABOUT)?;
     check_required(&options)?;
-    s.check(OPTIONS, options.conflict("admin.config", &["command-config"]))?;
+    s.check(OPTIONS, options.check_conflicts("admin.config", &["command-config"]))?;
     check_partitions(&options)?;
     let kind = election_type(&options)?;
     let partitions = match (options.value("path-to-json-file")?, options.value("topic")?) {
-        (Some(path), _) => Some(partitions_of_file(s, path)?),
+        (Some(path), _) => Some(read_partitions_file(s, path)?),
         (None, Some(topic)) => {
             Some(vec![TopicPartition::new(topic, options.number("partition")?.unwrap_or_default())])
         }
         (None, None) => None,
     };
     if options.has("admin.config") {
-        s.line(
+        s.println(
             "Option --admin.config has been deprecated and will be removed in a future version. Use --command-config \
              instead.",
         );
@@ -56,10 +56,10 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
         settings.entry(name.into()).or_insert_with(|| value.into());
     }
     s.connect(options.required("bootstrap-server")?, settings)?;
-    let asked = s.ask(|admin, now| admin.elect_leaders(now, kind, partitions))?;
-    match result_of!(asked, Partitions) {
-        Ok(results) => tell(s, kind, results),
-        Err(error) => Err(call_failed(s, error)),
+    let response = s.call(|admin, now| admin.elect_leaders(now, kind, partitions))?;
+    match result_of!(response, Partitions) {
+        Ok(results) => print_results(s, kind, results),
+        Err(error) => Err(report_call_failure(s, error)),
     }
 }
 
@@ -93,14 +93,14 @@ fn election_type(options: &Options) -> Result<ElectionType, Exception> {
         "preferred" => Ok(ElectionType::Preferred),
         "unclean" => Ok(ElectionType::Unclean),
         _ => {
-            let why = format!("Value [{text}] is not one of [[PREFERRED,UNCLEAN]]");
-            let cause = Some(Box::new(Exception::new("joptsimple.ValueConversionException", why)));
+            let message = format!("Value [{text}] is not one of [[PREFERRED,UNCLEAN]]");
+            let cause = Some(Box::new(Exception::new("joptsimple.ValueConversionException", message)));
             Err(Exception { cause, ..cannot_parse(text, "election-type") })
         }
     }
 }
 
-fn partitions_of_file(s: &Session<'_>, path: &str) -> Result<Vec<TopicPartition>, Exception> {
+fn read_partitions_file(s: &Session<'_>, path: &str) -> Result<Vec<TopicPartition>, Exception> {
     let text = s.file(path).map_err(Exception::runtime)?;
     let json = json::parse(&text).ok_or_else(|| bad_data("Replica election data is empty"))?;
     let list = json
@@ -118,19 +118,19 @@ fn partitions_of_file(s: &Session<'_>, path: &str) -> Result<Vec<TopicPartition>
         partitions.push(TopicPartition::new(topic, partition));
     }
     let mut seen = SortedSet::new();
-    let twice: SortedSet<&TopicPartition> =
+    let duplicates: SortedSet<&TopicPartition> =
         partitions.iter().filter(|partition| !seen.insert(*partition)).collect();
-    if !twice.is_empty() {
-        let twice = hash_order(DEFAULT_ROOM, twice.into_iter().cloned(), hash_of_partition);
-        let text = format!("Replica election data contains duplicate partitions: [{}]", joined(&twice));
+    if !duplicates.is_empty() {
+        let duplicates = hash_order(DEFAULT_CAPACITY, duplicates.into_iter().cloned(), partition_hash_code);
+        let text = format!("Replica election data contains duplicate partitions: [{}]", joined(&duplicates));
         return Err(bad_data(text));
     }
-    Ok(hash_order(DEFAULT_ROOM, partitions, hash_of_partition))
+    Ok(hash_order(DEFAULT_CAPACITY, partitions, partition_hash_code))
 }
 
 // --- results
 
-fn call_failed(s: &mut Session<'_>, error: ClientError) -> Stop {
+fn report_call_failure(s: &mut Session<'_>, error: ClientError) -> Interrupt {
     let (text, cause) = match error.code {
         ErrorCode::REQUEST_TIMED_OUT => ("Timeout waiting for election results", Some(error)),
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
@@ -138,44 +138,48 @@ fn call_failed(s: &mut Session<'_>, error: ClientError) -> Stop {
         }
         _ => return Exception::runtime(Exception::execution(error)).into(),
     };
-    s.line(text);
+    s.println(text);
     let cause = cause.map(|error| alloc::boxed::Box::new(error.into()));
     Exception { cause, ..failed(text) }.into()
 }
 
-fn tell(s: &mut Session<'_>, kind: ElectionType, results: crate::admin::Each<TopicPartition, ()>) -> Ran {
+fn print_results(
+    s: &mut Session<'_>,
+    kind: ElectionType,
+    results: crate::admin::ResultMap<TopicPartition, ()>,
+) -> ToolResult {
     let kind = match kind {
         ElectionType::Preferred => "PREFERRED",
         ElectionType::Unclean => "UNCLEAN",
     };
     // Java collects the partitions of each outcome in a `HashSet`.
-    let select = |wanted: fn(&Result<(), ClientError>) -> bool| {
+    let select = |predicate: fn(&Result<(), ClientError>) -> bool| {
         let chosen =
-            results.iter().filter(|(_, result)| wanted(result)).map(|(partition, _)| partition.clone());
-        hash_order(DEFAULT_ROOM, chosen, hash_of_partition)
+            results.iter().filter(|(_, result)| predicate(result)).map(|(partition, _)| partition.clone());
+        hash_order(DEFAULT_CAPACITY, chosen, partition_hash_code)
     };
-    let needless = |result: &Result<(), ClientError>| {
+    let not_needed = |result: &Result<(), ClientError>| {
         result.as_ref().is_err_and(|error| error.code == ErrorCode::ELECTION_NOT_NEEDED)
     };
     let elected = select(Result::is_ok);
-    let valid = select(needless);
-    let unable =
+    let valid = select(not_needed);
+    let not_elected =
         select(|result| result.as_ref().is_err_and(|error| error.code != ErrorCode::ELECTION_NOT_NEEDED));
     if !elected.is_empty() {
         let all = joined(&elected);
-        s.line(format!("Successfully completed leader election ({kind}) for partitions {all}"));
+        s.println(format!("Successfully completed leader election ({kind}) for partitions {all}"));
     }
     if !valid.is_empty() {
-        s.line(format!("Valid replica already elected for partitions {}", joined(&valid)));
+        s.println(format!("Valid replica already elected for partitions {}", joined(&valid)));
     }
-    if unable.is_empty() {
+    if not_elected.is_empty() {
         return Ok(());
     }
-    let mut exception = failed(format!("{} replica(s) could not be elected", unable.len()));
-    for partition in unable {
+    let mut exception = failed(format!("{} replica(s) could not be elected", not_elected.len()));
+    for partition in not_elected {
         let error = results[&partition].clone().expect_err("only partitions with an error were selected");
         let cause = Exception::from(error);
-        s.line(format!(
+        s.println(format!(
             "Error completing leader election ({kind}) for partition: {partition}: {}",
             cause.text()
         ));

@@ -33,7 +33,7 @@ pub(super) struct LineReader {
     line: u64,
 }
 
-fn kafka(text: impl Into<String>) -> Exception {
+fn kafka_exception(text: impl Into<String>) -> Exception {
     Exception::new("org.apache.kafka.common.KafkaException", text)
 }
 
@@ -67,7 +67,7 @@ impl LineReader {
         ];
         for (i, (name, text)) in parts.iter().enumerate() {
             if let Some((other, _)) = parts[i + 1..].iter().find(|(_, other)| other == text) {
-                return Err(kafka(format!("{name} and {other} may not be equal")));
+                return Err(kafka_exception(format!("{name} and {other} may not be equal")));
             }
         }
         let separators = [
@@ -77,7 +77,7 @@ impl LineReader {
             ("headers.key.separator", &self.headers_key_separator),
         ];
         match separators.iter().find(|(_, text)| self.null_marker.as_ref() == Some(text)) {
-            Some((name, _)) => Err(kafka(format!("null.marker and {name} may not be equal"))),
+            Some((name, _)) => Err(kafka_exception(format!("null.marker and {name} may not be equal"))),
             None => Ok(()),
         }
     }
@@ -86,8 +86,9 @@ impl LineReader {
     pub fn read(&mut self, line: &str) -> Result<LineRecord, Exception> {
         self.line += 1;
         let (headers, rest) =
-            self.part(self.parse_headers, line, line, &self.headers_delimiter, "headers delimiter")?;
-        let (key, value) = self.part(self.parse_key, line, rest, &self.key_separator, "key separator")?;
+            self.split_field(self.parse_headers, line, line, &self.headers_delimiter, "headers delimiter")?;
+        let (key, value) =
+            self.split_field(self.parse_key, line, rest, &self.key_separator, "key separator")?;
         let headers = match headers.filter(|headers| !self.is_null(headers)) {
             Some(headers) => self.headers(headers)?,
             None => Vec::new(),
@@ -96,18 +97,18 @@ impl LineReader {
     }
 
     /// Splits `rest` at the first `separator` if `enabled`. Returns the field before it and the remainder.
-    fn part<'a>(
+    fn split_field<'a>(
         &self,
-        wanted: bool,
+        enabled: bool,
         line: &str,
         rest: &'a str,
         separator: &str,
         name: &str,
     ) -> Result<(Option<&'a str>, &'a str), Exception> {
-        match rest.split_once(separator).filter(|_| wanted) {
-            Some((part, rest)) => Ok((Some(part), rest)),
-            None if !wanted || self.ignore_error => Ok((None, rest)),
-            None => Err(kafka(format!("No {name} found on line number {}: '{line}'", self.line))),
+        match rest.split_once(separator).filter(|_| enabled) {
+            Some((split_field, rest)) => Ok((Some(split_field), rest)),
+            None if !enabled || self.ignore_error => Ok((None, rest)),
+            None => Err(kafka_exception(format!("No {name} found on line number {}: '{line}'", self.line))),
         }
     }
 
@@ -117,14 +118,14 @@ impl LineReader {
             match pair.split_once(self.headers_key_separator.as_str()) {
                 Some((key, _)) if self.is_null(key) => {
                     let marker = self.null_marker.as_deref().unwrap_or_default();
-                    return Err(kafka(format!(
+                    return Err(kafka_exception(format!(
                         "Header keys should not be equal to the null marker '{marker}' as they can't be null"
                     )));
                 }
                 Some((key, value)) => headers.push((key.to_string(), self.bytes(value))),
                 None if self.ignore_error => headers.push((pair.to_string(), None)),
                 None => {
-                    return Err(kafka(format!(
+                    return Err(kafka_exception(format!(
                         "No header key separator found in pair '{pair}' on line number {}",
                         self.line
                     )));

@@ -6,11 +6,11 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::Uuid;
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 
-use super::arguments::{Arg, Arguments, Parser, Unread, arg, misused, switch};
+use super::arguments::{Arg, Arguments, ParseError, Parser, arg, switch, usage_error};
 use super::java::table;
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use crate::admin::{QuorumInfo, QuorumReplica};
 use crate::config::Settings;
 
@@ -69,16 +69,16 @@ const COMMANDS: &[Parser] = &[
 ];
 
 /// Prints an error without a stack trace, like a `TerseException`.
-fn terse(s: &mut Session<'_>, text: &str) -> Stop {
-    s.complain(text);
-    Stop::Exit(1)
+fn terse(s: &mut Session<'_>, text: &str) -> Interrupt {
+    s.eprintln(text);
+    Interrupt::Exit(1)
 }
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let words = s.arguments();
     let arguments = match Arguments::parse("kafka-metadata-quorum", &TOOL, COMMANDS, words) {
         Ok(arguments) => arguments,
-        Err(unread) => return Err(s.unread(unread)),
+        Err(error) => return Err(s.unread(error)),
     };
     let controllers = arguments.has("--bootstrap-controller");
     let connection = if controllers { "--bootstrap-controller" } else { "--bootstrap-server" };
@@ -119,23 +119,23 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
 
 impl Session<'_> {
     /// Prints a parse error or the help text as argparse4j does, and exits.
-    pub(super) fn unread(&mut self, error: Unread) -> Stop {
+    pub(super) fn unread(&mut self, error: ParseError) -> Interrupt {
         match error {
-            Unread::Error { text, .. } => {
+            ParseError::Error { text, .. } => {
                 self.print_both(String::new(), text);
-                Stop::Exit(1)
+                Interrupt::Exit(1)
             }
-            Unread::Help(text) => {
+            ParseError::Help(text) => {
                 self.print(text);
-                Stop::Exit(0)
+                Interrupt::Exit(0)
             }
         }
     }
 }
 
-fn quorum(s: &mut Session<'_>) -> Ran<QuorumInfo> {
-    let asked = s.ask(|admin, now| admin.describe_quorum(now))?;
-    Ok(got(result_of!(asked, Quorum))?)
+fn quorum(s: &mut Session<'_>) -> ToolResult<QuorumInfo> {
+    let response = s.call(|admin, now| admin.describe_quorum(now))?;
+    Ok(future_get(result_of!(response, Quorum))?)
 }
 
 fn leader(quorum: &QuorumInfo) -> Result<&QuorumReplica, Exception> {
@@ -146,9 +146,9 @@ fn leader(quorum: &QuorumInfo) -> Result<&QuorumReplica, Exception> {
         .ok_or_else(|| Exception::new("java.util.NoSuchElementException", "No value present"))
 }
 
-fn status(s: &mut Session<'_>) -> Ran {
-    let asked = s.ask(|admin, now| admin.describe_cluster(now, false))?;
-    let cluster_id = got(result_of!(asked, Cluster))?.cluster_id;
+fn status(s: &mut Session<'_>) -> ToolResult {
+    let response = s.call(|admin, now| admin.describe_cluster(now, false))?;
+    let cluster_id = future_get(result_of!(response, Cluster))?.cluster_id;
     let quorum = quorum(s)?;
     let leader = leader(&quorum)?;
     let slowest = quorum.voters.iter().min_by_key(|voter| voter.log_end_offset).unwrap_or(leader);
@@ -170,7 +170,7 @@ fn status(s: &mut Session<'_>) -> Ran {
         ("CurrentObservers", replicas(&quorum, &quorum.observers)),
     ];
     for (title, value) in lines {
-        s.line(format!("{:24}{value}", format!("{title}:")));
+        s.println(format!("{:24}{value}", format!("{title}:")));
     }
     Ok(())
 }
@@ -192,7 +192,7 @@ fn replicas(quorum: &QuorumInfo, replicas: &[QuorumReplica]) -> String {
     format!("[{}]", replicas.iter().map(replica).collect::<Vec<_>>().join(", "))
 }
 
-fn replication(s: &mut Session<'_>, human_readable: bool) -> Ran {
+fn replication(s: &mut Session<'_>, human_readable: bool) -> ToolResult {
     let quorum = quorum(s)?;
     let leader = leader(&quorum)?;
     let followers = quorum.voters.iter().filter(|voter| voter.id != quorum.leader);
@@ -202,9 +202,9 @@ fn replication(s: &mut Session<'_>, human_readable: bool) -> Ran {
         .chain(quorum.observers.iter().map(|observer| (observer, "Observer")));
     let mut rows = Vec::new();
     for (replica, status) in all {
-        let time = |ms: i64, what: &str| match ms {
+        let time = |ms: i64, label: &str| match ms {
             ..0 => Ok("-1".to_string()),
-            _ if human_readable => ago(s.now.wall_ms, ms, what),
+            _ if human_readable => format_time_ago(s.now.wall_ms, ms, label),
             _ => Ok(ms.to_string()),
         };
         rows.push(vec![
@@ -234,34 +234,34 @@ fn replication(s: &mut Session<'_>, human_readable: bool) -> Ran {
 
 /// Adds the controller described by this `server.properties`. The directory id is read from the local disk,
 /// so the tool must run on the new controller's host.
-fn add_controller(s: &mut Session<'_>, properties: &Settings, dry_run: bool) -> Ran {
-    let id = controller_id(properties).map_err(|why| terse(s, &why))?;
-    let dir = metadata_directory(properties).map_err(|why| terse(s, &why))?;
-    let directory_id = directory_id(s, &dir).map_err(|why| terse(s, &why))?;
-    let listeners = controller_listeners(properties).map_err(|why| terse(s, &why))?;
+fn add_controller(s: &mut Session<'_>, properties: &Settings, dry_run: bool) -> ToolResult {
+    let id = controller_id(properties).map_err(|message| terse(s, &message))?;
+    let dir = metadata_directory(properties).map_err(|message| terse(s, &message))?;
+    let directory_id = directory_id(s, &dir).map_err(|message| terse(s, &message))?;
+    let listeners = controller_listeners(properties).map_err(|message| terse(s, &message))?;
     if !dry_run {
-        let told = listeners.clone();
-        let asked = s.ask(|admin, now| admin.add_raft_voter(now, id, directory_id, told))?;
-        got(result_of!(asked, Unregistered))?;
+        let voter_listeners = listeners.clone();
+        let response = s.call(|admin, now| admin.add_raft_voter(now, id, directory_id, voter_listeners))?;
+        future_get(result_of!(response, Unregistered))?;
     }
     let shown: Vec<String> = listeners.iter().map(|(name, at)| format!("{name}://{at}")).collect();
     let done = if dry_run { "DRY RUN of adding" } else { "Added" };
     let (directory, endpoints) = (directory_id.to_text(), shown.join(", "));
-    s.line(format!("{done} controller {id} with directory id {directory} and endpoints: {endpoints}"));
+    s.println(format!("{done} controller {id} with directory id {directory} and endpoints: {endpoints}"));
     Ok(())
 }
 
 fn controller_id(properties: &Settings) -> Result<i32, String> {
-    let known = "Is this a valid controller configuration file?";
+    let hint = "Is this a valid controller configuration file?";
     let Some(text) = properties.get("node.id") else {
-        return Err(format!("node.id not found in configuration file. {known}"));
+        return Err(format!("node.id not found in configuration file. {hint}"));
     };
     let id: i32 = text.trim().parse().map_err(|_| format!("For input string: \"{text}\""))?;
     if id < 0 {
-        return Err(format!("node.id was negative in configuration file. {known}"));
+        return Err(format!("node.id was negative in configuration file. {hint}"));
     }
     if !properties.get("process.roles").is_some_and(|roles| roles.contains("controller")) {
-        return Err(format!("process.roles did not contain 'controller' in configuration file. {known}"));
+        return Err(format!("process.roles did not contain 'controller' in configuration file. {hint}"));
     }
     Ok(id)
 }
@@ -278,8 +278,8 @@ fn metadata_directory(properties: &Settings) -> Result<String, String> {
 }
 
 fn directory_id(s: &Session<'_>, dir: &str) -> Result<Uuid, String> {
-    let unread = || format!("Unable to read meta.properties from {dir}");
-    let meta = s.settings(Some(&format!("{dir}/meta.properties"))).map_err(|_| unread())?;
+    let read_error = || format!("Unable to read meta.properties from {dir}");
+    let meta = s.settings(Some(&format!("{dir}/meta.properties"))).map_err(|_| read_error())?;
     let id = meta.get("directory.id").and_then(|text| Uuid::parse(text));
     id.ok_or_else(|| format!("No directory id found in {dir}"))
 }
@@ -303,8 +303,8 @@ fn controller_listeners(properties: &Settings) -> Result<Vec<(String, Endpoint)>
         let text = "controller.listener.names was not found. Is this a valid controller configuration file?";
         return Err(text.to_string());
     };
-    let wanted = names.split(',').map(|name| name.trim().to_uppercase());
-    wanted
+    let listener_names = names.split(',').map(|name| name.trim().to_uppercase());
+    listener_names
         .map(|name| {
             let found = known.iter().find(|(other, _)| *other == name).cloned();
             found.ok_or_else(|| format!("Cannot find information about controller listener name: {name}"))
@@ -312,42 +312,43 @@ fn controller_listeners(properties: &Settings) -> Result<Vec<(String, Endpoint)>
         .collect()
 }
 
-fn remove_controller(s: &mut Session<'_>, arguments: &Arguments, dry_run: bool) -> Ran {
-    let misused =
-        |s: &mut Session<'_>, text: &str| s.unread(misused("kafka-metadata-quorum", COMMANDS[2].usage, text));
+fn remove_controller(s: &mut Session<'_>, arguments: &Arguments, dry_run: bool) -> ToolResult {
+    let reject = |s: &mut Session<'_>, text: &str| {
+        s.unread(usage_error("kafka-metadata-quorum", COMMANDS[2].usage, text))
+    };
     for (name, title) in [
         ("--controller-id", "--controller-id/-i"),
         ("--controller-directory-id", "--controller-directory-id/-d"),
     ] {
         if !arguments.has(name) {
-            return Err(misused(s, &format!("argument {title} is required")));
+            return Err(reject(s, &format!("argument {title} is required")));
         }
     }
     let text = arguments.value("--controller-id").unwrap_or_default();
     let Ok(id) = text.parse::<i32>() else {
-        let why = format!("could not convert '{text}' to Integer (For input string: \"{text}\")");
-        return Err(misused(s, &format!("argument --controller-id/-i: {why}")));
+        let message = format!("could not convert '{text}' to Integer (For input string: \"{text}\")");
+        return Err(reject(s, &format!("argument --controller-id/-i: {message}")));
     };
     if id < 0 {
         return Err(terse(s, &format!("Invalid negative --controller-id: {id}")));
     }
     let text = arguments.value("--controller-directory-id").unwrap_or_default();
     let Some(directory_id) = Uuid::parse(text) else {
-        let why = not_a_uuid(text);
-        return Err(terse(s, &format!("Failed to parse --controller-directory-id: {why}")));
+        let message = invalid_uuid_message(text);
+        return Err(terse(s, &format!("Failed to parse --controller-directory-id: {message}")));
     };
     if !dry_run {
-        let asked = s.ask(|admin, now| admin.remove_raft_voter(now, id, directory_id))?;
-        got(result_of!(asked, Unregistered))?;
+        let response = s.call(|admin, now| admin.remove_raft_voter(now, id, directory_id))?;
+        future_get(result_of!(response, Unregistered))?;
     }
     // Kafka prints two spaces after this prefix.
     let done = if dry_run { "DRY RUN of removing " } else { "Removed " };
-    s.line(format!("{done} KRaft controller {id} with directory id {}", directory_id.to_text()));
+    s.println(format!("{done} KRaft controller {id} with directory id {}", directory_id.to_text()));
     Ok(())
 }
 
 /// Returns the message of `Uuid.fromString` for an invalid UUID.
-fn not_a_uuid(text: &str) -> String {
+fn invalid_uuid_message(text: &str) -> String {
     if text.len() > 24 {
         let prefix: String = text.chars().take(24).collect();
         return format!("Input string with prefix `{prefix}` is too long to be decoded as a base64 UUID");
@@ -364,12 +365,12 @@ fn not_a_uuid(text: &str) -> String {
 }
 
 /// Formats the time elapsed since `then_ms`, by the local clock.
-fn ago(now_ms: i64, then_ms: i64, what: &str) -> Result<String, Exception> {
+fn format_time_ago(now_ms: i64, then_ms: i64, label: &str) -> Result<String, Exception> {
     if then_ms > 0 && then_ms <= now_ms {
         return Ok(format!("{} ms ago", now_ms - then_ms));
     }
     let text = format!(
-        "Error while computing relative time, possible drift in system clock.\nCurrent timestamp is {now_ms}, {what} \
+        "Error while computing relative time, possible drift in system clock.\nCurrent timestamp is {now_ms}, {label} \
          timestamp is {then_ms}"
     );
     Err(Exception::new("org.apache.kafka.common.KafkaException", text))

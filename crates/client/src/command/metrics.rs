@@ -7,7 +7,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
 use super::session::Console;
@@ -28,12 +28,12 @@ struct Sample {
 
 /// A statistic over the last one or two sample windows.
 #[derive(Clone, Debug, Default)]
-struct Sampled {
+struct SampledStat {
     samples: VecDeque<Sample>,
     total: f64,
 }
 
-impl Sampled {
+impl SampledStat {
     fn record(&mut self, now_ms: i64, value: f64) {
         self.total += value;
         if self.samples.back().is_none_or(|sample| now_ms - sample.start_ms >= WINDOW_MS) {
@@ -75,7 +75,7 @@ impl Sampled {
 }
 
 /// Names of the I/O metrics, without `-rate` and `-total`.
-const IO: [&str; 7] = [
+const IO_METRICS: [&str; 7] = [
     "connection-close",
     "connection-creation",
     "incoming-byte",
@@ -93,9 +93,9 @@ pub(super) struct Meter {
     client_id: String,
     started_ms: i64,
     connections: u64,
-    request_size: Sampled,
+    request_size: SampledStat,
     /// Keyed by metric group and name.
-    counted: SortedMap<(&'static str, &'static str), Sampled>,
+    counted: SortedMap<(&'static str, &'static str), SampledStat>,
 }
 
 impl Meter {
@@ -104,17 +104,17 @@ impl Meter {
     pub fn new(
         group: &'static str,
         client_id: &str,
-        own: &[(&'static str, &'static str)],
+        extra: &[(&'static str, &'static str)],
         now: Now,
     ) -> Meter {
-        let names = IO.iter().map(|&name| (group, name)).chain(own.iter().copied());
+        let names = IO_METRICS.iter().map(|&name| (group, name)).chain(extra.iter().copied());
         Meter {
             group,
             client_id: client_id.to_string(),
             started_ms: now.wall_ms,
             connections: 0,
-            request_size: Sampled::default(),
-            counted: names.map(|key| (key, Sampled::default())).collect(),
+            request_size: SampledStat::default(),
+            counted: names.map(|key| (key, SampledStat::default())).collect(),
         }
     }
 
@@ -190,7 +190,7 @@ impl Meter {
         let width = all.keys().map(|name| name.chars().count()).max().unwrap_or(0);
         let mut lines: Vec<String> = alloc::vec![format!("\n{:width$}   Value", "Metric Name")];
         lines.extend(all.iter().map(|(name, value)| format!("{name:width$} : {value}")));
-        lines.into_iter().for_each(|line| console.line(line));
+        lines.into_iter().for_each(|line| console.println(line));
     }
 }
 
@@ -199,8 +199,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_are_those_of_kafka() {
-        let mut sampled = Sampled::default();
+    fn rates_match_kafka() {
+        let mut sampled = SampledStat::default();
         assert_eq!((sampled.rate(5), sampled.total), (0.0, 0.0));
         assert!(sampled.average(5).is_nan() && sampled.max(5).is_nan());
         // One event at the very end, such as a closed connection, gives a rate of 1 per 30 s.

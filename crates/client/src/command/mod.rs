@@ -25,7 +25,6 @@ mod java;
 mod json;
 mod leader_election;
 mod line_reader;
-mod load;
 mod log_dirs;
 mod metadata_quorum;
 mod metrics;
@@ -41,6 +40,7 @@ mod topic_filter;
 mod topics;
 mod transactions;
 mod verifiable_consumer;
+mod verifiable_producer;
 
 pub mod dump_log;
 
@@ -51,8 +51,8 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::Codecs;
-use wire::drive::{Instant, Now};
 use wire::properties::{self, LoadError};
+use wire::sans_io::{Instant, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::Rng;
@@ -63,12 +63,12 @@ use console_producer::ConsoleProducer;
 use consumer_perf::ConsumerPerf;
 use e2e_latency::EndToEndLatency;
 pub use help::help_text;
-use load::Load;
 use producer_perf::ProducerPerf;
 use replica_verification::ReplicaVerification;
-use running::Running;
-use session::{Calls, Exception, Tool};
+use running::ToolProcess;
+use session::{AdminTool, Exception, ToolFn};
 use verifiable_consumer::VerifiableConsumer;
+use verifiable_producer::VerifiableProducer;
 
 /// Output of `--version`.
 const VERSION: &str = "4.3.1";
@@ -116,37 +116,37 @@ pub fn names() -> impl Iterator<Item = &'static str> {
 }
 
 const TOOLS: &[(&str, Kind)] = &[
-    ("kafka-topics", Kind::Calls(topics::run)),
+    ("kafka-topics", Kind::Admin(topics::run)),
     ("kafka-console-producer", Kind::Producer),
     ("kafka-console-consumer", Kind::Consumer),
-    ("kafka-leader-election", Kind::Calls(leader_election::run)),
-    ("kafka-metadata-quorum", Kind::Calls(metadata_quorum::run)),
-    ("kafka-get-offsets", Kind::Calls(get_offsets::run)),
-    ("kafka-consumer-groups", Kind::Calls(consumer_groups::run)),
-    ("kafka-groups", Kind::Calls(groups::run)),
-    ("kafka-configs", Kind::Calls(configs::run)),
-    ("kafka-reassign-partitions", Kind::Calls(reassign::run)),
-    ("kafka-delete-records", Kind::Calls(delete_records::run)),
-    ("kafka-log-dirs", Kind::Calls(log_dirs::run)),
-    ("kafka-features", Kind::Calls(features::run)),
-    ("kafka-broker-api-versions", Kind::Calls(api_versions::run)),
-    ("kafka-cluster", Kind::Calls(cluster::run)),
+    ("kafka-leader-election", Kind::Admin(leader_election::run)),
+    ("kafka-metadata-quorum", Kind::Admin(metadata_quorum::run)),
+    ("kafka-get-offsets", Kind::Admin(get_offsets::run)),
+    ("kafka-consumer-groups", Kind::Admin(consumer_groups::run)),
+    ("kafka-groups", Kind::Admin(groups::run)),
+    ("kafka-configs", Kind::Admin(configs::run)),
+    ("kafka-reassign-partitions", Kind::Admin(reassign::run)),
+    ("kafka-delete-records", Kind::Admin(delete_records::run)),
+    ("kafka-log-dirs", Kind::Admin(log_dirs::run)),
+    ("kafka-features", Kind::Admin(features::run)),
+    ("kafka-broker-api-versions", Kind::Admin(api_versions::run)),
+    ("kafka-cluster", Kind::Admin(cluster::run)),
     ("kafka-producer-perf-test", Kind::ProducerPerf),
     ("kafka-consumer-perf-test", Kind::ConsumerPerf),
     ("kafka-e2e-latency", Kind::EndToEndLatency),
-    ("kafka-verifiable-producer", Kind::Load),
+    ("kafka-verifiable-producer", Kind::VerifiableProducer),
     ("kafka-verifiable-consumer", Kind::VerifiableConsumer),
     ("kafka-replica-verification", Kind::ReplicaVerification),
-    ("kafka-transactions", Kind::Calls(transactions::run)),
-    ("kafka-dump-log", Kind::Calls(dump_log_tool::run)),
+    ("kafka-transactions", Kind::Admin(transactions::run)),
+    ("kafka-dump-log", Kind::Admin(dump_log_tool::run)),
 ];
 
 #[derive(Clone, Copy)]
 enum Kind {
-    Calls(Tool),
+    Admin(ToolFn),
     Producer,
     Consumer,
-    Load,
+    VerifiableProducer,
     ProducerPerf,
     ConsumerPerf,
     EndToEndLatency,
@@ -163,15 +163,15 @@ pub struct CommandProcess {
 
 #[derive(Clone)]
 enum State {
-    Calls(Box<Calls>),
-    Producer(Running<ConsoleProducer>),
-    Consumer(Running<ConsoleConsumer>),
-    Load(Running<Load>),
-    ProducerPerf(Running<ProducerPerf>),
-    ConsumerPerf(Running<ConsumerPerf>),
-    EndToEndLatency(Running<EndToEndLatency>),
-    VerifiableConsumer(Running<VerifiableConsumer>),
-    ReplicaVerification(Running<ReplicaVerification>),
+    Admin(Box<AdminTool>),
+    Producer(ToolProcess<ConsoleProducer>),
+    Consumer(ToolProcess<ConsoleConsumer>),
+    VerifiableProducer(ToolProcess<VerifiableProducer>),
+    ProducerPerf(ToolProcess<ProducerPerf>),
+    ConsumerPerf(ToolProcess<ConsumerPerf>),
+    EndToEndLatency(ToolProcess<EndToEndLatency>),
+    VerifiableConsumer(ToolProcess<VerifiableConsumer>),
+    ReplicaVerification(ToolProcess<ReplicaVerification>),
     /// The tool's name is not known.
     Unknown,
     Ended,
@@ -183,15 +183,15 @@ impl CommandProcess {
         let name = spec.words.first().map_or("", String::as_str);
         let kind = TOOLS.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind);
         let state = match kind {
-            Some(Kind::Calls(tool)) => State::Calls(Box::new(Calls::new(tool, rng))),
-            Some(Kind::Producer) => State::Producer(Running::new(rng)),
-            Some(Kind::Consumer) => State::Consumer(Running::new(rng)),
-            Some(Kind::Load) => State::Load(Running::new(rng)),
-            Some(Kind::ProducerPerf) => State::ProducerPerf(Running::new(rng)),
-            Some(Kind::ConsumerPerf) => State::ConsumerPerf(Running::new(rng)),
-            Some(Kind::EndToEndLatency) => State::EndToEndLatency(Running::new(rng)),
-            Some(Kind::VerifiableConsumer) => State::VerifiableConsumer(Running::new(rng)),
-            Some(Kind::ReplicaVerification) => State::ReplicaVerification(Running::new(rng)),
+            Some(Kind::Admin(tool)) => State::Admin(Box::new(AdminTool::new(tool, rng))),
+            Some(Kind::Producer) => State::Producer(ToolProcess::new(rng)),
+            Some(Kind::Consumer) => State::Consumer(ToolProcess::new(rng)),
+            Some(Kind::VerifiableProducer) => State::VerifiableProducer(ToolProcess::new(rng)),
+            Some(Kind::ProducerPerf) => State::ProducerPerf(ToolProcess::new(rng)),
+            Some(Kind::ConsumerPerf) => State::ConsumerPerf(ToolProcess::new(rng)),
+            Some(Kind::EndToEndLatency) => State::EndToEndLatency(ToolProcess::new(rng)),
+            Some(Kind::VerifiableConsumer) => State::VerifiableConsumer(ToolProcess::new(rng)),
+            Some(Kind::ReplicaVerification) => State::ReplicaVerification(ToolProcess::new(rng)),
             None => State::Unknown,
         };
         CommandProcess { spec, state }
@@ -199,7 +199,7 @@ impl CommandProcess {
 
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         let first = out.items.len();
-        self.pass(now, input, codecs, out);
+        self.dispatch(now, input, codecs, out);
         // A client may exit the process while the tool is still running: drop any later output.
         if let Some(exit) = out.items[first..].iter().position(|output| matches!(output, Output::Exit { .. }))
         {
@@ -208,15 +208,15 @@ impl CommandProcess {
         }
     }
 
-    fn pass(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+    fn dispatch(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         match &mut self.state {
-            State::Calls(calls) => match input {
-                Input::Stop => calls.end(TERMINATED, out),
+            State::Admin(calls) => match input {
+                Input::Stop => calls.finish(TERMINATED, out),
                 input => calls.handle(&self.spec, now, &input, codecs, out),
             },
             State::Producer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::Consumer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
-            State::Load(tool) => tool.handle(&self.spec, now, &input, codecs, out),
+            State::VerifiableProducer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::ProducerPerf(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::ConsumerPerf(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::EndToEndLatency(tool) => tool.handle(&self.spec, now, &input, codecs, out),
@@ -242,10 +242,10 @@ impl CommandProcess {
     /// Returns the time at which the process needs [`Input::Timer`].
     pub fn deadline(&self) -> Option<Instant> {
         match &self.state {
-            State::Calls(calls) => calls.deadline(),
+            State::Admin(calls) => calls.deadline(),
             State::Producer(tool) => tool.deadline(),
             State::Consumer(tool) => tool.deadline(),
-            State::Load(tool) => tool.deadline(),
+            State::VerifiableProducer(tool) => tool.deadline(),
             State::ProducerPerf(tool) => tool.deadline(),
             State::ConsumerPerf(tool) => tool.deadline(),
             State::EndToEndLatency(tool) => tool.deadline(),

@@ -18,19 +18,21 @@ pub(super) struct Help(pub &'static str);
 
 /// Whether an option takes a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Takes {
-    Nothing,
-    Value,
+enum Arity {
+    Flag,
+    Required,
     /// The value is optional. A word that starts with a hyphen is only taken as the value if it is a number
     /// and the option is numeric.
-    Perhaps { number: bool },
+    Optional {
+        number: bool,
+    },
 }
 
 /// Declaration of an option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Opt {
     name: &'static str,
-    takes: Takes,
+    arity: Arity,
     /// Marked with an asterisk in the help text.
     required: bool,
 }
@@ -49,14 +51,14 @@ impl Help {
             // A long argument description continues on the next line, or starts there.
             let below = cells.peek().map_or("", |cell| cell.strip_prefix("  ").unwrap_or_default());
             let described = if described.is_empty() { below.trim_start() } else { described };
-            let takes = match described.chars().next() {
-                Some('<') => Takes::Value,
-                Some('[') => Takes::Perhaps {
+            let arity = match described.chars().next() {
+                Some('<') => Arity::Required,
+                Some('[') => Arity::Optional {
                     number: ["[Integer", "[Long"].iter().any(|class| described.starts_with(class)),
                 },
-                _ => Takes::Nothing,
+                _ => Arity::Flag,
             };
-            Some(Opt { name, takes, required })
+            Some(Opt { name, arity, required })
         })
     }
 }
@@ -86,14 +88,14 @@ impl Options {
                 None => (token, None),
             };
             let opt = *table.iter().find(|opt| opt.name == name).ok_or_else(|| unrecognized(word, name))?;
-            let given = match (opt.takes, attached) {
-                (Takes::Nothing, _) => None,
-                (Takes::Value | Takes::Perhaps { .. }, Some(attached)) => Some(attached),
-                (Takes::Value, None) => {
+            let given = match (opt.arity, attached) {
+                (Arity::Flag, _) => None,
+                (Arity::Required | Arity::Optional { .. }, Some(attached)) => Some(attached),
+                (Arity::Required, None) => {
                     let next = words.next().cloned();
                     Some(next.ok_or_else(|| no_argument(opt.name))?)
                 }
-                (Takes::Perhaps { number }, None) => {
+                (Arity::Optional { number }, None) => {
                     words.next_if(|next| is_optional_value(next, number)).cloned()
                 }
             };
@@ -105,8 +107,8 @@ impl Options {
 
     /// Checks for missing required options, unless `--help` is given.
     fn check_required(&self, table: &[Opt]) -> Result<(), Exception> {
-        let missing = table.iter().filter(|opt| opt.required && !self.has(opt.name));
-        let names: Vec<&str> = missing.map(|opt| opt.name).collect();
+        let absent = table.iter().filter(|opt| opt.required && !self.has(opt.name));
+        let names: Vec<&str> = absent.map(|opt| opt.name).collect();
         if names.is_empty() || self.has("help") {
             return Ok(());
         }
@@ -179,11 +181,11 @@ fn is_optional_value(word: &str, number: bool) -> bool {
 /// Builds the error for an unknown option. With a single hyphen it names only the first letter, since `-ab`
 /// may mean `-a -b`.
 fn unrecognized(word: &str, name: &str) -> Exception {
-    let told: String = match word.starts_with("--") {
+    let reported: String = match word.starts_with("--") {
         true => name.into(),
         false => name.chars().take(1).collect(),
     };
-    let text = format!("{told} is not a recognized option");
+    let text = format!("{reported} is not a recognized option");
     Exception::new("joptsimple.UnrecognizedOptionException", text)
 }
 
@@ -200,7 +202,7 @@ pub(super) fn cannot_parse(text: &str, name: &str) -> Exception {
 /// Checks whose errors are messages for `CommandLineUtils.printUsageAndExit`.
 impl Options {
     /// Fails on the first of `names` that is not given.
-    pub fn missing(&self, names: &[&'static str]) -> Result<(), String> {
+    pub fn check_present(&self, names: &[&'static str]) -> Result<(), String> {
         match names.iter().find(|name| !self.has(name)) {
             Some(name) => Err(format!("Missing required argument \"[{name}]\"")),
             None => Ok(()),
@@ -208,7 +210,7 @@ impl Options {
     }
 
     /// Fails if `name` is given together with one of `others`.
-    pub fn conflict(&self, name: &str, others: &[&str]) -> Result<(), String> {
+    pub fn check_conflicts(&self, name: &str, others: &[&str]) -> Result<(), String> {
         match others.iter().find(|other| self.has(name) && self.has(other)) {
             Some(other) => Err(format!("Option \"[{name}]\" can't be used with option \"[{other}]\"")),
             None => Ok(()),
@@ -243,7 +245,7 @@ Option                             Description
     }
 
     #[test]
-    fn options_are_read_as_joptsimple_reads_them() {
+    fn parsing_matches_joptsimple() {
         let options = parse("--topic=a --list stray --partitions -1 --codec --topic b").unwrap();
         assert_eq!(options.values("topic").collect::<Vec<_>>(), ["a", "b"]);
         assert_eq!(options.number::<i32>("partitions").unwrap(), Some(-1));
@@ -254,7 +256,7 @@ Option                             Description
     }
 
     #[test]
-    fn what_is_read_off_a_help_is_what_it_says() {
+    fn options_are_derived_from_help_text() {
         const REQUIRED: Help = Help(
             "\
 Option (* = required)           Description
@@ -266,15 +268,15 @@ Option (* = required)           Description
 --list                          A list.
 ",
         );
-        let opt = |name, takes, required| Opt { name, takes, required };
+        let opt = |name, arity, required| Opt { name, arity, required };
         let expected = [
-            opt("bootstrap-server", Takes::Value, true),
-            opt("timestamp-that-is-very-long", Takes::Value, false),
-            opt("list", Takes::Nothing, false),
+            opt("bootstrap-server", Arity::Required, true),
+            opt("timestamp-that-is-very-long", Arity::Required, false),
+            opt("list", Arity::Flag, false),
         ];
         assert_eq!(REQUIRED.options().collect::<Vec<_>>(), expected);
-        let missing = Options::parse(REQUIRED, &["--list".into()]).unwrap_err();
-        assert_eq!(missing.message.as_deref(), Some("Missing required option(s) [bootstrap-server]"));
+        let absent = Options::parse(REQUIRED, &["--list".into()]).unwrap_err();
+        assert_eq!(absent.message.as_deref(), Some("Missing required option(s) [bootstrap-server]"));
         assert!(
             Options::parse(HELP, &["--size".into(), "-1".into()]).unwrap().value("size").unwrap()
                 == Some("-1")
@@ -282,11 +284,11 @@ Option (* = required)           Description
     }
 
     #[test]
-    fn what_cannot_be_read_is_told_in_its_words() {
-        let told = |line: &str| parse(line).unwrap_err().message.unwrap();
-        assert_eq!(told("--tpic x"), "tpic is not a recognized option");
-        assert_eq!(told("-xyz"), "x is not a recognized option");
-        assert_eq!(told("--list --topic"), "Option topic requires an argument");
+    fn parse_errors_match_joptsimple() {
+        let error_text = |line: &str| parse(line).unwrap_err().message.unwrap();
+        assert_eq!(error_text("--tpic x"), "tpic is not a recognized option");
+        assert_eq!(error_text("-xyz"), "x is not a recognized option");
+        assert_eq!(error_text("--list --topic"), "Option topic requires an argument");
         let twice = parse("--topic a --topic b").unwrap().value("topic").unwrap_err();
         let text = "Found multiple arguments for option topic, but you asked for only one";
         assert_eq!(twice.message.as_deref(), Some(text));

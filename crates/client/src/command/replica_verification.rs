@@ -8,23 +8,25 @@ use alloc::vec::Vec;
 
 use wire::Codecs;
 use wire::Uuid;
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 use super::CommandSpec;
 use super::get_offsets::check_bootstrap;
-use super::java::{DEFAULT_ROOM, hash_of_partition, hash_order, log_time};
+use super::java::{DEFAULT_CAPACITY, hash_order, log_time, partition_hash_code};
 use super::options::{Help, Options};
-use super::running::{self, not_begun};
-use super::session::{Console, Exception, Ran, Stop, Terminal, failed_construct, got, known_settings};
+use super::running::{self, startup_exit_code};
+use super::session::{
+    Console, Exception, Interrupt, Terminal, ToolResult, construction_error, future_get, normalize_settings,
+};
 use super::topic_filter::TopicFilter;
 use crate::Rng;
-use crate::admin::{Admin, AdminResult, BatchSeen, CallId, ReplicaFetch, ReplicaSeen};
+use crate::admin::{Admin, AdminResult, CallId, FetchedBatch, FetchedPartition, ReplicaFetch};
 use crate::backoff::fork;
 use crate::config::{AdminConfig, ClientKind, Isolation, Settings};
 use crate::event::TopicPartition;
 use crate::io::{Input, Outputs};
-use crate::net::sooner;
+use crate::net::min_deadline;
 
 const ABOUT: &str = "Validate that all replicas for a set of topics have the same data.";
 
@@ -33,12 +35,12 @@ const LOGGER: &str = "org.apache.kafka.tools.ReplicaVerificationTool";
 const OPTIONS: Help = Help(super::help::REPLICA_VERIFICATION);
 
 /// Delay after a round in which no broker responded.
-const PAUSE: Nanos = Nanos::from_millis(50);
+const RETRY_DELAY: Nanos = Nanos::from_millis(50);
 
 #[derive(Clone)]
 pub(super) struct ReplicaVerification {
     admin: Admin,
-    ended: Option<i32>,
+    exit_code: Option<i32>,
     include: String,
     fetch_size: i32,
     max_wait_ms: i32,
@@ -53,71 +55,77 @@ pub(super) struct ReplicaVerification {
     /// The broker of each fetch in flight.
     fetching: SortedMap<CallId, i32>,
     /// Start of the next round, if it is delayed.
-    again_at: Option<Instant>,
+    next_round_at: Option<Instant>,
     /// Data fetched in this round, by partition and broker.
-    seen: SortedMap<TopicPartition, SortedMap<i32, ReplicaSeen>>,
+    fetched: SortedMap<TopicPartition, SortedMap<i32, FetchedPartition>>,
 }
 
-impl running::Work for ReplicaVerification {
-    fn begin(
+impl running::LongRunningTool for ReplicaVerification {
+    fn start(
         spec: &CommandSpec,
         terminal: &mut Terminal<'_>,
         rng: &mut Rng,
     ) -> Result<ReplicaVerification, i32> {
         let time = log_time(terminal.now.wall_ms);
         let text = "This tool is deprecated and may be removed in a future major release.";
-        terminal.complain(format!("[{time}] WARN {text} ({LOGGER})"));
-        let begun = ReplicaVerification::set_up(spec, terminal, rng);
-        begun.map_err(|stop| not_begun(stop, |exception| terminal.print_exception(exception)))
+        terminal.eprintln(format!("[{time}] WARN {text} ({LOGGER})"));
+        let result = ReplicaVerification::try_new(spec, terminal, rng);
+        result.map_err(|interrupt| {
+            startup_exit_code(interrupt, |exception| terminal.print_exception(exception))
+        })
     }
 
     fn handle(&mut self, now: Now, input: &Input, _: &dyn Codecs, out: &mut Outputs) {
-        let ran = match input {
-            Input::Stop => Err(Stop::Exit(super::TERMINATED)),
+        let result = match input {
+            Input::Stop => Err(Interrupt::Exit(super::TERMINATED)),
             Input::Start => {
                 self.drive(now, out);
                 Ok(())
             }
-            input => self.hear(input, &mut Terminal { now, out }),
+            input => self.on_input(input, &mut Terminal { now, out }),
         };
-        match ran {
-            Ok(()) | Err(Stop::Wait) => {}
-            Err(Stop::Exit(code)) => self.ended = Some(code),
-            Err(Stop::Thrown(exception)) => {
+        match result {
+            Ok(()) | Err(Interrupt::Wait) => {}
+            Err(Interrupt::Exit(code)) => self.exit_code = Some(code),
+            Err(Interrupt::Thrown(exception)) => {
                 Terminal { now, out }.print_exception(&exception);
-                self.ended = Some(1);
+                self.exit_code = Some(1);
             }
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        sooner(self.again_at, self.admin.next_deadline())
+        min_deadline(self.next_round_at, self.admin.next_deadline())
     }
 
-    fn ended(&self) -> Option<i32> {
-        self.ended
+    fn exit_code(&self) -> Option<i32> {
+        self.exit_code
     }
 
-    fn end(&mut self, _: Now, _: i32, out: &mut Outputs) {
+    fn finish(&mut self, _: Now, _: i32, out: &mut Outputs) {
         self.admin.close(out);
     }
 }
 
 impl ReplicaVerification {
-    fn set_up(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Ran<ReplicaVerification> {
+    fn try_new(
+        spec: &CommandSpec,
+        terminal: &mut Terminal<'_>,
+        rng: &mut Rng,
+    ) -> ToolResult<ReplicaVerification> {
         let options = Options::parse(OPTIONS, spec.words.get(1..).unwrap_or_default())?;
         terminal.help_or_version(&options, OPTIONS, ABOUT)?;
-        terminal.check(OPTIONS, options.missing(&["broker-list"]))?;
+        terminal.check(OPTIONS, options.check_present(&["broker-list"]))?;
         let bootstrap = options.required("broker-list")?;
         terminal.check(OPTIONS, check_bootstrap(bootstrap))?;
         let mut settings = Settings::new();
-        known_settings(ClientKind::Admin, &mut settings, &spec.config);
+        normalize_settings(ClientKind::Admin, &mut settings, &spec.config);
         let endpoints = spec
             .bootstrap_servers(bootstrap)
-            .map_err(|cause| failed_construct("Failed to create new KafkaAdminClient", cause))?;
+            .map_err(|cause| construction_error("Failed to create new KafkaAdminClient", cause))?;
         let config = AdminConfig::parse(&settings).map_err(Exception::from)?;
-        let mut work = ReplicaVerification {
-            ended: None,
+        let mut tool = ReplicaVerification {
+            exit_code: None,
             admin: Admin::new(config, "adminclient-1", endpoints, fork(rng)),
             include: options.value("topics-include")?.unwrap_or(".*").to_string(),
             fetch_size: options.number("fetch-size")?.unwrap_or(1_048_576),
@@ -129,50 +137,50 @@ impl ReplicaVerification {
             brokers: SortedMap::new(),
             offsets: SortedMap::new(),
             fetching: SortedMap::new(),
-            again_at: None,
-            seen: SortedMap::new(),
+            next_round_at: None,
+            fetched: SortedMap::new(),
         };
-        work.admin.list_topics(terminal.now, true);
-        Ok(work)
+        tool.admin.list_topics(terminal.now, true);
+        Ok(tool)
     }
 
     fn drive(&mut self, now: Now, out: &mut Outputs) {
         self.admin.drive(now, out);
     }
 
-    fn hear(&mut self, input: &Input, terminal: &mut Terminal<'_>) -> Ran {
+    fn on_input(&mut self, input: &Input, terminal: &mut Terminal<'_>) -> ToolResult {
         let now = terminal.now;
         self.admin.handle(now, input, terminal.out);
-        if self.again_at.is_some_and(|at| at <= now.mono) {
-            self.again_at = None;
+        if self.next_round_at.is_some_and(|at| at <= now.mono) {
+            self.next_round_at = None;
             self.fetch(now);
         }
         loop {
             while let Some((id, result)) = self.admin.take_result() {
-                self.take(id, result, terminal)?;
+                self.on_result(id, result, terminal)?;
             }
             self.admin.drive(now, terminal.out);
             // Driving the client may have timed out calls.
             let Some((id, result)) = self.admin.take_result() else { return Ok(()) };
-            self.take(id, result, terminal)?;
+            self.on_result(id, result, terminal)?;
         }
     }
 
-    fn take(&mut self, id: CallId, result: AdminResult, terminal: &mut Terminal<'_>) -> Ran {
+    fn on_result(&mut self, id: CallId, result: AdminResult, terminal: &mut Terminal<'_>) -> ToolResult {
         let now = terminal.now;
         match result {
             AdminResult::Topics(topics) => {
-                let names: Vec<String> = got(topics)?.into_iter().map(|topic| topic.name).collect();
+                let names: Vec<String> = future_get(topics)?.into_iter().map(|topic| topic.name).collect();
                 self.admin.describe_topics(now, &names);
             }
             AdminResult::TopicDescriptions(topics) => {
-                let wrong = |_| {
+                let invalid_regex = |_| {
                     let text = format!("{} is an invalid regex", self.include);
                     Exception::new("java.lang.RuntimeException", text)
                 };
-                let filter = TopicFilter::new(&self.include).map_err(wrong)?;
+                let filter = TopicFilter::new(&self.include).map_err(invalid_regex)?;
                 for (name, topic) in topics {
-                    let topic = got(topic)?;
+                    let topic = future_get(topic)?;
                     if !filter.allows(&name, false) {
                         continue;
                     }
@@ -189,7 +197,7 @@ impl ReplicaVerification {
                     let text = "No topics found. [topics-include] if specified, is either filtering out all topics \
                                 or there is no topic.";
                     terminal.log_error(text, LOGGER, None);
-                    return Err(Stop::Exit(1));
+                    return Err(Interrupt::Exit(1));
                 }
                 self.admin.list_offsets(now, self.offsets.clone(), Isolation::ReadUncommitted);
             }
@@ -203,21 +211,22 @@ impl ReplicaVerification {
                     }
                     self.offsets.insert(partition, offset);
                 }
-                self.begin(terminal);
+                self.print_started(terminal);
                 self.fetch(now);
             }
             AdminResult::Replicas(replicas) => {
-                let broker = self.fetching.remove(&id).expect("every fetch was registered when it was started");
+                let broker =
+                    self.fetching.remove(&id).expect("every fetch was registered when it was started");
                 // A failed fetch counts as no batches.
                 for (partition, replica) in replicas.unwrap_or_default() {
-                    self.seen.entry(partition).or_default().insert(broker, replica);
+                    self.fetched.entry(partition).or_default().insert(broker, replica);
                 }
                 if self.fetching.is_empty() {
-                    let nobody = self.seen.is_empty();
+                    let no_responses = self.fetched.is_empty();
                     self.verify(terminal)?;
-                    match nobody {
+                    match no_responses {
                         // The fetches may have failed immediately, so pause to let time advance.
-                        true => self.again_at = Some(now.mono + PAUSE),
+                        true => self.next_round_at = Some(now.mono + RETRY_DELAY),
                         false => self.fetch(now),
                     }
                 }
@@ -228,22 +237,22 @@ impl ReplicaVerification {
     }
 
     /// Prints the start message, after the warnings that the consumer in Kafka's tool logs at this point.
-    fn begin(&mut self, terminal: &mut Terminal<'_>) {
+    fn print_started(&mut self, terminal: &mut Terminal<'_>) {
         let time = log_time(terminal.now.wall_ms);
-        for partition in hash_order(DEFAULT_ROOM, self.offsets.keys(), |key| hash_of_partition(key)) {
-            terminal.complain(format!(
+        for partition in hash_order(DEFAULT_CAPACITY, self.offsets.keys(), |key| partition_hash_code(key)) {
+            terminal.eprintln(format!(
                 "[{time}] WARN [Consumer clientId=consumer-ReplicaVerification-1, groupId=ReplicaVerification] Not \
                  updating high watermark for partition {partition} as it is no longer assigned \
                  (org.apache.kafka.clients.consumer.internals.OffsetFetcherUtils)"
             ));
         }
-        terminal.line(format!("{time}: verification process is started"));
+        terminal.println(format!("{time}: verification process is started"));
         self.last_report_ms = terminal.now.wall_ms;
     }
 
     /// Starts a round of fetches.
     fn fetch(&mut self, now: Now) {
-        self.seen.clear();
+        self.fetched.clear();
         for (&broker, partitions) in &self.brokers {
             let offset = |key: &TopicPartition| (key.clone(), self.offsets[key]);
             let fetch = ReplicaFetch {
@@ -257,24 +266,26 @@ impl ReplicaVerification {
     }
 
     /// Compares the data fetched in this round.
-    fn verify(&mut self, terminal: &mut Terminal<'_>) -> Ran {
+    fn verify(&mut self, terminal: &mut Terminal<'_>) -> ToolResult {
         let time = log_time(terminal.now.wall_ms);
         let mut worst: (i64, Option<TopicPartition>, i64) = (-1, None, -1);
         let partitions: Vec<TopicPartition> = self.offsets.keys().cloned().collect();
         let count = partitions.len();
-        for partition in hash_order(DEFAULT_ROOM, partitions, hash_of_partition) {
-            let mut replicas = self.seen.remove(&partition).unwrap_or_default();
-            for (&broker, its) in &self.brokers {
-                if its.contains(&partition) {
-                    replicas.entry(broker).or_insert(ReplicaSeen { high_watermark: -1, batches: vec![] });
+        for partition in hash_order(DEFAULT_CAPACITY, partitions, partition_hash_code) {
+            let mut replicas = self.fetched.remove(&partition).unwrap_or_default();
+            for (&broker, hosted) in &self.brokers {
+                if hosted.contains(&partition) {
+                    replicas
+                        .entry(broker)
+                        .or_insert(FetchedPartition { high_watermark: -1, batches: vec![] });
                 }
             }
-            let (agreed, complaints, parted) = compare(&replicas);
-            let complaints =
-                complaints.into_iter().map(|text| format!("{time}: partition {partition}{text}"));
-            complaints.for_each(|line| terminal.line(line));
-            if parted {
-                return Err(Stop::Exit(1));
+            let (agreed, mismatches, diverged) = compare(&replicas);
+            let mismatches =
+                mismatches.into_iter().map(|text| format!("{time}: partition {partition}{text}"));
+            mismatches.for_each(|line| terminal.println(line));
+            if diverged {
+                return Err(Interrupt::Exit(1));
             }
             let offset = agreed.unwrap_or(self.offsets[&partition]);
             self.offsets.insert(partition.clone(), offset);
@@ -286,7 +297,7 @@ impl ReplicaVerification {
         if terminal.now.wall_ms - self.last_report_ms > self.report_interval_ms {
             let (lag, partition, offset) = worst;
             let partition = partition.map_or("null".into(), |partition| partition.to_string());
-            terminal.line(format!(
+            terminal.println(format!(
                 "{time}: max lag is {lag} for partition {partition} at offset {offset} among {count} partitions"
             ));
             self.last_report_ms = terminal.now.wall_ms;
@@ -297,29 +308,29 @@ impl ReplicaVerification {
 
 /// Compares the batches below the high watermark one by one. Returns the offset up to which all replicas have
 /// them, a message for each mismatch, and whether offsets diverged, which is fatal.
-fn compare(replicas: &SortedMap<i32, ReplicaSeen>) -> (Option<i64>, Vec<String>, bool) {
-    let (mut agreed, mut complaints) = (None, Vec::new());
+fn compare(replicas: &SortedMap<i32, FetchedPartition>) -> (Option<i64>, Vec<String>, bool) {
+    let (mut agreed, mut mismatches) = (None, Vec::new());
     for i in 0.. {
-        let mut first: Option<(i32, BatchSeen)> = None;
+        let mut first: Option<(i32, FetchedBatch)> = None;
         let mut in_all = !replicas.is_empty();
         for (&broker, replica) in replicas {
             let batch = replica.batches.get(i).filter(|batch| batch.last_offset < replica.high_watermark);
-            let (Some(batch), Some((other, seen))) = (batch, first) else {
+            let (Some(batch), Some((other, reference))) = (batch, first) else {
                 in_all &= batch.is_some();
                 first = first.or(batch.map(|batch| (broker, *batch)));
                 continue;
             };
-            if seen.last_offset != batch.last_offset {
-                complaints.push(format!(
+            if reference.last_offset != batch.last_offset {
+                mismatches.push(format!(
                     ": replica {other}'s offset {} doesn't match replica {broker}'s offset {}",
-                    seen.last_offset, batch.last_offset
+                    reference.last_offset, batch.last_offset
                 ));
-                return (agreed, complaints, true);
+                return (agreed, mismatches, true);
             }
-            if seen.crc != batch.crc {
-                complaints.push(format!(
+            if reference.crc != batch.crc {
+                mismatches.push(format!(
                     " has unmatched checksum at offset {}; replica {other}'s checksum {}; replica {broker}'s checksum {}",
-                    batch.last_offset, seen.crc, batch.crc
+                    batch.last_offset, reference.crc, batch.crc
                 ));
             }
         }
@@ -328,23 +339,23 @@ fn compare(replicas: &SortedMap<i32, ReplicaSeen>) -> (Option<i64>, Vec<String>,
             _ => break,
         }
     }
-    (agreed, complaints, false)
+    (agreed, mismatches, false)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn replica(high_watermark: i64, batches: &[(i64, u32)]) -> ReplicaSeen {
-        let batch = |&(last_offset, crc): &(i64, u32)| BatchSeen { last_offset, crc };
-        ReplicaSeen { high_watermark, batches: batches.iter().map(batch).collect() }
+    fn replica(high_watermark: i64, batches: &[(i64, u32)]) -> FetchedPartition {
+        let batch = |&(last_offset, crc): &(i64, u32)| FetchedBatch { last_offset, crc };
+        FetchedPartition { high_watermark, batches: batches.iter().map(batch).collect() }
     }
 
     #[test]
     fn batches_are_compared_up_to_the_high_watermark() {
-        let whole = replica(10, &[(4, 1), (9, 2)]);
+        let complete = replica(10, &[(4, 1), (9, 2)]);
         let cases = [
-            (whole.clone(), Some(10), vec![], false),
+            (complete.clone(), Some(10), vec![], false),
             (replica(5, &[(4, 1), (9, 7)]), Some(5), vec![], false),
             (replica(-1, &[]), None, vec![], false),
             (
@@ -360,11 +371,11 @@ mod tests {
                 true,
             ),
         ];
-        for (other, agreed, complaints, parted) in cases {
-            let told = format!("{other:?}");
-            let complaints = complaints.into_iter().map(String::from).collect();
-            let replicas = SortedMap::from([(1, whole.clone()), (2, other)]);
-            assert_eq!(compare(&replicas), (agreed, complaints, parted), "{told}");
+        for (other, agreed, mismatches, diverged) in cases {
+            let messages = format!("{other:?}");
+            let mismatches = mismatches.into_iter().map(String::from).collect();
+            let replicas = SortedMap::from([(1, complete.clone()), (2, other)]);
+            assert_eq!(compare(&replicas), (agreed, mismatches, diverged), "{messages}");
         }
     }
 }

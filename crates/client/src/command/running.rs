@@ -7,18 +7,18 @@
 use alloc::boxed::Box;
 
 use wire::Codecs;
-use wire::drive::{Instant, Now};
+use wire::sans_io::{Instant, Now};
 
 use super::CommandSpec;
-use super::session::{Exception, Stop, Terminal};
+use super::session::{Exception, Interrupt, Terminal};
 use crate::Rng;
 use crate::io::{Input, Output, Outputs};
 
 /// A tool that runs as a state machine from its start to its exit.
-pub(super) trait Work: Clone {
+pub(super) trait LongRunningTool: Clone {
     /// Parses the command line and creates the clients. On failure, prints the error and returns the exit
     /// code.
-    fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<Self, i32>;
+    fn start(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<Self, i32>;
 
     /// Handles one input. The first is [`Input::Start`].
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs);
@@ -32,31 +32,31 @@ pub(super) trait Work: Clone {
     }
 
     /// Returns the exit code once the tool is done and its clients are closed.
-    fn ended(&self) -> Option<i32>;
+    fn exit_code(&self) -> Option<i32>;
 
     /// Prints the final output and releases the connections.
-    fn end(&mut self, now: Now, code: i32, out: &mut Outputs);
+    fn finish(&mut self, now: Now, code: i32, out: &mut Outputs);
 }
 
 /// Runs a `LongRunningTool` as a process.
 #[derive(Clone)]
-pub(super) struct Running<W> {
+pub(super) struct ToolProcess<W> {
     rng: Rng,
-    work: Option<Box<W>>,
+    tool: Option<Box<W>>,
     exited: bool,
 }
 
-impl<W: Work> Running<W> {
-    pub fn new(rng: Rng) -> Running<W> {
-        Running { rng, work: None, exited: false }
+impl<W: LongRunningTool> ToolProcess<W> {
+    pub fn new(rng: Rng) -> ToolProcess<W> {
+        ToolProcess { rng, tool: None, exited: false }
     }
 
     pub fn deadline(&self) -> Option<Instant> {
-        self.work.as_ref().filter(|_| !self.exited).and_then(|work| work.deadline())
+        self.tool.as_ref().filter(|_| !self.exited).and_then(|tool| tool.deadline())
     }
 
     pub fn takes_input(&self) -> bool {
-        self.work.as_ref().is_none_or(|work| work.takes_input())
+        self.tool.as_ref().is_none_or(|tool| tool.takes_input())
     }
 
     pub fn handle(
@@ -71,16 +71,16 @@ impl<W: Work> Running<W> {
             return;
         }
         if matches!(input, Input::Start) {
-            match W::begin(spec, &mut Terminal { now, out }, &mut self.rng) {
-                Ok(work) => self.work = Some(Box::new(work)),
+            match W::start(spec, &mut Terminal { now, out }, &mut self.rng) {
+                Ok(tool) => self.tool = Some(Box::new(tool)),
                 Err(code) => return self.exit(code, out),
             }
         }
         // SIGTERM may arrive before `Input::Start`.
-        let Some(work) = &mut self.work else { return self.exit(super::TERMINATED, out) };
-        work.handle(now, input, codecs, out);
-        if let Some(code) = work.ended() {
-            work.end(now, code, out);
+        let Some(tool) = &mut self.tool else { return self.exit(super::TERMINATED, out) };
+        tool.handle(now, input, codecs, out);
+        if let Some(code) = tool.exit_code() {
+            tool.finish(now, code, out);
             self.exit(code, out);
         }
     }
@@ -92,13 +92,13 @@ impl<W: Work> Running<W> {
 }
 
 /// Returns the exit code of a tool that failed to start. `report` prints an exception as the Java tool does.
-pub(super) fn not_begun(stop: Stop, tell: impl FnOnce(&Exception)) -> i32 {
-    match stop {
-        Stop::Exit(code) => code,
-        Stop::Thrown(exception) => {
-            tell(&exception);
+pub(super) fn startup_exit_code(interrupt: Interrupt, report: impl FnOnce(&Exception)) -> i32 {
+    match interrupt {
+        Interrupt::Exit(code) => code,
+        Interrupt::Thrown(exception) => {
+            report(&exception);
             1
         }
-        Stop::Wait => unreachable!("starting a tool never waits for an admin call"),
+        Interrupt::Wait => unreachable!("starting a tool never waits for an admin call"),
     }
 }

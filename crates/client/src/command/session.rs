@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 
 use rand_core::Rng as _;
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Now};
+use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
 
 use super::CommandSpec;
@@ -42,7 +42,7 @@ impl Exception {
     }
 
     /// Fails if `bytes` would not fit into the 256 MiB heap that Kafka's scripts give most tools.
-    pub fn unless_in_heap(bytes: i64) -> Result<(), Exception> {
+    pub fn check_heap_size(bytes: i64) -> Result<(), Exception> {
         if bytes < 256 << 20 {
             Ok(())
         } else {
@@ -114,7 +114,7 @@ impl From<ConfigError> for Exception {
 
 /// The reason that a tool's function returns early.
 #[derive(Clone, Debug)]
-pub(super) enum Stop {
+pub(super) enum Interrupt {
     /// A call's result has not arrived yet.
     Wait,
     /// The tool exits with this code.
@@ -122,53 +122,62 @@ pub(super) enum Stop {
     Thrown(Exception),
 }
 
-impl From<Exception> for Stop {
-    fn from(exception: Exception) -> Stop {
-        Stop::Thrown(exception)
+impl From<Exception> for Interrupt {
+    fn from(exception: Exception) -> Interrupt {
+        Interrupt::Thrown(exception)
     }
 }
 
-impl From<ClientError> for Stop {
-    fn from(error: ClientError) -> Stop {
-        Stop::Thrown(error.into())
+impl From<ClientError> for Interrupt {
+    fn from(error: ClientError) -> Interrupt {
+        Interrupt::Thrown(error.into())
     }
 }
 
-pub(super) type Ran<T = ()> = Result<T, Stop>;
+pub(super) type ToolResult<T = ()> = Result<T, Interrupt>;
 
 /// A tool that only makes admin calls.
-pub(super) type Tool = fn(&mut Session<'_>) -> Ran;
+pub(super) type ToolFn = fn(&mut Session<'_>) -> ToolResult;
 
 /// A started call, identified by its index among the tool's calls.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked(usize);
+pub(super) struct CallHandle(usize);
 
 #[derive(Clone, Debug)]
-enum Answer {
+enum CallState {
     Waiting(CallId),
-    Came(AdminResult),
+    Done(AdminResult),
 }
 
 /// State of an admin tool that persists between replays of its function.
 #[derive(Clone)]
-pub(super) struct Calls {
-    tool: Tool,
+pub(super) struct AdminTool {
+    tool: ToolFn,
     admin: Option<Box<Admin>>,
-    answers: Vec<Answer>,
+    call_states: Vec<CallState>,
     /// Number of outputs emitted so far.
     printed: usize,
     exit: Option<i32>,
     /// Wall-clock time of the first run.
     started_ms: Option<i64>,
     /// The tool's random number, once it has been drawn.
-    drawn: Option<u64>,
+    random: Option<u64>,
     rng: Rng,
 }
 
-impl Calls {
-    pub fn new(tool: Tool, rng: Rng) -> Calls {
-        let answers = Vec::new();
-        Calls { tool, admin: None, answers, printed: 0, exit: None, started_ms: None, drawn: None, rng }
+impl AdminTool {
+    pub fn new(tool: ToolFn, rng: Rng) -> AdminTool {
+        let call_states = Vec::new();
+        AdminTool {
+            tool,
+            admin: None,
+            call_states,
+            printed: 0,
+            exit: None,
+            started_ms: None,
+            random: None,
+            rng,
+        }
     }
 
     pub fn handle(
@@ -187,7 +196,7 @@ impl Calls {
             admin.handle(now, input, out);
         }
         loop {
-            run |= self.take_answers();
+            run |= self.collect_results();
             if core::mem::take(&mut run) {
                 self.run(spec, now, codecs, out);
             }
@@ -198,7 +207,7 @@ impl Calls {
                 admin.drive(now, out);
             }
             // Driving the client may have timed out calls.
-            if !self.take_answers() {
+            if !self.collect_results() {
                 break;
             }
             run = true;
@@ -210,35 +219,39 @@ impl Calls {
     }
 
     /// Records the results of finished calls. Returns true if there were any.
-    fn take_answers(&mut self) -> bool {
-        let mut came = false;
+    fn collect_results(&mut self) -> bool {
+        let mut any_finished = false;
         while let Some((id, result)) = self.admin.as_mut().and_then(|admin| admin.take_result()) {
-            let waiting = |answer: &&mut Answer| matches!(answer, Answer::Waiting(call) if *call == id);
-            let answer = self.answers.iter_mut().find(waiting).expect("every admin call was started through the session");
-            *answer = Answer::Came(result);
-            came = true;
+            let waiting = |state: &&mut CallState| matches!(state, CallState::Waiting(call) if *call == id);
+            let state = self
+                .call_states
+                .iter_mut()
+                .find(waiting)
+                .expect("every admin call was started through the session");
+            *state = CallState::Done(result);
+            any_finished = true;
         }
-        came
+        any_finished
     }
 
     fn run(&mut self, spec: &CommandSpec, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         let tool = self.tool;
         self.started_ms.get_or_insert(now.wall_ms);
-        let mut session = Session { spec, now, codecs, calls: self, out, asked: 0, printed: 0 };
+        let mut session = Session { spec, now, codecs, tool: self, out, next_call: 0, printed: 0 };
         let code = match tool(&mut session) {
-            Err(Stop::Wait) => return,
-            Err(Stop::Exit(code)) => code,
+            Err(Interrupt::Wait) => return,
+            Err(Interrupt::Exit(code)) => code,
             Ok(()) => 0,
-            Err(Stop::Thrown(exception)) => {
+            Err(Interrupt::Thrown(exception)) => {
                 session.print_exception(&exception);
                 1
             }
         };
-        self.end(code, out);
+        self.finish(code, out);
     }
 
     /// Closes the admin client and emits the exit code.
-    pub fn end(&mut self, code: i32, out: &mut Outputs) {
+    pub fn finish(&mut self, code: i32, out: &mut Outputs) {
         if self.exit.is_some() {
             return;
         }
@@ -252,18 +265,18 @@ impl Calls {
 
 /// Standard output and standard error of a tool.
 pub(super) trait Console {
-    fn put(&mut self, output: Output);
+    fn emit(&mut self, output: Output);
 
     /// Returns the wall-clock time, for log lines.
     fn wall_ms(&self) -> i64;
 
     /// Prints to standard output.
     fn print(&mut self, text: impl Into<String>) {
-        self.put(Output::Stdout(text.into()));
+        self.emit(Output::Stdout(text.into()));
     }
 
     /// Prints a line to standard output.
-    fn line(&mut self, text: impl Into<String>) {
+    fn println(&mut self, text: impl Into<String>) {
         let mut text = text.into();
         text.push('\n');
         self.print(text);
@@ -273,62 +286,62 @@ pub(super) trait Console {
     fn print_both(&mut self, stdout: String, stderr: String) {
         for output in [Output::Stdout(stdout), Output::Stderr(stderr)] {
             if !matches!(&output, Output::Stdout(text) | Output::Stderr(text) if text.is_empty()) {
-                self.put(output);
+                self.emit(output);
             }
         }
     }
 
     /// Prints a line to standard error.
-    fn complain(&mut self, text: impl Into<String>) {
+    fn eprintln(&mut self, text: impl Into<String>) {
         let mut text = text.into();
         text.push('\n');
-        self.put(Output::Stderr(text));
+        self.emit(Output::Stderr(text));
     }
 
     /// Prints an exception as most tools' `main` does: the message, then the stack trace.
     fn print_exception(&mut self, exception: &Exception) {
-        self.complain(exception.message_text());
-        self.complain(exception.stack_trace());
+        self.eprintln(exception.message_text());
+        self.eprintln(exception.stack_trace());
     }
 
     /// Prints a log4j ERROR line to standard error, followed by the stack trace of `thrown`, if any.
     fn log_error(&mut self, text: &str, logger: &str, thrown: Option<&Exception>) {
         let time = java::log_time(self.wall_ms());
         let trace = thrown.map(Exception::stack_trace).unwrap_or_default();
-        self.put(Output::Stderr(format!("[{time}] ERROR {text} ({logger})\n{trace}")));
+        self.emit(Output::Stderr(format!("[{time}] ERROR {text} ({logger})\n{trace}")));
     }
 
     /// Prints what a producer's `Sender` has logged at WARN since the last call, as log4j does, on standard error.
     fn log_warnings(&mut self, producer: &mut Producer) {
         for text in producer.take_warnings() {
             let time = java::log_time(self.wall_ms());
-            self.complain(format!(
+            self.eprintln(format!(
                 "[{time}] WARN {text} (org.apache.kafka.clients.producer.internals.Sender)"
             ));
         }
     }
 
     /// Prints the reason and the help text, and exits with 1 (`CommandLineUtils.printUsageAndExit`).
-    fn usage(&mut self, help: Help, reason: &str) -> Stop {
-        self.complain(reason);
-        self.put(Output::Stderr(help.0.into()));
-        Stop::Exit(1)
+    fn usage(&mut self, help: Help, reason: &str) -> Interrupt {
+        self.eprintln(reason);
+        self.emit(Output::Stderr(help.0.into()));
+        Interrupt::Exit(1)
     }
 
     /// Handles `--help`, `--version` and an empty command line.
-    fn help_or_version(&mut self, options: &Options, help: Help, about: &str) -> Ran {
+    fn help_or_version(&mut self, options: &Options, help: Help, about: &str) -> ToolResult {
         if options.is_empty() || options.has("help") {
             return Err(self.usage(help, about));
         }
         if options.has("version") {
-            self.line(super::VERSION);
-            return Err(Stop::Exit(0));
+            self.println(super::VERSION);
+            return Err(Interrupt::Exit(0));
         }
         Ok(())
     }
 
     /// Exits with the usage if an option check failed.
-    fn check(&mut self, help: Help, checked: Result<(), String>) -> Ran {
+    fn check(&mut self, help: Help, checked: Result<(), String>) -> ToolResult {
         checked.map_err(|reason| self.usage(help, &reason))
     }
 }
@@ -340,7 +353,7 @@ pub(super) struct Terminal<'a> {
 }
 
 impl Console for Terminal<'_> {
-    fn put(&mut self, output: Output) {
+    fn emit(&mut self, output: Output) {
         self.out.items.push(output);
     }
 
@@ -351,10 +364,10 @@ impl Console for Terminal<'_> {
 
 /// Skips output that an earlier run has already printed.
 impl Console for Session<'_> {
-    fn put(&mut self, output: Output) {
+    fn emit(&mut self, output: Output) {
         self.printed += 1;
-        if self.printed > self.calls.printed {
-            self.calls.printed = self.printed;
+        if self.printed > self.tool.printed {
+            self.tool.printed = self.printed;
             self.out.items.push(output);
         }
     }
@@ -369,9 +382,9 @@ pub(super) struct Session<'a> {
     pub spec: &'a CommandSpec,
     pub now: Now,
     pub codecs: &'a dyn Codecs,
-    calls: &'a mut Calls,
+    tool: &'a mut AdminTool,
     out: &'a mut Outputs,
-    asked: usize,
+    next_call: usize,
     printed: usize,
 }
 
@@ -383,13 +396,13 @@ impl Session<'_> {
 
     /// Returns the wall-clock time at which the tool started, which is stable across replays.
     pub fn started_ms(&self) -> i64 {
-        self.calls.started_ms.unwrap_or(self.now.wall_ms)
+        self.tool.started_ms.unwrap_or(self.now.wall_ms)
     }
 
     /// Returns a random number that is stable across replays.
-    pub fn chance(&mut self) -> u64 {
-        let rng = &mut self.calls.rng;
-        *self.calls.drawn.get_or_insert_with(|| rng.next_u64())
+    pub fn random_u64(&mut self) -> u64 {
+        let rng = &mut self.tool.rng;
+        *self.tool.random.get_or_insert_with(|| rng.next_u64())
     }
 
     // --- files and settings
@@ -420,59 +433,63 @@ impl Session<'_> {
         bootstrap: &str,
         mut settings: Settings,
     ) -> Result<(), Exception> {
-        if self.calls.admin.is_some() {
+        if self.tool.admin.is_some() {
             return Ok(());
         }
-        known_settings(ClientKind::Admin, &mut settings, &self.spec.config);
+        normalize_settings(ClientKind::Admin, &mut settings, &self.spec.config);
         let endpoints = self
             .spec
             .bootstrap_servers(bootstrap)
-            .map_err(|cause| failed_construct("Failed to create new KafkaAdminClient", cause))?;
+            .map_err(|cause| construction_error("Failed to create new KafkaAdminClient", cause))?;
         let config = AdminConfig::parse(&settings)?;
-        let rng = fork(&mut self.calls.rng);
-        let made = if controllers { Admin::of_controllers } else { Admin::new };
-        self.calls.admin = Some(Box::new(made(config, "adminclient-1", endpoints, rng)));
+        let rng = fork(&mut self.tool.rng);
+        let constructor = if controllers { Admin::for_controllers } else { Admin::new };
+        self.tool.admin = Some(Box::new(constructor(config, "adminclient-1", endpoints, rng)));
         Ok(())
     }
 
     // --- calls
 
     /// Starts a call without waiting, so that several can be in flight.
-    pub fn begin(&mut self, call: impl FnOnce(&mut Admin, Now) -> CallId) -> Asked {
-        if self.asked == self.calls.answers.len() {
-            let admin = self.calls.admin.as_mut().expect("a tool calls connect before its first admin call");
-            self.calls.answers.push(Answer::Waiting(call(admin, self.now)));
+    pub fn start_call(&mut self, call: impl FnOnce(&mut Admin, Now) -> CallId) -> CallHandle {
+        if self.next_call == self.tool.call_states.len() {
+            let admin = self.tool.admin.as_mut().expect("a tool calls connect before its first admin call");
+            self.tool.call_states.push(CallState::Waiting(call(admin, self.now)));
         }
-        self.asked += 1;
-        Asked(self.asked - 1)
+        self.next_call += 1;
+        CallHandle(self.next_call - 1)
     }
 
     /// Waits for the result of a started call.
-    pub fn wait(&mut self, asked: Asked) -> Ran<AdminResult> {
-        self.calls.take_answers();
-        match &self.calls.answers[asked.0] {
-            Answer::Waiting(_) => Err(Stop::Wait),
-            Answer::Came(result) => Ok(result.clone()),
+    pub fn wait(&mut self, handle: CallHandle) -> ToolResult<AdminResult> {
+        self.tool.collect_results();
+        match &self.tool.call_states[handle.0] {
+            CallState::Waiting(_) => Err(Interrupt::Wait),
+            CallState::Done(result) => Ok(result.clone()),
         }
     }
 
     /// Starts a call and waits for its result.
-    pub fn ask(&mut self, call: impl FnOnce(&mut Admin, Now) -> CallId) -> Ran<AdminResult> {
-        let asked = self.begin(call);
-        self.wait(asked)
+    pub fn call(&mut self, call: impl FnOnce(&mut Admin, Now) -> CallId) -> ToolResult<AdminResult> {
+        let handle = self.start_call(call);
+        self.wait(handle)
     }
 }
 
 /// Fills in the driver's `defaults`, then drops unknown settings, which Java's clients ignore.
-pub(super) fn known_settings(kind: ClientKind, settings: &mut Settings, filling: &SortedMap<String, String>) {
-    for (name, value) in filling {
+pub(super) fn normalize_settings(
+    kind: ClientKind,
+    settings: &mut Settings,
+    defaults: &SortedMap<String, String>,
+) {
+    for (name, value) in defaults {
         settings.entry(name.clone()).or_insert_with(|| value.clone());
     }
     settings.retain(|name, _| setting(kind, name).is_some());
     settings.remove("bootstrap.servers");
 }
 
-pub(super) fn failed_construct(text: &str, cause: Exception) -> Exception {
+pub(super) fn construction_error(text: &str, cause: Exception) -> Exception {
     let class = "org.apache.kafka.common.KafkaException";
     Exception { class, message: Some(text.into()), cause: Some(Box::new(cause)), suppressed: Vec::new() }
 }
@@ -515,7 +532,7 @@ pub(super) fn endpoint(url: &str) -> Option<Endpoint> {
 }
 
 /// Converts a result as `Future.get` does, wrapping an error in an `ExecutionException`.
-pub(super) fn got<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
+pub(super) fn future_get<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
     result.map_err(Exception::execution)
 }
 

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_names_match() {
+    fn pattern_must_match_whole_name() {
         let filter = TopicFilter::new("'orders, p.*'").unwrap();
         for (topic, allowed) in [("orders", true), ("purchases", true), ("orders2", false), ("xp", false)] {
             assert_eq!(filter.allows(topic, false), allowed, "{topic}");

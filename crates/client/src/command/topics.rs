@@ -9,13 +9,13 @@ use wire::Uuid;
 use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::java::{DEFAULT_ROOM, described_order, hash_of_text, hash_order};
+use super::java::{DEFAULT_CAPACITY, describe_topics_order, hash_order, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use super::topic_filter::{TopicFilter, is_internal};
 use crate::admin::{
-    ConfigEntry, ConfigResource, NewPartitions, NewTopic, PAGE, PartitionDescription, Reassignment,
-    TopicDescription, TopicListing, TopicOptions,
+    ConfigEntry, ConfigResource, DEFAULT_PAGE_SIZE, NewPartitions, NewTopic, PartitionDescription,
+    Reassignment, TopicDescription, TopicListing, TopicOptions,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -29,14 +29,14 @@ const OPTIONS: Help = Help(super::help::TOPICS);
 const ACTIONS: [&str; 5] = ["alter", "create", "describe", "list", "delete"];
 
 /// Options that filter partitions. Any of them suppresses the per-topic summary line.
-const REPORTS: [&str; 4] = [
+const PARTITION_FILTERS: [&str; 4] = [
     "under-replicated-partitions",
     "under-min-isr-partitions",
     "at-min-isr-partitions",
     "unavailable-partitions",
 ];
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let options = Options::parse(OPTIONS, s.arguments())?;
     if options.is_empty() {
         return Err(s.usage(OPTIONS, "Create, delete, describe, or change a topic."));
@@ -46,7 +46,7 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     check_options(s, &options)?;
     let settings = s.settings(options.value("command-config")?)?;
     s.connect(options.required("bootstrap-server")?, settings)?;
-    let ran = if options.has("create") {
+    let result = if options.has("create") {
         create(s, &options)
     } else if options.has("alter") {
         alter(s, &options)
@@ -57,27 +57,27 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
     } else {
         delete(s, &options)
     };
-    ran.map_err(|stop| match stop {
-        Stop::Thrown(exception) => failed(s, exception),
+    result.map_err(|interrupt| match interrupt {
+        Interrupt::Thrown(exception) => report_failure(s, exception),
         other => other,
     })
 }
 
 /// Prints a failure, unwrapping an `ExecutionException` to its cause.
-fn failed(s: &mut Session<'_>, exception: Exception) -> Stop {
+fn report_failure(s: &mut Session<'_>, exception: Exception) -> Interrupt {
     let is_execution = exception.class == "java.util.concurrent.ExecutionException";
     let exception = match exception.cause {
         Some(cause) if is_execution => *cause,
         cause => Exception { cause, ..exception },
     };
-    s.line(format!("Error while executing topic command : {}", exception.message_text()));
+    s.println(format!("Error while executing topic command : {}", exception.message_text()));
     s.log_error(&exception.stack_trace(), "org.apache.kafka.tools.TopicCommand", None);
-    Stop::Exit(1)
+    Interrupt::Exit(1)
 }
 
 // --- options
 
-fn check_action(s: &mut Session<'_>, options: &Options) -> Ran {
+fn check_action(s: &mut Session<'_>, options: &Options) -> ToolResult {
     if ACTIONS.iter().filter(|action| options.has(action)).count() == 1 {
         return Ok(());
     }
@@ -85,9 +85,9 @@ fn check_action(s: &mut Session<'_>, options: &Options) -> Ran {
     Err(s.usage(OPTIONS, text))
 }
 
-fn check_options(s: &mut Session<'_>, options: &Options) -> Ran {
+fn check_options(s: &mut Session<'_>, options: &Options) -> ToolResult {
     if options.has("delete-config") {
-        s.complain(
+        s.eprintln(
             "delete-config option is no longer supported and deprecated since version 4.0. The config will be fully \
              removed in future releases.",
         );
@@ -100,7 +100,7 @@ fn check_options(s: &mut Session<'_>, options: &Options) -> Ran {
             (false, false) => {
                 return Err(s.usage(OPTIONS, "--topic or --topic-id is required to describe a topic"));
             }
-            (true, true) => s.line(
+            (true, true) => s.println(
                 "Only topic id will be used when both --topic and --topic-id are specified and topicId is not \
                  Uuid.ZERO_UUID",
             ),
@@ -108,7 +108,7 @@ fn check_options(s: &mut Session<'_>, options: &Options) -> Ran {
         }
     }
     if !options.has("list") && !options.has("describe") {
-        s.check(OPTIONS, options.missing(&["topic"]))?;
+        s.check(OPTIONS, options.check_present(&["topic"]))?;
     }
     if options.has("alter") {
         if options.has("config") {
@@ -118,17 +118,17 @@ fn check_options(s: &mut Session<'_>, options: &Options) -> Ran {
             );
             return Err(s.usage(OPTIONS, &text));
         }
-        s.check(OPTIONS, options.missing(&["partitions"]))?;
+        s.check(OPTIONS, options.check_present(&["partitions"]))?;
     }
     check_combinations(s, options)
 }
 
-fn check_combinations(s: &mut Session<'_>, options: &Options) -> Ran {
+fn check_combinations(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let conflicts = |option: &str, also: &[&str], allowed: &[&str]| {
         let mut others: Vec<&str> =
             ACTIONS.iter().copied().filter(|action| !allowed.contains(action)).collect();
         others.extend(also.iter().filter(|other| !allowed.contains(other)));
-        options.conflict(option, &others)
+        options.check_conflicts(option, &others)
     };
     let checks = [
         conflicts("config", &[], &["alter", "create"]),
@@ -136,14 +136,14 @@ fn check_combinations(s: &mut Session<'_>, options: &Options) -> Ran {
         conflicts("replication-factor", &[], &["create"]),
         conflicts("replica-assignment", &[], &["alter", "create"]),
         match options.has("create") {
-            true => options.conflict("replica-assignment", &["partitions", "replication-factor"]),
+            true => options.check_conflicts("replica-assignment", &["partitions", "replication-factor"]),
             false => Ok(()),
         },
         conflicts("under-replicated-partitions", &["topics-with-overrides"], &["describe"]),
         conflicts("under-min-isr-partitions", &["topics-with-overrides"], &["describe"]),
         conflicts("at-min-isr-partitions", &["topics-with-overrides"], &["describe"]),
         conflicts("unavailable-partitions", &["topics-with-overrides"], &["describe"]),
-        conflicts("topics-with-overrides", &REPORTS, &["describe"]),
+        conflicts("topics-with-overrides", &PARTITION_FILTERS, &["describe"]),
         conflicts("if-exists", &[], &["alter", "delete", "describe"]),
         conflicts("if-not-exists", &[], &["create"]),
         conflicts("exclude-internal", &[], &["list", "describe"]),
@@ -165,12 +165,15 @@ fn replica_assignment(options: &Options) -> Result<Vec<Vec<i32>>, Exception> {
             .map(|id| broker_id(id.trim()))
             .collect::<Result<_, _>>()?;
         let mut seen = SortedSet::new();
-        let twice: SortedSet<i32> = brokers.iter().copied().filter(|&id| !seen.insert(id)).collect();
-        if !twice.is_empty() {
-            let twice: Vec<String> = twice.iter().map(ToString::to_string).collect();
+        let duplicates: SortedSet<i32> = brokers.iter().copied().filter(|&id| !seen.insert(id)).collect();
+        if !duplicates.is_empty() {
+            let duplicates: Vec<String> = duplicates.iter().map(ToString::to_string).collect();
             return Err(Exception::new(
                 "org.apache.kafka.tools.AdminCommandFailedException",
-                format!("Partition replica lists may not contain duplicate entries: {}", twice.join(",")),
+                format!(
+                    "Partition replica lists may not contain duplicate entries: {}",
+                    duplicates.join(",")
+                ),
             ));
         }
         assignment.push(brokers);
@@ -213,14 +216,14 @@ const NO_RETRY: TopicOptions = TopicOptions { retry_on_quota_violation: false };
 
 // --- actions
 
-fn create(s: &mut Session<'_>, options: &Options) -> Ran {
+fn create(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let name = options.required("topic")?;
     let partitions = options.number::<i32>("partitions")?;
     let replication_factor = options.number::<i32>("replication-factor")?;
     let assignment = replica_assignment(options)?;
     let configs = topic_configs(options)?;
     if name.contains(['.', '_']) {
-        s.line(
+        s.println(
             "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could \
              collide. To avoid issues it is best to use either, but not both.",
         );
@@ -239,73 +242,73 @@ fn create(s: &mut Session<'_>, options: &Options) -> Ran {
         assignment,
         configs,
     };
-    let asked = s.ask(|admin, now| admin.create_topics(now, vec![topic], false, NO_RETRY))?;
-    for result in result_of!(asked, Created).into_values() {
+    let response = s.call(|admin, now| admin.create_topics(now, vec![topic], false, NO_RETRY))?;
+    for result in result_of!(response, Created).into_values() {
         match result {
-            Ok(_) => s.line(format!("Created topic {name}.")),
+            Ok(_) => s.println(format!("Created topic {name}.")),
             Err(error) if error.code == ErrorCode::TOPIC_ALREADY_EXISTS && options.has("if-not-exists") => {}
-            Err(error) => return Err(refused_setting(error).into()),
+            Err(error) => return Err(creation_error(error).into()),
         }
     }
     Ok(())
 }
 
 /// Java's tool validates config values locally, so it reports an invalid value as a `ConfigException`.
-fn refused_setting(error: ClientError) -> Exception {
+fn creation_error(error: ClientError) -> Exception {
     let is_value = error.code == ErrorCode::INVALID_CONFIG && error.message.starts_with("Invalid value ");
-    let refusal = Exception::from(error);
+    let exception = Exception::from(error);
     match is_value {
-        true => Exception { class: "org.apache.kafka.common.config.ConfigException", ..refusal },
-        false => refusal,
+        true => Exception { class: "org.apache.kafka.common.config.ConfigException", ..exception },
+        false => exception,
     }
 }
 
-fn list(s: &mut Session<'_>, options: &Options) -> Ran {
+fn list(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let names = topic_names(s, options)?;
-    s.line(names.join("\n"));
+    s.println(names.join("\n"));
     Ok(())
 }
 
-fn alter(s: &mut Session<'_>, options: &Options) -> Ran {
+fn alter(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let count = options.number::<i32>("partitions")?.unwrap_or_default();
     let assignment = replica_assignment(options)?;
     let names = existing_topics(s, options)?;
     if names.is_empty() {
         return Ok(());
     }
-    let asked = s.ask(|admin, now| admin.describe_topics(now, &names))?;
-    let described = result_of!(asked, TopicDescriptions);
-    let mut wanted: SortedMap<String, NewPartitions> = SortedMap::new();
+    let response = s.call(|admin, now| admin.describe_topics(now, &names))?;
+    let described = result_of!(response, TopicDescriptions);
+    let mut new_partitions: SortedMap<String, NewPartitions> = SortedMap::new();
     for (name, topic) in described {
         let assignment = if assignment.is_empty() {
             None
         } else {
-            let known = got(topic).map_err(Exception::runtime)?.partitions.len();
+            let known = future_get(topic).map_err(Exception::runtime)?.partitions.len();
             Some(assignment.iter().skip(known).cloned().collect())
         };
-        wanted.insert(name, NewPartitions { count, assignment });
+        new_partitions.insert(name, NewPartitions { count, assignment });
     }
-    let asked = s.ask(|admin, now| admin.create_partitions(now, wanted, NO_RETRY))?;
-    result_of!(asked, Done).into_values().try_for_each(got)?;
+    let response = s.call(|admin, now| admin.create_partitions(now, new_partitions, NO_RETRY))?;
+    result_of!(response, Done).into_values().try_for_each(future_get)?;
     Ok(())
 }
 
-fn delete(s: &mut Session<'_>, options: &Options) -> Ran {
+fn delete(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let names = existing_topics(s, options)?;
-    let asked = s.ask(|admin, now| admin.delete_topics(now, &names, NO_RETRY))?;
-    result_of!(asked, Done).into_values().try_for_each(got)?;
+    let response = s.call(|admin, now| admin.delete_topics(now, &names, NO_RETRY))?;
+    result_of!(response, Done).into_values().try_for_each(future_get)?;
     Ok(())
 }
 
 /// Lists the cluster's topics, sorted by name.
-fn listings(s: &mut Session<'_>, options: &Options) -> Ran<Vec<TopicListing>> {
+fn listings(s: &mut Session<'_>, options: &Options) -> ToolResult<Vec<TopicListing>> {
     let internal = !options.has("exclude-internal");
-    let asked = s.ask(|admin, now| admin.list_topics(now, internal))?;
-    Ok(got(result_of!(asked, Topics))?)
+    let response = s.call(|admin, now| admin.list_topics(now, internal))?;
+    Ok(future_get(result_of!(response, Topics))?)
 }
 
 /// Returns the sorted topic names that the options select.
-fn topic_names(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
+fn topic_names(s: &mut Session<'_>, options: &Options) -> ToolResult<Vec<String>> {
     let exclude = options.has("exclude-internal");
     let names = listings(s, options)?.into_iter().map(|topic| topic.name);
     let filter = options.value("topic")?.map(TopicFilter::new).transpose()?;
@@ -316,10 +319,10 @@ fn topic_names(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
 }
 
 /// Like `topic_names`, but fails if `--topic` matches nothing, unless `--if-exists` is given.
-fn existing_topics(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
+fn existing_topics(s: &mut Session<'_>, options: &Options) -> ToolResult<Vec<String>> {
     let names = topic_names(s, options)?;
-    let asked = options.value("topic")?.filter(|topic| !topic.is_empty());
-    match asked {
+    let requested = options.value("topic")?.filter(|topic| !topic.is_empty());
+    match requested {
         Some(topic) if names.is_empty() && !options.has("if-exists") => {
             let text = format!("Topic '{topic}' does not exist as expected");
             Err(Exception::illegal_argument(text).into())
@@ -330,41 +333,42 @@ fn existing_topics(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
 
 // --- describe
 
-fn describe(s: &mut Session<'_>, options: &Options) -> Ran {
-    let limit = options.number::<i32>("partition-size-limit-per-response")?.unwrap_or(PAGE);
+fn describe(s: &mut Session<'_>, options: &Options) -> ToolResult {
+    let limit = options.number::<i32>("partition-size-limit-per-response")?.unwrap_or(DEFAULT_PAGE_SIZE);
     let id = match options.value("topic-id")? {
         Some(text) => Some(parse_topic_id(text)?).filter(|id| !id.is_zero()),
         None => None,
     };
     let names = match id {
-        Some(id) => topics_of_id(s, options, id)?,
+        Some(id) => topics_with_id(s, options, id)?,
         None => existing_topics(s, options)?,
     };
-    let asked = s.ask(|admin, now| admin.describe_topics_by_pages(now, &names, limit))?;
+    let response = s.call(|admin, now| admin.describe_topics_paginated(now, &names, limit))?;
     let mut described = SortedMap::new();
-    for (name, topic) in result_of!(asked, TopicDescriptions) {
-        let mut topic = got(topic)?;
+    for (name, topic) in result_of!(response, TopicDescriptions) {
+        let mut topic = future_get(topic)?;
         if id.is_some() {
             // Java describes topics by id through Metadata, which does not report eligible leader replicas.
             topic.partitions.iter_mut().for_each(|p| (p.elr, p.last_known_elr) = (None, None));
         }
         described.insert(name, topic);
     }
-    let order = described_order(described.keys().cloned());
+    let order = describe_topics_order(described.keys().cloned());
 
     let resources: Vec<ConfigResource> = order.iter().map(ConfigResource::topic).collect();
-    let configs_asked = s.begin(|admin, now| admin.describe_configs(now, &resources, false, false));
-    let asked = s.ask(|admin, now| admin.describe_cluster(now, false))?;
-    let live: Vec<i32> = got(result_of!(asked, Cluster))?.nodes.iter().map(|node| node.id).collect();
+    let configs_call = s.start_call(|admin, now| admin.describe_configs(now, &resources, false, false));
+    let response = s.call(|admin, now| admin.describe_cluster(now, false))?;
+    let live: Vec<i32> =
+        future_get(result_of!(response, Cluster))?.nodes.iter().map(|node| node.id).collect();
     let partitions = described
         .values()
         .flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(&*topic.name, p.partition)));
     let reassignments = reassignments(s, partitions.collect())?;
-    let mut configs = result_of!(s.wait(configs_asked)?, Configs);
+    let mut configs = result_of!(s.wait(configs_call)?, Configs);
 
     let report = Report::new(options, live, reassignments);
     for (name, resource) in order.iter().zip(&resources) {
-        let config = got(configs.remove(resource).expect("every resource has a result"))?;
+        let config = future_get(configs.remove(resource).expect("every resource has a result"))?;
         report.print(s, &described[name], &config)?;
     }
     Ok(())
@@ -372,9 +376,9 @@ fn describe(s: &mut Session<'_>, options: &Options) -> Ran {
 
 fn parse_topic_id(text: &str) -> Result<Uuid, Exception> {
     /// 16 bytes in base64, padded.
-    const LONGEST: usize = 24;
+    const MAX_LEN: usize = 24;
     Uuid::parse(text).ok_or_else(|| {
-        Exception::illegal_argument(match text.char_indices().nth(LONGEST) {
+        Exception::illegal_argument(match text.char_indices().nth(MAX_LEN) {
             Some((end, _)) => {
                 let prefix = &text[..end];
                 format!("Input string with prefix `{prefix}` is too long to be decoded as a base64 UUID")
@@ -388,7 +392,7 @@ fn parse_topic_id(text: &str) -> Result<Uuid, Exception> {
     })
 }
 
-fn topics_of_id(s: &mut Session<'_>, options: &Options, id: Uuid) -> Ran<Vec<String>> {
+fn topics_with_id(s: &mut Session<'_>, options: &Options, id: Uuid) -> ToolResult<Vec<String>> {
     let found = listings(s, options)?.into_iter().find(|topic| topic.id == id);
     match found {
         Some(topic) => Ok(vec![topic.name]),
@@ -404,9 +408,9 @@ fn topics_of_id(s: &mut Session<'_>, options: &Options, id: Uuid) -> Ran<Vec<Str
 fn reassignments(
     s: &mut Session<'_>,
     partitions: Vec<TopicPartition>,
-) -> Ran<SortedMap<TopicPartition, Reassignment>> {
-    let asked = s.ask(|admin, now| admin.list_partition_reassignments(now, Some(partitions)))?;
-    match result_of!(asked, Reassignments) {
+) -> ToolResult<SortedMap<TopicPartition, Reassignment>> {
+    let response = s.call(|admin, now| admin.list_partition_reassignments(now, Some(partitions)))?;
+    match result_of!(response, Reassignments) {
         Ok(ongoing) => Ok(ongoing),
         Err(error)
             if matches!(
@@ -434,18 +438,18 @@ impl<'a> Report<'a> {
         live: Vec<i32>,
         reassignments: SortedMap<TopicPartition, Reassignment>,
     ) -> Report<'a> {
-        let filtered = REPORTS.iter().any(|report| options.has(report));
+        let filtered = PARTITION_FILTERS.iter().any(|report| options.has(report));
         Report { options, live, reassignments, filtered }
     }
 
-    fn print(&self, s: &mut Session<'_>, topic: &TopicDescription, config: &[ConfigEntry]) -> Ran {
-        let overridden: Vec<&ConfigEntry> = in_java_order(config);
+    fn print(&self, s: &mut Session<'_>, topic: &TopicDescription, config: &[ConfigEntry]) -> ToolResult {
+        let overridden: Vec<&ConfigEntry> = overrides_in_java_order(config);
         if !self.filtered && (!self.options.has("topics-with-overrides") || !overridden.is_empty()) {
             let configs: Vec<String> = overridden
                 .iter()
                 .map(|entry| format!("{}={}", entry.name, entry.value.as_deref().unwrap_or("null")))
                 .collect();
-            s.line(self.topic_line(topic, &configs.join(",")));
+            s.println(self.topic_line(topic, &configs.join(",")));
         }
         if self.options.has("topics-with-overrides") {
             return Ok(());
@@ -456,7 +460,7 @@ impl<'a> Report<'a> {
             let key = TopicPartition::new(&*topic.name, partition.partition);
             let reassignment = self.reassignments.get(&key);
             if !self.filtered || self.selects(partition, reassignment, config)? {
-                s.line(partition_line(&topic.name, partition, reassignment));
+                s.println(partition_line(&topic.name, partition, reassignment));
             }
         }
         Ok(())
@@ -484,27 +488,29 @@ impl<'a> Report<'a> {
         config: &[ConfigEntry],
     ) -> Result<bool, Exception> {
         let in_sync = partition.isr.len();
-        let wanted = |report: &str| self.options.has(report);
-        if wanted("under-replicated-partitions") && replication_factor(partition, reassignment) > in_sync {
+        let has_filter = |report: &str| self.options.has(report);
+        if has_filter("under-replicated-partitions") && replication_factor(partition, reassignment) > in_sync
+        {
             return Ok(true);
         }
         let alive = partition.leader.is_some_and(|leader| self.live.contains(&leader));
-        if wanted("unavailable-partitions") && !alive {
+        if has_filter("unavailable-partitions") && !alive {
             return Ok(true);
         }
-        if !wanted("under-min-isr-partitions") && !wanted("at-min-isr-partitions") {
+        if !has_filter("under-min-isr-partitions") && !has_filter("at-min-isr-partitions") {
             return Ok(false);
         }
         let min = min_in_sync(config)?;
         let under = partition.leader.is_none() || in_sync < min;
-        Ok(wanted("under-min-isr-partitions") && under || wanted("at-min-isr-partitions") && in_sync == min)
+        Ok(has_filter("under-min-isr-partitions") && under
+            || has_filter("at-min-isr-partitions") && in_sync == min)
     }
 }
 
 /// Returns the non-default configs, in the iteration order of Java's config map.
-fn in_java_order(config: &[ConfigEntry]) -> Vec<&ConfigEntry> {
+fn overrides_in_java_order(config: &[ConfigEntry]) -> Vec<&ConfigEntry> {
     const DEFAULT: i8 = 5;
-    let all = hash_order(DEFAULT_ROOM, config, |entry| hash_of_text(&entry.name));
+    let all = hash_order(DEFAULT_CAPACITY, config, |entry| string_hash_code(&entry.name));
     all.into_iter().filter(|entry| entry.source != DEFAULT).collect()
 }
 

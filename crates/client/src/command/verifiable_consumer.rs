@@ -7,16 +7,18 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Instant, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Instant, Now};
 use wire::sorted::SortedMap;
 
 use super::CommandSpec;
-use super::arguments::{Arguments, Parser, Unread, arg, switch};
-use super::java::{DEFAULT_ROOM, hash_of_partition, hash_order};
-use super::load::{ONLY, Wrong, arguments_of_tool, misused, not_a_number, quoted, tell};
+use super::arguments::{Arguments, ParseError, Parser, arg, switch};
+use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code};
 use super::running;
-use super::session::{Console, Exception, Terminal, failed_construct, known_settings};
+use super::session::{Console, Exception, Terminal, construction_error, normalize_settings};
+use super::verifiable_producer::{
+    IMPLICIT_COMMAND, StartupError, json_string, not_a_number, parse_tool_arguments, print_event, usage_error,
+};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ClientKind, ConsumerConfig, Settings};
@@ -30,7 +32,7 @@ const PROGRAM: &str = "verifiable-consumer";
 const LOGGER: &str = "org.apache.kafka.tools.VerifiableConsumer";
 
 const PARSERS: &[Parser] = &[Parser {
-    name: ONLY,
+    name: IMPLICIT_COMMAND,
     args: &[
         arg("--bootstrap-server", None),
         arg("--topic", None),
@@ -62,7 +64,7 @@ const PARSERS: &[Parser] = &[Parser {
 }];
 
 /// The records that one poll returned for a partition: offset, key and value.
-type Read = Vec<(i64, Option<String>, Option<String>)>;
+type PolledRecords = Vec<(i64, Option<String>, Option<String>)>;
 
 #[derive(Clone)]
 pub(super) struct VerifiableConsumer {
@@ -73,20 +75,20 @@ pub(super) struct VerifiableConsumer {
     consumed: i64,
     /// Offsets of the `commitSync` in progress.
     committing: Option<Vec<(TopicPartition, i64)>>,
-    stop_asked: bool,
+    stop_requested: bool,
     /// The exit code, once the consumer is closing.
     closing: Option<i32>,
     /// Number of outputs already scanned for rebalance events.
-    told: usize,
+    scanned_outputs: usize,
 }
 
-impl running::Work for VerifiableConsumer {
-    fn begin(
+impl running::LongRunningTool for VerifiableConsumer {
+    fn start(
         spec: &CommandSpec,
         terminal: &mut Terminal<'_>,
         rng: &mut Rng,
     ) -> Result<VerifiableConsumer, i32> {
-        VerifiableConsumer::set_up(spec, terminal, rng).map_err(|wrong| wrong.tell(terminal))
+        VerifiableConsumer::try_new(spec, terminal, rng).map_err(|error| error.report(terminal))
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -95,25 +97,25 @@ impl running::Work for VerifiableConsumer {
 
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
         // Rebalances are detected through events, so enable them even if the driver has not.
-        let wanted = core::mem::replace(&mut out.events_wanted, true);
+        let events_were_wanted = core::mem::replace(&mut out.events_wanted, true);
         let before = out.items.len();
-        self.told = before;
+        self.scanned_outputs = before;
         self.consumer.handle(now, input, out);
-        self.stop_asked |= matches!(input, Input::Stop);
+        self.stop_requested |= matches!(input, Input::Stop);
         loop {
             while self.closing.is_none() && self.step(now, codecs, out) {}
             self.consumer.drive(now, out);
-            self.tell_rebalances(now, out);
-            let goes_on = match self.committing {
+            self.report_rebalances(now, out);
+            let has_more = match self.committing {
                 Some(_) => self.consumer.has_commit_result(),
                 None => self.consumer.has_records(),
             };
-            if self.closing.is_some() || !goes_on {
+            if self.closing.is_some() || !has_more {
                 break;
             }
         }
-        out.events_wanted = wanted;
-        if !wanted {
+        out.events_wanted = events_were_wanted;
+        if !events_were_wanted {
             let mut at = 0;
             out.items.retain(|item| {
                 at += 1;
@@ -122,35 +124,35 @@ impl running::Work for VerifiableConsumer {
         }
     }
 
-    fn ended(&self) -> Option<i32> {
+    fn exit_code(&self) -> Option<i32> {
         self.closing.filter(|_| self.consumer.is_closed())
     }
 
-    fn end(&mut self, now: Now, _: i32, out: &mut Outputs) {
-        tell(now, "shutdown_complete", "", out);
+    fn finish(&mut self, now: Now, _: i32, out: &mut Outputs) {
+        print_event(now, "shutdown_complete", "", out);
         self.consumer.finish_close(out);
     }
 }
 
 impl VerifiableConsumer {
-    fn set_up(
+    fn try_new(
         spec: &CommandSpec,
         terminal: &mut Terminal<'_>,
         rng: &mut Rng,
-    ) -> Result<VerifiableConsumer, Wrong> {
+    ) -> Result<VerifiableConsumer, StartupError> {
         if spec.words.len() <= 1 {
-            return Err(Wrong::Usage(format!("usage: {}\n", PARSERS[0].usage)));
+            return Err(StartupError::Usage(format!("usage: {}\n", PARSERS[0].usage)));
         }
-        let arguments = arguments_of_tool(PROGRAM, PARSERS, &["--topic", "--group-id"], spec)?;
+        let arguments = parse_tool_arguments(PROGRAM, PARSERS, &["--topic", "--group-id"], spec)?;
         let max_messages = integer(&arguments, "--max-messages")?.unwrap_or(-1);
-        let mut settings = settings_of(spec, &arguments, terminal)?;
-        known_settings(ClientKind::Consumer, &mut settings, &spec.config);
+        let mut settings = consumer_settings(spec, &arguments, terminal)?;
+        normalize_settings(ClientKind::Consumer, &mut settings, &spec.config);
         let config = ConsumerConfig::parse(&settings).map_err(Exception::from)?;
         let endpoints = spec
             .bootstrap_servers(arguments.value("--bootstrap-server").unwrap_or_default())
-            .map_err(|cause| failed_construct("Failed to construct kafka consumer", cause))?;
+            .map_err(|cause| construction_error("Failed to construct kafka consumer", cause))?;
         let mut consumer = Consumer::new(config, "verifiable-consumer", endpoints, fork(rng));
-        tell(terminal.now, "startup_complete", "", terminal.out);
+        print_event(terminal.now, "startup_complete", "", terminal.out);
         let topic = arguments.value("--topic").unwrap_or_default();
         consumer.subscribe(Subscription::Topics(vec![topic.into()])).map_err(Exception::from)?;
         Ok(VerifiableConsumer {
@@ -159,9 +161,9 @@ impl VerifiableConsumer {
             verbose: arguments.has("--verbose"),
             consumed: 0,
             committing: None,
-            stop_asked: false,
+            stop_requested: false,
             closing: None,
-            told: 0,
+            scanned_outputs: 0,
         })
     }
 
@@ -175,25 +177,25 @@ impl VerifiableConsumer {
             return match result {
                 Err(error) if error.code == ErrorCode::FENCED_INSTANCE_ID => self.fail(now, error, out),
                 result => {
-                    tell_commit(now, offsets, result.err(), out);
+                    report_commit(now, offsets, result.err(), out);
                     true
                 }
             };
         }
-        if self.stop_asked {
+        if self.stop_requested {
             return self.close(super::TERMINATED, now, out);
         }
         if self.is_finished() {
             return self.close(0, now, out);
         }
-        self.consumer.begin_poll(now, out);
-        self.tell_rebalances(now, out);
+        self.consumer.start_poll(now, out);
+        self.report_rebalances(now, out);
         self.consumer.has_records() && self.poll(now, codecs, out)
     }
 
     fn poll(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         let positions = self.positions();
-        let mut read: SortedMap<TopicPartition, Read> = SortedMap::new();
+        let mut read: SortedMap<TopicPartition, PolledRecords> = SortedMap::new();
         let text = |bytes: Option<&[u8]>| bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
         let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
             let record = (record.offset, text(record.key), text(record.value));
@@ -208,7 +210,7 @@ impl VerifiableConsumer {
             Ok(0) if positions == self.positions() => return true,
             Ok(_) => self.consumer.end_poll(now),
         }
-        let offsets = self.received(now, read, out);
+        let offsets = self.report_consumed(now, read, out);
         if !self.consumer.config().auto_commit {
             let commit = offsets.iter().map(|(partition, offset)| {
                 let offset =
@@ -231,15 +233,17 @@ impl VerifiableConsumer {
     }
 
     /// Prints the polled records, up to `--max-messages`, and returns the offsets to commit.
-    fn received(
+    fn report_consumed(
         &mut self,
         now: Now,
-        read: SortedMap<TopicPartition, Read>,
+        read: SortedMap<TopicPartition, PolledRecords>,
         out: &mut Outputs,
     ) -> Vec<(TopicPartition, i64)> {
         let count: usize = read.values().map(Vec::len).sum();
         let (mut offsets, mut summaries) = (Vec::new(), Vec::new());
-        for (partition, mut records) in hash_order(DEFAULT_ROOM, read, |(key, _)| hash_of_partition(key)) {
+        for (partition, mut records) in
+            hash_order(DEFAULT_CAPACITY, read, |(key, _)| partition_hash_code(key))
+        {
             if self.max_messages >= 0 {
                 records.truncate((self.max_messages - self.consumed) as usize);
             }
@@ -250,7 +254,7 @@ impl VerifiableConsumer {
                 records.len()
             ));
             if self.verbose {
-                records.iter().for_each(|record| tell_record(now, &partition, record, out));
+                records.iter().for_each(|record| report_record(now, &partition, record, out));
             }
             self.consumed += records.len() as i64;
             offsets.push((partition, max + 1));
@@ -259,14 +263,14 @@ impl VerifiableConsumer {
             }
         }
         let summaries = format!("\"count\":{count},\"partitions\":[{}]", summaries.join(","));
-        tell(now, "records_consumed", &summaries, out);
-        hash_order(DEFAULT_ROOM, offsets, |(partition, _)| hash_of_partition(partition))
+        print_event(now, "records_consumed", &summaries, out);
+        hash_order(DEFAULT_CAPACITY, offsets, |(partition, _)| partition_hash_code(partition))
     }
 
     /// Prints the rebalance events emitted since the last call.
-    fn tell_rebalances(&mut self, now: Now, out: &mut Outputs) {
+    fn report_rebalances(&mut self, now: Now, out: &mut Outputs) {
         let mut lines = Vec::new();
-        for item in out.items.get(self.told..).unwrap_or_default() {
+        for item in out.items.get(self.scanned_outputs..).unwrap_or_default() {
             let (name, partitions) = match item {
                 Output::Event(ClientEvent::PartitionsAssigned { partitions, .. }) => {
                     ("partitions_assigned", partitions)
@@ -283,8 +287,8 @@ impl VerifiableConsumer {
                 partitions.into_iter().map(|partition| format!("{{{}}}", fields(partition))).collect();
             lines.push((name, format!("\"partitions\":[{}]", partitions.join(","))));
         }
-        lines.into_iter().for_each(|(name, line)| tell(now, name, &line, out));
-        self.told = out.items.len();
+        lines.into_iter().for_each(|(name, line)| print_event(now, name, &line, out));
+        self.scanned_outputs = out.items.len();
     }
 
     /// Logs the exception and ends the poll loop.
@@ -296,38 +300,38 @@ impl VerifiableConsumer {
 
     fn close(&mut self, code: i32, now: Now, out: &mut Outputs) -> bool {
         // After SIGTERM, Java's process exits with the signal's code.
-        self.closing = Some(if self.stop_asked { super::TERMINATED } else { code });
-        self.consumer.begin_close(now, out);
+        self.closing = Some(if self.stop_requested { super::TERMINATED } else { code });
+        self.consumer.start_close(now, out);
         false
     }
 }
 
-fn integer(arguments: &Arguments, name: &str) -> Result<Option<i32>, Unread> {
-    let wrong = |text: &str| {
+fn integer(arguments: &Arguments, name: &str) -> Result<Option<i32>, ParseError> {
+    let conversion_error = |text: &str| {
         let text = not_a_number(name, text, "Integer");
-        misused(PROGRAM, PARSERS, &text)
+        usage_error(PROGRAM, PARSERS, &text)
     };
-    arguments.value(name).map(|text| text.parse().map_err(|_| wrong(text))).transpose()
+    arguments.value(name).map(|text| text.parse().map_err(|_| conversion_error(text))).transpose()
 }
 
-fn settings_of(
+fn consumer_settings(
     spec: &CommandSpec,
     arguments: &Arguments,
     terminal: &mut Terminal<'_>,
-) -> Result<Settings, Wrong> {
+) -> Result<Settings, StartupError> {
     let (new, old) = (arguments.value("--command-config"), arguments.value("--consumer.config"));
     if new.is_some() && old.is_some() {
         let text = "Options --consumer.config and --command-config are mutually exclusive.";
-        return Err(misused(PROGRAM, PARSERS, text).into());
+        return Err(usage_error(PROGRAM, PARSERS, text).into());
     }
     if old.is_some() {
-        terminal.line(
+        terminal.println(
             "Option --consumer.config has been deprecated and will be removed in a future version. Use \
              --command-config instead.",
         );
     }
-    let unread = |error: Exception| misused(PROGRAM, PARSERS, error.message_text());
-    let mut settings = spec.settings(new.or(old)).map_err(unread)?;
+    let to_usage_error = |error: Exception| usage_error(PROGRAM, PARSERS, error.message_text());
+    let mut settings = spec.settings(new.or(old)).map_err(to_usage_error)?;
     let mut set = |name: &str, value: Option<&str>| {
         if let Some(value) = value {
             settings.insert(name.into(), value.into());
@@ -353,29 +357,35 @@ fn settings_of(
 }
 
 fn fields(partition: &TopicPartition) -> String {
-    format!("\"topic\":{},\"partition\":{}", quoted(&partition.topic), partition.partition)
+    format!("\"topic\":{},\"partition\":{}", json_string(&partition.topic), partition.partition)
 }
 
-fn tell_record(
+fn report_record(
     now: Now,
     partition: &TopicPartition,
     (offset, key, value): &(i64, Option<String>, Option<String>),
     out: &mut Outputs,
 ) {
-    let text = |text: &Option<String>| text.as_deref().map_or("null".into(), quoted);
-    let (key, value, place) = (text(key), text(value), fields(partition));
-    let line = format!("\"key\":{key},\"value\":{value},{place},\"offset\":{offset}");
-    tell(now, "record_data", &line, out);
+    let text = |text: &Option<String>| text.as_deref().map_or("null".into(), json_string);
+    let (key, value, partition_fields) = (text(key), text(value), fields(partition));
+    let line = format!("\"key\":{key},\"value\":{value},{partition_fields},\"offset\":{offset}");
+    print_event(now, "record_data", &line, out);
 }
 
-fn tell_commit(now: Now, offsets: Vec<(TopicPartition, i64)>, error: Option<ClientError>, out: &mut Outputs) {
+fn report_commit(
+    now: Now,
+    offsets: Vec<(TopicPartition, i64)>,
+    error: Option<ClientError>,
+    out: &mut Outputs,
+) {
     let offsets: Vec<String> = offsets
         .iter()
         .map(|(partition, offset)| format!("{{{},\"offset\":{offset}}}", fields(partition)))
         .collect();
     let success = error.is_none();
-    let error = error.map(|error| format!("\"error\":{},", quoted(Exception::from(error).message_text())));
+    let error =
+        error.map(|error| format!("\"error\":{},", json_string(Exception::from(error).message_text())));
     let (offsets, error) = (offsets.join(","), error.unwrap_or_default());
     let line = format!("\"offsets\":[{offsets}],{error}\"success\":{success}");
-    tell(now, "offsets_committed", &line, out);
+    print_event(now, "offsets_committed", &line, out);
 }

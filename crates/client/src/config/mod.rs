@@ -44,36 +44,31 @@ pub enum ConfigError {
     },
     /// Kafka has the setting, but these clients do not implement it.
     #[error("the setting {name} is not supported")]
-    Unsupported {
-        name: String,
-    },
+    Unsupported { name: String },
     /// Kafka's `ConfigDef` rejects the value.
-    #[error("Invalid value {value} for configuration {name}: {why}")]
+    #[error("Invalid value {value} for configuration {name}: {reason}")]
     Invalid {
         name: String,
         value: String,
         /// Kafka's message.
-        why: String,
+        reason: String,
     },
     /// Settings that are not allowed with the configured `group.protocol`.
     #[error("{names} cannot be set when group.protocol={protocol}")]
-    NotWithProtocol {
-        names: String,
-        protocol: &'static str,
-    },
+    NotWithProtocol { names: String, protocol: &'static str },
     /// Settings contradict each other, or the way the client is used.
-    #[error("{why}")]
+    #[error("{reason}")]
     Contradiction {
         /// The setting to blame.
         setting: &'static str,
         /// Kafka's message.
-        why: Cow<'static, str>,
+        reason: Cow<'static, str>,
     },
 }
 
 impl ConfigError {
-    pub(crate) fn contradiction(setting: &'static str, why: impl Into<Cow<'static, str>>) -> ConfigError {
-        ConfigError::Contradiction { setting, why: why.into() }
+    pub(crate) fn contradiction(setting: &'static str, reason: impl Into<Cow<'static, str>>) -> ConfigError {
+        ConfigError::Contradiction { setting, reason: reason.into() }
     }
 
     /// Returns the name of the rejected setting.
@@ -123,7 +118,7 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn unknown_settings_are_refused_with_the_nearest() {
+    fn unknown_setting_is_rejected_with_suggestion() {
         let error = check(ClientKind::Producer, "linger.m", "5").unwrap_err();
         assert_eq!(error.to_string(), "unknown setting linger.m; did you mean linger.ms?");
         let error = check(ClientKind::Consumer, "acks", "all").unwrap_err();
@@ -131,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_refused_in_kafkas_words() {
+    fn invalid_values_get_kafka_messages() {
         let cases = [
             ("linger.ms", "soon", "Not a number of type LONG"),
             ("batch.size", "-1", "Value must be at least 0"),
@@ -141,17 +136,17 @@ mod tests {
             ("compression.gzip.level", "0", "Value must be between 1 and 9 or equal to -1"),
             ("enable.idempotence", "yes", "Expected value to be either true or false"),
         ];
-        for (name, value, why) in cases {
+        for (name, value, reason) in cases {
             let error = check(ClientKind::Producer, name, value).unwrap_err();
             assert_eq!(
                 error.to_string(),
-                alloc::format!("Invalid value {value} for configuration {name}: {why}")
+                alloc::format!("Invalid value {value} for configuration {name}: {reason}")
             );
         }
     }
 
     #[test]
-    fn a_member_is_named_like_a_topic() {
+    fn group_instance_id_follows_topic_name_rules() {
         let check = |id| check(ClientKind::Consumer, "group.instance.id", id).map_err(|e| e.to_string());
         assert_eq!(check("till-1"), Ok(()));
         assert!(check("").unwrap_err().ends_with("String must be non-empty"));

@@ -65,18 +65,18 @@ impl Setting {
     }
 
     /// Returns the allowed values of an enumerated or boolean setting; empty for other settings.
-    pub fn words(&self) -> &'static [&'static str] {
+    pub fn allowed_values(&self) -> &'static [&'static str] {
         match self.kind {
-            Kind::OneOf(words) | Kind::AnyCase(words) => words,
+            Kind::OneOf(allowed_values) | Kind::AnyCase(allowed_values) => allowed_values,
             Kind::Bool => &["true", "false"],
             _ => &[],
         }
     }
 
     /// Returns the smallest allowed non-negative value of an INT or LONG setting that has only a lower bound.
-    pub fn least(&self) -> Option<i64> {
+    pub fn minimum(&self) -> Option<i64> {
         match self.kind {
-            Kind::Int(least) | Kind::Long(least) => Some(least.max(0)),
+            Kind::Int(minimum) | Kind::Long(minimum) => Some(minimum.max(0)),
             _ => None,
         }
     }
@@ -84,7 +84,7 @@ impl Setting {
     /// Validates a value as Kafka does.
     pub fn check(&self, value: &str) -> Result<(), ConfigError> {
         let value = value.trim();
-        let why = match self.kind {
+        let reason = match self.kind {
             Kind::Int(min) => number::<i32>(value, "INT", min, i64::MAX),
             Kind::IntWithin(min, max) => number::<i32>(value, "INT", min, max),
             Kind::Long(min) => number::<i64>(value, "LONG", min, i64::MAX),
@@ -99,9 +99,11 @@ impl Setting {
             Kind::Bool if !["true", "false"].iter().any(|b| value.eq_ignore_ascii_case(b)) => {
                 Some("Expected value to be either true or false".to_string())
             }
-            Kind::OneOf(words) if !words.contains(&value) => Some(one_of("String must be one of", words)),
-            Kind::AnyCase(words) if !words.iter().any(|w| value.eq_ignore_ascii_case(w)) => {
-                Some(one_of("String must be one of (case insensitive)", words))
+            Kind::OneOf(allowed) if !allowed.contains(&value) => {
+                Some(one_of("String must be one of", allowed))
+            }
+            Kind::AnyCase(allowed) if !allowed.iter().any(|w| value.eq_ignore_ascii_case(w)) => {
+                Some(one_of("String must be one of (case insensitive)", allowed))
             }
             Kind::Reset if super::OffsetReset::parse(value).is_none() => Some(
                 "Invalid value `".to_string()
@@ -114,10 +116,10 @@ impl Setting {
             }
             _ => None,
         };
-        match why {
+        match reason {
             None => Ok(()),
-            Some(why) => {
-                Err(ConfigError::Invalid { name: self.name.to_string(), value: value.to_string(), why })
+            Some(reason) => {
+                Err(ConfigError::Invalid { name: self.name.to_string(), value: value.to_string(), reason })
             }
         }
     }
@@ -134,22 +136,22 @@ fn number<T: TryFrom<i64>>(value: &str, name: &str, min: i64, max: i64) -> Optio
 
 /// `JoinGroupRequest.validateGroupInstanceId`.
 fn check_instance_id(id: &str) -> Result<(), ConfigError> {
-    const LONGEST: usize = 249;
+    const MAX_LEN: usize = 249;
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let why = if matches!(id, "." | "..") {
+    let reason = if matches!(id, "." | "..") {
         format!("'{id}' is not allowed")
-    } else if id.len() > LONGEST {
-        format!("the length of '{id}' is longer than the max allowed length {LONGEST}")
+    } else if id.len() > MAX_LEN {
+        format!("the length of '{id}' is longer than the max allowed length {MAX_LEN}")
     } else if !id.chars().all(is_legal) {
         format!("'{id}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
     } else {
         return Ok(());
     };
-    Err(ConfigError::contradiction("group.instance.id", format!("Group instance id is invalid: {why}")))
+    Err(ConfigError::contradiction("group.instance.id", format!("Group instance id is invalid: {reason}")))
 }
 
-fn one_of(text: &str, words: &[&str]) -> alloc::string::String {
-    format!("{text}: {}", words.join(", "))
+fn one_of(text: &str, allowed: &[&str]) -> alloc::string::String {
+    format!("{text}: {}", allowed.join(", "))
 }
 
 const fn s(name: &'static str, kinds: u8, default: &'static str, kind: Kind) -> Setting {

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Compression;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use super::{ClientKind, ConfigError, Settings, check, setting};
 use crate::backoff::Backoff;
@@ -34,7 +34,9 @@ impl<'a> Values<'a> {
     }
 
     fn long(&self, name: &str) -> i64 {
-        self.text(name).and_then(|text| text.parse().ok()).expect("numeric settings are validated and have a default")
+        self.text(name)
+            .and_then(|text| text.parse().ok())
+            .expect("numeric settings are validated and have a default")
     }
 
     fn millis(&self, name: &str) -> Nanos {
@@ -232,24 +234,24 @@ impl ProducerConfig {
             transactional_id: values.text("transactional.id").map(Into::into),
             transaction_timeout: values.millis("transaction.timeout.ms"),
         };
-        config.settle_idempotence(&values, given)?;
-        config.settle_delivery_timeout(given)?;
+        config.resolve_idempotence(&values, given)?;
+        config.resolve_delivery_timeout(given)?;
         Ok(config)
     }
 
-    fn settle_delivery_timeout(&mut self, given: &Settings) -> Result<(), ConfigError> {
+    fn resolve_delivery_timeout(&mut self, given: &Settings) -> Result<(), ConfigError> {
         // Java caps the sum at the largest INT.
-        let longest = Nanos::from_millis(i32::MAX as u64);
-        self.linger = self.linger.min(longest);
-        let least = Nanos(self.linger.0 + self.common.request_timeout.0).min(longest);
-        if self.delivery_timeout < least {
+        let max_timeout = Nanos::from_millis(i32::MAX as u64);
+        self.linger = self.linger.min(max_timeout);
+        let min_timeout = Nanos(self.linger.0 + self.common.request_timeout.0).min(max_timeout);
+        if self.delivery_timeout < min_timeout {
             if given.contains_key("delivery.timeout.ms") {
                 return Err(ConfigError::contradiction(
                     "delivery.timeout.ms",
                     "delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms",
                 ));
             }
-            self.delivery_timeout = least;
+            self.delivery_timeout = min_timeout;
         }
         Ok(())
     }
@@ -257,9 +259,9 @@ impl ProducerConfig {
     /// Enables idempotence unless other settings rule it out. That conflict is an error if idempotence was
     /// set explicitly, as is allowing more requests in flight than brokers track
     /// (`postProcessAndValidateIdempotenceConfigs`).
-    fn settle_idempotence(&mut self, values: &Values<'_>, given: &Settings) -> Result<(), ConfigError> {
-        const MOST_IN_FLIGHT: usize = 5;
-        let wanted = values.flag("enable.idempotence");
+    fn resolve_idempotence(&mut self, values: &Values<'_>, given: &Settings) -> Result<(), ConfigError> {
+        const MAX_IN_FLIGHT: usize = 5;
+        let enabled = values.flag("enable.idempotence");
         let ruled_out = if self.retries == 0 {
             Some(("retries", "Must set retries to non-zero when using the idempotent producer."))
         } else if self.acks != Acks::All {
@@ -271,25 +273,25 @@ impl ProducerConfig {
         } else {
             None
         };
-        if let Some((setting, why)) = ruled_out
-            && wanted
+        if let Some((setting, reason)) = ruled_out
+            && enabled
             && given.contains_key("enable.idempotence")
         {
-            return Err(ConfigError::contradiction(setting, why));
+            return Err(ConfigError::contradiction(setting, reason));
         }
-        if wanted && self.max_in_flight > MOST_IN_FLIGHT {
-            let why = alloc::format!(
+        if enabled && self.max_in_flight > MAX_IN_FLIGHT {
+            let reason = alloc::format!(
                 "To use the idempotent producer, max.in.flight.requests.per.connection must be set to at most \
-                 {MOST_IN_FLIGHT}. Current value is {}.",
+                 {MAX_IN_FLIGHT}. Current value is {}.",
                 self.max_in_flight
             );
-            return Err(ConfigError::contradiction("max.in.flight.requests.per.connection", why));
+            return Err(ConfigError::contradiction("max.in.flight.requests.per.connection", reason));
         }
-        self.idempotence = wanted && ruled_out.is_none();
+        self.idempotence = enabled && ruled_out.is_none();
         if self.transactional_id.is_some() && !self.idempotence {
             let setting = ruled_out.map_or("enable.idempotence", |(setting, _)| setting);
-            let why = "Cannot set a transactional.id without also enabling idempotence.";
-            return Err(ConfigError::contradiction(setting, why));
+            let reason = "Cannot set a transactional.id without also enabling idempotence.";
+            return Err(ConfigError::contradiction(setting, reason));
         }
         Ok(())
     }
@@ -328,9 +330,7 @@ pub enum OffsetReset {
     /// `none`: fail with an exception.
     None,
     /// `by_duration:P…`: start at the records from `ms` milliseconds ago.
-    ByDuration {
-        ms: i64,
-    },
+    ByDuration { ms: i64 },
 }
 
 impl OffsetReset {
@@ -372,12 +372,12 @@ fn iso_duration_ms(text: &str) -> Option<i64> {
     }
     if !rest.is_empty() {
         let seconds = rest.strip_suffix('S')?;
-        let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
+        let (whole_seconds, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
         let mut digits = fraction.to_string();
         digits.push_str("000");
         let ms = digits.get(..3)?.parse::<i64>().ok()?;
-        let whole = whole.parse::<i64>().ok().filter(|&s| s >= 0)?;
-        total = total.checked_add(whole.checked_mul(1000)?)?.checked_add(ms)?;
+        let whole_seconds = whole_seconds.parse::<i64>().ok().filter(|&s| s >= 0)?;
+        total = total.checked_add(whole_seconds.checked_mul(1000)?)?.checked_add(ms)?;
     }
     Some(total)
 }
@@ -462,16 +462,16 @@ impl ConsumerConfig {
             ));
         }
         if group.as_deref() == Some("") {
-            let why = "The configured group.id should not be an empty string or whitespace.";
-            return Err(ConfigError::contradiction("group.id", why));
+            let reason = "The configured group.id should not be an empty string or whitespace.";
+            return Err(ConfigError::contradiction("group.id", reason));
         }
         let heartbeat_interval = values.millis("heartbeat.interval.ms");
         let session_timeout = values.millis("session.timeout.ms");
         if group.is_some() && protocol == GroupProtocol::Classic && heartbeat_interval >= session_timeout {
-            let shorter = given.contains_key("session.timeout.ms");
-            let setting = if shorter { "session.timeout.ms" } else { "heartbeat.interval.ms" };
-            let why = "Heartbeat must be set lower than the session timeout";
-            return Err(ConfigError::contradiction(setting, why));
+            let session_is_explicit = given.contains_key("session.timeout.ms");
+            let setting = if session_is_explicit { "session.timeout.ms" } else { "heartbeat.interval.ms" };
+            let reason = "Heartbeat must be set lower than the session timeout";
+            return Err(ConfigError::contradiction(setting, reason));
         }
         let set = |name: &str| values.text(name).filter(|text| !text.is_empty()).map(Arc::from);
         if let Some(instance) = values.text("group.instance.id").filter(|id| !id.is_empty()) {
@@ -510,20 +510,20 @@ impl ConsumerConfig {
     /// Checks that an instance id follows the rules for topic names
     /// (`JoinGroupRequest.validateGroupInstanceId`).
     fn check_instance(id: &str) -> Result<(), ConfigError> {
-        const LONGEST: usize = 249;
+        const MAX_LEN: usize = 249;
         let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-        let why = match id {
+        let reason = match id {
             "." | ".." => alloc::format!("'{id}' is not allowed"),
-            _ if id.len() > LONGEST => {
-                alloc::format!("the length of '{id}' is longer than the max allowed length {LONGEST}")
+            _ if id.len() > MAX_LEN => {
+                alloc::format!("the length of '{id}' is longer than the max allowed length {MAX_LEN}")
             }
             _ if id.chars().all(is_legal) => return Ok(()),
             _ => alloc::format!(
                 "'{id}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
             ),
         };
-        let why = alloc::format!("Group instance id is invalid: {why}");
-        Err(ConfigError::Invalid { name: "group.instance.id".into(), value: id.into(), why })
+        let reason = alloc::format!("Group instance id is invalid: {reason}");
+        Err(ConfigError::Invalid { name: "group.instance.id".into(), value: id.into(), reason })
     }
 
     /// Rejects settings that do not apply to the chosen group protocol (KIP-848).
@@ -549,9 +549,10 @@ impl ConsumerConfig {
         for class in
             values.text(NAME).unwrap_or("").split(',').map(str::trim).filter(|class| !class.is_empty())
         {
-            let why = || alloc::format!("Class {class} could not be found.");
-            let invalid = || ConfigError::Invalid { name: NAME.into(), value: class.into(), why: why() };
-            let assignor = Assignor::of_class(class).ok_or_else(invalid)?;
+            let reason = || alloc::format!("Class {class} could not be found.");
+            let invalid =
+                || ConfigError::Invalid { name: NAME.into(), value: class.into(), reason: reason() };
+            let assignor = Assignor::from_class_name(class).ok_or_else(invalid)?;
             if !assignors.contains(&assignor) {
                 assignors.push(assignor);
             }
@@ -607,7 +608,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_of_by_duration() {
+    fn by_duration_values_are_parsed() {
         let cases = [
             ("by_duration:PT1H", Some(3_600_000)),
             ("by_duration:P1DT2H3M4.5S", Some(93_784_500)),
@@ -633,7 +634,7 @@ mod tests {
 
     /// Expected results come from Kafka 4.3.1's `ProducerConfig`.
     #[test]
-    fn idempotence_gives_way_unless_it_was_asked_for_or_too_much_is_in_flight() {
+    fn idempotence_conflicts_are_resolved_as_in_kafka() {
         let parse = |pairs: &[(&str, &str)]| {
             let config = ProducerConfig::parse(&settings(pairs));
             config.map(|config| config.idempotence).map_err(|error| error.setting().to_string())
@@ -654,7 +655,7 @@ mod tests {
     }
 
     #[test]
-    fn heartbeats_are_a_matter_of_groups() {
+    fn heartbeat_interval_is_only_checked_with_a_group() {
         let slow = ("heartbeat.interval.ms", "45000");
         assert!(ConsumerConfig::parse(&settings(&[slow])).is_ok());
         let error = ConsumerConfig::parse(&settings(&[slow, ("group.id", "g")])).unwrap_err();

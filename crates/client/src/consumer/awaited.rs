@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::sorted::SortedMap;
 
 use super::Call;
@@ -32,14 +32,14 @@ impl AwaitedLeaders {
 
     /// Clears the leaders; called when a partition has changed.
     #[inline]
-    pub fn forget(&mut self) {
+    pub fn clear(&mut self) {
         self.leaders.clear();
     }
 
     /// Returns true if the same partitions are still waiting for the same leaders, and keeps connecting to
     /// those.
     #[inline]
-    pub fn still_waits(
+    pub fn is_still_waiting(
         &mut self,
         net: &mut NetworkClient<Call>,
         partitions: usize,
@@ -51,7 +51,7 @@ impl AwaitedLeaders {
         }
         let is_unchanged = (self.partitions, self.metadata_version) == (partitions, net.metadata.version());
         if !is_unchanged || self.leaders.iter().any(|leader| net.is_ready(*leader)) {
-            self.forget();
+            self.clear();
             return false;
         }
         self.leaders.iter().all(|leader| net.ready(now, *leader, out).is_err())

@@ -5,32 +5,32 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use smallvec::SmallVec;
-use wire::direct::fetch;
-use wire::drive::{Endpoint, Instant, Now};
 use wire::error::ErrorCode;
+use wire::fast_path::fetch;
 use wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
 use wire::messages::fetch_response::{AbortedTransaction, FetchResponse, NodeEndpoint, PartitionData};
+use wire::sans_io::{Endpoint, Instant, Now};
 use wire::{ApiKey, Uuid};
 
-use super::fetched::Fetched;
+use super::completed_fetch::CompletedFetch;
 use super::position::ResetTo;
-use super::session::{NextFetch, Wanted};
-use super::{Call, Consumer, Key, direct};
+use super::session::{FetchParams, NextFetch};
+use super::{Call, Consumer, PartitionKey, fast_path};
 use crate::config::Isolation;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, ResetReason};
 use crate::io::Outputs;
 use crate::metadata::Broker;
 use crate::mutant::Mutant;
-use crate::net::{Done, NotReady, Outcome, SendOptions};
+use crate::net::{Completion, NotReady, Outcome, SendOptions};
 
 /// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 12;
 
 impl Consumer {
     pub(super) fn send_fetches(&mut self, now: Instant, out: &mut Outputs) {
-        if self.preferred_until.is_some_and(|at| at <= now) {
-            self.leave_preferred(|_, until| until <= now);
+        if self.preferred_expiry.is_some_and(|at| at <= now) {
+            self.clear_preferred_replicas(|_, until| until <= now);
         }
         let nodes: SmallVec<[i32; 8]> = self
             .sources
@@ -41,24 +41,24 @@ impl Consumer {
         for node in nodes {
             match self.net.ready(now, node, out) {
                 Ok(()) => {}
-                Err(NotReady::Waits) => continue,
+                Err(NotReady::Pending) => continue,
                 // The leader is gone and its successor is not known yet.
                 Err(NotReady::Unknown) => {
-                    self.leave_preferred(|preferred, _| preferred == node);
+                    self.clear_preferred_replicas(|preferred, _| preferred == node);
                     self.net.metadata.request_update();
                     continue;
                 }
             }
             let (partitions, metadata) = (&self.partitions, &self.net.metadata);
-            let wanted = |key: Key| {
+            let params = |key: PartitionKey| {
                 let state = partitions.get(&key)?;
                 let fetched_here = state.node == Some(node) && state.is_fetchable() && state.retry_at <= now;
                 let position = state.position.filter(|_| fetched_here)?;
                 let topic_id = metadata.topic(key.0).id;
-                Some(Wanted { topic_id, offset: position.offset, leader_epoch: position.current.epoch })
+                Some(FetchParams { topic_id, offset: position.offset, leader_epoch: position.current.epoch })
             };
             let source = self.sources.get_mut(&node).expect("the node was taken from the sources above");
-            if let Some(next) = source.session.build(wanted) {
+            if let Some(next) = source.session.build(params) {
                 source.pending = true;
                 self.send_fetch(now, node, &next, Call::Fetch, out);
             }
@@ -66,19 +66,19 @@ impl Consumer {
     }
 
     fn send_fetch(&mut self, now: Instant, node: i32, next: &NextFetch, call: Call, out: &mut Outputs) {
-        let has_ids = next.send.iter().all(|(_, wanted)| !wanted.topic_id.is_zero())
+        let has_ids = next.send.iter().all(|(_, params)| !params.topic_id.is_zero())
             && next.forget.iter().all(|(_, id)| !id.is_zero());
         let latest = if has_ids { i16::MAX } else { LAST_WITH_NAMES };
         let Some(version) = self.net.version(node, ApiKey::Fetch, latest) else {
             self.fail(ClientError::unsupported_version("The node does not support FETCH"));
             return;
         };
-        if let Some(topic) = self.usual_topic(next, version) {
-            let request = self.usual_request(topic, next);
-            let options = SendOptions::at(version);
+        if let Some(topic) = self.fast_path_topic(next, version) {
+            let request = self.fast_path_request(topic, next);
+            let options = SendOptions::with_version(version);
             return self.net.send_with(now, node, ApiKey::Fetch, options, call, out, request);
         }
-        let named = version <= LAST_WITH_NAMES;
+        let by_name = version <= LAST_WITH_NAMES;
         let request = FetchRequest {
             max_wait_ms: self.config.fetch_max_wait_ms,
             min_bytes: self.config.fetch_min_bytes,
@@ -86,32 +86,32 @@ impl Consumer {
             isolation_level: self.config.isolation.code(),
             session_id: next.session_id,
             session_epoch: next.epoch,
-            topics: self.fetch_topics(next, named),
-            forgotten_topics_data: self.forgotten_topics(next, named),
+            topics: self.fetch_topics(next, by_name),
+            forgotten_topics_data: self.forgotten_topics(next, by_name),
             rack_id: Cow::Owned(self.config.rack.as_deref().unwrap_or("").to_string()),
             ..FetchRequest::default()
         };
-        self.net.send(now, node, &request, SendOptions::at(version), call, out);
+        self.net.send(now, node, &request, SendOptions::with_version(version), call, out);
     }
 
     #[inline(never)]
-    fn fetch_topics(&self, next: &NextFetch, named: bool) -> Vec<FetchTopic<'static>> {
+    fn fetch_topics(&self, next: &NextFetch, by_name: bool) -> Vec<FetchTopic<'static>> {
         let mut topics: Vec<FetchTopic<'static>> = Vec::new();
         let mut last: Option<(crate::metadata::TopicIndex, Uuid)> = None;
         // Keys are sorted by topic, so each topic appears once.
-        for &(key, wanted) in &next.send {
-            if last != Some((key.0, wanted.topic_id)) {
-                last = Some((key.0, wanted.topic_id));
+        for &(key, params) in &next.send {
+            if last != Some((key.0, params.topic_id)) {
+                last = Some((key.0, params.topic_id));
                 topics.push(FetchTopic {
-                    topic: self.name_if(named, key),
-                    topic_id: if named { Uuid::ZERO } else { wanted.topic_id },
+                    topic: self.name_if(by_name, key),
+                    topic_id: if by_name { Uuid::ZERO } else { params.topic_id },
                     partitions: Vec::new(),
                 });
             }
             topics.last_mut().expect("the key's topic was pushed above").partitions.push(FetchPartition {
                 partition: key.1,
-                current_leader_epoch: wanted.leader_epoch,
-                fetch_offset: wanted.offset,
+                current_leader_epoch: params.leader_epoch,
+                fetch_offset: params.offset,
                 partition_max_bytes: self.config.max_partition_bytes,
                 ..FetchPartition::default()
             });
@@ -119,17 +119,17 @@ impl Consumer {
         topics
     }
 
-    fn forgotten_topics(&self, next: &NextFetch, named: bool) -> Vec<ForgottenTopic<'static>> {
-        let forgotten = |&(key, topic_id): &(Key, Uuid)| ForgottenTopic {
-            topic: self.name_if(named, key),
-            topic_id: if named { Uuid::ZERO } else { topic_id },
+    fn forgotten_topics(&self, next: &NextFetch, by_name: bool) -> Vec<ForgottenTopic<'static>> {
+        let forgotten = |&(key, topic_id): &(PartitionKey, Uuid)| ForgottenTopic {
+            topic: self.name_if(by_name, key),
+            topic_id: if by_name { Uuid::ZERO } else { topic_id },
             partitions: alloc::vec![key.1],
         };
         next.forget.iter().map(forgotten).collect()
     }
 
-    fn name_if(&self, named: bool, key: Key) -> Cow<'static, str> {
-        if named { Cow::Owned(self.topic_name(key).to_string()) } else { Cow::Borrowed("") }
+    fn name_if(&self, by_name: bool, key: PartitionKey) -> Cow<'static, str> {
+        if by_name { Cow::Owned(self.topic_name(key).to_string()) } else { Cow::Borrowed("") }
     }
 
     pub(super) fn close_sessions(&mut self, now: Instant, out: &mut Outputs) {
@@ -144,63 +144,73 @@ impl Consumer {
         }
     }
 
-    pub(super) fn call_done(&mut self, now: Now, done: Done<Call>, out: &mut Outputs) {
-        match &done.call {
-            Call::Fetch => self.fetch_done(now, &done, out),
-            Call::Reset(asked) => self.reset_done(now, asked, &done, out),
-            Call::Validate(asked) => self.validate_done(now, asked, &done, out),
-            Call::EndOffsets(asked) => self.end_offsets_done(now, asked, &done, out),
+    pub(super) fn on_request_completed(&mut self, now: Now, completion: Completion<Call>, out: &mut Outputs) {
+        match &completion.call {
+            Call::Fetch => self.on_fetch_completed(now, &completion, out),
+            Call::Reset(requested) => self.on_reset_completed(now, requested, &completion, out),
+            Call::Validate(requested) => self.on_validation_completed(now, requested, &completion, out),
+            Call::EndOffsets(requested) => self.on_end_offsets_completed(now, requested, &completion, out),
             Call::CloseSession => {}
-            Call::FindCoordinator => self.coordinator_found(now.mono, &done, out),
-            Call::Join(sent) => self.join_done(now.mono, sent, &done, out),
-            Call::Sync(sent) => self.sync_done(now.mono, sent, &done, out),
-            Call::Heartbeat(sent) => self.heartbeat_done(now.mono, sent, &done, out),
-            Call::Leave => self.left(now.mono, &done, out),
-            Call::Commit(commit) => self.commit_done(now.mono, commit, &done, out),
-            Call::Committed(asked) => self.committed_done(now.mono, asked, &done, out),
-            Call::ConsumerHeartbeat(beat) => self.consumer_heartbeat_done(now.mono, *beat, &done, out),
-        }
-    }
-
-    #[inline(never)]
-    fn fetch_done(&mut self, now: Now, done: &Done<Call>, out: &mut Outputs) {
-        let source = self.sources.get_mut(&done.node).expect("a broker that was fetched from has a source entry");
-        source.pending = false;
-        let Outcome::Answered(frame) = &done.outcome else {
-            source.session.begin_again();
-            out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: lost(&done.outcome).name() });
-            self.leave_preferred(|preferred, _| preferred == done.node);
-            return;
-        };
-        let mut usual = fetch::Response::default();
-        if direct::read_answer(frame, done.version, &mut usual) {
-            return self.fetched_as_usual(now.mono, done.node, &mut usual);
-        }
-        match done.decode::<FetchRequest<'_>>(frame) {
-            Ok(response) => self.fetch_answered(now, done.node, response, out),
-            Err(error) => {
-                source.session.begin_again();
-                self.net.undecodable_answer(now.mono, done.node, ApiKey::Fetch, &error, out);
+            Call::FindCoordinator => self.on_find_coordinator_completed(now.mono, &completion, out),
+            Call::Join(sent) => self.on_join_group_completed(now.mono, sent, &completion, out),
+            Call::Sync(sent) => self.on_sync_group_completed(now.mono, sent, &completion, out),
+            Call::Heartbeat(sent) => self.on_heartbeat_completed(now.mono, sent, &completion, out),
+            Call::Leave => self.on_leave_completed(now.mono, &completion, out),
+            Call::Commit(commit) => self.on_commit_completed(now.mono, commit, &completion, out),
+            Call::Committed(requested) => {
+                self.on_offset_fetch_completed(now.mono, requested, &completion, out)
+            }
+            Call::ConsumerHeartbeat(kind) => {
+                self.on_consumer_heartbeat_completed(now.mono, *kind, &completion, out)
             }
         }
     }
 
     #[inline(never)]
-    fn fetch_answered(&mut self, now: Now, node: i32, response: FetchResponse<'_>, out: &mut Outputs) {
+    fn on_fetch_completed(&mut self, now: Now, completion: &Completion<Call>, out: &mut Outputs) {
+        let source = self
+            .sources
+            .get_mut(&completion.node)
+            .expect("a broker that was fetched from has a source entry");
+        source.pending = false;
+        let Outcome::Response(frame) = &completion.outcome else {
+            source.session.restart();
+            out.event(|| ClientEvent::RequestFailed {
+                api: "Fetch",
+                error: transport_error(&completion.outcome).name(),
+            });
+            self.clear_preferred_replicas(|preferred, _| preferred == completion.node);
+            return;
+        };
+        let mut parsed = fetch::Response::default();
+        if fast_path::read_response(frame, completion.version, &mut parsed) {
+            return self.handle_fast_path_response(now.mono, completion.node, &mut parsed);
+        }
+        match completion.decode::<FetchRequest<'_>>(frame) {
+            Ok(response) => self.handle_fetch_response(now, completion.node, response, out),
+            Err(error) => {
+                source.session.restart();
+                self.net.on_decode_error(now.mono, completion.node, ApiKey::Fetch, &error, out);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn handle_fetch_response(&mut self, now: Now, node: i32, response: FetchResponse<'_>, out: &mut Outputs) {
         let source = self.sources.get_mut(&node).expect("a broker that was fetched from has a source entry");
         let error = ErrorCode(response.error_code);
-        if !source.session.answered(error, response.session_id) {
+        if !source.session.handle_response(error, response.session_id) {
             out.event(|| ClientEvent::RequestFailed { api: "Fetch", error: error.name() });
             if matches!(error, ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR | ErrorCode::UNKNOWN_TOPIC_ID) {
                 self.net.metadata.request_update();
             }
             return;
         }
-        self.take_endpoints(&response.node_endpoints);
+        self.add_endpoints(&response.node_endpoints);
         for topic in response.responses {
             let index = match topic.topic_id.is_zero() {
-                true => self.net.metadata.topic_named(&topic.topic),
-                false => self.net.metadata.topic_with_id(topic.topic_id),
+                true => self.net.metadata.topic_by_name(&topic.topic),
+                false => self.net.metadata.topic_by_id(topic.topic_id),
             };
             let Some(index) = index else { continue };
             for data in topic.partitions {
@@ -214,7 +224,7 @@ impl Consumer {
                         log_start_offset: data.log_start_offset,
                         records: data.records.unwrap_or_default(),
                     };
-                    self.partition_fetched(
+                    self.on_partition_fetched(
                         now.mono,
                         node,
                         key,
@@ -223,16 +233,16 @@ impl Consumer {
                         data.preferred_read_replica,
                     );
                 } else {
-                    self.partition_failed(now.mono, node, key, &data, out);
+                    self.on_partition_error(now.mono, node, key, &data, out);
                 }
             }
         }
     }
 
-    fn take_endpoints(&mut self, endpoints: &[NodeEndpoint<'_>]) {
+    fn add_endpoints(&mut self, endpoints: &[NodeEndpoint<'_>]) {
         for endpoint in endpoints {
             if self.net.metadata.broker(endpoint.node_id).is_none() {
-                self.net.metadata.broker_told(Broker {
+                self.net.metadata.update_broker(Broker {
                     id: endpoint.node_id,
                     endpoint: Endpoint::new(endpoint.host.as_ref(), endpoint.port as u16),
                     rack: endpoint.rack.as_deref().map(Into::into),
@@ -241,11 +251,11 @@ impl Consumer {
         }
     }
 
-    pub(super) fn partition_fetched(
+    pub(super) fn on_partition_fetched(
         &mut self,
         now: Instant,
         node: i32,
-        key: Key,
+        key: PartitionKey,
         data: &mut fetch::Partition,
         aborted: Vec<AbortedTransaction>,
         preferred: i32,
@@ -264,9 +274,9 @@ impl Consumer {
         }
         if preferred >= 0 {
             state.preferred = Some((preferred, preferred_until));
-            let first = self.preferred_until.unwrap_or(preferred_until);
-            self.preferred_until = Some(first.min(preferred_until));
-            return self.changed(key);
+            let first = self.preferred_expiry.unwrap_or(preferred_until);
+            self.preferred_expiry = Some(first.min(preferred_until));
+            return self.on_partition_changed(key);
         }
         let offset = state.position.expect("a fetchable partition has a position").offset;
         if data.records.is_empty() {
@@ -274,8 +284,8 @@ impl Consumer {
         }
         let source = self.sources.get_mut(&node).expect("a broker that was fetched from has a source entry");
         // Discard data that was requested before a seek.
-        let asked = source.session.asked(key).map(|wanted| wanted.offset);
-        if state.node != Some(node) || asked != Some(offset) {
+        let requested = source.session.requested(key).map(|params| params.offset);
+        if state.node != Some(node) || requested != Some(offset) {
             return;
         }
         source.buffered += 1;
@@ -284,16 +294,17 @@ impl Consumer {
             _ if self.config.common.mutants.has(Mutant::AbortedNotFiltered) => Some(Vec::new()),
             Isolation::ReadCommitted => Some(aborted),
         };
-        self.buffer.push_back((node, Fetched::new(key, offset, core::mem::take(&mut data.records), aborted)));
+        self.buffer
+            .push_back((node, CompletedFetch::new(key, offset, core::mem::take(&mut data.records), aborted)));
     }
 
     #[cold]
     #[inline(never)]
-    fn partition_failed(
+    fn on_partition_error(
         &mut self,
         now: Instant,
         node: i32,
-        key: Key,
+        key: PartitionKey,
         data: &PartitionData,
         out: &mut Outputs,
     ) {
@@ -304,12 +315,12 @@ impl Consumer {
         match error {
             ErrorCode::OFFSET_OUT_OF_RANGE => {
                 let position = state.position.expect("a fetchable partition has a position");
-                let asked = self.sources.get(&node).and_then(|source| source.session.asked(key));
-                if asked.is_none_or(|asked| asked.offset != position.offset) {
+                let requested = self.sources.get(&node).and_then(|source| source.session.requested(key));
+                if requested.is_none_or(|requested| requested.offset != position.offset) {
                     // The position was changed by a seek after the request was sent.
                 } else if state.preferred.take().is_some_and(|(follower, _)| follower == node) {
                     // The follower may only be lagging, so fetch from the leader before resetting (KIP-392).
-                } else if let Some(to) = ResetTo::of(self.config.reset) {
+                } else if let Some(to) = ResetTo::from_policy(self.config.reset) {
                     state.reset(to, ResetReason::OutOfRange);
                 } else {
                     let error = self.out_of_range(&partition, position);
@@ -332,38 +343,40 @@ impl Consumer {
                 state.preferred = None;
                 let leader = &data.current_leader;
                 let (id, epoch) = (leader.leader_id, leader.leader_epoch);
-                let told = id >= 0 && self.net.metadata.leader_told(key.0, key.1, id, epoch);
-                if !told {
+                let is_new_leader = id >= 0 && self.net.metadata.update_leader(key.0, key.1, id, epoch);
+                if !is_new_leader {
                     self.retry_fetch(now, key);
                 }
                 self.net.metadata.request_update();
             }
         }
-        self.changed(key);
+        self.on_partition_changed(key);
     }
 
     /// Clears the preferred read replicas for which `ends(replica, expiry)` is true. Those partitions return
     /// to the leader, which may select a replica again.
-    fn leave_preferred(&mut self, ends: impl Fn(i32, Instant) -> bool) {
-        if self.preferred_until.is_none() {
+    fn clear_preferred_replicas(&mut self, ends: impl Fn(i32, Instant) -> bool) {
+        if self.preferred_expiry.is_none() {
             return;
         }
         let chosen = self.partitions.iter().filter_map(|(key, state)| Some((*key, state.preferred?)));
-        let (over, stay): (Vec<_>, Vec<_>) = chosen.partition(|(_, (node, until))| ends(*node, *until));
-        self.preferred_until = stay.into_iter().map(|(_, (_, until))| until).min();
-        for (key, _) in over {
-            self.partitions.get_mut(&key).expect("the key was taken from the partitions above").preferred = None;
-            self.changed(key);
+        let (expired, remaining): (Vec<_>, Vec<_>) =
+            chosen.partition(|(_, (node, until))| ends(*node, *until));
+        self.preferred_expiry = remaining.into_iter().map(|(_, (_, until))| until).min();
+        for (key, _) in expired {
+            self.partitions.get_mut(&key).expect("the key was taken from the partitions above").preferred =
+                None;
+            self.on_partition_changed(key);
         }
     }
 
-    fn retry_fetch(&mut self, now: Instant, key: Key) {
+    fn retry_fetch(&mut self, now: Instant, key: PartitionKey) {
         self.back_off(now, key);
-        self.resting.insert(key);
+        self.backing_off.insert(key);
     }
 }
 
-pub(super) fn lost(outcome: &Outcome) -> ErrorCode {
+pub(super) fn transport_error(outcome: &Outcome) -> ErrorCode {
     match outcome {
         Outcome::TimedOut => ErrorCode::REQUEST_TIMED_OUT,
         _ => ErrorCode::NETWORK_EXCEPTION,

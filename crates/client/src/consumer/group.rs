@@ -9,14 +9,14 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::Now;
 use wire::error::ErrorCode;
+use wire::sans_io::Now;
 
 use super::Consumer;
 use super::coordinator::Membership;
-use super::coordinator::classic::Classic;
-use super::coordinator::commit::Purpose;
-use super::coordinator::consumer_protocol::Modern;
+use super::coordinator::classic::ClassicMember;
+use super::coordinator::commit::CommitPurpose;
+use super::coordinator::consumer_protocol::ConsumerMember;
 use super::position::FetchState;
 use crate::config::GroupProtocol;
 use crate::error::ClientError;
@@ -115,13 +115,13 @@ impl Consumer {
             group.membership = match self.config.group_protocol {
                 GroupProtocol::Classic => {
                     let cooperative = self.config.assignors.iter().all(|assignor| assignor.is_cooperative());
-                    Membership::Classic(Classic::new(cooperative))
+                    Membership::Classic(ClassicMember::new(cooperative))
                 }
-                GroupProtocol::Consumer => Membership::Modern(Modern::new(&mut self.rng)),
+                GroupProtocol::Consumer => Membership::Consumer(ConsumerMember::new(&mut self.rng)),
             };
         }
-        if let Membership::Modern(modern) = &mut group.membership {
-            modern.subscription_changed();
+        if let Membership::Consumer(member) = &mut group.membership {
+            member.subscription_changed();
         }
         Ok(())
     }
@@ -134,11 +134,11 @@ impl Consumer {
     /// Marks the application as being in `poll`: rebalances and auto-commits may run, and previously returned
     /// records count as processed. After [`Consumer::end_poll`], call this before the next
     /// [`Consumer::poll`].
-    pub fn begin_poll(&mut self, now: Now, out: &mut Outputs) {
+    pub fn start_poll(&mut self, now: Now, out: &mut Outputs) {
         let Some(group) = &mut self.group else { return };
         if !group.in_poll {
             group.in_poll = true;
-            group.poll_until = None;
+            group.poll_deadline = None;
             self.drive_group(now, out);
         }
     }
@@ -151,7 +151,7 @@ impl Consumer {
             && group.in_poll
         {
             group.in_poll = false;
-            group.poll_until = Some(now.mono + interval);
+            group.poll_deadline = Some(now.mono + interval);
             group.wake_at(now.mono + interval);
         }
     }
@@ -164,7 +164,7 @@ impl Consumer {
         offsets: Option<Vec<(TopicPartition, OffsetAndMetadata)>>,
         out: &mut Outputs,
     ) {
-        self.commit(now, Purpose::Sync, offsets, out);
+        self.commit(now, CommitPurpose::Sync, offsets, out);
     }
 
     /// Returns the result of the last [`Consumer::commit_sync`] once it has completed.
@@ -185,30 +185,30 @@ impl Consumer {
         offsets: Option<Vec<(TopicPartition, OffsetAndMetadata)>>,
         out: &mut Outputs,
     ) {
-        self.commit(now, Purpose::Async, offsets, out);
+        self.commit(now, CommitPurpose::Async, offsets, out);
     }
 
     fn commit(
         &mut self,
         now: Now,
-        purpose: Purpose,
+        purpose: CommitPurpose,
         offsets: Option<Vec<(TopicPartition, OffsetAndMetadata)>>,
         out: &mut Outputs,
     ) {
         assert!(self.group.is_some(), "a consumer without a group.id cannot commit");
         let offsets = offsets.unwrap_or_else(|| self.all_consumed());
-        self.begin_commit(now.mono, purpose, offsets, out);
+        self.start_commit(now.mono, purpose, offsets, out);
     }
 
     /// Requests committed offsets from the coordinator.
-    pub fn ask_committed(&mut self, partitions: &[TopicPartition]) {
+    pub fn fetch_committed(&mut self, partitions: &[TopicPartition]) {
         assert!(self.group.is_some(), "a consumer without a group.id has no committed offsets");
-        self.want_committed(partitions);
+        self.request_committed(partitions);
     }
 
     /// Returns the requested committed offsets once all are known; `None` for a partition without one.
     pub fn take_committed(&mut self) -> Option<Vec<(TopicPartition, Option<OffsetAndMetadata>)>> {
-        self.group.as_mut()?.questions.found.take()
+        self.group.as_mut()?.offset_fetches.found.take()
     }
 
     /// Returns the positions of all partitions that have one, as they would be committed now (`allConsumed`).

@@ -12,9 +12,9 @@
 
 pub mod assignor;
 mod awaited;
+mod completed_fetch;
 mod coordinator;
-mod direct;
-mod fetched;
+mod fast_path;
 mod fetcher;
 mod group;
 mod offsets;
@@ -30,8 +30,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::batch::Record;
-use wire::drive::{Endpoint, Instant, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::{Cursor, SortedMap, SortedSet};
 use wire::{Codecs, Uuid};
 
@@ -43,20 +43,20 @@ use crate::error::ClientError;
 use crate::event::{ClientEvent, ResetReason, TopicPartition};
 use crate::io::{Input, Outputs};
 use crate::metadata::{Metadata, TopicIndex, TopicPattern};
-use crate::net::{NetworkClient, sooner};
+use crate::net::{NetworkClient, min_deadline};
+use completed_fetch::CompletedFetch;
 use coordinator::Group;
 use coordinator::classic::Generation;
 use coordinator::commit::Commit;
-use coordinator::committed::Asked;
-use coordinator::consumer_protocol::Beat;
-use fetched::Fetched;
+use coordinator::committed::OffsetFetchPurpose;
+use coordinator::consumer_protocol::HeartbeatKind;
 use position::{FetchState, LeaderAndEpoch, PartitionState, Position, ResetTo};
 use session::FetchSession;
 
 pub use group::{GroupMetadata, OffsetAndMetadata, Subscription};
 
 /// A partition, with its topic as an index into the metadata cache.
-type Key = (TopicIndex, i32);
+type PartitionKey = (TopicIndex, i32);
 
 /// Initial position of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,11 +75,11 @@ pub enum StartAt {
 enum Call {
     Fetch,
     /// ListOffsets to find positions.
-    Reset(Vec<(Key, ResetTo)>),
+    Reset(Vec<(PartitionKey, ResetTo)>),
     /// OffsetForLeaderEpoch to validate these positions.
-    Validate(Vec<(Key, Position)>),
+    Validate(Vec<(PartitionKey, Position)>),
     /// ListOffsets for [`Consumer::request_end_offsets`].
-    EndOffsets(Vec<Key>),
+    EndOffsets(Vec<PartitionKey>),
     /// The last Fetch of a session.
     CloseSession,
     FindCoordinator,
@@ -90,9 +90,9 @@ enum Call {
     Leave,
     Commit(Box<Commit>),
     /// OffsetFetch.
-    Committed(Asked),
+    Committed(OffsetFetchPurpose),
     /// ConsumerGroupHeartbeat.
-    ConsumerHeartbeat(Beat),
+    ConsumerHeartbeat(HeartbeatKind),
 }
 
 /// Fetch state of one broker.
@@ -110,25 +110,25 @@ pub struct Consumer {
     config: ConsumerConfig,
     net: NetworkClient<Call>,
     rng: Rng,
-    partitions: SortedMap<Key, PartitionState>,
+    partitions: SortedMap<PartitionKey, PartitionState>,
     /// Partitions that cannot be fetched yet.
-    unsettled: SortedSet<Key>,
+    unpositioned: SortedSet<PartitionKey>,
     awaited_for_positions: AwaitedLeaders,
-    awaited_for_ends: AwaitedLeaders,
+    awaited_for_end_offsets: AwaitedLeaders,
     /// Partitions that are backing off after a fetch error.
-    resting: SortedSet<Key>,
+    backing_off: SortedSet<PartitionKey>,
     sources: SortedMap<i32, Source>,
     /// Completed fetches with their brokers, in arrival order.
-    buffer: VecDeque<(i32, Fetched)>,
+    buffer: VecDeque<(i32, CompletedFetch)>,
     /// Partitions whose end offsets still have to be requested.
-    ends_wanted: SortedSet<Key>,
+    end_offsets_pending: SortedSet<PartitionKey>,
     /// Time at which failed end offset lookups are retried.
-    ends_retry_at: Instant,
-    ends_found: Vec<(TopicPartition, i64)>,
+    end_offsets_retry_at: Instant,
+    end_offsets: Vec<(TopicPartition, i64)>,
     error: Option<ClientError>,
     metadata_version: u64,
     /// Earliest expiry of a preferred read replica (KIP-392).
-    preferred_until: Option<Instant>,
+    preferred_expiry: Option<Instant>,
     lookup_at: Option<Instant>,
     closing: bool,
     /// `None` without a `group.id`.
@@ -158,18 +158,18 @@ impl Consumer {
             net,
             rng: own,
             partitions: SortedMap::new(),
-            unsettled: SortedSet::new(),
+            unpositioned: SortedSet::new(),
             awaited_for_positions: AwaitedLeaders::default(),
-            awaited_for_ends: AwaitedLeaders::default(),
-            resting: SortedSet::new(),
+            awaited_for_end_offsets: AwaitedLeaders::default(),
+            backing_off: SortedSet::new(),
             sources: SortedMap::new(),
             buffer: VecDeque::new(),
-            ends_wanted: SortedSet::new(),
-            ends_retry_at: Instant(0),
-            ends_found: Vec::new(),
+            end_offsets_pending: SortedSet::new(),
+            end_offsets_retry_at: Instant(0),
+            end_offsets: Vec::new(),
             error: None,
             metadata_version: 0,
-            preferred_until: None,
+            preferred_expiry: None,
             lookup_at: None,
             closing: false,
         }
@@ -197,7 +197,7 @@ impl Consumer {
         if self.partitions.contains_key(&key) {
             return;
         }
-        let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
+        let current = LeaderAndEpoch::from_partition(self.net.metadata.partition(key.0, key.1));
         let mut state = PartitionState::new(partition.clone());
         match start {
             StartAt::Reset => {}
@@ -206,16 +206,16 @@ impl Consumer {
             StartAt::Offset(offset) => state.seek(Position { offset, epoch: None, current }),
         }
         self.partitions.insert(key, state);
-        self.changed(key);
+        self.on_partition_changed(key);
     }
 
     /// Removes a partition and drops its buffered records.
     pub fn unassign(&mut self, partition: &TopicPartition) {
-        let Some(key) = self.key_of(partition) else { return };
+        let Some(key) = self.partition_key(partition) else { return };
         let Some(state) = self.partitions.remove(&key) else { return };
-        self.unsettled.remove(&key);
-        self.resting.remove(&key);
-        self.ends_wanted.remove(&key);
+        self.unpositioned.remove(&key);
+        self.backing_off.remove(&key);
+        self.end_offsets_pending.remove(&key);
         if let Some(source) = state.node.and_then(|node| self.sources.get_mut(&node)) {
             source.session.touch(key);
         }
@@ -227,7 +227,7 @@ impl Consumer {
 
     /// Returns the offset of a partition's next record, once it is known.
     pub fn position(&self, partition: &TopicPartition) -> Option<i64> {
-        self.partitions.get(&self.key_of(partition)?)?.known_offset()
+        self.partitions.get(&self.partition_key(partition)?)?.known_offset()
     }
 
     /// Returns a function that does what [`position`](Self::position) does, faster for partitions in ascending order.
@@ -236,7 +236,7 @@ impl Consumer {
         move |partition| {
             let topic = match &recent {
                 Some((name, index)) if Arc::ptr_eq(name, &partition.topic) => *index,
-                _ => recent.insert((partition.topic.clone(), self.key_of(partition)?.0)).1,
+                _ => recent.insert((partition.topic.clone(), self.partition_key(partition)?.0)).1,
             };
             self.partitions.get_from(&mut cursor, &(topic, partition.partition))?.known_offset()
         }
@@ -244,60 +244,60 @@ impl Consumer {
 
     /// Moves the position of a partition.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
-        let Some(key) = self.key_of(partition) else { return };
-        let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
+        let Some(key) = self.partition_key(partition) else { return };
+        let current = LeaderAndEpoch::from_partition(self.net.metadata.partition(key.0, key.1));
         if let Some(state) = self.partitions.get_mut(&key) {
             state.seek(Position { offset, epoch: None, current });
-            self.changed(key);
+            self.on_partition_changed(key);
         }
     }
 
     /// Pauses or resumes fetching and returning records of a partition.
     pub fn pause(&mut self, partition: &TopicPartition, paused: bool) {
-        let Some(key) = self.key_of(partition) else { return };
+        let Some(key) = self.partition_key(partition) else { return };
         if let Some(state) = self.partitions.get_mut(&key) {
             state.paused = paused;
-            self.changed(key);
+            self.on_partition_changed(key);
         }
     }
 
     /// Requests the end offsets of the assigned partitions: the high watermark, or the last stable offset.
-    pub fn ask_end_offsets(&mut self) {
-        self.ends_wanted = self.partitions.keys().copied().collect();
-        self.awaited_for_ends.forget();
+    pub fn request_end_offsets(&mut self) {
+        self.end_offsets_pending = self.partitions.keys().copied().collect();
+        self.awaited_for_end_offsets.clear();
     }
 
     /// Returns the end offsets received since the last call.
     pub fn take_end_offsets(&mut self) -> Vec<(TopicPartition, i64)> {
-        core::mem::take(&mut self.ends_found)
+        core::mem::take(&mut self.end_offsets)
     }
 
     /// Returns the end offset from the partition's last fetch response: the high watermark, or the last
     /// stable offset.
-    pub fn known_end(&self, partition: &TopicPartition) -> Option<i64> {
-        let state = self.partitions.get(&self.key_of(partition)?)?;
+    pub fn known_end_offset(&self, partition: &TopicPartition) -> Option<i64> {
+        let state = self.partitions.get(&self.partition_key(partition)?)?;
         match self.config.isolation {
             Isolation::ReadUncommitted => state.high_watermark,
             Isolation::ReadCommitted => state.last_stable_offset,
         }
     }
 
-    fn key_of(&self, partition: &TopicPartition) -> Option<Key> {
-        Some((self.net.metadata.topic_named(&partition.topic)?, partition.partition))
+    fn partition_key(&self, partition: &TopicPartition) -> Option<PartitionKey> {
+        Some((self.net.metadata.topic_by_name(&partition.topic)?, partition.partition))
     }
 
     // --- the loop
 
     /// Handles an input and the requests that it completes.
     pub fn handle(&mut self, now: Now, input: &Input, out: &mut Outputs) {
-        self.take(now, input.clone(), out);
+        self.handle_owned(now, input.clone(), out);
     }
 
     /// Like [`Consumer::handle`], but consumes the input.
-    pub fn take(&mut self, now: Now, input: Input, out: &mut Outputs) {
-        self.net.take(now.mono, input, out);
-        while let Some(done) = self.net.next_done() {
-            self.call_done(now, done, out);
+    pub fn handle_owned(&mut self, now: Now, input: Input, out: &mut Outputs) {
+        self.net.handle_owned(now.mono, input, out);
+        while let Some(completion) = self.net.next_completion() {
+            self.on_request_completed(now, completion, out);
         }
     }
 
@@ -309,7 +309,7 @@ impl Consumer {
             self.drive_group(now, out);
         }
         if !self.closing {
-            self.settle_positions(now, out);
+            self.update_positions(now, out);
             self.send_fetches(now.mono, out);
         }
         self.net.maybe_update_metadata(now.mono, out);
@@ -319,7 +319,7 @@ impl Consumer {
     /// Returns the time at which the consumer needs [`Input::Timer`].
     pub fn next_deadline(&self) -> Option<Instant> {
         let group = self.group.as_ref().and_then(|group| group.deadline);
-        sooner(group, sooner(self.lookup_at, self.net.next_deadline()))
+        min_deadline(group, min_deadline(self.lookup_at, self.net.next_deadline()))
     }
 
     /// Returns true if a poll would return records or an error.
@@ -344,28 +344,28 @@ impl Consumer {
         }
         let mut taken = 0;
         while taken < self.config.max_poll_records {
-            let Some((node, fetched)) = self.buffer.front_mut() else { break };
-            let (node, key) = (*node, fetched.key);
+            let Some((node, fetch)) = self.buffer.front_mut() else { break };
+            let (node, key) = (*node, fetch.key);
             // Records that do not start at the position were requested before a seek or a reset.
             let state = self.partitions.get_mut(&key).filter(|state| {
                 state.is_fetchable()
-                    && state.position.is_some_and(|position| position.offset == fetched.next_offset)
+                    && state.position.is_some_and(|position| position.offset == fetch.next_offset)
             });
             let Some(state) = state else {
                 self.buffer.pop_front();
-                self.consumed(node, key);
+                self.on_fetch_consumed(node, key);
                 continue;
             };
             let limit = self.config.max_poll_records - taken;
-            let result = fetched.take(&state.partition, limit, self.config.check_crcs, codecs, sink);
+            let result = fetch.take(&state.partition, limit, self.config.check_crcs, codecs, sink);
             let position = state.position.as_mut().expect("the position was checked above");
-            if fetched.next_offset > position.offset {
-                position.offset = fetched.next_offset;
-                position.epoch = fetched.last_epoch.or(position.epoch);
+            if fetch.next_offset > position.offset {
+                position.offset = fetch.next_offset;
+                position.epoch = fetch.last_epoch.or(position.epoch);
             }
-            if result.is_err() || fetched.is_consumed() {
+            if result.is_err() || fetch.is_consumed() {
                 self.buffer.pop_front();
-                self.consumed(node, key);
+                self.on_fetch_consumed(node, key);
             }
             match result {
                 Ok(count) => taken += count,
@@ -383,7 +383,7 @@ impl Consumer {
     }
 
     /// Releases a consumed fetch, so that its broker may be fetched from again.
-    fn consumed(&mut self, node: i32, key: Key) {
+    fn on_fetch_consumed(&mut self, node: i32, key: PartitionKey) {
         let source = self.sources.get_mut(&node).expect("the broker of a buffered fetch has a source entry");
         source.buffered -= 1;
         source.session.touch(key);
@@ -391,11 +391,11 @@ impl Consumer {
 
     /// Starts to close: auto-commits, leaves the group and closes fetch sessions. Done when
     /// [`Consumer::is_closed`].
-    pub fn begin_close(&mut self, now: Now, out: &mut Outputs) {
+    pub fn start_close(&mut self, now: Now, out: &mut Outputs) {
         self.closing = true;
         self.lookup_at = None;
         if self.group.is_some() {
-            self.begin_close_group(now, out);
+            self.start_close_group(now, out);
         }
         self.close_sessions(now.mono, out);
     }
@@ -415,14 +415,14 @@ impl Consumer {
 
     /// Updates the bookkeeping after a partition's state or position has changed; its broker or session entry
     /// may change too.
-    fn changed(&mut self, key: Key) {
-        self.awaited_for_positions.forget();
-        self.awaited_for_ends.forget();
+    fn on_partition_changed(&mut self, key: PartitionKey) {
+        self.awaited_for_positions.clear();
+        self.awaited_for_end_offsets.clear();
         let Some(state) = self.partitions.get_mut(&key) else { return };
         if state.state == FetchState::Fetching {
-            self.unsettled.remove(&key);
+            self.unpositioned.remove(&key);
         } else {
-            self.unsettled.insert(key);
+            self.unpositioned.insert(key);
         }
         let leader = state.position.and_then(|position| position.current.leader);
         let node = state.preferred.map(|(node, _)| node).or(leader);
@@ -435,21 +435,24 @@ impl Consumer {
             Some(node) => {
                 self.sources.entry(node).or_default().session.touch(key);
                 if moves {
-                    self.hand_over(key, node);
+                    self.transfer_buffered(key, node);
                 }
             }
             // No broker to fetch from, so the partition waits for a leader.
-            None => drop(self.unsettled.insert(key)),
+            None => drop(self.unpositioned.insert(key)),
         }
     }
 
     /// Charges a partition's buffered data to its new broker, which is not fetched from until the data is
     /// consumed (`AbstractFetch.bufferedNodes`). Otherwise the position would advance without that broker's
     /// session being updated.
-    fn hand_over(&mut self, key: Key, node: i32) {
-        let others = |(from, fetched): &&mut (i32, Fetched)| *from != node && fetched.key == key;
+    fn transfer_buffered(&mut self, key: PartitionKey, node: i32) {
+        let others = |(from, fetch): &&mut (i32, CompletedFetch)| *from != node && fetch.key == key;
         for (from, _) in self.buffer.iter_mut().filter(others) {
-            self.sources.get_mut(from).expect("the broker of a buffered fetch has a source entry").buffered -= 1;
+            self.sources
+                .get_mut(from)
+                .expect("the broker of a buffered fetch has a source entry")
+                .buffered -= 1;
             self.sources.entry(node).or_default().buffered += 1;
             *from = node;
         }
@@ -461,18 +464,18 @@ impl Consumer {
         }
         self.metadata_version = self.net.metadata.version();
         let mutants = self.config.common.mutants;
-        let keys: Vec<Key> = self.partitions.keys().copied().collect();
+        let keys: Vec<PartitionKey> = self.partitions.keys().copied().collect();
         for key in keys {
-            let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
+            let current = LeaderAndEpoch::from_partition(self.net.metadata.partition(key.0, key.1));
             let topic_id = self.net.metadata.topic(key.0).id;
             let state = self.partitions.get_mut(&key).expect("the key was taken from the partitions above");
             let before = (state.state, state.position, state.preferred);
-            state.leader_is(current, mutants);
+            state.update_leader(current, mutants);
             // A recreated topic may have the same leader and epoch as its predecessor; only the id differs.
-            let asked = state.node.and_then(|node| self.sources.get(&node)?.session.asked(key));
-            let is_another = asked.is_some_and(|asked| asked.topic_id != topic_id);
-            if is_another || before != (state.state, state.position, state.preferred) {
-                self.changed(key);
+            let requested = state.node.and_then(|node| self.sources.get(&node)?.session.requested(key));
+            let is_recreated = requested.is_some_and(|requested| requested.topic_id != topic_id);
+            if is_recreated || before != (state.state, state.position, state.preferred) {
+                self.on_partition_changed(key);
             }
         }
     }
@@ -483,9 +486,9 @@ impl Consumer {
     }
 
     /// Delays the next request for a partition by the retry backoff.
-    fn back_off(&mut self, now: Instant, key: Key) {
+    fn back_off(&mut self, now: Instant, key: PartitionKey) {
         if let Some(state) = self.partitions.get_mut(&key) {
-            state.asked = false;
+            state.lookup_in_flight = false;
             state.retry_at = now + self.config.common.retry_backoff.after(state.failures, &mut self.rng);
             state.failures = state.failures.saturating_add(1);
         }
@@ -506,11 +509,11 @@ impl Consumer {
     /// Returns the id of a topic that exists according to the metadata, or zero: a deleted topic can be
     /// referred to only by name.
     fn topic_id(&self, name: &str) -> Uuid {
-        let topic = self.net.metadata.topic_named(name).map(|index| self.net.metadata.topic(index));
+        let topic = self.net.metadata.topic_by_name(name).map(|index| self.net.metadata.topic(index));
         topic.filter(|topic| topic.error == ErrorCode::NONE).map_or(Uuid::ZERO, |topic| topic.id)
     }
 
-    fn topic_name(&self, key: Key) -> Arc<str> {
+    fn topic_name(&self, key: PartitionKey) -> Arc<str> {
         self.net.metadata.topic(key.0).name.clone()
     }
 

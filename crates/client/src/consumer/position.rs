@@ -7,7 +7,7 @@
 use alloc::format;
 use alloc::string::String;
 
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 
 use crate::config::OffsetReset;
 use crate::event::{ResetReason, TopicPartition};
@@ -22,7 +22,7 @@ pub(super) struct LeaderAndEpoch {
 }
 
 impl LeaderAndEpoch {
-    pub fn of(partition: Option<&Partition>) -> LeaderAndEpoch {
+    pub fn from_partition(partition: Option<&Partition>) -> LeaderAndEpoch {
         match partition {
             Some(partition) => LeaderAndEpoch { leader: partition.leader, epoch: partition.leader_epoch },
             None => LeaderAndEpoch { leader: None, epoch: -1 },
@@ -82,7 +82,7 @@ pub(super) enum ResetTo {
 
 impl ResetTo {
     /// Converts `auto.offset.reset`; `None` for `none`.
-    pub fn of(reset: OffsetReset) -> Option<ResetTo> {
+    pub fn from_policy(reset: OffsetReset) -> Option<ResetTo> {
         match reset {
             OffsetReset::Earliest => Some(ResetTo::Earliest),
             OffsetReset::Latest => Some(ResetTo::Latest),
@@ -108,7 +108,7 @@ pub(super) struct PartitionState {
     pub state: FetchState,
     pub position: Option<Position>,
     /// True while a reset or validation request is in flight.
-    pub asked: bool,
+    pub lookup_in_flight: bool,
     /// Earliest time of the next request for this partition.
     pub retry_at: Instant,
     pub failures: u32,
@@ -130,7 +130,7 @@ impl PartitionState {
             partition,
             state: FetchState::Initializing,
             position: None,
-            asked: false,
+            lookup_in_flight: false,
             retry_at: Instant(0),
             failures: 0,
             high_watermark: None,
@@ -161,7 +161,7 @@ impl PartitionState {
     /// Schedules an offset reset.
     pub fn reset(&mut self, to: ResetTo, reason: ResetReason) {
         self.state = FetchState::AwaitReset { to, reason };
-        self.asked = false;
+        self.lookup_in_flight = false;
         self.retry_at = Instant(0);
     }
 
@@ -169,14 +169,14 @@ impl PartitionState {
     pub fn seek(&mut self, position: Position) {
         self.position = Some(position);
         self.state = FetchState::Fetching;
-        self.asked = false;
+        self.lookup_in_flight = false;
         self.failures = 0;
         self.retry_at = Instant(0);
     }
 
     /// Takes the current leader from the metadata. If leader or epoch has changed, the position must be
     /// validated.
-    pub fn leader_is(&mut self, current: LeaderAndEpoch, mutants: Mutants) {
+    pub fn update_leader(&mut self, current: LeaderAndEpoch, mutants: Mutants) {
         let Some(position) = self.position else { return };
         if matches!(self.state, FetchState::AwaitReset { .. } | FetchState::Initializing)
             || current.leader.is_none()
@@ -186,10 +186,10 @@ impl PartitionState {
         }
         self.position = Some(Position { current, ..position });
         self.preferred = None;
-        self.asked = false;
+        self.lookup_in_flight = false;
         self.retry_at = Instant(0);
-        let can_ask =
+        let can_validate =
             position.epoch.is_some() && current.epoch >= 0 && !mutants.has(Mutant::PositionNotValidated);
-        self.state = if can_ask { FetchState::AwaitValidation } else { FetchState::Fetching };
+        self.state = if can_validate { FetchState::AwaitValidation } else { FetchState::Fetching };
     }
 }

@@ -11,11 +11,11 @@ use wire::Uuid;
 use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::Key;
+use super::PartitionKey;
 
 /// Fetch parameters of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct FetchParams {
     pub topic_id: Uuid,
     pub offset: i64,
     pub leader_epoch: i32,
@@ -27,9 +27,9 @@ pub(super) struct NextFetch {
     pub session_id: i32,
     pub epoch: i32,
     /// Partitions to add or update.
-    pub send: SmallVec<[(Key, Wanted); 2]>,
+    pub send: SmallVec<[(PartitionKey, FetchParams); 2]>,
     /// Partitions to remove from the session.
-    pub forget: Vec<(Key, Uuid)>,
+    pub forget: Vec<(PartitionKey, Uuid)>,
 }
 
 /// A session with one broker.
@@ -38,9 +38,9 @@ pub(super) struct FetchSession {
     id: i32,
     /// Epoch of the next request: 0 creates a session, -1 closes it.
     epoch: i32,
-    partitions: SortedMap<Key, Wanted>,
+    partitions: SortedMap<PartitionKey, FetchParams>,
     /// Partitions whose parameters may differ from those in `partitions`.
-    changed: SortedSet<Key>,
+    changed: SortedSet<PartitionKey>,
 }
 
 impl FetchSession {
@@ -48,7 +48,7 @@ impl FetchSession {
     const FINAL: i32 = -1;
 
     /// Marks a partition to be checked before the next request.
-    pub fn touch(&mut self, key: Key) {
+    pub fn touch(&mut self, key: PartitionKey) {
         self.changed.insert(key);
     }
 
@@ -59,20 +59,20 @@ impl FetchSession {
 
     /// Builds the next request, or returns `None` if there is nothing to fetch. `params` returns the
     /// parameters of a partition if it is to be fetched from this broker.
-    pub fn build(&mut self, wanted: impl Fn(Key) -> Option<Wanted>) -> Option<NextFetch> {
+    pub fn build(&mut self, params: impl Fn(PartitionKey) -> Option<FetchParams>) -> Option<NextFetch> {
         let full = self.epoch == FetchSession::INITIAL;
         let mut next = NextFetch { session_id: self.id, epoch: self.epoch, ..NextFetch::default() };
         for &key in &self.changed {
-            match wanted(key) {
-                Some(wanted) => {
-                    let before = self.partitions.insert(key, wanted);
+            match params(key) {
+                Some(params) => {
+                    let before = self.partitions.insert(key, params);
                     // A recreated topic has a new id, and the old one must be removed from the session.
-                    if let Some(before) = before.filter(|before| before.topic_id != wanted.topic_id && !full)
+                    if let Some(before) = before.filter(|before| before.topic_id != params.topic_id && !full)
                     {
                         next.forget.push((key, before.topic_id));
                     }
-                    if !full && before != Some(wanted) {
-                        next.send.push((key, wanted));
+                    if !full && before != Some(params) {
+                        next.send.push((key, params));
                     }
                 }
                 None => {
@@ -84,18 +84,18 @@ impl FetchSession {
         }
         self.changed.clear();
         if full {
-            next.send = self.partitions.iter().map(|(&key, &wanted)| (key, wanted)).collect();
+            next.send = self.partitions.iter().map(|(&key, &params)| (key, params)).collect();
         }
         if self.partitions.is_empty() {
             // The broker still caches the removed partitions, so the next request replaces the session.
-            self.begin_again();
+            self.restart();
             return None;
         }
         Some(next)
     }
 
     /// Returns the parameters last requested for a partition.
-    pub fn asked(&self, key: Key) -> Option<Wanted> {
+    pub fn requested(&self, key: PartitionKey) -> Option<FetchParams> {
         self.partitions.get(&key).copied()
     }
 
@@ -105,7 +105,7 @@ impl FetchSession {
     }
 
     /// Handles the top-level fields of a response. Returns true if its partition data is valid.
-    pub fn answered(&mut self, error: ErrorCode, session_id: i32) -> bool {
+    pub fn handle_response(&mut self, error: ErrorCode, session_id: i32) -> bool {
         if error != ErrorCode::NONE {
             if error == ErrorCode::FETCH_SESSION_ID_NOT_FOUND {
                 self.id = 0;
@@ -127,7 +127,7 @@ impl FetchSession {
     }
 
     /// Replaces the session with a new one, after a request or response was lost.
-    pub fn begin_again(&mut self) {
+    pub fn restart(&mut self) {
         self.epoch = FetchSession::INITIAL;
     }
 }
@@ -138,34 +138,34 @@ mod tests {
     use crate::metadata::TopicIndex;
     use alloc::vec;
 
-    const A: Key = (TopicIndex(0), 0);
-    const B: Key = (TopicIndex(0), 1);
+    const A: PartitionKey = (TopicIndex(0), 0);
+    const B: PartitionKey = (TopicIndex(0), 1);
 
-    fn at(offset: i64) -> Option<Wanted> {
-        Some(Wanted { topic_id: Uuid::ZERO, offset, leader_epoch: 0 })
+    fn at(offset: i64) -> Option<FetchParams> {
+        Some(FetchParams { topic_id: Uuid::ZERO, offset, leader_epoch: 0 })
     }
 
-    fn keys(next: &NextFetch) -> Vec<Key> {
+    fn keys(next: &NextFetch) -> Vec<PartitionKey> {
         next.send.iter().map(|&(key, _)| key).collect()
     }
 
     #[test]
-    fn names_only_what_changed() {
+    fn incremental_fetch_lists_only_changes() {
         let mut session = FetchSession::default();
         session.touch(A);
         session.touch(B);
         let next = session.build(|_| at(0)).unwrap();
         assert_eq!((next.session_id, next.epoch, keys(&next)), (0, 0, vec![A, B]));
-        assert!(session.answered(ErrorCode::NONE, 77));
+        assert!(session.handle_response(ErrorCode::NONE, 77));
 
         session.touch(B);
         let next = session.build(|key| if key == B { at(5) } else { at(0) }).unwrap();
         assert_eq!((next.session_id, next.epoch, keys(&next)), (77, 1, vec![B]));
-        assert!(session.answered(ErrorCode::NONE, 77));
+        assert!(session.handle_response(ErrorCode::NONE, 77));
 
         let next = session.build(|_| at(9)).unwrap();
         assert_eq!((next.epoch, keys(&next)), (2, vec![]), "nothing was touched");
-        assert!(session.answered(ErrorCode::NONE, 77));
+        assert!(session.handle_response(ErrorCode::NONE, 77));
 
         session.touch(A);
         let next = session.build(|key| if key == A { None } else { at(5) }).unwrap();
@@ -173,22 +173,22 @@ mod tests {
     }
 
     #[test]
-    fn begins_again_after_a_loss_with_everything() {
+    fn full_fetch_follows_a_lost_request() {
         let mut session = FetchSession::default();
         session.touch(A);
         session.build(|_| at(0)).unwrap();
-        session.answered(ErrorCode::NONE, 77);
-        session.begin_again();
+        session.handle_response(ErrorCode::NONE, 77);
+        session.restart();
         let next = session.build(|_| at(0)).unwrap();
         assert_eq!(
             (next.session_id, next.epoch, keys(&next)),
             (77, 0, vec![A]),
             "the old session is replaced"
         );
-        assert!(!session.answered(ErrorCode::FETCH_SESSION_ID_NOT_FOUND, 0));
+        assert!(!session.handle_response(ErrorCode::FETCH_SESSION_ID_NOT_FOUND, 0));
         let next = session.build(|_| at(0)).unwrap();
         assert_eq!((next.session_id, next.epoch, keys(&next)), (0, 0, vec![A]));
-        assert!(session.answered(ErrorCode::NONE, 0), "the broker keeps no sessions");
+        assert!(session.handle_response(ErrorCode::NONE, 0), "the broker keeps no sessions");
         assert_eq!(session.build(|_| at(0)).unwrap().epoch, 0);
     }
 }

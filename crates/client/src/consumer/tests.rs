@@ -4,15 +4,15 @@ use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use wire::drive::Nanos;
 use wire::error::ErrorCode;
+use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Uuid};
 
 use crate::event::{ClientEvent, MessageId, ResetReason, TopicPartition};
 use crate::io::Process;
 use crate::mutant::Mutants;
-use crate::testing::{Fake, Fall, TOPIC, bootstrap, ms, rng, settings};
+use crate::testing::{FakeCluster, RequestAction, TOPIC, bootstrap, ms, rng, settings};
 use crate::workload::{
     Assignment, Commit, ConsumerClient, ConsumerSpec, From, Names, ReaderClient, ReaderSpec,
 };
@@ -35,7 +35,7 @@ fn process(spec: ConsumerSpec) -> Process {
     Process::Consumer(Box::new(ConsumerClient::new(spec, rng(1)).unwrap()))
 }
 
-fn resets(fake: &Fake) -> Vec<(Option<i64>, i64, ResetReason)> {
+fn resets(fake: &FakeCluster) -> Vec<(Option<i64>, i64, ResetReason)> {
     let reset = |event: &ClientEvent| match event {
         ClientEvent::PositionReset { from, to, reason, .. } => Some((*from, *to, *reason)),
         _ => None,
@@ -43,7 +43,7 @@ fn resets(fake: &Fake) -> Vec<(Option<i64>, i64, ResetReason)> {
     fake.events.iter().filter_map(|(_, event)| reset(event)).collect()
 }
 
-fn failure(fake: &Fake) -> Option<(&'static str, alloc::string::String)> {
+fn failure(fake: &FakeCluster) -> Option<(&'static str, alloc::string::String)> {
     fake.events.iter().find_map(|(_, event)| match event {
         ClientEvent::ConsumerFailed { error, message } => Some((*error, message.clone())),
         _ => None,
@@ -53,7 +53,7 @@ fn failure(fake: &Fake) -> Option<(&'static str, alloc::string::String)> {
 #[test]
 fn reads_everything_in_order_from_all_leaders() {
     for sessions in [true, false] {
-        let mut fake = Fake::new(3, 3);
+        let mut fake = FakeCluster::new(3, 3);
         fake.sessions = sessions;
         for partition in 0..3 {
             fake.produce(partition, &["shop-0", "shop-1"]);
@@ -72,7 +72,7 @@ fn reads_everything_in_order_from_all_leaders() {
 }
 
 #[test]
-fn begins_where_it_is_told() {
+fn starts_at_the_configured_position() {
     let at = |offset: i64| From::Offsets(SortedMap::from([(TopicPartition::new(TOPIC, 0), offset)]));
     let earliest: &[(&str, &str)] = &[("auto.offset.reset", "earliest")];
     type Case<'a> = (From, &'a [(&'a str, &'a str)], Vec<i64>);
@@ -86,22 +86,22 @@ fn begins_where_it_is_told() {
         (at(3), &[], vec![3]),
     ];
     for (from, config, offsets) in cases {
-        let mut fake = Fake::new(1, 1);
+        let mut fake = FakeCluster::new(1, 1);
         fake.produce(0, &["shop-0", "shop-1", "shop-2"]);
-        let told = alloc::format!("{from:?} {config:?}");
+        let reported = alloc::format!("{from:?} {config:?}");
         let mut billing = process(spec(from, config));
         fake.start(&mut billing);
         fake.run(&mut billing, ms(1000));
         fake.produce(0, &["shop-3"]);
         fake.run(&mut billing, ms(3000));
-        assert_eq!(fake.polled(0).iter().map(|polled| polled.0).collect::<Vec<_>>(), offsets, "{told}");
+        assert_eq!(fake.polled(0).iter().map(|polled| polled.0).collect::<Vec<_>>(), offsets, "{reported}");
     }
 }
 
 /// No record is that recent yet, so the lookup is retried, and records that arrived meanwhile are read.
 #[test]
-fn a_duration_on_a_quiet_topic_is_asked_again_after_a_requests_time() {
-    let mut fake = Fake::new(1, 1);
+fn by_duration_reset_on_idle_topic_is_retried_after_request_timeout() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut billing = process(spec(From::Reset, &[("auto.offset.reset", "by_duration:PT25S")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(10_000));
@@ -114,16 +114,16 @@ fn a_duration_on_a_quiet_topic_is_asked_again_after_a_requests_time() {
 
 /// The new topic has the same leader and epoch as the deleted one; only the id differs.
 #[test]
-fn a_topic_that_is_made_again_is_read_from_where_the_reset_says() {
+fn recreated_topic_is_read_from_the_reset_position() {
     for sessions in [true, false] {
-        let mut fake = Fake::new(1, 2);
+        let mut fake = FakeCluster::new(1, 2);
         fake.sessions = sessions;
         fake.produce(0, &["shop-0", "shop-1"]);
         let mut billing = process(spec(From::Beginning, &[("auto.offset.reset", "earliest")]));
         fake.start(&mut billing);
         fake.run(&mut billing, ms(1_000));
         fake.topic_id = Uuid([8; 16]);
-        fake.partitions = Fake::new(1, 2).partitions;
+        fake.partitions = FakeCluster::new(1, 2).partitions;
         fake.produce(0, &["shop-2"]);
         fake.run(&mut billing, ms(5_000));
         assert_eq!(fake.polled(0), vec![(0, 0), (1, 1), (0, 2)], "sessions: {sessions}");
@@ -131,8 +131,8 @@ fn a_topic_that_is_made_again_is_read_from_where_the_reset_says() {
 }
 
 #[test]
-fn foreign_values_come_as_they_are() {
-    let mut fake = Fake::new(1, 1);
+fn foreign_values_are_returned_unchanged() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.produce(0, &["shop-0", "hello", "shop-1"]);
     let mut billing = process(spec(From::Beginning, &[]));
     fake.start(&mut billing);
@@ -149,15 +149,15 @@ fn foreign_values_come_as_they_are() {
 #[test]
 fn a_position_out_of_range_is_reset_or_raised() {
     let from = || From::Offsets(SortedMap::from([(TopicPartition::new(TOPIC, 0), 99)]));
-    for (policy, want) in [("earliest", 0), ("latest", 2)] {
-        let mut fake = Fake::new(1, 1);
+    for (policy, expected) in [("earliest", 0), ("latest", 2)] {
+        let mut fake = FakeCluster::new(1, 1);
         fake.produce(0, &["shop-0", "shop-1"]);
         let mut billing = process(spec(from(), &[("auto.offset.reset", policy)]));
         fake.start(&mut billing);
         fake.run(&mut billing, ms(500));
-        assert_eq!(resets(&fake), vec![(Some(99), want, ResetReason::OutOfRange)], "{policy}");
+        assert_eq!(resets(&fake), vec![(Some(99), expected, ResetReason::OutOfRange)], "{policy}");
     }
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     let mut billing = process(spec(from(), &[("auto.offset.reset", "none")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(500));
@@ -173,7 +173,7 @@ fn a_position_out_of_range_is_reset_or_raised() {
 
 #[test]
 fn no_position_and_no_policy_is_an_exception() {
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     let mut billing = process(spec(From::Reset, &[("auto.offset.reset", "none")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(500));
@@ -183,8 +183,8 @@ fn no_position_and_no_policy_is_an_exception() {
 
 /// The consumer has read to 4 in epoch 0. In the next leader's log that epoch ends at 2, followed by other
 /// records.
-fn truncated(policy: &str) -> Fake {
-    let mut fake = Fake::new(2, 1);
+fn truncated(policy: &str) -> FakeCluster {
+    let mut fake = FakeCluster::new(2, 1);
     fake.produce(0, &["shop-0", "shop-1"]);
     fake.produce(0, &["shop-2", "shop-3"]);
     let mut billing = process(spec(From::Beginning, &[("auto.offset.reset", policy)]));
@@ -217,8 +217,8 @@ fn a_truncation_is_detected_by_the_leader_epoch() {
 }
 
 #[test]
-fn a_new_leader_whose_log_agrees_is_read_on_from() {
-    let mut fake = Fake::new(2, 1);
+fn position_is_kept_if_the_new_leader_log_matches() {
+    let mut fake = FakeCluster::new(2, 1);
     fake.produce(0, &["shop-0", "shop-1"]);
     let mut billing = process(spec(From::Beginning, &[]));
     fake.start(&mut billing);
@@ -228,13 +228,14 @@ fn a_new_leader_whose_log_agrees_is_read_on_from() {
     fake.run(&mut billing, ms(3000));
     assert_eq!(fake.polled(0), vec![(0, 0), (1, 1), (2, 2)]);
     assert_eq!(fake.count(ApiKey::OffsetForLeaderEpoch), 1);
-    let asked_old = fake.seen.iter().filter(|seen| seen.node == 1 && seen.key == ApiKey::Fetch).count();
-    assert!(asked_old < 12, "{asked_old} fetches from the old leader");
+    let requested_from_old =
+        fake.seen.iter().filter(|seen| seen.node == 1 && seen.key == ApiKey::Fetch).count();
+    assert!(requested_from_old < 12, "{requested_from_old} fetches from the old leader");
 }
 
 #[test]
 fn waits_for_a_leader_and_for_a_topic() {
-    let mut fake = Fake::new(2, 1);
+    let mut fake = FakeCluster::new(2, 1);
     fake.topic_exists = false;
     let mut billing = process(spec(From::Beginning, &[]));
     fake.start(&mut billing);
@@ -250,8 +251,8 @@ fn waits_for_a_leader_and_for_a_topic() {
 }
 
 #[test]
-fn goes_on_after_a_kill() {
-    let mut fake = Fake::new(3, 1);
+fn resumes_after_broker_kill() {
+    let mut fake = FakeCluster::new(3, 1);
     fake.produce(0, &["shop-0"]);
     let mut billing = process(spec(From::Beginning, &[]));
     fake.start(&mut billing);
@@ -265,35 +266,35 @@ fn goes_on_after_a_kill() {
 }
 
 #[test]
-fn reads_from_the_replica_that_the_leader_names_for_as_long_as_metadata_is_believed() {
-    let asked = |fake: &Fake, node: i32| {
+fn preferred_read_replica_is_used_until_metadata_max_age() {
+    let requested = |fake: &FakeCluster, node: i32| {
         fake.seen.iter().filter(|seen| seen.node == node && seen.key == ApiKey::Fetch).count()
     };
-    let mut fake = Fake::new(2, 1);
-    fake.closest = Some(2);
+    let mut fake = FakeCluster::new(2, 1);
+    fake.preferred_replica = Some(2);
     fake.produce(0, &["shop-0"]);
     let mut billing = process(spec(From::Beginning, &[("metadata.max.age.ms", "10000")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(9_000));
     assert_eq!(fake.polled(0), vec![(0, 0)]);
-    assert_eq!(asked(&fake, 1), 1, "the leader is asked once");
+    assert_eq!(requested(&fake, 1), 1, "the leader is asked once");
     fake.run(&mut billing, ms(19_000));
-    assert_eq!(asked(&fake, 1), 2, "and again when the answer is old");
+    assert_eq!(requested(&fake, 1), 2, "and again when the answer is old");
     fake.kill(2);
-    fake.closest = None;
+    fake.preferred_replica = None;
     fake.produce(0, &["shop-1"]);
     fake.run(&mut billing, ms(30_000));
     assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
 }
 
 #[test]
-fn a_silent_leader_costs_a_request_timeout() {
-    let mut fake = Fake::new(2, 1);
+fn unresponsive_leader_costs_one_request_timeout() {
+    let mut fake = FakeCluster::new(2, 1);
     fake.produce(0, &["shop-0"]);
     let mut billing = process(spec(From::Beginning, &[]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(1000));
-    fake.silent.push(1);
+    fake.unresponsive.push(1);
     fake.run(&mut billing, ms(2000));
     fake.partitions[0].elect(2);
     fake.produce(0, &["shop-1"]);
@@ -305,7 +306,7 @@ fn a_silent_leader_costs_a_request_timeout() {
 
 #[test]
 fn polls_at_most_max_poll_records_and_processes_them_one_by_one() {
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     let values: Vec<_> = (0..12).map(|n| alloc::format!("shop-{n}")).collect();
     let values: Vec<_> = values.iter().map(alloc::string::String::as_str).collect();
     fake.produce(0, &values);
@@ -335,9 +336,9 @@ fn polls_at_most_max_poll_records_and_processes_them_one_by_one() {
 /// If records of the old leader advanced the position during a fetch from the new one, the new session would
 /// be stale. The processing time per record determines when the application polls.
 #[test]
-fn what_an_old_leader_sent_is_used_up_before_the_new_one_is_asked() {
+fn buffered_records_are_consumed_before_fetching_from_new_leader() {
     for millis in 5..25 {
-        let mut fake = Fake::new(2, 1);
+        let mut fake = FakeCluster::new(2, 1);
         let values: Vec<_> = (0..300).map(|n| alloc::format!("shop-{n}")).collect();
         let values: Vec<_> = values.iter().map(alloc::string::String::as_str).collect();
         fake.produce(0, &values);
@@ -355,8 +356,8 @@ fn what_an_old_leader_sent_is_used_up_before_the_new_one_is_asked() {
 }
 
 #[test]
-fn a_damaged_batch_is_an_exception() {
-    let mut fake = Fake::new(1, 1);
+fn corrupt_batch_fails_the_poll() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.produce(0, &["shop-0"]);
     let mut bytes = fake.partitions[0].log[0].to_bytes().to_vec();
     *bytes.last_mut().unwrap() ^= 1;
@@ -369,16 +370,16 @@ fn a_damaged_batch_is_an_exception() {
 }
 
 #[test]
-fn a_session_that_the_broker_forgot_is_made_anew() {
-    let mut fake = Fake::new(1, 1);
+fn evicted_fetch_session_is_recreated() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.produce(0, &["shop-0"]);
     let mut next = 0;
     fake.rule = Box::new(move |seen| {
         next += usize::from(seen.key == ApiKey::Fetch);
         if seen.key == ApiKey::Fetch && next == 2 {
-            Fall::Refuse(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)
+            RequestAction::Reject(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)
         } else {
-            Fall::Answer
+            RequestAction::Respond
         }
     });
     let mut billing = process(spec(From::Beginning, &[]));
@@ -390,9 +391,9 @@ fn a_session_that_the_broker_forgot_is_made_anew() {
 }
 
 #[test]
-fn answers_that_are_damaged_break_nothing() {
+fn survives_corrupt_responses() {
     for seed in 0..300 {
-        let mut fake = Fake::new(2, 2);
+        let mut fake = FakeCluster::new(2, 2);
         fake.produce(0, &["shop-0", "shop-1"]);
         fake.produce(1, &["shop-2"]);
         fake.mangle = Some(rng(seed));
@@ -406,7 +407,7 @@ fn answers_that_are_damaged_break_nothing() {
 
 #[test]
 fn stop_closes_sessions_and_exits() {
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     fake.produce(0, &["shop-0"]);
     let mut billing = process(spec(From::Beginning, &[]));
     fake.start(&mut billing);
@@ -419,14 +420,14 @@ fn stop_closes_sessions_and_exits() {
 
 /// A new leader rejects end offset lookups (KIP-207) but still serves fetches.
 #[test]
-fn a_reader_reads_on_after_it_was_not_told_where_a_partition_ends() {
-    let mut fake = Fake::new(1, 1);
+fn reader_continues_after_end_offset_lookup_fails() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.produce(0, &["shop-0", "shop-1"]);
-    let mut asked = 0;
+    let mut requested = 0;
     fake.rule = Box::new(move |seen| {
-        asked += u32::from(seen.key == ApiKey::ListOffsets);
-        let is_end = seen.key == ApiKey::ListOffsets && asked == 2;
-        if is_end { Fall::Refuse(ErrorCode::OFFSET_NOT_AVAILABLE) } else { Fall::Answer }
+        requested += u32::from(seen.key == ApiKey::ListOffsets);
+        let is_end = seen.key == ApiKey::ListOffsets && requested == 2;
+        if is_end { RequestAction::Reject(ErrorCode::OFFSET_NOT_AVAILABLE) } else { RequestAction::Respond }
     });
     let mut reader = reader(vec![TOPIC.into()]);
     fake.start(&mut reader);
@@ -450,8 +451,8 @@ fn reader(topics: Vec<alloc::sync::Arc<str>>) -> Process {
 }
 
 #[test]
-fn a_reader_reads_all_there_is_and_exits() {
-    let mut fake = Fake::new(3, 3);
+fn reader_reads_to_the_end_and_exits() {
+    let mut fake = FakeCluster::new(3, 3);
     fake.produce(0, &["shop-0", "shop-1"]);
     fake.produce(2, &["shop-2"]);
     let mut reader = reader(vec![TOPIC.into(), "nothing".into()]);

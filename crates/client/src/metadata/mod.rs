@@ -16,10 +16,10 @@ use alloc::vec::Vec;
 
 use regex::bytes::{Regex, RegexBuilder};
 use wire::Uuid;
-use wire::drive::{Endpoint, Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use wire::messages::metadata_response::{MetadataResponse, MetadataResponsePartition, MetadataResponseTopic};
+use wire::sans_io::{Endpoint, Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::Rng;
@@ -64,7 +64,7 @@ pub struct Topic {
     /// Indexed by partition number; empty while the topic is unknown.
     pub partitions: Vec<Partition>,
     /// True once a response has covered the topic.
-    pub answered: bool,
+    pub resolved: bool,
 }
 
 /// Settings for metadata refreshes.
@@ -85,7 +85,7 @@ pub struct MetadataSettings {
 pub struct Metadata {
     settings: MetadataSettings,
     /// True if the bootstrap servers and the requested nodes are controllers (`bootstrap.controllers`).
-    of_controllers: bool,
+    uses_controllers: bool,
     bootstrap: Vec<Endpoint>,
     topics: Vec<Topic>,
     by_name: SortedMap<Arc<str>, TopicIndex>,
@@ -94,7 +94,7 @@ pub struct Metadata {
     cluster_id: Option<Arc<str>>,
     controller: Option<i32>,
     version: u64,
-    wanted: bool,
+    needs_update: bool,
     in_progress: bool,
     /// True if the request in flight was sent only because the cache had expired.
     periodic: bool,
@@ -103,13 +103,13 @@ pub struct Metadata {
     failures: u32,
     no_progress: u32,
     /// Start of the current series of unsuccessful update attempts.
-    trying_since: Option<Instant>,
+    attempt_started_at: Option<Instant>,
     /// True if topics were added while a request was in flight, so that another request is needed.
-    added_meanwhile: bool,
+    added_in_flight: bool,
     /// If set, all topics are requested, and matching ones are added as they appear.
     pattern: Option<TopicPattern>,
     /// Ids of topics whose names are needed.
-    wanted_ids: SortedSet<Uuid>,
+    requested_ids: SortedSet<Uuid>,
     updates: u64,
 }
 
@@ -123,8 +123,8 @@ pub struct TopicPattern {
 impl TopicPattern {
     /// Compiles an expression that must match the entire name. Character classes are ASCII, as in Java.
     pub fn new(expression: &str, exclude_internal: bool) -> Option<TopicPattern> {
-        let whole = alloc::format!("^(?:{expression})$");
-        let regex = RegexBuilder::new(&whole).unicode(false).size_limit(1 << 20).build().ok()?;
+        let anchored = alloc::format!("^(?:{expression})$");
+        let regex = RegexBuilder::new(&anchored).unicode(false).size_limit(1 << 20).build().ok()?;
         Some(TopicPattern { regex, exclude_internal })
     }
 
@@ -138,7 +138,7 @@ impl Metadata {
     pub fn new(bootstrap: Vec<Endpoint>, settings: MetadataSettings) -> Metadata {
         let mut metadata = Metadata {
             settings,
-            of_controllers: false,
+            uses_controllers: false,
             bootstrap,
             topics: Vec::new(),
             by_name: SortedMap::new(),
@@ -147,20 +147,20 @@ impl Metadata {
             cluster_id: None,
             controller: None,
             version: 0,
-            wanted: true,
+            needs_update: true,
             in_progress: false,
             periodic: false,
             last_success: None,
             not_before: Instant(0),
             failures: 0,
             no_progress: 0,
-            trying_since: None,
-            added_meanwhile: false,
+            attempt_started_at: None,
+            added_in_flight: false,
             pattern: None,
-            wanted_ids: SortedSet::new(),
+            requested_ids: SortedSet::new(),
             updates: 0,
         };
-        metadata.begin_again();
+        metadata.rebootstrap();
         metadata
     }
 
@@ -177,12 +177,12 @@ impl Metadata {
             id: Uuid::ZERO,
             error: ErrorCode::NONE,
             partitions: Vec::new(),
-            answered: false,
+            resolved: false,
         });
-        self.wanted = true;
+        self.needs_update = true;
         self.no_progress = 0;
         self.not_before = Instant(0);
-        self.added_meanwhile = self.in_progress;
+        self.added_in_flight = self.in_progress;
         index
     }
 
@@ -190,19 +190,19 @@ impl Metadata {
     pub fn set_pattern(&mut self, pattern: Option<TopicPattern>) {
         self.pattern = pattern;
         if self.pattern.is_some() {
-            self.wanted = true;
-            self.added_meanwhile |= self.in_progress;
+            self.needs_update = true;
+            self.added_in_flight |= self.in_progress;
         }
     }
 
     /// Requests topics that are known only by id; they are added once their names arrive.
-    pub fn want_ids(&mut self, ids: &[Uuid]) {
+    pub fn request_ids(&mut self, ids: &[Uuid]) {
         for &id in ids {
-            if self.wanted_ids.insert(id) {
-                self.added_meanwhile |= self.in_progress;
+            if self.requested_ids.insert(id) {
+                self.added_in_flight |= self.in_progress;
             }
         }
-        self.wanted = true;
+        self.needs_update = true;
     }
 
     /// Returns the number of responses applied so far.
@@ -212,7 +212,7 @@ impl Metadata {
 
     /// Returns true if no requested refresh is outstanding.
     pub fn is_fresh(&self) -> bool {
-        !self.wanted && (self.periodic || !self.in_progress)
+        !self.needs_update && (self.periodic || !self.in_progress)
     }
 
     pub fn topic(&self, index: TopicIndex) -> &Topic {
@@ -225,12 +225,12 @@ impl Metadata {
     }
 
     /// Looks up a cached topic by name.
-    pub fn topic_named(&self, name: &str) -> Option<TopicIndex> {
+    pub fn topic_by_name(&self, name: &str) -> Option<TopicIndex> {
         self.by_name.get(name).copied()
     }
 
     /// Looks up a cached topic by id.
-    pub fn topic_with_id(&self, id: Uuid) -> Option<TopicIndex> {
+    pub fn topic_by_id(&self, id: Uuid) -> Option<TopicIndex> {
         self.by_id.get(&id).copied()
     }
 
@@ -253,12 +253,12 @@ impl Metadata {
     }
 
     /// Switches to requesting the cluster's controllers instead of its brokers.
-    pub fn ask_for_controllers(&mut self) {
-        self.of_controllers = true;
+    pub fn use_controllers(&mut self) {
+        self.uses_controllers = true;
     }
 
-    pub fn is_of_controllers(&self) -> bool {
-        self.of_controllers
+    pub fn uses_controllers(&self) -> bool {
+        self.uses_controllers
     }
 
     /// Returns true if only the bootstrap servers are known.
@@ -282,11 +282,11 @@ impl Metadata {
 
     /// Requests a refresh as soon as the backoff allows.
     pub fn request_update(&mut self) {
-        self.wanted = true;
+        self.needs_update = true;
     }
 
     /// Forgets leaders and brokers and starts again from the bootstrap servers (KIP-1102).
-    pub fn begin_again(&mut self) {
+    pub fn rebootstrap(&mut self) {
         let brokers = self.bootstrap.iter().enumerate();
         // Brokers are sorted by id, so the last server comes first.
         self.brokers = brokers
@@ -299,8 +299,8 @@ impl Metadata {
             }
         }
         self.controller = None;
-        self.wanted = true;
-        self.trying_since = None;
+        self.needs_update = true;
+        self.attempt_started_at = None;
         self.version += 1;
     }
 
@@ -312,7 +312,7 @@ impl Metadata {
             return None;
         }
         let expires = match self.last_success {
-            Some(at) if !self.wanted => at + self.settings.max_age,
+            Some(at) if !self.needs_update => at + self.settings.max_age,
             _ => Instant(0),
         };
         Some(expires.max(self.not_before))
@@ -320,17 +320,17 @@ impl Metadata {
 
     /// Returns the time at which the client rebootstraps if updates keep failing.
     pub fn rebootstrap_at(&self) -> Option<Instant> {
-        self.trying_since.map(|since| since + self.settings.rebootstrap_after)
+        self.attempt_started_at.map(|since| since + self.settings.rebootstrap_after)
     }
 
     /// Records that a due update is being attempted.
-    pub fn trying(&mut self, now: Instant) {
-        self.trying_since.get_or_insert(now);
+    pub fn record_attempt(&mut self, now: Instant) {
+        self.attempt_started_at.get_or_insert(now);
     }
 
     /// Restarts the rebootstrap timer.
-    pub fn give_up_trying(&mut self) {
-        self.trying_since = None;
+    pub fn reset_attempt(&mut self) {
+        self.attempt_started_at = None;
     }
 
     /// Builds the request for all cached topics at the given API version.
@@ -342,7 +342,7 @@ impl Metadata {
         }
         if version >= FIRST_WITH_IDS {
             let by_id = |&topic_id: &Uuid| MetadataRequestTopic { topic_id, name: None };
-            topics.extend(self.wanted_ids.iter().map(by_id));
+            topics.extend(self.requested_ids.iter().map(by_id));
         }
         MetadataRequest {
             topics: Some(topics).filter(|_| self.pattern.is_none()),
@@ -352,38 +352,38 @@ impl Metadata {
     }
 
     /// Records that a request was sent.
-    pub fn sent(&mut self) {
+    pub fn on_request_sent(&mut self) {
         assert!(!self.in_progress, "only one metadata request is in flight at a time");
         self.in_progress = true;
-        self.periodic = !self.wanted;
-        self.added_meanwhile = false;
+        self.periodic = !self.needs_update;
+        self.added_in_flight = false;
     }
 
     /// Records that the request failed, or that a connection broke while one was due.
-    pub fn failed(&mut self, now: Instant, rng: &mut Rng) {
+    pub fn on_update_failed(&mut self, now: Instant, rng: &mut Rng) {
         self.in_progress = false;
         self.not_before = now + self.settings.retry_backoff.after(self.failures, rng);
         self.failures = self.failures.saturating_add(1);
     }
 
     /// Applies a response.
-    pub fn answered(&mut self, now: Instant, response: &MetadataResponse<'_>, rng: &mut Rng) {
+    pub fn handle_response(&mut self, now: Instant, response: &MetadataResponse<'_>, rng: &mut Rng) {
         if response.brokers.is_empty() {
             // A broker that is starting up returns no brokers.
-            return self.failed(now, rng);
+            return self.on_update_failed(now, rng);
         }
         self.in_progress = false;
         self.updates += 1;
         self.failures = 0;
-        self.trying_since = None;
-        self.wanted = self.added_meanwhile;
-        let mut changed = self.take_brokers(response);
+        self.attempt_started_at = None;
+        self.needs_update = self.added_in_flight;
+        let mut changed = self.update_brokers(response);
         for topic in &response.topics {
             self.add_matching(topic);
-            changed |= self.take_topic(topic);
+            changed |= self.update_topic(topic);
         }
         if self.pattern.is_some() {
-            changed |= self.lose_unnamed(response);
+            changed |= self.mark_missing_topics(response);
         }
         if changed {
             self.version += 1;
@@ -394,7 +394,7 @@ impl Metadata {
             // A periodic refresh without changes does not count as lack of progress.
             self.no_progress = if self.periodic { 0 } else { self.no_progress.saturating_add(1) };
         }
-        if self.added_meanwhile {
+        if self.added_in_flight {
             self.not_before = Instant(0);
         }
         self.last_success = Some(now);
@@ -402,7 +402,7 @@ impl Metadata {
 
     /// Applies a leader hint from a Produce or Fetch response (KIP-951). Returns true if it changed the
     /// cache.
-    pub fn leader_told(&mut self, topic: TopicIndex, partition: i32, leader: i32, epoch: i32) -> bool {
+    pub fn update_leader(&mut self, topic: TopicIndex, partition: i32, leader: i32, epoch: i32) -> bool {
         let known = self.broker(leader).is_some();
         let topic = &mut self.topics[topic.0 as usize];
         let Some(partition) = usize::try_from(partition).ok().and_then(|p| topic.partitions.get_mut(p))
@@ -419,7 +419,7 @@ impl Metadata {
     }
 
     /// Applies a broker endpoint that came with a leader hint.
-    pub fn broker_told(&mut self, broker: Broker) {
+    pub fn update_broker(&mut self, broker: Broker) {
         match self.brokers.binary_search_by_key(&broker.id, |b| b.id) {
             Ok(at) => self.brokers[at] = broker,
             Err(at) => self.brokers.insert(at, broker),
@@ -427,7 +427,7 @@ impl Metadata {
         self.version += 1;
     }
 
-    fn take_brokers(&mut self, response: &MetadataResponse<'_>) -> bool {
+    fn update_brokers(&mut self, response: &MetadataResponse<'_>) -> bool {
         let mut brokers: Vec<Broker> = response
             .brokers
             .iter()
@@ -447,32 +447,33 @@ impl Metadata {
     }
 
     /// Adds a topic that matches the pattern or was requested by id.
-    fn add_matching(&mut self, told: &MetadataResponseTopic<'_>) {
-        let Some(name) = told.name.as_deref().filter(|_| ErrorCode(told.error_code) == ErrorCode::NONE)
+    fn add_matching(&mut self, reported: &MetadataResponseTopic<'_>) {
+        let Some(name) =
+            reported.name.as_deref().filter(|_| ErrorCode(reported.error_code) == ErrorCode::NONE)
         else {
             // A deleted topic will never be resolved.
-            self.wanted_ids.remove(&told.topic_id);
+            self.requested_ids.remove(&reported.topic_id);
             return;
         };
-        let by_id = self.wanted_ids.remove(&told.topic_id);
-        let matches = self.pattern.as_ref().is_some_and(|p| p.matches(name, told.is_internal));
+        let by_id = self.requested_ids.remove(&reported.topic_id);
+        let matches = self.pattern.as_ref().is_some_and(|p| p.matches(name, reported.is_internal));
         if (by_id || matches) && !self.by_name.contains_key(name) {
-            let (wanted, meanwhile) = (self.wanted, self.added_meanwhile);
+            let (needs_update, added) = (self.needs_update, self.added_in_flight);
             self.add_topic(name);
             // This response already covers the topic, so no further update is needed.
-            (self.wanted, self.added_meanwhile) = (wanted, meanwhile);
+            (self.needs_update, self.added_in_flight) = (needs_update, added);
         }
     }
 
     /// Marks cached topics as unknown if a response for all topics omits them.
-    fn lose_unnamed(&mut self, response: &MetadataResponse<'_>) -> bool {
+    fn mark_missing_topics(&mut self, response: &MetadataResponse<'_>) -> bool {
         let mut named: Vec<&str> = response.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
         named.sort_unstable();
         let mut changed = false;
         for topic in &mut self.topics {
             if named.binary_search(&&*topic.name).is_err() {
-                changed |= !topic.answered || topic.error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
-                topic.answered = true;
+                changed |= !topic.resolved || topic.error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
+                topic.resolved = true;
                 topic.error = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
                 for partition in &mut topic.partitions {
                     partition.leader = None;
@@ -482,17 +483,17 @@ impl Metadata {
         changed
     }
 
-    fn take_topic(&mut self, told: &MetadataResponseTopic<'_>) -> bool {
-        let Some(&index) = told.name.as_deref().and_then(|name| self.by_name.get(name)) else {
+    fn update_topic(&mut self, reported: &MetadataResponseTopic<'_>) -> bool {
+        let Some(&index) = reported.name.as_deref().and_then(|name| self.by_name.get(name)) else {
             return false;
         };
         let topic = &mut self.topics[index.0 as usize];
-        let first = !core::mem::replace(&mut topic.answered, true);
-        let error = ErrorCode(told.error_code);
+        let first = !core::mem::replace(&mut topic.resolved, true);
+        let error = ErrorCode(reported.error_code);
         let error_changed = topic.error != error;
         topic.error = error;
         if error != ErrorCode::NONE {
-            self.wanted |= error.refreshes_metadata();
+            self.needs_update |= error.refreshes_metadata();
             let known = !topic.partitions.is_empty();
             // The topic is gone. Its id and leader epochs are kept in case the response was stale.
             for partition in &mut topic.partitions {
@@ -501,25 +502,26 @@ impl Metadata {
             return first || error_changed || known && error == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
         }
         let mut changed = first || error_changed;
-        if topic.id != told.topic_id {
+        if topic.id != reported.topic_id {
             if !topic.id.is_zero() {
                 self.by_id.remove(&topic.id);
                 topic.partitions.clear();
             }
-            topic.id = told.topic_id;
+            topic.id = reported.topic_id;
             changed = true;
         }
-        if !told.topic_id.is_zero() {
-            self.by_id.insert(told.topic_id, index);
+        if !reported.topic_id.is_zero() {
+            self.by_id.insert(reported.topic_id, index);
         }
-        for partition in &told.partitions {
+        for partition in &reported.partitions {
             // A leader that is missing from the broker list is unreachable and counts as no leader.
             let is_known = self.brokers.binary_search_by_key(&partition.leader_id, |b| b.id).is_ok();
             let leader = Some(partition.leader_id).filter(|_| is_known);
-            let count = told.partitions.len();
-            let (news, stale) = take_partition(&mut topic.partitions, partition, leader, count);
-            changed |= news;
-            self.wanted |= stale;
+            let count = reported.partitions.len();
+            let (partition_changed, stale) =
+                update_partition(&mut topic.partitions, partition, leader, count);
+            changed |= partition_changed;
+            self.needs_update |= stale;
         }
         changed
     }
@@ -527,14 +529,15 @@ impl Metadata {
 
 /// Returns whether the partition changed, and whether its error (stale metadata, no leader) calls for another
 /// refresh.
-fn take_partition(
+fn update_partition(
     partitions: &mut Vec<Partition>,
-    told: &MetadataResponsePartition,
+    reported: &MetadataResponsePartition,
     leader: Option<i32>,
     count: usize,
 ) -> (bool, bool) {
     // Partitions are numbered without gaps, so an index beyond the count is invalid.
-    let Some(at) = usize::try_from(told.partition_index).ok().filter(|&at| at < count.max(partitions.len()))
+    let Some(at) =
+        usize::try_from(reported.partition_index).ok().filter(|&at| at < count.max(partitions.len()))
     else {
         return (false, false);
     };
@@ -547,19 +550,19 @@ fn take_partition(
         });
     }
     let partition = &mut partitions[at];
-    if told.leader_epoch < partition.leader_epoch {
+    if reported.leader_epoch < partition.leader_epoch {
         return (false, false);
     }
-    let error = ErrorCode(told.error_code);
+    let error = ErrorCode(reported.error_code);
     let changed = partition.leader != leader
-        || partition.leader_epoch != told.leader_epoch
-        || partition.replicas != told.replica_nodes
-        || partition.offline != told.offline_replicas;
+        || partition.leader_epoch != reported.leader_epoch
+        || partition.replicas != reported.replica_nodes
+        || partition.offline != reported.offline_replicas;
     if changed {
         partition.leader = leader;
-        partition.leader_epoch = told.leader_epoch;
-        partition.replicas.clone_from(&told.replica_nodes);
-        partition.offline.clone_from(&told.offline_replicas);
+        partition.leader_epoch = reported.leader_epoch;
+        partition.replicas.clone_from(&reported.replica_nodes);
+        partition.offline.clone_from(&reported.offline_replicas);
     }
     (changed, error.refreshes_metadata())
 }

@@ -2,14 +2,14 @@
 
 use alloc::format;
 
-use wire::drive::{ConnError, ConnId, Instant};
 use wire::error::ErrorCode;
 use wire::messages::api_versions_request::ApiVersionsRequest;
+use wire::sans_io::{ConnError, ConnId, Instant};
 use wire::{ApiKey, DecodeError, Reader, Rope};
 
-use super::node::{InFlight, Kind, Node, State};
+use super::node::{InFlight, Node, RequestKind, State};
 use super::throttle::throttle_time;
-use super::{Done, NetworkClient, Outcome};
+use super::{Completion, NetworkClient, Outcome};
 use crate::event::ClientEvent;
 use crate::io::{Output, Outputs};
 
@@ -17,11 +17,11 @@ use crate::io::{Output, Outputs};
 const SOFTWARE: (&str, &str) = ("apache-kafka-java", "4.3.1");
 
 impl<C> NetworkClient<C> {
-    pub(super) fn position(&self, id: i32) -> Option<usize> {
+    pub(super) fn node_index(&self, id: i32) -> Option<usize> {
         self.nodes.binary_search_by_key(&id, |node| node.id).ok()
     }
 
-    fn with_connection(&self, conn: ConnId) -> Option<usize> {
+    fn index_of_connection(&self, conn: ConnId) -> Option<usize> {
         self.nodes.iter().position(|node| node.conn == Some(conn))
     }
 
@@ -29,21 +29,23 @@ impl<C> NetworkClient<C> {
     /// break.
     #[cold]
     #[inline(never)]
-    pub(super) fn take_nodes(&mut self) {
+    pub(super) fn update_nodes(&mut self) {
         self.metadata_version = self.metadata.version();
         for node in &mut self.nodes {
             node.known = false;
         }
         for broker in self.metadata.brokers() {
             match self.nodes.binary_search_by_key(&broker.id, |node| node.id) {
-                Ok(at) => {
-                    self.nodes[at].known = true;
-                    self.nodes[at].endpoint = broker.endpoint.clone();
+                Ok(index) => {
+                    self.nodes[index].known = true;
+                    self.nodes[index].endpoint = broker.endpoint.clone();
                 }
-                Err(at) => {
+                Err(index) => {
                     let backoffs = (self.settings.reconnect_backoff, self.settings.setup_timeout);
-                    self.nodes
-                        .insert(at, Node::new(broker.id, broker.endpoint.clone(), backoffs, &mut self.rng));
+                    self.nodes.insert(
+                        index,
+                        Node::new(broker.id, broker.endpoint.clone(), backoffs, &mut self.rng),
+                    );
                 }
             }
         }
@@ -52,59 +54,60 @@ impl<C> NetworkClient<C> {
 
     #[cold]
     #[inline(never)]
-    pub(super) fn connect(&mut self, now: Instant, at: usize, out: &mut Outputs) {
-        let node = &mut self.nodes[at];
+    pub(super) fn connect(&mut self, now: Instant, index: usize, out: &mut Outputs) {
+        let node = &mut self.nodes[index];
         assert!(node.conn.is_none(), "a node has at most one connection");
         let conn = out.next_conn();
-        node.connecting(now, conn);
+        node.on_connecting(now, conn);
         out.items.push(Output::Connect { conn, to: node.endpoint.clone() });
     }
 
     #[cold]
     #[inline(never)]
-    pub(super) fn connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
-        let Some(at) = self.with_connection(conn) else { return };
-        self.nodes[at].state = State::CheckingVersions;
+    pub(super) fn on_connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
+        let Some(index) = self.index_of_connection(conn) else { return };
+        self.nodes[index].state = State::CheckingVersions;
         let latest = ApiKey::ApiVersions.info().stable().map_or(0, |range| range.max);
-        self.ask_versions(now, at, latest, out);
+        self.send_api_versions(now, index, latest, out);
     }
 
-    fn ask_versions(&mut self, now: Instant, at: usize, version: i16, out: &mut Outputs) {
+    fn send_api_versions(&mut self, now: Instant, index: usize, version: i16, out: &mut Outputs) {
         let request = ApiVersionsRequest {
             client_software_name: SOFTWARE.0.into(),
             client_software_version: SOFTWARE.1.into(),
             ..ApiVersionsRequest::default()
         };
         let deadline = now + self.settings.request_timeout;
-        self.transmit(now, at, &request, version, (deadline, Kind::Versions), out);
+        self.transmit(now, index, &request, version, (deadline, RequestKind::Versions), out);
     }
 
-    pub(super) fn frame(&mut self, now: Instant, conn: ConnId, frame: Rope, out: &mut Outputs) {
-        let Some(at) = self.with_connection(conn) else { return };
-        let node = &mut self.nodes[at];
+    pub(super) fn received(&mut self, now: Instant, conn: ConnId, received: Rope, out: &mut Outputs) {
+        let Some(index) = self.index_of_connection(conn) else { return };
+        let node = &mut self.nodes[index];
         node.last_used = now;
-        let correlation = Reader::new(&frame).i32().ok();
-        let answers_first =
+        let correlation = Reader::new(&received).i32().ok();
+        let matches_oldest =
             node.in_flight.front().is_some_and(|first| Some(first.correlation) == correlation);
-        if !answers_first {
+        if !matches_oldest {
             let text =
                 format!("Node {} answered a request that was not sent; closing the connection", node.id);
             out.event(|| ClientEvent::Warning { text });
-            return self.drop_connection(now, at, false, out);
+            return self.drop_connection(now, index, false, out);
         }
-        let InFlight { correlation, key, version, kind, .. } = node.answered().expect("the oldest request in flight was checked above");
-        if let Some(time) = throttle_time(&frame, key, version) {
+        let InFlight { correlation, key, version, kind, .. } =
+            node.pop_in_flight().expect("the oldest request in flight was checked above");
+        if let Some(time) = throttle_time(&received, key, version) {
             node.throttle(now, time);
             self.throttled = true;
         }
         match kind {
-            Kind::Call(call) => {
-                let outcome = Outcome::Answered(frame);
-                let node = self.nodes[at].id;
-                self.done.push_back(Done { call, node, key, version, correlation, outcome });
+            RequestKind::Call(call) => {
+                let outcome = Outcome::Response(received);
+                let node = self.nodes[index].id;
+                self.completions.push_back(Completion { call, node, key, version, correlation, outcome });
             }
-            Kind::Metadata => self.metadata_answered(now, at, version, &frame, out),
-            Kind::Versions => self.versions_answered(now, at, version, &frame, out),
+            RequestKind::Metadata => self.handle_metadata_response(now, index, version, &received, out),
+            RequestKind::Versions => self.handle_api_versions_response(now, index, version, &received, out),
         }
     }
 
@@ -118,31 +121,42 @@ impl<C> NetworkClient<C> {
 
     #[cold]
     #[inline(never)]
-    fn versions_answered(&mut self, now: Instant, at: usize, version: i16, frame: &Rope, out: &mut Outputs) {
-        match self.nodes[at].versions.take(frame, version) {
+    fn handle_api_versions_response(
+        &mut self,
+        now: Instant,
+        index: usize,
+        version: i16,
+        frame: &Rope,
+        out: &mut Outputs,
+    ) {
+        match self.nodes[index].versions.update(frame, version) {
             Ok(ErrorCode::NONE) => {
-                let told = self.nodes[at].versions.features;
-                if told.epoch > self.features.epoch {
-                    self.features = told;
+                let reported = self.nodes[index].versions.features;
+                if reported.epoch > self.features.epoch {
+                    self.features = reported;
                 }
-                self.nodes[at].is_ready(&mut self.rng);
+                self.nodes[index].on_ready(&mut self.rng);
             }
             Ok(ErrorCode::UNSUPPORTED_VERSION) if version > 0 => {
-                let latest = self.nodes[at].versions.range(ApiKey::ApiVersions).map_or(0, |range| range.max);
-                self.ask_versions(now, at, latest.clamp(0, version - 1), out);
+                let latest =
+                    self.nodes[index].versions.range(ApiKey::ApiVersions).map_or(0, |range| range.max);
+                self.send_api_versions(now, index, latest.clamp(0, version - 1), out);
             }
             Ok(error) => {
-                let text =
-                    format!("Received error {} from node {} to ApiVersions", error.name(), self.nodes[at].id);
+                let text = format!(
+                    "Received error {} from node {} to ApiVersions",
+                    error.name(),
+                    self.nodes[index].id
+                );
                 out.event(|| ClientEvent::Warning { text });
-                self.drop_connection(now, at, false, out);
+                self.drop_connection(now, index, false, out);
             }
-            Err(error) => self.undecodable(now, at, "ApiVersions", &error, out),
+            Err(error) => self.close_undecodable(now, index, "ApiVersions", &error, out),
         }
     }
 
     /// Closes the connection after a response could not be decoded.
-    pub fn undecodable_answer(
+    pub fn on_decode_error(
         &mut self,
         now: Instant,
         id: i32,
@@ -150,33 +164,33 @@ impl<C> NetworkClient<C> {
         error: &DecodeError,
         out: &mut Outputs,
     ) {
-        if let Some(at) = self.position(id) {
-            self.undecodable(now, at, key.name(), error, out);
+        if let Some(index) = self.node_index(id) {
+            self.close_undecodable(now, index, key.name(), error, out);
         }
     }
 
-    pub(super) fn undecodable(
+    pub(super) fn close_undecodable(
         &mut self,
         now: Instant,
-        at: usize,
+        index: usize,
         api: &str,
         error: &DecodeError,
         out: &mut Outputs,
     ) {
-        let text = format!("Node {} answered {api} with what cannot be read: {error}", self.nodes[at].id);
+        let text = format!("Node {} answered {api} with what cannot be read: {error}", self.nodes[index].id);
         out.event(|| ClientEvent::Warning { text });
-        self.drop_connection(now, at, false, out);
+        self.drop_connection(now, index, false, out);
     }
 
     #[cold]
     #[inline(never)]
-    pub(super) fn closed(&mut self, now: Instant, conn: ConnId, why: ConnError, out: &mut Outputs) {
-        let Some(at) = self.with_connection(conn) else { return };
-        let node = &mut self.nodes[at];
+    pub(super) fn on_closed(&mut self, now: Instant, conn: ConnId, reason: ConnError, out: &mut Outputs) {
+        let Some(index) = self.index_of_connection(conn) else { return };
+        let node = &mut self.nodes[index];
         node.conn = None;
         if node.state == State::Connecting {
             let text = format!(
-                "Connection to node {} ({}) could not be established ({why}). Node may not be available.",
+                "Connection to node {} ({}) could not be established ({reason}). Node may not be available.",
                 node.id, node.endpoint
             );
             out.event(|| ClientEvent::Warning { text });
@@ -184,44 +198,51 @@ impl<C> NetworkClient<C> {
             let text = format!("Bootstrap broker {} (id: {}) disconnected", node.endpoint, node.id);
             out.event(|| ClientEvent::Warning { text });
         }
-        self.disconnected(now, at, false);
+        self.on_disconnected(now, index, false);
     }
 
     /// Closes a connection from this side.
     #[cold]
     #[inline(never)]
-    pub(super) fn drop_connection(&mut self, now: Instant, at: usize, timed_out: bool, out: &mut Outputs) {
-        if let Some(conn) = self.nodes[at].conn.take() {
+    pub(super) fn drop_connection(&mut self, now: Instant, index: usize, timed_out: bool, out: &mut Outputs) {
+        if let Some(conn) = self.nodes[index].conn.take() {
             out.items.push(Output::Close { conn });
-            self.disconnected(now, at, timed_out);
+            self.on_disconnected(now, index, timed_out);
         }
     }
 
     /// Fails the requests in flight on a lost connection and requests a metadata update.
-    fn disconnected(&mut self, now: Instant, at: usize, timed_out: bool) {
-        let node = &mut self.nodes[at];
-        node.disconnected(now, &mut self.rng);
+    fn on_disconnected(&mut self, now: Instant, index: usize, timed_out: bool) {
+        let node = &mut self.nodes[index];
+        node.on_disconnected(now, &mut self.rng);
         let mut metadata_lost = false;
         for InFlight { correlation, key, version, kind, .. } in core::mem::take(&mut node.in_flight) {
             match kind {
-                Kind::Call(call) => {
+                RequestKind::Call(call) => {
                     let outcome = if timed_out { Outcome::TimedOut } else { Outcome::Disconnected };
-                    self.done.push_back(Done { call, node: node.id, key, version, correlation, outcome });
+                    self.completions.push_back(Completion {
+                        call,
+                        node: node.id,
+                        key,
+                        version,
+                        correlation,
+                        outcome,
+                    });
                 }
-                Kind::Metadata => metadata_lost = true,
-                Kind::Versions => {}
+                RequestKind::Metadata => metadata_lost = true,
+                RequestKind::Versions => {}
             }
         }
         if metadata_lost || self.metadata.next_update().is_some_and(|due| due <= now) {
-            self.metadata.failed(now, &mut self.rng);
+            self.metadata.on_update_failed(now, &mut self.rng);
         }
         self.metadata.request_update();
     }
 
     #[inline(never)]
-    pub(super) fn time_out(&mut self, now: Instant, out: &mut Outputs) {
-        for at in 0..self.nodes.len() {
-            let node = &self.nodes[at];
+    pub(super) fn handle_timeouts(&mut self, now: Instant, out: &mut Outputs) {
+        for index in 0..self.nodes.len() {
+            let node = &self.nodes[index];
             if node.is_setup_overdue(now) {
                 let text = format!(
                     "Disconnecting from node {} due to socket connection setup timeout. The timeout value is {} ms.",
@@ -229,18 +250,18 @@ impl<C> NetworkClient<C> {
                     node.setup_timeout.as_millis()
                 );
                 out.event(|| ClientEvent::Warning { text });
-                self.drop_connection(now, at, true, out);
+                self.drop_connection(now, index, true, out);
             } else if node.is_request_overdue(now) {
                 let text = format!("Disconnecting from node {} due to request timeout.", node.id);
                 out.event(|| ClientEvent::Warning { text });
-                self.drop_connection(now, at, true, out);
+                self.drop_connection(now, index, true, out);
             } else if node.is_idle(now, self.settings.max_idle) {
-                self.drop_connection(now, at, false, out);
+                self.drop_connection(now, index, false, out);
             }
         }
         for node in &mut self.nodes {
             // An owner that still needs the connection will request it again.
-            node.wanted &= node.is_blacked_out(now);
+            node.connect_requested &= node.is_blacked_out(now);
         }
     }
 }

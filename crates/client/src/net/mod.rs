@@ -24,8 +24,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::EncodeError;
-use wire::drive::{Endpoint, Instant, Nanos};
 use wire::frame::{decode_response, encode_request};
+use wire::sans_io::{Endpoint, Instant, Nanos};
 use wire::{ApiKey, DecodeError, Request, Rope, VersionRange};
 
 use crate::Rng;
@@ -33,7 +33,7 @@ use crate::backoff::Backoff;
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Metadata, MetadataSettings};
 pub use node::Features;
-use node::{InFlight, Kind, Node};
+use node::{InFlight, Node, RequestKind};
 
 /// Error message of a client that can resolve none of its bootstrap servers.
 pub const NO_BOOTSTRAP: &str = "No resolvable bootstrap urls given in bootstrap.servers";
@@ -58,13 +58,13 @@ pub struct NetSettings {
 }
 
 /// Endpoint type of controllers in DescribeCluster.
-pub(crate) const CONTROLLERS: i8 = 2;
+pub(crate) const CONTROLLER_ENDPOINT_TYPE: i8 = 2;
 
 /// Outcome of a request.
 #[derive(Clone, Debug)]
 pub enum Outcome {
     /// The response frame, including its header.
-    Answered(Rope),
+    Response(Rope),
     /// The request was sent and expects no response.
     Sent,
     /// The connection was lost or never established after the request was submitted.
@@ -75,7 +75,7 @@ pub enum Outcome {
 
 /// A completed request.
 #[derive(Clone, Debug)]
-pub struct Done<C> {
+pub struct Completion<C> {
     /// Context that the owner passed to `send`.
     pub call: C,
     /// Id of the broker.
@@ -86,7 +86,7 @@ pub struct Done<C> {
     pub outcome: Outcome,
 }
 
-impl<C> Done<C> {
+impl<C> Completion<C> {
     /// Decodes the response frame at the request's version.
     pub fn decode<'a, R: Request<'a>>(&self, frame: &'a Rope) -> Result<R::Response<'a>, DecodeError> {
         decode_response::<R>(frame, self.version).map(|(_, body)| body)
@@ -97,7 +97,7 @@ impl<C> Done<C> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotReady {
     /// The connection is being established, is full, or is in its reconnect backoff.
-    Waits,
+    Pending,
     /// There is no such broker in the metadata.
     Unknown,
 }
@@ -110,13 +110,13 @@ pub struct NetworkClient<C> {
     pub metadata: Metadata,
     metadata_version: u64,
     /// True while a due metadata request is waiting for a ready broker.
-    metadata_waits: bool,
+    metadata_awaits_broker: bool,
     nodes: Vec<Node<C>>,
     features: Features,
     /// True if any node is throttled.
     throttled: bool,
     next_correlation: i32,
-    done: VecDeque<Done<C>>,
+    completions: VecDeque<Completion<C>>,
     rng: Rng,
 }
 
@@ -133,15 +133,15 @@ impl<C> NetworkClient<C> {
             settings,
             metadata_version: metadata.version(),
             metadata,
-            metadata_waits: false,
+            metadata_awaits_broker: false,
             nodes: Vec::new(),
             features: Features::default(),
             throttled: false,
             next_correlation: 0,
-            done: VecDeque::new(),
+            completions: VecDeque::new(),
             rng,
         };
-        client.take_nodes();
+        client.update_nodes();
         client
     }
 
@@ -164,50 +164,51 @@ impl<C> NetworkClient<C> {
 
     /// Handles connection events and timers; other inputs are left to the owner.
     pub fn handle(&mut self, now: Instant, input: &Input, out: &mut Outputs) {
-        self.take(now, input.clone(), out);
+        self.handle_owned(now, input.clone(), out);
     }
 
     /// Like [`NetworkClient::handle`], but consumes the input.
     #[inline]
-    pub fn take(&mut self, now: Instant, input: Input, out: &mut Outputs) {
+    pub fn handle_owned(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         if self.throttled {
             self.end_throttles(now);
         }
         match input {
-            Input::Connected { conn } => self.connected(now, conn, out),
-            Input::ConnectFailed { conn, why } => self.closed(now, conn, why, out),
-            Input::Closed { conn, why } => self.closed(now, conn, why, out),
-            Input::Frame { conn, frame } => self.frame(now, conn, frame, out),
+            Input::Connected { conn } => self.on_connected(now, conn, out),
+            Input::ConnectFailed { conn, reason } => self.on_closed(now, conn, reason, out),
+            Input::Closed { conn, reason } => self.on_closed(now, conn, reason, out),
+            Input::Frame { conn, frame } => self.received(now, conn, frame, out),
             // Fast path: most timers belong to the owner.
-            Input::Timer if self.nodes.iter().all(|node| node.is_calm(now, self.settings.max_idle)) => {}
-            Input::Timer => self.time_out(now, out),
+            Input::Timer
+                if self.nodes.iter().all(|node| node.has_nothing_due(now, self.settings.max_idle)) => {}
+            Input::Timer => self.handle_timeouts(now, out),
             Input::Start | Input::Stop | Input::Stdin { .. } | Input::StdinClosed => {}
         }
     }
 
     /// Takes the next completed request.
     #[inline]
-    pub fn next_done(&mut self) -> Option<Done<C>> {
-        self.done.pop_front()
+    pub fn next_completion(&mut self) -> Option<Completion<C>> {
+        self.completions.pop_front()
     }
 
     /// Returns the time at which the client needs [`Input::Timer`], including for metadata refreshes.
     pub fn next_deadline(&self) -> Option<Instant> {
         let nodes = self.nodes.iter().map(|node| node.deadline(self.settings.max_idle));
-        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).if_ever()
+        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).as_deadline()
     }
 
     /// Like [`NetworkClient::next_deadline`], but without the timeouts of the owner's requests, for an owner
     /// that checks those only when it is awake anyway.
-    pub fn next_deadline_of_connections(&self) -> Option<Instant> {
-        let nodes = self.nodes.iter().map(|node| node.deadline_of_connection(self.settings.max_idle));
-        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).if_ever()
+    pub fn next_connection_deadline(&self) -> Option<Instant> {
+        let nodes = self.nodes.iter().map(|node| node.connection_deadline(self.settings.max_idle));
+        nodes.fold(Instant::NEVER, Instant::min).or_sooner(self.metadata_deadline()).as_deadline()
     }
 
     fn metadata_deadline(&self) -> Option<Instant> {
         // An update that waits for a connection is woken by a connection event or the end of a node's
         // backoff.
-        if self.metadata_waits {
+        if self.metadata_awaits_broker {
             self.metadata.rebootstrap_at().filter(|_| self.settings.rebootstrap)
         } else {
             self.metadata.next_update()
@@ -220,31 +221,31 @@ impl<C> NetworkClient<C> {
     /// allows.
     pub fn ready(&mut self, now: Instant, id: i32, out: &mut Outputs) -> Result<(), NotReady> {
         let max_in_flight = self.settings.max_in_flight;
-        let at = self.position(id).ok_or(NotReady::Unknown)?;
-        if self.nodes[at].can_send(max_in_flight) {
+        let index = self.node_index(id).ok_or(NotReady::Unknown)?;
+        if self.nodes[index].can_send(max_in_flight) {
             return Ok(());
         }
-        if self.nodes[at].can_connect(now) {
-            self.connect(now, at, out);
+        if self.nodes[index].can_connect(now) {
+            self.connect(now, index, out);
         } else {
-            self.nodes[at].wanted = true;
+            self.nodes[index].connect_requested = true;
         }
-        Err(NotReady::Waits)
+        Err(NotReady::Pending)
     }
 
     /// Returns true if a request can be sent to the broker now.
     pub fn is_ready(&self, id: i32) -> bool {
-        self.position(id).is_some_and(|at| self.nodes[at].can_send(self.settings.max_in_flight))
+        self.node_index(id).is_some_and(|index| self.nodes[index].can_send(self.settings.max_in_flight))
     }
 
     /// Returns true if the broker is unknown or in its reconnect backoff.
     pub fn is_unavailable(&self, now: Instant, id: i32) -> bool {
-        self.position(id).is_none_or(|at| self.nodes[at].is_blacked_out(now))
+        self.node_index(id).is_none_or(|index| self.nodes[index].is_blacked_out(now))
     }
 
     /// Returns the number of requests in flight to a broker.
     pub fn in_flight(&self, id: i32) -> usize {
-        self.position(id).map_or(0, |at| self.nodes[at].in_flight.len())
+        self.node_index(id).map_or(0, |index| self.nodes[index].in_flight.len())
     }
 
     /// Returns the number of requests in flight to all brokers.
@@ -255,15 +256,15 @@ impl<C> NetworkClient<C> {
     /// Returns the highest version of an API, up to `latest`, that both the broker and this crate support.
     #[inline]
     pub fn version(&self, id: i32, key: ApiKey, latest: i16) -> Option<i16> {
-        let node = &self.nodes[self.position(id)?];
-        let ours = key.info().stable()?;
-        let ours = VersionRange { min: ours.min, max: ours.max.min(latest) };
-        Some(node.versions.range(key)?.intersect(ours)?.max)
+        let node = &self.nodes[self.node_index(id)?];
+        let supported = key.info().stable()?;
+        let supported = VersionRange { min: supported.min, max: supported.max.min(latest) };
+        Some(node.versions.range(key)?.intersect(supported)?.max)
     }
 
     /// Returns the version range that the broker advertised for an API.
     pub fn broker_versions(&self, id: i32, key: ApiKey) -> Option<VersionRange> {
-        self.nodes[self.position(id)?].versions.range(key)
+        self.nodes[self.node_index(id)?].versions.range(key)
     }
 
     /// Returns the newest features reported during any connection setup (`ApiVersions.java`). A client that
@@ -290,7 +291,7 @@ impl<C> NetworkClient<C> {
     /// process.
     fn encode<'r, R: Request<'r>>(&self, version: i16, request: &R, out: &mut Outputs) -> Rope {
         encode_request(version, self.next_correlation, Some(&self.settings.client_id), request)
-            .unwrap_or_else(|error| end_unsent(R::KEY, &error, out))
+            .unwrap_or_else(|error| exit_on_encode_error(R::KEY, &error, out))
     }
 
     /// Like [`NetworkClient::send`], but `encode` builds the frame, including its size, from the correlation
@@ -306,25 +307,28 @@ impl<C> NetworkClient<C> {
         out: &mut Outputs,
         encode: impl FnOnce(i32, &str) -> Rope,
     ) {
-        let at = self.position(id).expect("a ready node is in the node list");
-        assert!(self.nodes[at].can_send(self.settings.max_in_flight), "requests are sent only to ready nodes");
+        let index = self.node_index(id).expect("a ready node is in the node list");
+        assert!(
+            self.nodes[index].can_send(self.settings.max_in_flight),
+            "requests are sent only to ready nodes"
+        );
         let version = options.version;
-        let correlation = self.transmit_frame(now, at, encode, out);
-        if options.answered {
+        let correlation = self.transmit_frame(now, index, encode, out);
+        if options.expects_response {
             let deadline = now + options.timeout.unwrap_or(self.settings.request_timeout);
-            let kind = Kind::Call(call);
-            self.nodes[at].sent(now, InFlight { correlation, key, version, deadline, kind });
+            let kind = RequestKind::Call(call);
+            self.nodes[index].on_sent(now, InFlight { correlation, key, version, deadline, kind });
         } else {
             let (node, outcome) = (id, Outcome::Sent);
-            self.done.push_back(Done { call, node, key, version, correlation, outcome });
+            self.completions.push_back(Completion { call, node, key, version, correlation, outcome });
         }
     }
 
     /// Closes the connection to a broker, for example after an invalid response. Its requests in flight
     /// complete as disconnected.
     pub fn disconnect(&mut self, now: Instant, id: i32, out: &mut Outputs) {
-        if let Some(at) = self.position(id) {
-            self.drop_connection(now, at, false, out);
+        if let Some(index) = self.node_index(id) {
+            self.drop_connection(now, index, false, out);
         }
     }
 
@@ -332,16 +336,16 @@ impl<C> NetworkClient<C> {
     /// and heartbeats to a group coordinator from queuing behind a Fetch.
     pub fn pin(&mut self, now: Instant, id: i32, endpoint: Endpoint, out: &mut Outputs) {
         match self.nodes.binary_search_by_key(&id, |node| node.id) {
-            Ok(at) if self.nodes[at].endpoint == endpoint => {}
-            Ok(at) => {
-                self.drop_connection(now, at, false, out);
-                self.nodes[at].endpoint = endpoint;
+            Ok(index) if self.nodes[index].endpoint == endpoint => {}
+            Ok(index) => {
+                self.drop_connection(now, index, false, out);
+                self.nodes[index].endpoint = endpoint;
             }
-            Err(at) => {
+            Err(index) => {
                 let backoffs = (self.settings.reconnect_backoff, self.settings.setup_timeout);
                 let mut node = Node::new(id, endpoint, backoffs, &mut self.rng);
                 (node.known, node.pinned) = (false, true);
-                self.nodes.insert(at, node);
+                self.nodes.insert(index, node);
             }
         }
     }
@@ -354,21 +358,21 @@ impl<C> NetworkClient<C> {
             }
         }
         self.nodes.clear();
-        self.done.clear();
+        self.completions.clear();
     }
 
     /// Returns the ready broker with the fewest requests in flight. If none is ready, starts connecting where
     /// necessary and returns `None`.
     pub fn least_loaded(&mut self, now: Instant, out: &mut Outputs) -> Option<i32> {
-        match self.choose(now) {
-            Choice::Ready(at) => Some(self.nodes[at].id),
+        match self.choose_node(now) {
+            Choice::Ready(index) => Some(self.nodes[index].id),
             Choice::Connecting => None,
-            Choice::Nothing => {
-                self.nodes.iter_mut().for_each(|node| node.wanted |= node.known);
+            Choice::Unavailable => {
+                self.nodes.iter_mut().for_each(|node| node.connect_requested |= node.known);
                 None
             }
-            Choice::Connect(at) => {
-                self.connect(now, at, out);
+            Choice::Connect(index) => {
+                self.connect(now, index, out);
                 None
             }
         }
@@ -377,27 +381,27 @@ impl<C> NetworkClient<C> {
     fn transmit<'r, R: Request<'r>>(
         &mut self,
         now: Instant,
-        at: usize,
+        index: usize,
         request: &R,
         version: i16,
-        (deadline, kind): (Instant, Kind<C>),
+        (deadline, kind): (Instant, RequestKind<C>),
         out: &mut Outputs,
     ) {
         let frame = self.encode(version, request, out);
-        let correlation = self.transmit_frame(now, at, |_, _| frame, out);
-        self.nodes[at].sent(now, InFlight { correlation, key: R::KEY, version, deadline, kind });
+        let correlation = self.transmit_frame(now, index, |_, _| frame, out);
+        self.nodes[index].on_sent(now, InFlight { correlation, key: R::KEY, version, deadline, kind });
     }
 
     fn transmit_frame(
         &mut self,
         now: Instant,
-        at: usize,
+        index: usize,
         encode: impl FnOnce(i32, &str) -> Rope,
         out: &mut Outputs,
     ) -> i32 {
         let correlation = self.correlation();
         let frame = encode(correlation, &self.settings.client_id);
-        let node = &mut self.nodes[at];
+        let node = &mut self.nodes[index];
         node.last_used = now;
         let conn = node.conn.expect("a node is connected before a request is sent to it");
         out.items.push(Output::Send { conn, frame });
@@ -413,7 +417,7 @@ impl<C> NetworkClient<C> {
     /// Picks up brokers that the owner has added to the metadata.
     pub fn sync_nodes(&mut self) {
         if self.metadata_version != self.metadata.version() {
-            self.take_nodes();
+            self.update_nodes();
         }
     }
 }
@@ -425,13 +429,13 @@ pub struct SendOptions {
     /// Request timeout; `None` means `request.timeout.ms`.
     pub timeout: Option<Nanos>,
     /// False for a request without a response (acks=0).
-    pub answered: bool,
+    pub expects_response: bool,
 }
 
 impl SendOptions {
     /// Returns options for a request at `version` that expects a response within `request.timeout.ms`.
-    pub fn at(version: i16) -> SendOptions {
-        SendOptions { version, timeout: None, answered: true }
+    pub fn with_version(version: i16) -> SendOptions {
+        SendOptions { version, timeout: None, expects_response: true }
     }
 }
 
@@ -439,11 +443,11 @@ enum Choice {
     Ready(usize),
     Connecting,
     Connect(usize),
-    Nothing,
+    Unavailable,
 }
 
 /// Returns the earlier of two optional deadlines.
-pub(crate) fn sooner(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> {
+pub(crate) fn min_deadline(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> {
     match (a, b) {
         (Some(a), Some(b)) => Some(a.min(b)),
         (a, b) => a.or(b),
@@ -452,7 +456,7 @@ pub(crate) fn sooner(a: Option<Instant>, b: Option<Instant>) -> Option<Instant> 
 
 /// Terminates the process. The empty frame is never sent, because a command drops all outputs after its exit.
 #[cold]
-fn end_unsent(key: ApiKey, error: &EncodeError, out: &mut Outputs) -> Rope {
+fn exit_on_encode_error(key: ApiKey, error: &EncodeError, out: &mut Outputs) -> Rope {
     let EncodeError::TooLong { len } = error else {
         panic!("a {key} request is built for the version in which it is sent: {error}")
     };

@@ -3,10 +3,10 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use wire::drive::{ConnId, Endpoint, Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::frame::ResponseHeader;
 use wire::messages::api_versions_response::ApiVersionsResponse;
+use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 use wire::{ApiKey, DecodeError, Message, Reader, Rope, VersionRange};
 
 use crate::Rng;
@@ -22,7 +22,7 @@ pub(super) enum State {
 
 /// Originator of a request.
 #[derive(Clone, Debug)]
-pub(super) enum Kind<C> {
+pub(super) enum RequestKind<C> {
     Versions,
     Metadata,
     Call(C),
@@ -35,7 +35,7 @@ pub(super) struct InFlight<C> {
     pub key: ApiKey,
     pub version: i16,
     pub deadline: Instant,
-    pub kind: Kind<C>,
+    pub kind: RequestKind<C>,
 }
 
 /// Finalized cluster features that matter to clients.
@@ -63,20 +63,21 @@ pub(super) struct Versions {
 impl Versions {
     pub fn range(&self, key: ApiKey) -> Option<VersionRange> {
         // Fast path: the first API keys, which are the busy ones, have no gaps, so the key is the index.
-        if let Some((_, range)) = self.ranges.get(key as usize).filter(|(there, _)| *there == key as i16) {
+        if let Some((_, range)) = self.ranges.get(key as usize).filter(|(api_key, _)| *api_key == key as i16)
+        {
             return Some(*range);
         }
-        let at = self.ranges.binary_search_by_key(&(key as i16), |&(key, _)| key).ok()?;
-        Some(self.ranges[at].1)
+        let index = self.ranges.binary_search_by_key(&(key as i16), |&(key, _)| key).ok()?;
+        Some(self.ranges[index].1)
     }
 
     /// Applies an ApiVersions response. A broker that does not support the version responds with a version 0
     /// body.
-    pub fn take(&mut self, frame: &Rope, version: i16) -> Result<ErrorCode, DecodeError> {
+    pub fn update(&mut self, frame: &Rope, version: i16) -> Result<ErrorCode, DecodeError> {
         let mut reader = Reader::new(frame);
         ResponseHeader::decode(&mut reader, ApiKey::ApiVersions, version)?;
-        let refused = reader.clone().i16()? == ErrorCode::UNSUPPORTED_VERSION.0;
-        let response = ApiVersionsResponse::decode(&mut reader, if refused { 0 } else { version })?;
+        let unsupported = reader.clone().i16()? == ErrorCode::UNSUPPORTED_VERSION.0;
+        let response = ApiVersionsResponse::decode(&mut reader, if unsupported { 0 } else { version })?;
         reader.finish()?;
         let range = |api: &wire::messages::api_versions_response::ApiVersion| {
             (api.api_key, VersionRange { min: api.min_version, max: api.max_version })
@@ -105,12 +106,12 @@ pub(super) struct Node<C> {
     pub versions: Versions,
     pub in_flight: VecDeque<InFlight<C>>,
     /// Earliest deadline of `in_flight`; valid only while that is not empty.
-    answer_by: Instant,
+    response_deadline: Instant,
     pub last_attempt: Option<Instant>,
     pub last_used: Instant,
     pub setup_timeout: Nanos,
     /// True if the owner is waiting for the reconnect backoff to end.
-    pub wanted: bool,
+    pub connect_requested: bool,
     /// End of the throttle time that the broker requested.
     throttled_until: Option<Instant>,
     reconnect_after: Nanos,
@@ -131,11 +132,11 @@ impl<C> Node<C> {
             conn: None,
             versions: Versions::default(),
             in_flight: VecDeque::new(),
-            answer_by: Instant::NEVER,
+            response_deadline: Instant::NEVER,
             last_attempt: None,
             last_used: Instant(0),
             setup_timeout: setup.after(0, rng),
-            wanted: false,
+            connect_requested: false,
             throttled_until: None,
             reconnect_after: Nanos::ZERO,
             failures: 0,
@@ -158,7 +159,7 @@ impl<C> Node<C> {
         for request in &mut self.in_flight {
             request.deadline += time;
         }
-        self.answer_by =
+        self.response_deadline =
             self.in_flight.iter().map(|request| request.deadline).fold(Instant::NEVER, Instant::min);
     }
 
@@ -173,44 +174,45 @@ impl<C> Node<C> {
     }
 
     pub fn is_blacked_out(&self, now: Instant) -> bool {
-        self.state == State::Disconnected && self.reconnect_at().is_some_and(|at| at > now)
+        self.state == State::Disconnected && self.reconnect_at().is_some_and(|time| time > now)
     }
 
     fn reconnect_at(&self) -> Option<Instant> {
-        self.last_attempt.map(|at| at + self.reconnect_after)
+        self.last_attempt.map(|time| time + self.reconnect_after)
     }
 
-    pub fn connecting(&mut self, now: Instant, conn: ConnId) {
+    pub fn on_connecting(&mut self, now: Instant, conn: ConnId) {
         self.state = State::Connecting;
         self.conn = Some(conn);
         self.last_attempt = Some(now);
         self.last_used = now;
-        self.wanted = false;
+        self.connect_requested = false;
     }
 
-    pub fn is_ready(&mut self, rng: &mut Rng) {
+    pub fn on_ready(&mut self, rng: &mut Rng) {
         self.state = State::Ready;
         self.failures = 0;
         self.setup_failures = 0;
         self.setup_timeout = self.setup.after(0, rng);
     }
 
-    pub fn sent(&mut self, now: Instant, request: InFlight<C>) {
+    pub fn on_sent(&mut self, now: Instant, request: InFlight<C>) {
         self.last_used = now;
-        self.answer_by = request.deadline.or_sooner(self.in_flight.front().map(|_| self.answer_by));
+        self.response_deadline =
+            request.deadline.or_sooner(self.in_flight.front().map(|_| self.response_deadline));
         self.in_flight.push_back(request);
     }
 
     /// Removes the oldest request in flight.
     #[inline]
-    pub fn answered(&mut self) -> Option<InFlight<C>> {
+    pub fn pop_in_flight(&mut self) -> Option<InFlight<C>> {
         if self.in_flight.len() > 1 {
-            self.answer_by = self.in_flight.range(1..).map(|request| request.deadline).min()?;
+            self.response_deadline = self.in_flight.range(1..).map(|request| request.deadline).min()?;
         }
         self.in_flight.pop_front()
     }
 
-    pub fn disconnected(&mut self, now: Instant, rng: &mut Rng) {
+    pub fn on_disconnected(&mut self, now: Instant, rng: &mut Rng) {
         if self.state == State::Connecting {
             self.setup_failures = self.setup_failures.saturating_add(1);
         } else {
@@ -224,11 +226,11 @@ impl<C> Node<C> {
     }
 
     pub fn is_setup_overdue(&self, now: Instant) -> bool {
-        self.state == State::Connecting && self.setup_deadline().is_some_and(|at| at <= now)
+        self.state == State::Connecting && self.setup_deadline().is_some_and(|time| time <= now)
     }
 
     fn setup_deadline(&self) -> Option<Instant> {
-        self.last_attempt.map(|at| at + self.setup_timeout)
+        self.last_attempt.map(|time| time + self.setup_timeout)
     }
 
     pub fn is_request_overdue(&self, now: Instant) -> bool {
@@ -241,27 +243,27 @@ impl<C> Node<C> {
 
     /// Returns true if a timer has nothing to do for this node.
     #[inline]
-    pub fn is_calm(&self, now: Instant, max_idle: Nanos) -> bool {
-        !self.wanted && self.state != State::Connecting && self.deadline(max_idle) > now
+    pub fn has_nothing_due(&self, now: Instant, max_idle: Nanos) -> bool {
+        !self.connect_requested && self.state != State::Connecting && self.deadline(max_idle) > now
     }
 
     /// Returns the time of the node's next timeout or backoff expiry.
     #[inline]
     pub fn deadline(&self, max_idle: Nanos) -> Instant {
-        self.deadline_with(max_idle, self.answer_by)
+        self.deadline_with(max_idle, self.response_deadline)
     }
 
     /// Like `deadline`, but ignores the timeouts of the owner's requests.
-    pub fn deadline_of_connection(&self, max_idle: Nanos) -> Instant {
-        let own = self.in_flight.iter().filter(|request| !matches!(request.kind, Kind::Call(_)));
+    pub fn connection_deadline(&self, max_idle: Nanos) -> Instant {
+        let own = self.in_flight.iter().filter(|request| !matches!(request.kind, RequestKind::Call(_)));
         self.deadline_with(max_idle, own.map(|request| request.deadline).fold(Instant::NEVER, Instant::min))
     }
 
     #[inline(always)]
-    fn deadline_with(&self, max_idle: Nanos, answer_by: Instant) -> Instant {
+    fn deadline_with(&self, max_idle: Nanos, response_deadline: Instant) -> Instant {
         let own = match self.state {
             State::CheckingVersions | State::Ready if self.in_flight.is_empty() => self.last_used + max_idle,
-            State::CheckingVersions | State::Ready => answer_by,
+            State::CheckingVersions | State::Ready => response_deadline,
             State::Disconnected | State::Connecting => self.deadline_unconnected().unwrap_or(Instant::NEVER),
         };
         own.or_sooner(self.throttled_until)
@@ -272,7 +274,7 @@ impl<C> Node<C> {
         if self.state == State::Connecting {
             self.setup_deadline()
         } else {
-            self.reconnect_at().filter(|_| self.wanted)
+            self.reconnect_at().filter(|_| self.connect_requested)
         }
     }
 }

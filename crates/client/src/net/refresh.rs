@@ -2,16 +2,16 @@
 
 use alloc::format;
 
-use wire::drive::Instant;
 use wire::frame::decode_response;
 use wire::messages::describe_cluster_request::DescribeClusterRequest;
 use wire::messages::describe_cluster_response::DescribeClusterResponse;
 use wire::messages::metadata_request::MetadataRequest;
 use wire::messages::metadata_response::{MetadataResponse, MetadataResponseBroker};
+use wire::sans_io::Instant;
 use wire::{ApiKey, Rope};
 
-use super::node::{InFlight, Kind, State};
-use super::{CONTROLLERS, Choice, NetworkClient};
+use super::node::{InFlight, RequestKind, State};
+use super::{CONTROLLER_ENDPOINT_TYPE, Choice, NetworkClient};
 use crate::backoff::below;
 use crate::event::{ClientEvent, REBOOTSTRAPPING};
 use crate::io::{Output, Outputs};
@@ -38,7 +38,7 @@ impl<C> NetworkClient<C> {
     /// Sends a metadata request if one is due and can be sent. Call this after taking the completions.
     #[inline]
     pub fn maybe_update_metadata(&mut self, now: Instant, out: &mut Outputs) {
-        self.metadata_waits = false;
+        self.metadata_awaits_broker = false;
         if self.metadata.next_update().is_none_or(|due| due > now) {
             return;
         }
@@ -48,79 +48,84 @@ impl<C> NetworkClient<C> {
     #[cold]
     #[inline(never)]
     fn update_metadata(&mut self, now: Instant, out: &mut Outputs) {
-        self.metadata.trying(now);
+        self.metadata.record_attempt(now);
         if self.settings.rebootstrap && self.metadata.rebootstrap_at().is_some_and(|at| at <= now) {
             self.rebootstrap(out);
-            self.metadata.trying(now);
+            self.metadata.record_attempt(now);
         }
-        let mut choice = self.choose(now);
-        if matches!(choice, Choice::Nothing) && self.settings.rebootstrap && !self.any_ready() {
+        let mut choice = self.choose_node(now);
+        if matches!(choice, Choice::Unavailable) && self.settings.rebootstrap && !self.any_ready() {
             self.rebootstrap(out);
-            self.metadata.trying(now);
-            choice = self.choose(now);
+            self.metadata.record_attempt(now);
+            choice = self.choose_node(now);
         }
-        self.metadata_waits = !matches!(choice, Choice::Ready(_));
+        self.metadata_awaits_broker = !matches!(choice, Choice::Ready(_));
         match choice {
             Choice::Ready(at) => self.send_metadata_request(now, at, out),
             Choice::Connect(at) if !self.any_connecting() => self.connect(now, at, out),
             Choice::Connect(_) | Choice::Connecting => {}
-            Choice::Nothing => self.nodes.iter_mut().for_each(|node| node.wanted |= node.known),
+            Choice::Unavailable => {
+                self.nodes.iter_mut().for_each(|node| node.connect_requested |= node.known)
+            }
         }
     }
 
-    fn send_metadata_request(&mut self, now: Instant, at: usize, out: &mut Outputs) {
-        let id = self.nodes[at].id;
-        let of_controllers = self.metadata.is_of_controllers();
-        let key = if of_controllers { ApiKey::DescribeCluster } else { ApiKey::Metadata };
+    fn send_metadata_request(&mut self, now: Instant, index: usize, out: &mut Outputs) {
+        let id = self.nodes[index].id;
+        let uses_controllers = self.metadata.uses_controllers();
+        let key = if uses_controllers { ApiKey::DescribeCluster } else { ApiKey::Metadata };
         // The endpoint type exists only from version 1 of DescribeCluster (KIP-919).
-        let Some(version) = self.version(id, key, i16::MAX).filter(|v| !of_controllers || *v >= 1) else {
-            self.metadata.failed(now, &mut self.rng);
+        let Some(version) = self.version(id, key, i16::MAX).filter(|v| !uses_controllers || *v >= 1) else {
+            self.metadata.on_update_failed(now, &mut self.rng);
             return;
         };
         let deadline = now + self.settings.request_timeout;
-        let frame = if of_controllers {
-            let request =
-                DescribeClusterRequest { endpoint_type: CONTROLLERS, ..DescribeClusterRequest::default() };
+        let frame = if uses_controllers {
+            let request = DescribeClusterRequest {
+                endpoint_type: CONTROLLER_ENDPOINT_TYPE,
+                ..DescribeClusterRequest::default()
+            };
             self.encode(version, &request, out)
         } else {
             self.encode(version, &self.metadata.request(version), out)
         };
         let correlation = self.correlation();
-        let node = &mut self.nodes[at];
-        node.sent(now, InFlight { correlation, key, version, deadline, kind: Kind::Metadata });
+        let node = &mut self.nodes[index];
+        node.on_sent(now, InFlight { correlation, key, version, deadline, kind: RequestKind::Metadata });
         let conn = node.conn.expect("a ready node has a connection");
         out.items.push(Output::Send { conn, frame });
-        self.metadata.sent();
+        self.metadata.on_request_sent();
     }
 
-    pub(super) fn choose(&mut self, now: Instant) -> Choice {
+    pub(super) fn choose_node(&mut self, now: Instant) -> Choice {
         let known = self.nodes.iter().filter(|node| node.known).count();
         if known == 0 {
-            return Choice::Nothing;
+            return Choice::Unavailable;
         }
         let skip = below(&mut self.rng, known as u64) as usize;
-        let order = (0..self.nodes.len()).filter(|&at| self.nodes[at].known).cycle().skip(skip).take(known);
+        let order =
+            (0..self.nodes.len()).filter(|&index| self.nodes[index].known).cycle().skip(skip).take(known);
         let (mut ready, mut connecting, mut connect) = (None, false, None);
-        for at in order {
-            let node = &self.nodes[at];
+        for index in order {
+            let node = &self.nodes[index];
             if node.can_send(self.settings.max_in_flight) {
                 let load = node.in_flight.len();
                 if ready.is_none_or(|(least, _)| load < least) {
-                    ready = Some((load, at));
+                    ready = Some((load, index));
                 }
             } else if matches!(node.state, State::Connecting | State::CheckingVersions) {
                 connecting = true;
             } else if node.can_connect(now)
                 && connect.is_none_or(|(last, _): (Option<Instant>, usize)| node.last_attempt < last)
             {
-                connect = Some((node.last_attempt, at));
+                connect = Some((node.last_attempt, index));
             }
         }
         match (ready, connect) {
-            (Some((_, at)), _) => Choice::Ready(at),
+            (Some((_, index)), _) => Choice::Ready(index),
             (None, _) if connecting => Choice::Connecting,
-            (None, Some((_, at))) => Choice::Connect(at),
-            (None, None) => Choice::Nothing,
+            (None, Some((_, index))) => Choice::Connect(index),
+            (None, None) => Choice::Unavailable,
         }
     }
 
@@ -134,60 +139,60 @@ impl<C> NetworkClient<C> {
 
     fn rebootstrap(&mut self, out: &mut Outputs) {
         if self.metadata.is_bootstrap() {
-            return self.metadata.give_up_trying();
+            return self.metadata.reset_attempt();
         }
         out.event(|| ClientEvent::Warning { text: REBOOTSTRAPPING.into() });
-        self.metadata.begin_again();
-        self.take_nodes();
+        self.metadata.rebootstrap();
+        self.update_nodes();
     }
 
     #[cold]
     #[inline(never)]
-    pub(super) fn metadata_answered(
+    pub(super) fn handle_metadata_response(
         &mut self,
         now: Instant,
-        at: usize,
+        index: usize,
         version: i16,
         frame: &Rope,
         out: &mut Outputs,
     ) {
-        if self.metadata.is_of_controllers() {
-            return self.controllers_answered(now, at, version, frame, out);
+        if self.metadata.uses_controllers() {
+            return self.handle_describe_cluster_response(now, index, version, frame, out);
         }
         match decode_response::<MetadataRequest>(frame, version) {
             Ok((_, response)) => {
-                self.metadata.answered(now, &response, &mut self.rng);
+                self.metadata.handle_response(now, &response, &mut self.rng);
                 self.sync_nodes();
             }
             Err(error) => {
-                self.metadata.failed(now, &mut self.rng);
-                self.undecodable(now, at, "Metadata", &error, out);
+                self.metadata.on_update_failed(now, &mut self.rng);
+                self.close_undecodable(now, index, "Metadata", &error, out);
             }
         }
     }
 
-    fn controllers_answered(
+    fn handle_describe_cluster_response(
         &mut self,
         now: Instant,
-        at: usize,
+        index: usize,
         version: i16,
         frame: &Rope,
         out: &mut Outputs,
     ) {
         match decode_response::<DescribeClusterRequest>(frame, version) {
             Ok((_, response)) if response.error_code == 0 => {
-                self.metadata.answered(now, &as_metadata(&response), &mut self.rng);
+                self.metadata.handle_response(now, &as_metadata(&response), &mut self.rng);
                 self.sync_nodes();
             }
             Ok((_, response)) => {
                 let text = response.error_message.as_deref().unwrap_or_default();
-                let text = format!("Node {} does not tell of controllers: {text}", self.nodes[at].id);
+                let text = format!("Node {} does not tell of controllers: {text}", self.nodes[index].id);
                 out.event(|| ClientEvent::Warning { text });
-                self.metadata.failed(now, &mut self.rng);
+                self.metadata.on_update_failed(now, &mut self.rng);
             }
             Err(error) => {
-                self.metadata.failed(now, &mut self.rng);
-                self.undecodable(now, at, "DescribeCluster", &error, out);
+                self.metadata.on_update_failed(now, &mut self.rng);
+                self.close_undecodable(now, index, "DescribeCluster", &error, out);
             }
         }
     }

@@ -4,14 +4,14 @@
 //! more to that broker. Old response versions also have a throttle time, but there the broker has already
 //! delayed the response.
 
-use wire::drive::Nanos;
 use wire::frame::ResponseHeader;
 use wire::messages::api_versions_response::ApiVersionsResponse;
 use wire::messages::produce_response::ProduceResponse;
+use wire::sans_io::Nanos;
 use wire::{ApiKey, Message, Reader, Rope};
 
 /// Returns the first version of an API in which the client throttles; `None` if it never does.
-fn waits_since(key: ApiKey) -> Option<i16> {
+fn first_throttled_version(key: ApiKey) -> Option<i16> {
     Some(match key {
         ApiKey::AlterPartitionReassignments
         | ApiKey::DescribeTopicPartitions
@@ -61,7 +61,7 @@ pub(super) fn throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<N
 
 #[inline(never)]
 fn decoded_throttle_time(frame: &Rope, key: ApiKey, version: i16) -> Option<Nanos> {
-    if version < waits_since(key)? {
+    if version < first_throttled_version(key)? {
         return None;
     }
     let mut reader = Reader::new(frame);
@@ -99,15 +99,15 @@ mod tests {
     use wire::messages::{FetchResponse, OffsetDeleteResponse};
     use wire::schema::Schema;
 
-    fn told<'a, M: Message<'a>>(key: ApiKey, version: i16, response: &M) -> Option<Nanos> {
+    fn throttle_of<'a, M: Message<'a>>(key: ApiKey, version: i16, response: &M) -> Option<Nanos> {
         let frame = encode_response(key, version, 7, response).unwrap();
         throttle_time(&frame.slice(4, frame.len() - 4), key, version)
     }
 
     #[test]
-    fn the_time_to_wait_stands_where_it_is_read() {
+    fn throttle_time_position_matches_the_schemas() {
         for key in (0..128).filter_map(ApiKey::from_i16) {
-            let Some(since) = waits_since(key) else { continue };
+            let Some(since) = first_throttled_version(key) else { continue };
             let fields = Schema::response(key).fields.iter();
             let mut fields =
                 fields.filter(|f| f.versions.contains(since.max(f.versions.min)) && f.tag.is_none());
@@ -121,20 +121,20 @@ mod tests {
     }
 
     #[test]
-    fn a_time_to_wait_is_found() {
+    fn throttle_time_is_parsed() {
         let second = Some(Nanos::from_secs(1));
         let fetch = FetchResponse { throttle_time_ms: 1000, ..FetchResponse::default() };
-        assert_eq!(told(ApiKey::Fetch, 17, &fetch), second);
-        assert_eq!(told(ApiKey::Fetch, 7, &fetch), None, "such a broker waited itself");
-        assert_eq!(told(ApiKey::Fetch, 17, &FetchResponse::default()), None);
+        assert_eq!(throttle_of(ApiKey::Fetch, 17, &fetch), second);
+        assert_eq!(throttle_of(ApiKey::Fetch, 7, &fetch), None, "such a broker waited itself");
+        assert_eq!(throttle_of(ApiKey::Fetch, 17, &FetchResponse::default()), None);
         let delete = OffsetDeleteResponse { throttle_time_ms: 1000, ..OffsetDeleteResponse::default() };
-        assert_eq!(told(ApiKey::OffsetDelete, 0, &delete), second);
+        assert_eq!(throttle_of(ApiKey::OffsetDelete, 0, &delete), second);
         let versions = ApiVersionsResponse { throttle_time_ms: 1000, ..ApiVersionsResponse::default() };
-        assert_eq!(told(ApiKey::ApiVersions, 4, &versions), second);
+        assert_eq!(throttle_of(ApiKey::ApiVersions, 4, &versions), second);
     }
 
     #[test]
-    fn that_of_a_produce_response_is_found_behind_its_partitions() {
+    fn produce_throttle_time_is_found_after_the_partitions() {
         let endpoint = NodeEndpoint { node_id: 1, host: "b".into(), port: 9092, ..NodeEndpoint::default() };
         for (ms, endpoints) in
             [(0, vec![]), (1000, vec![]), (0, vec![endpoint.clone()]), (1000, vec![endpoint])]
@@ -145,19 +145,19 @@ mod tests {
                 ..ProduceResponse::default()
             };
             let expected = (ms > 0).then(|| Nanos::from_secs(1));
-            assert_eq!(told(ApiKey::Produce, 13, &response), expected);
+            assert_eq!(throttle_of(ApiKey::Produce, 13, &response), expected);
             if response.node_endpoints.is_empty() {
-                assert_eq!(told(ApiKey::Produce, 8, &response), expected);
+                assert_eq!(throttle_of(ApiKey::Produce, 8, &response), expected);
             }
             assert_eq!(
-                told(ApiKey::Produce, 5, &ProduceResponse { node_endpoints: vec![], ..response }),
+                throttle_of(ApiKey::Produce, 5, &ProduceResponse { node_endpoints: vec![], ..response }),
                 None
             );
         }
     }
 
     #[test]
-    fn what_cannot_be_read_tells_none() {
+    fn malformed_response_has_no_throttle_time() {
         let frame = Rope::from(bytes::Bytes::from_static(&[0, 0, 0, 7, 0, 9, 9]));
         assert_eq!(throttle_time(&frame, ApiKey::Fetch, 17), None);
         assert_eq!(throttle_time(&frame, ApiKey::Produce, 13), None);

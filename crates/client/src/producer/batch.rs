@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 
 use smallvec::SmallVec;
 use wire::batch::{Batch, BatchBuilder, BatchError, BatchOptions, increment_sequence, restamp_producer};
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::{Codecs, Compression, Rope};
 
 use super::NewRecord;
-use crate::event::Made;
+use crate::event::SubmittedMessage;
 
 /// Producer id, epoch and sequence number that an idempotent producer assigns to a batch when it is first
 /// sent (KIP-98).
@@ -42,33 +42,33 @@ pub(super) struct Codec {
 
 /// Estimated compression ratio of a topic, in thousandths (`CompressionRatioEstimator.java`).
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ratio(u64);
+pub(super) struct CompressionRatio(u64);
 
-impl Ratio {
+impl CompressionRatio {
     const IMPROVING_STEP: u64 = 5;
     const DETERIORATING_STEP: u64 = 50;
 
-    pub const START: Ratio = Ratio(1000);
+    pub const INITIAL: CompressionRatio = CompressionRatio(1000);
 
     /// Updates the estimate from a batch: quickly if it compressed worse than expected, slowly if better.
     pub fn observe(&mut self, compressed: usize, plain: usize) {
         let observed = (compressed as u64).saturating_mul(1000) / (plain as u64).max(1);
         if observed > self.0 {
-            self.0 = (self.0 + Ratio::DETERIORATING_STEP).max(observed);
+            self.0 = (self.0 + CompressionRatio::DETERIORATING_STEP).max(observed);
         } else if observed < self.0 {
-            self.0 = self.0.saturating_sub(Ratio::IMPROVING_STEP).max(observed);
+            self.0 = self.0.saturating_sub(CompressionRatio::IMPROVING_STEP).max(observed);
         }
     }
 
     /// Resets the estimate after a batch was too large: to no compression, or to that batch's ratio if it was
     /// worse.
-    pub fn reset(&mut self, observed: Ratio) {
+    pub fn reset(&mut self, observed: CompressionRatio) {
         self.0 = observed.0.max(1000);
     }
 
     /// Computes the ratio of a closed batch.
-    pub fn of(compressed: usize, plain: usize) -> Ratio {
-        Ratio((compressed as u64).saturating_mul(1000) / (plain as u64).max(1))
+    pub fn from_sizes(compressed: usize, plain: usize) -> CompressionRatio {
+        CompressionRatio((compressed as u64).saturating_mul(1000) / (plain as u64).max(1))
     }
 
     /// Estimates the compressed size of `plain` bytes, with a margin of 5 %.
@@ -80,9 +80,9 @@ impl Ratio {
 #[derive(Clone, Debug)]
 enum Body {
     /// Accepts more records.
-    Open { builder: BatchBuilder, made: Vec<Made> },
+    Open { builder: BatchBuilder, messages: Vec<SubmittedMessage> },
     /// Encoded for sending; `stamp` is the one written into `records`.
-    Closed { records: Rope, made: Arc<[Made]>, stamp: Stamp },
+    Closed { records: Rope, messages: Arc<[SubmittedMessage]>, stamp: Stamp },
 }
 
 #[derive(Clone, Debug)]
@@ -102,7 +102,7 @@ pub(super) struct ProducerBatch {
     pub maybe_appended: bool,
     /// True for one of several parts of a split batch that may be in a log. A leader recognizes only the
     /// original batch as a duplicate.
-    pub whole_maybe_appended: bool,
+    pub original_maybe_appended: bool,
     /// Bytes charged to `buffer.memory`.
     pub memory: usize,
     pub stamp: Stamp,
@@ -132,13 +132,13 @@ impl ProducerBatch {
             retry_at: now,
             leader_epoch: -1,
             maybe_appended: false,
-            whole_maybe_appended: false,
+            original_maybe_appended: false,
             memory: limit,
             stamp: Stamp::NONE,
             ordinal: 0,
             body: Body::Open {
                 builder: BatchBuilder::with_capacity(capacity),
-                made: Vec::with_capacity(records),
+                messages: Vec::with_capacity(records),
             },
             is_part: false,
             sealed: false,
@@ -148,9 +148,14 @@ impl ProducerBatch {
     }
 
     /// Appends a record and returns the bytes added, or seals the batch if there is no room.
-    pub fn try_append(&mut self, codec: Codec, ratio: Ratio, record: &NewRecord<'_>) -> Option<usize> {
+    pub fn try_append(
+        &mut self,
+        codec: Codec,
+        ratio: CompressionRatio,
+        record: &NewRecord<'_>,
+    ) -> Option<usize> {
         let limit = self.limit;
-        let Body::Open { builder, made } = &mut self.body else { return None };
+        let Body::Open { builder, messages } = &mut self.body else { return None };
         if self.sealed {
             return None;
         }
@@ -163,26 +168,31 @@ impl ProducerBatch {
             self.sealed = true;
             return None;
         }
-        made.push(record.made);
-        Some(estimated(builder, codec, ratio).saturating_sub(if made.len() == 1 { 0 } else { before }))
+        messages.push(record.message);
+        Some(estimated(builder, codec, ratio).saturating_sub(if messages.len() == 1 { 0 } else { before }))
     }
 
     /// Fast path: appends a record of at most `max_size` bytes without headers, if the batch is uncompressed
     /// and has room for more than that. Returns the bytes added.
     #[inline(always)]
-    pub fn append_with_room(&mut self, codec: Codec, record: &NewRecord<'_>, most: usize) -> Option<usize> {
-        let Body::Open { builder, made } = &mut self.body else { return None };
+    pub fn append_with_room(
+        &mut self,
+        codec: Codec,
+        record: &NewRecord<'_>,
+        max_size: usize,
+    ) -> Option<usize> {
+        let Body::Open { builder, messages } = &mut self.body else { return None };
         let before = builder.len();
-        if self.sealed || codec.compression != Compression::None || before + most >= self.limit {
+        if self.sealed || codec.compression != Compression::None || before + max_size >= self.limit {
             return None;
         }
         builder.append_plain(record.timestamp, record.key, record.value?);
-        made.push(record.made);
+        messages.push(record.message);
         Some(builder.len() - before)
     }
 
     /// Returns true if the batch accepts no more records.
-    pub fn is_full(&self, codec: Codec, ratio: Ratio) -> bool {
+    pub fn is_full(&self, codec: Codec, ratio: CompressionRatio) -> bool {
         match &self.body {
             Body::Closed { .. } => true,
             Body::Open { builder, .. } => {
@@ -192,7 +202,7 @@ impl ProducerBatch {
     }
 
     /// Returns the size on the wire, estimated while the batch is open.
-    pub fn size(&self, codec: Codec, ratio: Ratio) -> usize {
+    pub fn size(&self, codec: Codec, ratio: CompressionRatio) -> usize {
         match &self.body {
             Body::Open { builder, .. } => estimated(builder, codec, ratio),
             Body::Closed { records, .. } => records.len(),
@@ -202,8 +212,8 @@ impl ProducerBatch {
     /// Returns the number of records.
     pub fn count(&self) -> usize {
         match &self.body {
-            Body::Open { made, .. } => made.len(),
-            Body::Closed { made, .. } => made.len(),
+            Body::Open { messages, .. } => messages.len(),
+            Body::Closed { messages, .. } => messages.len(),
         }
     }
 
@@ -225,7 +235,7 @@ impl ProducerBatch {
 
     /// Returns the encoded batch. Encodes it on the first call, and restamps it if the stamp has changed.
     pub fn close(&mut self, codec: Codec, codecs: &dyn Codecs) -> Result<Rope, BatchError> {
-        if let Body::Open { builder, made } = &mut self.body {
+        if let Body::Open { builder, messages } = &mut self.body {
             let builder = builder.take();
             self.plain = builder.len();
             let options = BatchOptions {
@@ -237,11 +247,13 @@ impl ProducerBatch {
                 transactional: codec.transactional,
                 ..BatchOptions::default()
             };
-            let made = core::mem::take(made).into();
+            let messages = core::mem::take(messages).into();
             let records = Rope::from(builder.finish(codecs, &options)?);
-            self.body = Body::Closed { records, made, stamp: self.stamp };
+            self.body = Body::Closed { records, messages, stamp: self.stamp };
         }
-        let Body::Closed { records, stamp, .. } = &mut self.body else { unreachable!("the batch was closed above") };
+        let Body::Closed { records, stamp, .. } = &mut self.body else {
+            unreachable!("the batch was closed above")
+        };
         if *stamp != self.stamp {
             let Stamp { producer_id, producer_epoch, base_sequence } = self.stamp;
             *records = restamp_producer(records, producer_id, producer_epoch, base_sequence, codecs)?;
@@ -258,10 +270,10 @@ impl ProducerBatch {
         }
     }
 
-    pub fn made(&self) -> Arc<[Made]> {
+    pub fn messages(&self) -> Arc<[SubmittedMessage]> {
         match &self.body {
-            Body::Open { made, .. } => made.as_slice().into(),
-            Body::Closed { made, .. } => made.clone(),
+            Body::Open { messages, .. } => messages.as_slice().into(),
+            Body::Closed { messages, .. } => messages.clone(),
         }
     }
 
@@ -275,13 +287,13 @@ impl ProducerBatch {
         codec: Codec,
         codecs: &dyn Codecs,
     ) -> Result<Queue, BatchError> {
-        let Body::Closed { records, made, .. } = &self.body else {
+        let Body::Closed { records, messages: message, .. } = &self.body else {
             unreachable!("only a batch that was sent, and so is closed, is split")
         };
         let batch_size = if self.is_part { records.len() / 2 } else { batch_size };
         let records = Batch::parse(records)?.records(codecs, self.plain)?;
         let mut parts: Queue = Queue::new();
-        for (record, &made) in records.iter().zip(made.iter()) {
+        for (record, &message) in records.iter().zip(message.iter()) {
             let record = record?;
             let headers: SmallVec<[_; 4]> = record.headers.collect();
             let headers: SmallVec<[_; 4]> = headers.iter().map(|h| (h.key.as_ref(), h.value)).collect();
@@ -291,25 +303,26 @@ impl ProducerBatch {
                 key: record.key,
                 value: record.value,
                 headers: &headers,
-                made,
+                message,
             };
             // The parts must be small enough even without compression.
-            let fits = parts.back_mut().and_then(|part| part.try_append(codec, Ratio::START, &new));
+            let fits =
+                parts.back_mut().and_then(|part| part.try_append(codec, CompressionRatio::INITIAL, &new));
             if fits.is_none() {
                 let limit = batch_size.max(new.size_upper_bound());
                 let mut part = ProducerBatch::new(*next_id, self.created, limit, limit, 0);
                 *next_id += 1;
                 part.maybe_appended = self.maybe_appended;
                 part.is_part = true;
-                part.try_append(codec, Ratio::START, &new);
+                part.try_append(codec, CompressionRatio::INITIAL, &new);
                 parts.push_back(part);
             }
         }
-        let whole_maybe_appended = self.whole_maybe_appended || self.maybe_appended && parts.len() > 1;
+        let original_maybe_appended = self.original_maybe_appended || self.maybe_appended && parts.len() > 1;
         for part in &mut parts {
             // The part's sequence numbers are fixed, so it must not accept another record.
             part.sealed = true;
-            part.whole_maybe_appended = whole_maybe_appended;
+            part.original_maybe_appended = original_maybe_appended;
         }
         if self.has_sequence() {
             let mut stamp = self.stamp;
@@ -323,7 +336,7 @@ impl ProducerBatch {
     }
 }
 
-fn estimated(builder: &BatchBuilder, codec: Codec, ratio: Ratio) -> usize {
+fn estimated(builder: &BatchBuilder, codec: Codec, ratio: CompressionRatio) -> usize {
     match codec.compression {
         Compression::None => builder.len(),
         _ => ratio.estimate(builder.len()),
@@ -335,21 +348,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_split_before_is_halved() {
+    fn a_part_that_is_split_again_is_halved() {
         let codec = Codec { compression: Compression::None, level: None, transactional: false };
         let mut batch = ProducerBatch::new(0, Instant(0), 2000, 2000, 0);
         let value = [b'x'; 100];
         for number in 0..8 {
-            let made = Made { number, at: Instant(0) };
+            let message = SubmittedMessage { number, at: Instant(0) };
             let record = NewRecord {
                 partition: None,
                 timestamp: 0,
                 key: None,
                 value: Some(&value),
                 headers: &[],
-                made,
+                message,
             };
-            assert!(batch.try_append(codec, Ratio::START, &record).is_some());
+            assert!(batch.try_append(codec, CompressionRatio::INITIAL, &record).is_some());
         }
         let mut next_id = 1;
         let mut split = |batch: &mut ProducerBatch| {
@@ -367,7 +380,7 @@ mod tests {
 
     #[test]
     fn the_compression_ratio_worsens_quickly_and_improves_slowly() {
-        let mut ratio = Ratio::START;
+        let mut ratio = CompressionRatio::INITIAL;
         ratio.observe(200, 1000);
         assert_eq!(ratio.0, 995);
         for _ in 0..1000 {

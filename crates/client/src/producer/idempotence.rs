@@ -22,29 +22,29 @@
 //!   sequence number the leader expects.
 
 use wire::ApiKey;
-use wire::drive::Instant;
 use wire::error::ErrorCode;
 use wire::messages::InitProducerIdRequest;
+use wire::sans_io::Instant;
 use wire::sorted::SortedSet;
 
 use super::accumulator::SlotIndex;
 use super::batch::ProducerBatch;
-use super::sender::Answer;
-use super::sequences::Identity;
+use super::sender::BatchResult;
+use super::sequences::ProducerIdAndEpoch;
 use super::transaction::is_fatal;
 use super::{Producer, SenderCall};
 use crate::error::ClientError;
 use crate::event::ClientEvent;
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// The producer's id and epoch, and pending changes to them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Idempotence {
     enabled: bool,
-    identity: Option<Identity>,
+    identity: Option<ProducerIdAndEpoch>,
     /// True while InitProducerId is in flight.
-    asked: bool,
+    init_in_flight: bool,
     /// Time at which a failed InitProducerId is retried.
     retry_at: Option<Instant>,
     /// Partitions whose sequence numbers must restart in a new epoch.
@@ -58,7 +58,7 @@ impl Idempotence {
         Idempotence { enabled, ..Idempotence::default() }
     }
 
-    pub fn identity(&self) -> Option<Identity> {
+    pub fn identity(&self) -> Option<ProducerIdAndEpoch> {
         self.identity
     }
 
@@ -89,7 +89,7 @@ impl Producer {
     /// Bumps the epoch if responses or expiries since the last call require it, and requests an id if there
     /// is none. Returns false after a fatal error.
     #[inline]
-    pub(super) fn settle_identity(&mut self, now: Instant, out: &mut Outputs) -> bool {
+    pub(super) fn update_identity(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let Idempotence { enabled, fatal, identity, renumber, .. } = &self.idempotence;
         if !enabled
             || identity.is_some() && fatal.is_none() && renumber.is_empty() && self.accumulator.is_resolved()
@@ -104,27 +104,27 @@ impl Producer {
     fn renew_identity(&mut self, now: Instant, out: &mut Outputs) -> bool {
         while let Some((slot, gap)) = self.accumulator.next_resolved() {
             if gap {
-                self.begins_anew(slot);
+                self.request_sequence_reset(slot);
             }
         }
         if let Some(error) = self.idempotence.fatal.clone() {
             while let Some((slot, batch)) = self.accumulator.take_any() {
-                self.forget_batch(slot, &batch, &error, out);
+                self.fail_batch(slot, &batch, &error, out);
             }
             return false;
         }
         if let Some(identity) = self.idempotence.identity.filter(|_| !self.idempotence.renumber.is_empty()) {
-            let next = identity.epoch.checked_add(1).map(|epoch| Identity { epoch, ..identity });
-            self.take_identity(next, out);
+            let next = identity.epoch.checked_add(1).map(|epoch| ProducerIdAndEpoch { epoch, ..identity });
+            self.set_identity(next, out);
         }
         if self.idempotence.identity.is_none() && self.transactions.is_none() {
-            self.ask_for_identity(now, out);
+            self.request_identity(now, out);
         }
-        self.idempotence.fatal.is_none() || self.settle_identity(now, out)
+        self.idempotence.fatal.is_none() || self.update_identity(now, out)
     }
 
     /// Returns true if [`Producer::update_identity`] has work to do other than waiting.
-    pub(super) fn must_settle(&self) -> bool {
+    pub(super) fn needs_identity_update(&self) -> bool {
         let idempotence = &self.idempotence;
         idempotence.enabled
             && (self.accumulator.has_resolved()
@@ -134,19 +134,19 @@ impl Producer {
 
     /// Switches to a new id or epoch: immediately for partitions that must be renumbered, and for the others
     /// once nothing is in flight. `None` means that a new id is needed.
-    pub(super) fn take_identity(&mut self, identity: Option<Identity>, out: &mut Outputs) {
+    pub(super) fn set_identity(&mut self, identity: Option<ProducerIdAndEpoch>, out: &mut Outputs) {
         self.idempotence.identity = identity;
         self.accumulator.set_identity(identity);
-        let Some(Identity { id, epoch }) = identity else { return };
+        let Some(ProducerIdAndEpoch { id, epoch }) = identity else { return };
         for slot in core::mem::take(&mut self.idempotence.renumber) {
-            self.accumulator.renumber(slot, Identity { id, epoch });
+            self.accumulator.renumber(slot, ProducerIdAndEpoch { id, epoch });
         }
         out.event(|| ClientEvent::ProducerIdentity { producer_id: id, producer_epoch: epoch });
     }
 
-    fn ask_for_identity(&mut self, now: Instant, out: &mut Outputs) {
-        let waits = self.idempotence.retry_at.is_some_and(|at| at > now);
-        if self.idempotence.asked || waits {
+    fn request_identity(&mut self, now: Instant, out: &mut Outputs) {
+        let is_backing_off = self.idempotence.retry_at.is_some_and(|at| at > now);
+        if self.idempotence.init_in_flight || is_backing_off {
             return;
         }
         self.idempotence.retry_at = None;
@@ -161,35 +161,48 @@ impl Producer {
             transaction_timeout_ms: i32::MAX,
             ..InitProducerIdRequest::default()
         };
-        self.idempotence.asked = true;
-        self.net.send(now, node, &request, SendOptions::at(version), SenderCall::InitProducerId, out);
+        self.idempotence.init_in_flight = true;
+        self.net.send(
+            now,
+            node,
+            &request,
+            SendOptions::with_version(version),
+            SenderCall::InitProducerId,
+            out,
+        );
     }
 
     /// Handles the completion of InitProducerId.
     #[cold]
     #[inline(never)]
-    pub(super) fn identity_done(&mut self, now: Instant, done: &Done<SenderCall>, out: &mut Outputs) {
-        self.idempotence.asked = false;
-        let answer = match &done.outcome {
-            Outcome::Answered(frame) => done.decode::<InitProducerIdRequest<'_>>(frame),
+    pub(super) fn on_init_producer_id_completed(
+        &mut self,
+        now: Instant,
+        completion: &Completion<SenderCall>,
+        out: &mut Outputs,
+    ) {
+        self.idempotence.init_in_flight = false;
+        let response = match &completion.outcome {
+            Outcome::Response(frame) => completion.decode::<InitProducerIdRequest<'_>>(frame),
             Outcome::Sent | Outcome::TimedOut | Outcome::Disconnected => {
-                return self.ask_for_identity_later(now, ErrorCode::NETWORK_EXCEPTION, out);
+                return self.schedule_identity_retry(now, ErrorCode::NETWORK_EXCEPTION, out);
             }
         };
-        let answer = match answer {
-            Ok(answer) => answer,
+        let response = match response {
+            Ok(response) => response,
             Err(error) => {
-                self.net.undecodable_answer(now, done.node, ApiKey::InitProducerId, &error, out);
-                return self.ask_for_identity_later(now, ErrorCode::NETWORK_EXCEPTION, out);
+                self.net.on_decode_error(now, completion.node, ApiKey::InitProducerId, &error, out);
+                return self.schedule_identity_retry(now, ErrorCode::NETWORK_EXCEPTION, out);
             }
         };
-        let error = ErrorCode(answer.error_code);
+        let error = ErrorCode(response.error_code);
         match error {
-            ErrorCode::NONE if answer.producer_id >= 0 && answer.producer_epoch >= 0 => {
-                let identity = Identity { id: answer.producer_id, epoch: answer.producer_epoch };
-                self.take_identity(Some(identity), out);
+            ErrorCode::NONE if response.producer_id >= 0 && response.producer_epoch >= 0 => {
+                let identity =
+                    ProducerIdAndEpoch { id: response.producer_id, epoch: response.producer_epoch };
+                self.set_identity(Some(identity), out);
             }
-            error if error.retriable() => self.ask_for_identity_later(now, error, out),
+            error if error.retriable() => self.schedule_identity_retry(now, error, out),
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
                 self.idempotence.fatal = Some(ClientError::from_code(error, None));
             }
@@ -200,7 +213,7 @@ impl Producer {
         }
     }
 
-    fn ask_for_identity_later(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
+    fn schedule_identity_retry(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
         self.idempotence.retry_at = Some(now + self.config.common.retry_backoff.initial);
         out.event(|| ClientEvent::RequestFailed { api: ApiKey::InitProducerId.name(), error: error.name() });
     }
@@ -208,23 +221,23 @@ impl Producer {
     // --- interpreting errors
 
     /// Returns true if the batch can be retried after this error, renumbered if necessary.
-    pub(super) fn may_go_away(
+    pub(super) fn can_retry(
         &mut self,
         slot: SlotIndex,
         batch: &ProducerBatch,
-        answer: &Answer<'_>,
+        response: &BatchResult<'_>,
     ) -> bool {
         if !batch.has_sequence() {
-            return answer.error.retriable();
+            return response.error.retriable();
         }
-        let gap = match answer.error {
-            ErrorCode::UNKNOWN_PRODUCER_ID => !batch.was_renumbered() && answer.log_start_offset >= 0,
+        let gap = match response.error {
+            ErrorCode::UNKNOWN_PRODUCER_ID => !batch.was_renumbered() && response.log_start_offset >= 0,
             // Without this case: (1) a leader appends a batch and the response is lost; (2) max.message.bytes
             // is lowered; (3) the retry is rejected for its size, which the leader checks before duplicates,
             // and is split; (4) no part has the sequence range that the leader retains, so under a new epoch
             // it would append them all again.
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-                if batch.whole_maybe_appended && self.accumulator.is_oldest(slot, batch) =>
+                if batch.original_maybe_appended && self.accumulator.is_oldest(slot, batch) =>
             {
                 return false;
             }
@@ -237,17 +250,17 @@ impl Producer {
             error => return error.retriable(),
         };
         if gap {
-            self.begins_anew(slot);
+            self.request_sequence_reset(slot);
         }
         // Batches are not renumbered in a transaction; it is aborted instead.
         !gap || self.transactions.is_none()
     }
 
     /// Records that a partition's sequence numbers cannot continue.
-    fn begins_anew(&mut self, slot: SlotIndex) {
+    fn request_sequence_reset(&mut self, slot: SlotIndex) {
         match &mut self.transactions {
             None => drop(self.idempotence.renumber.insert(slot)),
-            Some(transactions) => transactions.numbers_end(),
+            Some(transactions) => transactions.on_sequence_unresolved(),
         }
     }
 

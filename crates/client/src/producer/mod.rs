@@ -16,7 +16,7 @@
 mod accumulator;
 mod add_partitions;
 mod batch;
-mod direct;
+mod fast_path;
 mod idempotence;
 pub mod partitioner;
 mod requests;
@@ -36,14 +36,14 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 use wire::Codecs;
 use wire::batch::{BatchBuilder, HEADER_LEN};
-use wire::drive::{Endpoint, Instant, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Endpoint, Instant, Now};
 
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::ProducerConfig;
 use crate::error::ClientError;
-use crate::event::{ClientEvent, Fate, Made};
+use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
 use crate::io::{Input, Outputs};
 use crate::metadata::{Topic, TopicIndex};
 use crate::net::NetworkClient;
@@ -64,7 +64,7 @@ pub struct NewRecord<'a> {
     pub value: Option<&'a [u8]>,
     pub headers: &'a [(&'a str, Option<&'a [u8]>)],
     /// Identifies the record in events and results.
-    pub made: Made,
+    pub message: SubmittedMessage,
 }
 
 impl NewRecord<'_> {
@@ -82,7 +82,7 @@ pub enum SendError {
     Blocked,
     /// The record has failed, and its outcome was already emitted.
     #[error(transparent)]
-    Refused(ClientError),
+    Rejected(ClientError),
 }
 
 /// Outcome of records, for owners that need more detail than the events provide.
@@ -91,9 +91,9 @@ pub struct SendResult {
     pub topic: Arc<str>,
     /// The partition, if one was chosen.
     pub partition: Option<i32>,
-    pub records: Arc<[Made]>,
+    pub records: Arc<[SubmittedMessage]>,
     /// Offset of the first record, or the error.
-    pub result: Result<i64, (ClientError, Fate)>,
+    pub result: Result<i64, (ClientError, FailureOutcome)>,
 }
 
 /// Batches of a Produce request in flight.
@@ -171,14 +171,14 @@ impl Producer {
 
     /// Handles an input and the requests that it completes.
     pub fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
-        self.take(now, input.clone(), codecs, out);
+        self.handle_owned(now, input.clone(), codecs, out);
     }
 
     /// Like [`Producer::handle`], but consumes the input.
-    pub fn take(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
-        self.net.take(now.mono, input, out);
-        while let Some(done) = self.net.next_done() {
-            self.request_done(now.mono, done, codecs, out);
+    pub fn handle_owned(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+        self.net.handle_owned(now.mono, input, out);
+        while let Some(completion) = self.net.next_completion() {
+            self.on_request_completed(now.mono, completion, codecs, out);
         }
     }
 
@@ -209,19 +209,19 @@ impl Producer {
 
     /// Disables lingering until all submitted records have an outcome; see [`Producer::incomplete`].
     pub fn flush(&mut self) {
-        self.accumulator.set_hurry(true);
+        self.accumulator.set_skip_linger(true);
     }
 
     /// Re-enables lingering after a flush.
-    pub fn flushed(&mut self) {
-        self.accumulator.set_hurry(self.closing);
+    pub fn end_flush(&mut self) {
+        self.accumulator.set_skip_linger(self.closing);
     }
 
     /// Stops accepting records and sends the remaining ones. Done when [`Producer::incomplete`] is 0.
-    pub fn begin_close(&mut self) {
+    pub fn start_close(&mut self) {
         self.closing = true;
         self.blocked_since = None;
-        self.accumulator.set_hurry(true);
+        self.accumulator.set_skip_linger(true);
     }
 
     /// Closes the connections. The producer emits nothing afterwards.
@@ -238,40 +238,40 @@ impl Producer {
         record: &NewRecord<'_>,
         out: &mut Outputs,
     ) -> Result<i32, SendError> {
-        match self.send_as_usual(topic, record) {
+        match self.send_fast_path(topic, record) {
             Some(partition) => Ok(partition),
-            None => self.send_any(now, topic, record, out),
+            None => self.send_general(now, topic, record, out),
         }
     }
 
     /// Fast path for a record that is far from all limits and fits into an open batch. Returns `None`, having
     /// done nothing, for any other.
     #[inline(always)]
-    fn send_as_usual(&mut self, topic: TopicIndex, record: &NewRecord<'_>) -> Option<i32> {
+    fn send_fast_path(&mut self, topic: TopicIndex, record: &NewRecord<'_>) -> Option<i32> {
         let len = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-        let most = HEADER_LEN + BatchBuilder::RECORD_OVERHEAD + len(record.key) + len(record.value);
+        let max_size = HEADER_LEN + BatchBuilder::RECORD_OVERHEAD + len(record.key) + len(record.value);
         let partitions = partition_count(self.net.metadata.topic(topic));
-        let is_usual = self.transactions.is_none()
+        let is_eligible = self.transactions.is_none()
             && !self.idempotence.has_failed()
             && self.blocked_since.is_none()
             && record.headers.is_empty()
             && partitions > 0
-            && most <= self.config.max_request_size;
-        if is_usual { self.accumulator.append_to_open(topic, partitions, record, most) } else { None }
+            && max_size <= self.config.max_request_size;
+        if is_eligible { self.accumulator.append_to_open(topic, partitions, record, max_size) } else { None }
     }
 
     #[inline(never)]
-    fn send_any(
+    fn send_general(
         &mut self,
         now: Now,
         topic: TopicIndex,
         record: &NewRecord<'_>,
         out: &mut Outputs,
     ) -> Result<i32, SendError> {
-        let refusal = self.transactions.as_ref().and_then(Transactions::refusal);
-        if let Some(error) = refusal.or_else(|| self.idempotence.error()) {
+        let rejection = self.transactions.as_ref().and_then(Transactions::send_error);
+        if let Some(error) = rejection.or_else(|| self.idempotence.error()) {
             self.blocked_since = None;
-            return Err(self.refuse(topic, record, error, out));
+            return Err(self.reject(topic, record, error, out));
         }
         let known = self.net.metadata.topic(topic);
         let error = known.error;
@@ -281,7 +281,7 @@ impl Producer {
                 ErrorCode::INVALID_TOPIC_EXCEPTION => format!("Invalid topics: [{name}]"),
                 _ => format!("Not authorized to access topics: [{name}]"),
             };
-            return Err(self.record_fails(topic, record, ClientError::from_code(error, Some(&text)), out));
+            return Err(self.fail_record(topic, record, ClientError::from_code(error, Some(&text)), out));
         }
         let count = partition_count(known) as i32;
         if record.partition.is_some_and(|partition| partition < 0) {
@@ -289,27 +289,27 @@ impl Producer {
                 "Invalid partition: {}. Partition number should always be non-negative or null.",
                 record.partition.unwrap_or_default()
             );
-            return Err(self.refuse(topic, record, ClientError::illegal_argument(text), out));
+            return Err(self.reject(topic, record, ClientError::illegal_argument(text), out));
         }
         if count == 0 || record.partition.is_some_and(|partition| partition >= count) {
             return Err(self.block(now.mono, topic, record, None, out));
         }
         let size = record.size_upper_bound();
         if size > self.config.max_request_size || size as u64 > self.config.buffer_memory {
-            return Err(self.record_fails(topic, record, self.too_large(size), out));
+            return Err(self.fail_record(topic, record, self.too_large(size), out));
         }
         let metadata = &self.net.metadata;
         match self.accumulator.append(now.mono, topic, metadata, record, &mut self.rng) {
             Ok(partition) => {
-                self.record_joins(topic, partition);
+                self.note_transaction_partition(topic, partition);
                 if self.blocked_since.take().is_some() {
-                    self.accumulator.set_hurry(self.closing);
+                    self.accumulator.set_skip_linger(self.closing);
                 }
                 Ok(partition)
             }
             Err(exhausted) => {
                 // Nothing lingers while a caller is waiting for memory.
-                self.accumulator.set_hurry(true);
+                self.accumulator.set_skip_linger(true);
                 Err(self.block(now.mono, topic, record, Some(exhausted), out))
             }
         }
@@ -317,10 +317,10 @@ impl Producer {
 
     /// Fails a record that got [`SendError::Blocked`] and will not be resubmitted because the producer is
     /// closing.
-    pub fn abandon(&mut self, topic: TopicIndex, made: Made, out: &mut Outputs) {
+    pub fn abandon(&mut self, topic: TopicIndex, message: SubmittedMessage, out: &mut Outputs) {
         let name = self.net.metadata.topic(topic).name.clone();
         let error = ClientError::kafka("Producer closed while send in progress");
-        self.failed(name, None, vec![made].into(), &error, Fate::Failed, out);
+        self.emit_failure(name, None, vec![message].into(), &error, FailureOutcome::Failed, out);
     }
 
     /// Returns true while a record is blocked waiting for metadata or memory.
@@ -336,7 +336,7 @@ impl Producer {
         now: Instant,
         topic: TopicIndex,
         record: &NewRecord<'_>,
-        exhausted: Option<accumulator::Exhausted>,
+        exhausted: Option<accumulator::BufferExhausted>,
         out: &mut Outputs,
     ) -> SendError {
         let since = *self.blocked_since.get_or_insert(now);
@@ -354,7 +354,7 @@ impl Producer {
             (Some(exhausted), _) => format!(
                 "Failed to allocate {} bytes within the configured max blocking time {ms} ms. Total memory: {} bytes. \
                  Available memory: {} bytes. Poolable size: {} bytes",
-                exhausted.wanted, self.config.buffer_memory, exhausted.available, self.config.batch_size
+                exhausted.requested, self.config.buffer_memory, exhausted.available, self.config.batch_size
             ),
             (None, Some(partition)) if count > 0 => format!(
                 "Partition {partition} of topic {} with partition count {count} is not present in metadata after {ms} ms.",
@@ -362,7 +362,7 @@ impl Producer {
             ),
             (None, _) => format!("Topic {} not present in metadata after {ms} ms.", known.name),
         };
-        self.record_fails(topic, record, ClientError::timeout(text), out)
+        self.fail_record(topic, record, ClientError::timeout(text), out)
     }
 
     #[cold]
@@ -390,7 +390,7 @@ impl Producer {
     /// Fails a record before it is in a batch, and with it the current transaction.
     #[cold]
     #[inline(never)]
-    fn record_fails(
+    fn fail_record(
         &mut self,
         topic: TopicIndex,
         record: &NewRecord<'_>,
@@ -400,13 +400,13 @@ impl Producer {
         if let Some(transactions) = &mut self.transactions {
             transactions.record_failed(&error);
         }
-        self.refuse(topic, record, error, out)
+        self.reject(topic, record, error, out)
     }
 
     /// Rejects a record and emits its failure.
     #[cold]
     #[inline(never)]
-    fn refuse(
+    fn reject(
         &mut self,
         topic: TopicIndex,
         record: &NewRecord<'_>,
@@ -414,17 +414,24 @@ impl Producer {
         out: &mut Outputs,
     ) -> SendError {
         let name = self.net.metadata.topic(topic).name.clone();
-        self.failed(name, record.partition, vec![record.made].into(), &error, Fate::Failed, out);
-        SendError::Refused(error)
+        self.emit_failure(
+            name,
+            record.partition,
+            vec![record.message].into(),
+            &error,
+            FailureOutcome::Failed,
+            out,
+        );
+        SendError::Rejected(error)
     }
 
-    fn failed(
+    fn emit_failure(
         &mut self,
         topic: Arc<str>,
         partition: Option<i32>,
-        records: Arc<[Made]>,
+        records: Arc<[SubmittedMessage]>,
         error: &ClientError,
-        fate: Fate,
+        outcome: FailureOutcome,
         out: &mut Outputs,
     ) {
         out.event(|| ClientEvent::BatchFailed {
@@ -432,11 +439,11 @@ impl Producer {
             partition,
             error: error.code.name(),
             message: error.message.clone(),
-            fate,
+            fate: outcome,
             records: records.clone(),
         });
         if let Some(results) = &mut self.results {
-            results.push(SendResult { topic, partition, records, result: Err((error.clone(), fate)) });
+            results.push(SendResult { topic, partition, records, result: Err((error.clone(), outcome)) });
         }
     }
 }

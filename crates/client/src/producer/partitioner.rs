@@ -60,7 +60,7 @@ impl Sticky {
     pub fn current(&mut self, adaptive: bool, loads: impl Fn() -> Vec<Load>, rng: &mut Rng) -> i32 {
         match self.current {
             Some(partition) => partition,
-            None => self.move_on(adaptive, loads, rng),
+            None => self.switch_partition(adaptive, loads, rng),
         }
     }
 
@@ -89,16 +89,17 @@ impl Sticky {
         rng: &mut Rng,
     ) -> bool {
         self.produced += bytes;
-        let moves = self.produced >= batch_size && all_full || self.produced >= batch_size.saturating_mul(2);
-        if moves {
-            self.move_on(adaptive, loads, rng);
+        let switches =
+            self.produced >= batch_size && all_full || self.produced >= batch_size.saturating_mul(2);
+        if switches {
+            self.switch_partition(adaptive, loads, rng);
         }
-        moves
+        switches
     }
 
     #[cold]
     #[inline(never)]
-    fn move_on(&mut self, adaptive: bool, loads: impl Fn() -> Vec<Load>, rng: &mut Rng) -> i32 {
+    fn switch_partition(&mut self, adaptive: bool, loads: impl Fn() -> Vec<Load>, rng: &mut Rng) -> i32 {
         let partition = choose(&loads(), adaptive, rng);
         *self = Sticky { current: Some(partition), produced: 0 };
         partition
@@ -109,12 +110,12 @@ impl Sticky {
 /// weighted by how much shorter their queues are than the longest.
 fn choose(loads: &[Load], adaptive: bool, rng: &mut Rng) -> i32 {
     assert!(!loads.is_empty(), "a topic has at least one partition");
-    let led: Vec<Load> = loads.iter().copied().filter(|load| load.has_leader).collect();
-    let open: Vec<Load> = led.iter().copied().filter(|load| !load.stuck).collect();
-    let even = open.windows(2).all(|pair| pair[0].queue == pair[1].queue) && open.len() == led.len();
+    let with_leader: Vec<Load> = loads.iter().copied().filter(|load| load.has_leader).collect();
+    let open: Vec<Load> = with_leader.iter().copied().filter(|load| !load.stuck).collect();
+    let even = open.windows(2).all(|pair| pair[0].queue == pair[1].queue) && open.len() == with_leader.len();
     if !adaptive || loads.len() < 2 || open.is_empty() || even {
-        let among = if led.is_empty() { loads } else { &led };
-        return among[below(rng, among.len() as u64) as usize].partition;
+        let candidates = if with_leader.is_empty() { loads } else { &with_leader };
+        return candidates[below(rng, candidates.len() as u64) as usize].partition;
     }
     let longest = open.iter().map(|load| load.queue as u64).max().unwrap_or(0);
     let total: u64 = open.iter().map(|load| longest + 1 - load.queue as u64).sum();
@@ -136,7 +137,7 @@ mod tests {
     use rand_core::SeedableRng as _;
 
     #[test]
-    fn murmur2_is_kafkas() {
+    fn murmur2_matches_kafka() {
         // From Kafka's UtilsTest, and computed with it.
         let vectors: &[(&[u8], i32)] = &[
             (b"21", -973932308),
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn sticks_for_a_batch_and_at_most_two() {
+    fn sticky_partition_switches_after_one_to_two_batches() {
         let mut rng = Rng::seed_from_u64(3);
         let partitions = || loads(&[(true, 0), (true, 0)]);
         let mut sticky = Sticky::default();

@@ -12,7 +12,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Instant;
 use wire::error::ErrorCode;
 use wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use wire::messages::txn_offset_commit_request::{
@@ -21,16 +20,17 @@ use wire::messages::txn_offset_commit_request::{
 use wire::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest,
 };
+use wire::sans_io::Instant;
 use wire::sorted::SortedMap;
 
-use super::sequences::Identity;
+use super::sequences::ProducerIdAndEpoch;
 use super::transaction::{Operation, TransactionCall, TransactionState, Transactions};
 use super::{Producer, SenderCall};
 use crate::consumer::{GroupMetadata, OffsetAndMetadata};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// `FindCoordinatorRequest.CoordinatorType`.
 const GROUP: i8 = 0;
@@ -44,14 +44,14 @@ impl Producer {
     /// Sends the next request of the pending operation.
     #[inline(never)]
     pub(super) fn drive_transactions(&mut self, now: Instant, out: &mut Outputs) {
-        if self.drive_joins(now, out) {
+        if self.drive_add_partitions(now, out) {
             return self.expire_operation(now);
         }
         self.expire_operation(now);
         let Some(transactions) = &mut self.transactions else { return };
         let Some((operation, _)) = transactions.operation.clone() else { return };
-        let waits = transactions.retry_at.is_some_and(|at| at > now);
-        if transactions.asked || waits {
+        let is_backing_off = transactions.retry_at.is_some_and(|at| at > now);
+        if transactions.request_in_flight || is_backing_off {
             return;
         }
         transactions.retry_at = None;
@@ -76,15 +76,17 @@ impl Producer {
     /// Fails unsent batches as soon as their transaction is aborting or can only be aborted
     /// (`abortUndrainedBatches`).
     pub(super) fn fail_unsent(&mut self, out: &mut Outputs) {
-        let Some(error) = self.transactions.as_ref().and_then(Transactions::end_of_unsent) else { return };
+        let Some(error) = self.transactions.as_ref().and_then(Transactions::unsent_batch_error) else {
+            return;
+        };
         while let Some((slot, batch)) = self.accumulator.take_unsent() {
-            self.forget_batch(slot, &batch, &error, out);
+            self.fail_batch(slot, &batch, &error, out);
         }
     }
 
     /// Returns true if [`Producer::fail_unsent`] has work to do.
     pub(super) fn must_fail_unsent(&self) -> bool {
-        let ends = self.transactions.as_ref().and_then(Transactions::end_of_unsent).is_some();
+        let ends = self.transactions.as_ref().and_then(Transactions::unsent_batch_error).is_some();
         ends && self.accumulator.has_unsent()
     }
 
@@ -92,17 +94,18 @@ impl Producer {
         if self.accumulator.incomplete() > 0 {
             return;
         }
-        let transactions = self.transactions.as_mut().expect("only a transactional producer ends a transaction");
+        let transactions =
+            self.transactions.as_mut().expect("only a transactional producer ends a transaction");
         if transactions.started {
             return self.send_end(now, commit, out);
         }
-        if transactions.bump {
+        if transactions.needs_epoch_bump {
             return self.send_init(now, out);
         }
         // The coordinator does not know of the transaction, so it ends locally.
         transactions.state = TransactionState::Ready;
-        transactions.done();
-        self.accumulator.set_hurry(self.closing);
+        transactions.complete_operation();
+        self.accumulator.set_skip_linger(self.closing);
     }
 
     /// Returns the coordinator if it is ready for requests. Otherwise starts to look it up or connect to it.
@@ -113,8 +116,13 @@ impl Producer {
         key: &str,
         out: &mut Outputs,
     ) -> Option<i32> {
-        let transactions = self.transactions.as_mut().expect("only a transactional producer looks up a coordinator");
-        let known = if key_type == GROUP { &mut transactions.of_group } else { &mut transactions.of_id };
+        let transactions =
+            self.transactions.as_mut().expect("only a transactional producer looks up a coordinator");
+        let known = if key_type == GROUP {
+            &mut transactions.group_coordinator
+        } else {
+            &mut transactions.transaction_coordinator
+        };
         if let Some(node) = known.node {
             if self.net.ready(now, node, out).is_ok() {
                 return Some(node);
@@ -149,8 +157,18 @@ impl Producer {
         call: TransactionCall,
         out: &mut Outputs,
     ) {
-        self.transactions.as_mut().expect("only a transactional producer sends transaction requests").asked = true;
-        self.net.send(now, node, request, SendOptions::at(version), SenderCall::Transaction(call), out);
+        self.transactions
+            .as_mut()
+            .expect("only a transactional producer sends transaction requests")
+            .request_in_flight = true;
+        self.net.send(
+            now,
+            node,
+            request,
+            SendOptions::with_version(version),
+            SenderCall::Transaction(call),
+            out,
+        );
     }
 
     fn send_init(&mut self, now: Instant, out: &mut Outputs) {
@@ -160,11 +178,12 @@ impl Producer {
             let text = "The node does not support INIT_PRODUCER_ID";
             return self.fail_transactions(ClientError::unsupported_version(text));
         };
-        let transactions = self.transactions.as_ref().expect("only a transactional producer initializes transactions");
-        let (bump, timeout) = (transactions.bump, transactions.timeout);
+        let transactions =
+            self.transactions.as_ref().expect("only a transactional producer initializes transactions");
+        let (bump, timeout) = (transactions.needs_epoch_bump, transactions.timeout);
         // With its current id and epoch, a producer bumps its epoch; without them, it fences the previous
         // holder of the transactional id.
-        let none = Identity { id: -1, epoch: -1 };
+        let none = ProducerIdAndEpoch { id: -1, epoch: -1 };
         let own = self.idempotence.identity().filter(|_| bump).unwrap_or(none);
         let request = InitProducerIdRequest {
             transactional_id: Some(Cow::Owned(id.to_string())),
@@ -184,7 +203,7 @@ impl Producer {
         out: &mut Outputs,
     ) {
         let Some(node) = self.coordinator(now, GROUP, &group.group, out) else { return };
-        let latest = if self.joins_by_request() { LAST_BEFORE_VERSION_2 } else { LAST_WITH_NAMES };
+        let latest = if self.adds_explicitly() { LAST_BEFORE_VERSION_2 } else { LAST_WITH_NAMES };
         let Some(version) = self.net.version(node, ApiKey::TxnOffsetCommit, latest) else {
             let text = "The node does not support TXN_OFFSET_COMMIT";
             return self.fail_transactions(ClientError::unsupported_version(text));
@@ -217,11 +236,11 @@ impl Producer {
         };
         self.send_call(now, node, version, &request, TransactionCall::Offsets, out);
         // The request adds the group's offsets partition to the transaction, regardless of the response.
-        self.transactions.as_mut().expect("only a transactional producer sends offsets").written();
+        self.transactions.as_mut().expect("only a transactional producer sends offsets").mark_started();
     }
 
     fn send_end(&mut self, now: Instant, commit: bool, out: &mut Outputs) {
-        let latest = if self.joins_by_request() { LAST_BEFORE_VERSION_2 } else { i16::MAX };
+        let latest = if self.adds_explicitly() { LAST_BEFORE_VERSION_2 } else { i16::MAX };
         let id = self.transactional_id();
         let Some(node) = self.coordinator(now, TRANSACTION, &id, out) else { return };
         let Some(version) = self.net.version(node, ApiKey::EndTxn, latest) else {
@@ -239,7 +258,10 @@ impl Producer {
     }
 
     pub(super) fn transactional_id(&self) -> Arc<str> {
-        self.transactions.as_ref().map(|t| t.id().clone()).expect("only a transactional producer needs its transactional id")
+        self.transactions
+            .as_ref()
+            .map(|t| t.id().clone())
+            .expect("only a transactional producer needs its transactional id")
     }
 
     pub(super) fn fail_transactions(&mut self, error: ClientError) {
@@ -252,71 +274,76 @@ impl Producer {
     // --- responses
 
     #[inline(never)]
-    pub(super) fn transaction_done(
+    pub(super) fn on_transaction_request_completed(
         &mut self,
         now: Instant,
         call: TransactionCall,
-        done: &Done<SenderCall>,
+        completion: &Completion<SenderCall>,
         out: &mut Outputs,
     ) {
         let Some(transactions) = &mut self.transactions else { return };
-        transactions.asked = false;
-        let Outcome::Answered(frame) = &done.outcome else {
-            self.lose_coordinator(call);
-            return self.ask_again(now, call, ErrorCode::NETWORK_EXCEPTION, out);
+        transactions.request_in_flight = false;
+        let Outcome::Response(frame) = &completion.outcome else {
+            self.forget_coordinator(call);
+            return self.schedule_retry(now, call, ErrorCode::NETWORK_EXCEPTION, out);
         };
-        let taken = match call {
-            TransactionCall::Find { key_type } => done
+        let decoded = match call {
+            TransactionCall::Find { key_type } => completion
                 .decode::<FindCoordinatorRequest<'_>>(frame)
                 .map(|r| match r.coordinators.first() {
-                    Some(told) => (told.node_id, told.error_code),
+                    Some(entry) => (entry.node_id, entry.error_code),
                     None => (r.node_id, r.error_code),
                 })
-                .map(|(node, code)| self.coordinator_told(now, key_type, node, ErrorCode(code), out)),
-            TransactionCall::Init => done.decode::<InitProducerIdRequest<'_>>(frame).map(|r| {
-                let identity = Identity { id: r.producer_id, epoch: r.producer_epoch };
-                self.init_answered(now, ErrorCode(r.error_code), identity, out);
+                .map(|(node, code)| {
+                    self.handle_find_coordinator_response(now, key_type, node, ErrorCode(code), out)
+                }),
+            TransactionCall::Init => completion.decode::<InitProducerIdRequest<'_>>(frame).map(|r| {
+                let identity = ProducerIdAndEpoch { id: r.producer_id, epoch: r.producer_epoch };
+                self.handle_init_response(now, ErrorCode(r.error_code), identity, out);
             }),
-            TransactionCall::Offsets => done.decode::<TxnOffsetCommitRequest<'_>>(frame).map(|r| {
+            TransactionCall::Offsets => completion.decode::<TxnOffsetCommitRequest<'_>>(frame).map(|r| {
                 let codes = r.topics.iter().flat_map(|t| &t.partitions).map(|p| ErrorCode(p.error_code));
                 let worst = codes.filter(|code| code.is_error()).max_by_key(|code| !code.retriable());
-                self.offsets_answered(now, worst.unwrap_or(ErrorCode::NONE), out);
+                self.handle_txn_offset_commit_response(now, worst.unwrap_or(ErrorCode::NONE), out);
             }),
-            TransactionCall::AddPartitions => done.decode::<AddPartitionsToTxnRequest<'_>>(frame).map(|r| {
-                let topics = r.results_by_topic_v3_and_below.iter();
-                let codes =
-                    topics.flat_map(|t| &t.results_by_partition).map(|p| ErrorCode(p.partition_error_code));
-                let codes = codes.chain([ErrorCode(r.error_code)]).filter(|code| code.is_error());
-                self.partitions_answered(now, codes.collect(), out);
-            }),
-            TransactionCall::AddOffsets => done
+            TransactionCall::AddPartitions => {
+                completion.decode::<AddPartitionsToTxnRequest<'_>>(frame).map(|r| {
+                    let topics = r.results_by_topic_v3_and_below.iter();
+                    let codes = topics
+                        .flat_map(|t| &t.results_by_partition)
+                        .map(|p| ErrorCode(p.partition_error_code));
+                    let codes = codes.chain([ErrorCode(r.error_code)]).filter(|code| code.is_error());
+                    self.handle_add_partitions_response(now, codes.collect(), out);
+                })
+            }
+            TransactionCall::AddOffsets => completion
                 .decode::<AddOffsetsToTxnRequest<'_>>(frame)
-                .map(|r| self.group_answered(now, ErrorCode(r.error_code), out)),
-            TransactionCall::End => done.decode::<EndTxnRequest<'_>>(frame).map(|r| {
-                let identity = Identity { id: r.producer_id, epoch: r.producer_epoch };
-                self.end_answered(now, ErrorCode(r.error_code), identity, out);
+                .map(|r| self.handle_add_offsets_response(now, ErrorCode(r.error_code), out)),
+            TransactionCall::End => completion.decode::<EndTxnRequest<'_>>(frame).map(|r| {
+                let identity = ProducerIdAndEpoch { id: r.producer_id, epoch: r.producer_epoch };
+                self.handle_end_txn_response(now, ErrorCode(r.error_code), identity, out);
             }),
         };
-        if let Err(error) = taken {
-            self.net.undecodable_answer(now, done.node, done.key, &error, out);
-            self.ask_again(now, call, ErrorCode::NETWORK_EXCEPTION, out);
+        if let Err(error) = decoded {
+            self.net.on_decode_error(now, completion.node, completion.key, &error, out);
+            self.schedule_retry(now, call, ErrorCode::NETWORK_EXCEPTION, out);
         }
     }
 
-    pub(super) fn lose_coordinator(&mut self, call: TransactionCall) {
+    pub(super) fn forget_coordinator(&mut self, call: TransactionCall) {
         let Some(transactions) = &mut self.transactions else { return };
         match call {
-            TransactionCall::Offsets => transactions.of_group.node = None,
+            TransactionCall::Offsets => transactions.group_coordinator.node = None,
             TransactionCall::Init
             | TransactionCall::End
             | TransactionCall::AddPartitions
-            | TransactionCall::AddOffsets => transactions.of_id.node = None,
+            | TransactionCall::AddOffsets => transactions.transaction_coordinator.node = None,
             TransactionCall::Find { .. } => {}
         }
     }
 
     /// Schedules a retry of the request after the backoff.
-    pub(super) fn ask_again(
+    pub(super) fn schedule_retry(
         &mut self,
         now: Instant,
         call: TransactionCall,
@@ -336,7 +363,7 @@ impl Producer {
         out.event(|| ClientEvent::RequestFailed { api: api.name(), error: error.name() });
     }
 
-    fn coordinator_told(
+    fn handle_find_coordinator_response(
         &mut self,
         now: Instant,
         key_type: i8,
@@ -347,41 +374,50 @@ impl Producer {
         let Some(transactions) = &mut self.transactions else { return };
         match error {
             ErrorCode::NONE => {
-                let known =
-                    if key_type == GROUP { &mut transactions.of_group } else { &mut transactions.of_id };
+                let known = if key_type == GROUP {
+                    &mut transactions.group_coordinator
+                } else {
+                    &mut transactions.transaction_coordinator
+                };
                 known.node = Some(node);
                 if self.net.metadata.broker(node).is_none() {
                     self.net.metadata.request_update();
                 }
             }
             error if error.retriable() => {
-                self.ask_again(now, TransactionCall::Find { key_type }, error, out);
+                self.schedule_retry(now, TransactionCall::Find { key_type }, error, out);
             }
             ErrorCode::GROUP_AUTHORIZATION_FAILED => {
-                transactions.abortable(ClientError::from_code(error, None));
+                transactions.fail_abortable(ClientError::from_code(error, None));
             }
             ErrorCode::TRANSACTION_ABORTABLE => {
-                transactions.abortable(ClientError::from_code(error, None));
+                transactions.fail_abortable(ClientError::from_code(error, None));
             }
             error => self.fail_transactions(ClientError::from_code(error, None)),
         }
     }
 
-    fn init_answered(&mut self, now: Instant, error: ErrorCode, identity: Identity, out: &mut Outputs) {
+    fn handle_init_response(
+        &mut self,
+        now: Instant,
+        error: ErrorCode,
+        identity: ProducerIdAndEpoch,
+        out: &mut Outputs,
+    ) {
         let Some(transactions) = &mut self.transactions else { return };
         match error {
             ErrorCode::NONE => {
                 transactions.state = TransactionState::Ready;
-                transactions.done();
-                let at_start = !core::mem::take(&mut transactions.bump);
+                transactions.complete_operation();
+                let at_start = !core::mem::take(&mut transactions.needs_epoch_bump);
                 if at_start {
-                    transactions.follow(self.net.features(), true);
+                    transactions.update_features(self.net.features(), true);
                 }
-                self.accumulator.set_hurry(self.closing);
-                self.take_identity(Some(identity), out);
+                self.accumulator.set_skip_linger(self.closing);
+                self.set_identity(Some(identity), out);
             }
-            error if self.tries_again(now, TransactionCall::Init, error, out) => {}
-            ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => self.fenced(),
+            error if self.retry_if_retriable(now, TransactionCall::Init, error, out) => {}
+            ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => self.on_fenced(),
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
                 self.fail_transactions(ClientError::from_code(error, None));
             }
@@ -392,20 +428,20 @@ impl Producer {
         }
     }
 
-    fn offsets_answered(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
+    fn handle_txn_offset_commit_response(&mut self, now: Instant, error: ErrorCode, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
         match error {
             // An abort may have been requested meanwhile; it is completed by its own response.
             ErrorCode::NONE if transactions.group().is_none() => {}
-            ErrorCode::NONE => transactions.done(),
-            error if self.tries_again(now, TransactionCall::Offsets, error, out) => {}
-            ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => self.fenced(),
+            ErrorCode::NONE => transactions.complete_operation(),
+            error if self.retry_if_retriable(now, TransactionCall::Offsets, error, out) => {}
+            ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => self.on_fenced(),
             ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::ILLEGAL_GENERATION => {
                 let text = format!(
                     "Transaction offset Commit failed due to consumer group metadata mismatch: {}",
                     error.message()
                 );
-                self.abortable(ClientError {
+                self.fail_abortable(ClientError {
                     code: error,
                     class: "org.apache.kafka.clients.consumer.CommitFailedException",
                     message: text,
@@ -414,7 +450,7 @@ impl Producer {
             }
             ErrorCode::GROUP_AUTHORIZATION_FAILED
             | ErrorCode::FENCED_INSTANCE_ID
-            | ErrorCode::TRANSACTION_ABORTABLE => self.abortable(ClientError::from_code(error, None)),
+            | ErrorCode::TRANSACTION_ABORTABLE => self.fail_abortable(ClientError::from_code(error, None)),
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED | ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT => {
                 self.fail_transactions(ClientError::from_code(error, None));
             }
@@ -426,23 +462,29 @@ impl Producer {
         }
     }
 
-    fn end_answered(&mut self, now: Instant, error: ErrorCode, identity: Identity, out: &mut Outputs) {
+    fn handle_end_txn_response(
+        &mut self,
+        now: Instant,
+        error: ErrorCode,
+        identity: ProducerIdAndEpoch,
+        out: &mut Outputs,
+    ) {
         let Some(transactions) = &mut self.transactions else { return };
         let aborts = transactions.state == TransactionState::Aborting;
         match error {
             // The operation completes only after the epoch has been bumped.
-            ErrorCode::NONE if transactions.bump => transactions.started = false,
+            ErrorCode::NONE if transactions.needs_epoch_bump => transactions.started = false,
             ErrorCode::NONE => {
                 transactions.state = TransactionState::Ready;
                 transactions.started = false;
-                transactions.done();
-                self.accumulator.set_hurry(self.closing);
+                transactions.complete_operation();
+                self.accumulator.set_skip_linger(self.closing);
                 if identity.id >= 0 && identity.epoch >= 0 {
-                    self.take_identity(Some(identity), out);
+                    self.set_identity(Some(identity), out);
                 }
             }
-            error if self.tries_again(now, TransactionCall::End, error, out) => {}
-            ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => self.fenced(),
+            error if self.retry_if_retriable(now, TransactionCall::End, error, out) => {}
+            ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED => self.on_fenced(),
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
             | ErrorCode::INVALID_TXN_STATE
             | ErrorCode::INVALID_PRODUCER_ID_MAPPING => {
@@ -453,13 +495,13 @@ impl Producer {
                 self.fail_transactions(ClientError::kafka("Failed to abort transaction").caused_by(error));
             }
             ErrorCode::UNKNOWN_PRODUCER_ID => {
-                self.abortable_with_another_epoch(error);
+                self.fail_abortable_with_epoch_bump(error);
                 // A failed abort may be requested again.
                 if let Some(transactions) = self.transactions.as_mut().filter(|_| aborts) {
-                    transactions.refuse(ClientError::from_code(error, None));
+                    transactions.fail_operation(ClientError::from_code(error, None));
                 }
             }
-            ErrorCode::TRANSACTION_ABORTABLE => self.abortable(ClientError::from_code(error, None)),
+            ErrorCode::TRANSACTION_ABORTABLE => self.fail_abortable(ClientError::from_code(error, None)),
             error => {
                 let text = format!("Unhandled error in EndTxnResponse: {}", error.message());
                 self.fail_transactions(ClientError::kafka(text));
@@ -469,7 +511,7 @@ impl Producer {
 
     /// Schedules a retry, rediscovering the coordinator if it has moved. Returns false if the error is not
     /// retriable.
-    pub(super) fn tries_again(
+    pub(super) fn retry_if_retriable(
         &mut self,
         now: Instant,
         call: TransactionCall,
@@ -482,31 +524,31 @@ impl Producer {
             _ => false,
         };
         if moved {
-            self.lose_coordinator(call);
+            self.forget_coordinator(call);
         }
-        let again = moved || error.retriable();
-        if again {
-            self.ask_again(now, call, error, out);
+        let retry = moved || error.retriable();
+        if retry {
+            self.schedule_retry(now, call, error, out);
         }
-        again
+        retry
     }
 
-    pub(super) fn fenced(&mut self) {
+    pub(super) fn on_fenced(&mut self) {
         self.fail_transactions(ClientError::from_code(ErrorCode::PRODUCER_FENCED, None));
     }
 
     /// Handles a coordinator or leader that no longer knows the producer: the transaction must abort, and the
     /// next one gets a new epoch (`abortableErrorIfPossible`).
-    pub(super) fn abortable_with_another_epoch(&mut self, error: ErrorCode) {
+    pub(super) fn fail_abortable_with_epoch_bump(&mut self, error: ErrorCode) {
         if let Some(transactions) = &mut self.transactions {
-            transactions.bump |= transactions.joins.is_some();
-            transactions.abortable(ClientError::from_code(error, None));
+            transactions.needs_epoch_bump |= transactions.additions.is_some();
+            transactions.fail_abortable(ClientError::from_code(error, None));
         }
     }
 
-    pub(super) fn abortable(&mut self, error: ClientError) {
+    pub(super) fn fail_abortable(&mut self, error: ClientError) {
         if let Some(transactions) = &mut self.transactions {
-            transactions.abortable(error);
+            transactions.fail_abortable(error);
         }
     }
 }

@@ -6,10 +6,10 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use wire::drive::{Endpoint, Instant};
 use wire::error::ErrorCode;
 use wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
+use wire::sans_io::{Endpoint, Instant};
 use wire::{ApiKey, Codecs};
 
 use super::accumulator::{Drained, SlotIndex};
@@ -17,10 +17,10 @@ use super::batch::ProducerBatch;
 use super::{ProduceCall, Producer, SendResult, SenderCall};
 use crate::config::Acks;
 use crate::error::ClientError;
-use crate::event::{ClientEvent, Fate};
+use crate::event::{ClientEvent, FailureOutcome};
 use crate::io::Outputs;
 use crate::metadata::Broker;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 12;
@@ -29,7 +29,7 @@ const LAST_WITH_NAMES: i16 = 12;
 const LAST_BEFORE_VERSION_2: i16 = 11;
 
 /// Result of one attempt to send a batch.
-pub(super) struct Answer<'a> {
+pub(super) struct BatchResult<'a> {
     pub error: ErrorCode,
     pub message: Option<&'a str>,
     /// Correlation id of the request; -1 if none was sent, or if there is no error to report.
@@ -40,9 +40,9 @@ pub(super) struct Answer<'a> {
     leader: Option<(i32, i32)>,
 }
 
-impl Answer<'_> {
-    fn lost(error: ErrorCode, message: &str, correlation: i32) -> Answer<'_> {
-        Answer {
+impl BatchResult<'_> {
+    fn without_response(error: ErrorCode, message: &str, correlation: i32) -> BatchResult<'_> {
+        BatchResult {
             error,
             message: Some(message),
             correlation,
@@ -52,8 +52,8 @@ impl Answer<'_> {
         }
     }
 
-    pub(super) fn appended(base_offset: i64, log_start_offset: i64) -> Answer<'static> {
-        Answer {
+    pub(super) fn appended(base_offset: i64, log_start_offset: i64) -> BatchResult<'static> {
+        BatchResult {
             error: ErrorCode::NONE,
             message: None,
             correlation: -1,
@@ -71,15 +71,15 @@ impl Producer {
         if self.accumulator.has_leaderless() {
             self.net.metadata.request_update();
         }
-        while self.settle_identity(now, out) {
+        while self.update_identity(now, out) {
             self.fail_unsent(out);
-            while self.accumulator.has_due(now) && self.send_what_is_due(now, codecs, out) {}
+            while self.accumulator.has_due(now) && self.send_ready_batches(now, codecs, out) {}
             while self.accumulator.has_expired(now)
                 && let Some((slot, batch)) = self.accumulator.expire(now)
             {
-                self.expired(now, slot, batch, out);
+                self.on_batch_expired(now, slot, batch, out);
             }
-            if !self.must_settle() && !self.must_fail_unsent() {
+            if !self.needs_identity_update() && !self.must_fail_unsent() {
                 break;
             }
         }
@@ -91,7 +91,7 @@ impl Producer {
 
     /// Sends one request to each broker that has ready batches. Returns true if any broker was ready.
     #[inline(never)]
-    fn send_what_is_due(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
+    fn send_ready_batches(&mut self, now: Instant, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         let mut sent = false;
         for &node in &self.accumulator.due_nodes(now) {
             if self.net.ready(now, node, out).is_ok() {
@@ -114,8 +114,8 @@ impl Producer {
         let Some(version) = self.produce_version(node, &drained) else {
             let text = format!("The node {node} does not support PRODUCE");
             for part in drained {
-                let answer = Answer::lost(ErrorCode::UNSUPPORTED_VERSION, &text, -1);
-                self.batch_answered(now, part.slot, part.id, &answer, codecs, out);
+                let result = BatchResult::without_response(ErrorCode::UNSUPPORTED_VERSION, &text, -1);
+                self.complete_batch(now, part.slot, part.id, &result, codecs, out);
             }
             return;
         };
@@ -126,14 +126,14 @@ impl Producer {
                 partition: self.accumulator.slot(part.slot).partition.clone(),
                 node,
                 attempt: part.attempt,
-                records: part.made.clone(),
+                records: part.messages.clone(),
             });
         }
         let (acks, call) = (self.config.acks, SenderCall::Produce(call));
         let timeout_ms = self.net.request_timeout().as_millis().min(i32::MAX as u64) as i32;
-        let options = SendOptions { version, timeout: None, answered: acks != Acks::None };
-        if let Some(topic) = self.usual_topic(&drained, version) {
-            let request = self.usual_request(topic, timeout_ms, drained);
+        let options = SendOptions { version, timeout: None, expects_response: acks != Acks::None };
+        if let Some(topic) = self.fast_path_topic(&drained, version) {
+            let request = self.fast_path_request(topic, timeout_ms, drained);
             self.net.send_with(now, node, ApiKey::Produce, options, call, out, request);
         } else {
             let request = ProduceRequest {
@@ -145,8 +145,8 @@ impl Producer {
             self.net.send(now, node, &request, options, call, out);
         }
         while self.config.acks == Acks::None {
-            let Some(done) = self.net.next_done() else { break };
-            self.request_done(now, done, codecs, out);
+            let Some(completion) = self.net.next_completion() else { break };
+            self.on_request_completed(now, completion, codecs, out);
         }
     }
 
@@ -156,7 +156,7 @@ impl Producer {
             |part: &Drained| !self.net.metadata.topic(self.accumulator.slot(part.slot).topic).id.is_zero();
         let latest = match drained.iter().all(has_id) {
             // In later versions, writing to a partition implicitly adds it to the transaction.
-            _ if self.joins_by_request() => LAST_BEFORE_VERSION_2,
+            _ if self.adds_explicitly() => LAST_BEFORE_VERSION_2,
             true => i16::MAX,
             false => LAST_WITH_NAMES,
         };
@@ -171,14 +171,14 @@ impl Producer {
             let slot = self.accumulator.slot(part.slot);
             let data = PartitionProduceData { index: slot.partition.partition, records: Some(part.records) };
             match indices.iter().position(|&topic| topic == slot.topic) {
-                Some(at) => topics[at].partition_data.push(data),
+                Some(position) => topics[position].partition_data.push(data),
                 None => {
                     let topic = self.net.metadata.topic(slot.topic);
-                    let named = version <= LAST_WITH_NAMES;
+                    let by_name = version <= LAST_WITH_NAMES;
                     indices.push(slot.topic);
                     topics.push(TopicProduceData {
-                        name: if named { Cow::Owned(topic.name.to_string()) } else { Cow::Borrowed("") },
-                        topic_id: if named { wire::Uuid::ZERO } else { topic.id },
+                        name: if by_name { Cow::Owned(topic.name.to_string()) } else { Cow::Borrowed("") },
+                        topic_id: if by_name { wire::Uuid::ZERO } else { topic.id },
                         partition_data: alloc::vec![data],
                     });
                 }
@@ -189,38 +189,49 @@ impl Producer {
 
     // --- responses
 
-    pub(super) fn request_done(
+    pub(super) fn on_request_completed(
         &mut self,
         now: Instant,
-        mut done: Done<SenderCall>,
+        mut completion: Completion<SenderCall>,
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) {
-        match core::mem::replace(&mut done.call, SenderCall::InitProducerId) {
-            SenderCall::Produce(call) => self.produce_done(now, call, &done, codecs, out),
-            SenderCall::InitProducerId => self.identity_done(now, &done, out),
-            SenderCall::Transaction(call) => self.transaction_done(now, call, &done, out),
+        match core::mem::replace(&mut completion.call, SenderCall::InitProducerId) {
+            SenderCall::Produce(call) => self.on_produce_completed(now, call, &completion, codecs, out),
+            SenderCall::InitProducerId => self.on_init_producer_id_completed(now, &completion, out),
+            SenderCall::Transaction(call) => {
+                self.on_transaction_request_completed(now, call, &completion, out)
+            }
         }
     }
 
-    fn produce_done(
+    fn on_produce_completed(
         &mut self,
         now: Instant,
         call: ProduceCall,
-        done: &Done<SenderCall>,
+        completion: &Completion<SenderCall>,
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) {
-        let node = done.node;
-        let call = match self.answered_as_usual(now, call, done, codecs, out) {
+        let node = completion.node;
+        let call = match self.handle_fast_path_response(now, call, completion, codecs, out) {
             Some(call) => call,
             None => return,
         };
-        let lost = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<ProduceRequest<'_>>(frame) {
-                Ok(response) => return self.answered(now, call, done.correlation, &response, codecs, out),
+        let lost = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<ProduceRequest<'_>>(frame) {
+                Ok(response) => {
+                    return self.handle_produce_response(
+                        now,
+                        call,
+                        completion.correlation,
+                        &response,
+                        codecs,
+                        out,
+                    );
+                }
                 Err(error) => {
-                    self.net.undecodable_answer(now, node, ApiKey::Produce, &error, out);
+                    self.net.on_decode_error(now, node, ApiKey::Produce, &error, out);
                     let text = format!("Disconnected from node {node}");
                     (ErrorCode::NETWORK_EXCEPTION, text)
                 }
@@ -232,12 +243,19 @@ impl Producer {
             Outcome::Disconnected => (ErrorCode::NETWORK_EXCEPTION, format!("Disconnected from node {node}")),
         };
         for (slot, id) in call {
-            self.batch_answered(now, slot, id, &Answer::lost(lost.0, &lost.1, done.correlation), codecs, out);
+            self.complete_batch(
+                now,
+                slot,
+                id,
+                &BatchResult::without_response(lost.0, &lost.1, completion.correlation),
+                codecs,
+                out,
+            );
         }
     }
 
     #[inline(never)]
-    fn answered(
+    fn handle_produce_response(
         &mut self,
         now: Instant,
         mut call: ProduceCall,
@@ -248,7 +266,7 @@ impl Producer {
     ) {
         for endpoint in &response.node_endpoints {
             if self.net.metadata.broker(endpoint.node_id).is_none() {
-                self.net.metadata.broker_told(Broker {
+                self.net.metadata.update_broker(Broker {
                     id: endpoint.node_id,
                     endpoint: Endpoint::new(endpoint.host.as_ref(), endpoint.port as u16),
                     rack: endpoint.rack.as_deref().map(Into::into),
@@ -257,22 +275,22 @@ impl Producer {
         }
         for topic in &response.responses {
             let index = match topic.topic_id.is_zero() {
-                true => self.net.metadata.topic_named(&topic.name),
-                false => self.net.metadata.topic_with_id(topic.topic_id),
+                true => self.net.metadata.topic_by_name(&topic.name),
+                false => self.net.metadata.topic_by_id(topic.topic_id),
             };
             let Some(index) = index else { continue };
             for partition in &topic.partition_responses {
-                let slot = self.accumulator.find(index, partition.index);
-                let Some(at) = call.iter().position(|&(asked, _)| Some(asked) == slot) else { continue };
-                let (slot, id) = call.remove(at);
-                self.batch_answered(now, slot, id, &answer(partition, correlation), codecs, out);
+                let slot = self.accumulator.find_slot(index, partition.index);
+                let Some(position) = call.iter().position(|&(sent, _)| Some(sent) == slot) else { continue };
+                let (slot, id) = call.remove(position);
+                self.complete_batch(now, slot, id, &batch_result(partition, correlation), codecs, out);
             }
         }
-        self.not_named(now, call, correlation, codecs, out);
+        self.on_missing_partitions(now, call, correlation, codecs, out);
     }
 
     /// Handles batches whose partitions are missing from the response.
-    pub(super) fn not_named(
+    pub(super) fn on_missing_partitions(
         &mut self,
         now: Instant,
         call: ProduceCall,
@@ -282,58 +300,58 @@ impl Producer {
     ) {
         for (slot, id) in call {
             // The outcome is unknown, as if the response had been lost.
-            let answer = Answer::lost(
+            let result = BatchResult::without_response(
                 ErrorCode::NETWORK_EXCEPTION,
                 "The response does not name the partition",
                 correlation,
             );
-            self.batch_answered(now, slot, id, &answer, codecs, out);
+            self.complete_batch(now, slot, id, &result, codecs, out);
         }
     }
 
-    pub(super) fn batch_answered(
+    pub(super) fn complete_batch(
         &mut self,
         now: Instant,
         slot: SlotIndex,
         id: u64,
-        answer: &Answer<'_>,
+        result: &BatchResult<'_>,
         codecs: &dyn Codecs,
         out: &mut Outputs,
     ) {
         // A batch whose delivery timeout expired meanwhile already has its outcome.
-        let Some(mut batch) = self.accumulator.land(slot, id) else { return };
-        if answer.error == ErrorCode::NONE {
-            return self.acked(slot, &batch, answer.base_offset, out);
+        let Some(mut batch) = self.accumulator.take_in_flight(slot, id) else { return };
+        if result.error == ErrorCode::NONE {
+            return self.on_batch_acked(slot, &batch, result.base_offset, out);
         }
-        if answer.error == ErrorCode::DUPLICATE_SEQUENCE_NUMBER && batch.has_sequence() {
+        if result.error == ErrorCode::DUPLICATE_SEQUENCE_NUMBER && batch.has_sequence() {
             // The batch is in the log, but the leader no longer knows its offset.
-            return self.acked(slot, &batch, -1, out);
+            return self.on_batch_acked(slot, &batch, -1, out);
         }
-        batch.maybe_appended |= may_be_appended(answer.error, self.config.acks);
-        if answer.error == ErrorCode::MESSAGE_TOO_LARGE && batch.count() > 1 {
-            self.warn_of_split(slot, &batch, answer);
+        batch.maybe_appended |= may_be_appended(result.error, self.config.acks);
+        if result.error == ErrorCode::MESSAGE_TOO_LARGE && batch.count() > 1 {
+            self.warn_of_split(slot, &batch, result);
             if self.accumulator.split(slot, batch, &self.net.metadata, codecs).is_err() {
                 unreachable!("a producer reads the batches that it made");
             }
             return;
         }
-        self.refresh_metadata(slot, answer);
-        let retries = batch.attempts < self.config.retries
+        self.refresh_metadata(slot, result);
+        let should_retry = batch.attempts < self.config.retries
             && !self.accumulator.is_expired(now, &batch)
-            && self.may_go_away(slot, &batch, answer);
-        if retries {
-            self.warn_of_retry(slot, &batch, answer);
+            && self.can_retry(slot, &batch, result);
+        if should_retry {
+            self.warn_of_retry(slot, &batch, result);
         }
-        self.warn_of_stale_metadata(slot, answer);
-        if !retries {
-            let error = failure(answer);
+        self.warn_of_stale_metadata(slot, result);
+        if !should_retry {
+            let error = failure(result);
             self.note_failure(&batch, &error);
-            return self.give_up(slot, &batch, &error, out);
+            return self.fail_sent_batch(slot, &batch, &error, out);
         }
         out.event(|| ClientEvent::BatchRetried {
             partition: self.accumulator.slot(slot).partition.clone(),
-            error: answer.error.name(),
-            records: batch.made(),
+            error: result.error.name(),
+            records: batch.messages(),
         });
         self.accumulator.requeue(now, slot, batch, &self.net.metadata, &mut self.rng);
     }
@@ -341,23 +359,29 @@ impl Producer {
     /// Requests a metadata update if the error indicates stale metadata, and applies a leader hint (KIP-951).
     #[cold]
     #[inline(never)]
-    fn refresh_metadata(&mut self, slot: SlotIndex, answer: &Answer<'_>) {
-        if !answer.error.refreshes_metadata() {
+    fn refresh_metadata(&mut self, slot: SlotIndex, result: &BatchResult<'_>) {
+        if !result.error.refreshes_metadata() {
             return;
         }
         let slot = self.accumulator.slot(slot);
-        if let Some((leader, epoch)) = answer.leader {
-            self.net.metadata.leader_told(slot.topic, slot.partition.partition, leader, epoch);
+        if let Some((leader, epoch)) = result.leader {
+            self.net.metadata.update_leader(slot.topic, slot.partition.partition, leader, epoch);
             self.net.sync_nodes();
         }
         self.net.metadata.request_update();
     }
 
-    fn acked(&mut self, slot: SlotIndex, batch: &ProducerBatch, base_offset: i64, out: &mut Outputs) {
-        self.accumulator.acked(slot, batch);
-        self.accumulator.forget(batch);
+    fn on_batch_acked(
+        &mut self,
+        slot: SlotIndex,
+        batch: &ProducerBatch,
+        base_offset: i64,
+        out: &mut Outputs,
+    ) {
+        self.accumulator.on_acked(slot, batch);
+        self.accumulator.deallocate(batch);
         let partition = &self.accumulator.slot(slot).partition;
-        let records = batch.made();
+        let records = batch.messages();
         out.event(|| ClientEvent::BatchAcked {
             partition: partition.clone(),
             base_offset,
@@ -371,7 +395,13 @@ impl Producer {
 
     #[cold]
     #[inline(never)]
-    fn expired(&mut self, now: Instant, slot: SlotIndex, batch: Box<ProducerBatch>, out: &mut Outputs) {
+    fn on_batch_expired(
+        &mut self,
+        now: Instant,
+        slot: SlotIndex,
+        batch: Box<ProducerBatch>,
+        out: &mut Outputs,
+    ) {
         let text = format!(
             "Expiring {} record(s) for {}:{} ms has passed since batch creation. The request has not been sent, or no \
              server response has been received yet.",
@@ -383,48 +413,54 @@ impl Producer {
         if let Some(transactions) = &mut self.transactions {
             transactions.record_failed(&error);
         }
-        self.give_up(slot, &batch, &error, out);
+        self.fail_sent_batch(slot, &batch, &error, out);
     }
 
     #[cold]
     #[inline(never)]
-    fn give_up(&mut self, slot: SlotIndex, batch: &ProducerBatch, error: &ClientError, out: &mut Outputs) {
-        self.accumulator.given_up(slot, batch);
-        self.forget_batch(slot, batch, error, out);
-    }
-
-    /// Frees a failed batch and emits its outcome.
-    pub(super) fn forget_batch(
+    fn fail_sent_batch(
         &mut self,
         slot: SlotIndex,
         batch: &ProducerBatch,
         error: &ClientError,
         out: &mut Outputs,
     ) {
-        self.accumulator.forget(batch);
-        let fate = if batch.maybe_appended { Fate::Indefinite } else { Fate::Failed };
+        self.accumulator.mark_unresolved(slot, batch);
+        self.fail_batch(slot, batch, error, out);
+    }
+
+    /// Frees a failed batch and emits its outcome.
+    pub(super) fn fail_batch(
+        &mut self,
+        slot: SlotIndex,
+        batch: &ProducerBatch,
+        error: &ClientError,
+        out: &mut Outputs,
+    ) {
+        self.accumulator.deallocate(batch);
+        let fate = if batch.maybe_appended { FailureOutcome::Indefinite } else { FailureOutcome::Failed };
         let partition = self.accumulator.slot(slot).partition.clone();
-        self.failed(partition.topic, Some(partition.partition), batch.made(), error, fate, out);
+        self.emit_failure(partition.topic, Some(partition.partition), batch.messages(), error, fate, out);
     }
 }
 
 /// Returns the exception with which a batch fails.
-fn failure(answer: &Answer<'_>) -> ClientError {
-    let message = match answer.error {
+fn failure(result: &BatchResult<'_>) -> ClientError {
+    let message = match result.error {
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
             Some("The producer is not authorized to do idempotent sends")
         }
-        _ => answer.message,
+        _ => result.message,
     };
-    ClientError::from_code(answer.error, message)
+    ClientError::from_code(result.error, message)
 }
 
-fn answer<'a>(partition: &'a PartitionProduceResponse<'_>, correlation: i32) -> Answer<'a> {
+fn batch_result<'a>(partition: &'a PartitionProduceResponse<'_>, correlation: i32) -> BatchResult<'a> {
     let leader = &partition.current_leader;
     // The first record error is more specific than the code: it names the record and the cause.
     let record_error =
         partition.record_errors.iter().find_map(|error| error.batch_index_error_message.as_deref());
-    Answer {
+    BatchResult {
         error: ErrorCode(partition.error_code),
         message: record_error.or(partition.error_message.as_deref()),
         correlation,

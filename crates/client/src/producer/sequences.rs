@@ -10,19 +10,19 @@ use super::batch::{ProducerBatch, Stamp};
 
 /// Producer id and epoch. The epoch increases whenever sequence numbers restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Identity {
+pub(super) struct ProducerIdAndEpoch {
     pub id: i64,
     pub epoch: i16,
 }
 
 /// Half of the sequence space: a number that is further ahead than this counts as behind.
-const HALF: i32 = 1 << 30;
+const HALF_RANGE: i32 = 1 << 30;
 
 /// Sequence number state of a partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sequences {
     /// Identity that the numbers belong to; `None` before the first batch.
-    pub identity: Option<Identity>,
+    pub identity: Option<ProducerIdAndEpoch>,
     next: i32,
     /// Number of batches numbered so far.
     batches: u64,
@@ -34,12 +34,12 @@ pub(super) struct Sequences {
 
 impl Sequences {
     /// Restarts from 0 under a new identity.
-    pub fn begin(&mut self, identity: Identity) {
+    pub fn restart(&mut self, identity: ProducerIdAndEpoch) {
         *self = Sequences { identity: Some(identity), ..Sequences::default() };
     }
 
     /// Assigns the next sequence numbers to a batch.
-    pub fn number(&mut self, batch: &mut ProducerBatch) {
+    pub fn assign(&mut self, batch: &mut ProducerBatch) {
         let identity = self.identity.expect("a partition has an identity before its first batch is numbered");
         batch.stamp =
             Stamp { producer_id: identity.id, producer_epoch: identity.epoch, base_sequence: self.next };
@@ -60,9 +60,9 @@ impl Sequences {
     }
 
     /// Records that a batch was acknowledged.
-    pub fn acked(&mut self, batch: &ProducerBatch) {
+    pub fn on_acked(&mut self, batch: &ProducerBatch) {
         let last = batch.last_sequence();
-        let ahead = |known: i32| (1..HALF).contains(&decrement_sequence(last, known));
+        let ahead = |known: i32| (1..HALF_RANGE).contains(&decrement_sequence(last, known));
         if self.last_acked.is_none_or(ahead) {
             self.last_acked = Some(last);
         }
@@ -82,7 +82,7 @@ impl Sequences {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::drive::Instant;
+    use wire::sans_io::Instant;
 
     fn batch(base_sequence: i32) -> ProducerBatch {
         let mut batch = ProducerBatch::new(0, Instant(0), 1000, 1000, 1);
@@ -93,7 +93,7 @@ mod tests {
             key: None,
             value: None,
             headers: &[],
-            made: crate::event::Made { number: 0, at: Instant(0) },
+            message: crate::event::SubmittedMessage { number: 0, at: Instant(0) },
         };
         let codec = super::super::batch::Codec {
             compression: wire::Compression::None,
@@ -101,32 +101,32 @@ mod tests {
             transactional: false,
         };
         for _ in 0..2 {
-            batch.try_append(codec, super::super::batch::Ratio::START, &record);
+            batch.try_append(codec, super::super::batch::CompressionRatio::INITIAL, &record);
         }
         *batch
     }
 
     #[test]
-    fn numbers_wrap_and_keep_their_order() {
+    fn sequence_numbers_wrap_and_keep_their_order() {
         let mut sequences = Sequences::default();
-        sequences.begin(Identity { id: 7, epoch: 3 });
+        sequences.restart(ProducerIdAndEpoch { id: 7, epoch: 3 });
         assert!(sequences.all_acked(), "nothing was sent");
         sequences.next = i32::MAX - 2;
-        sequences.acked(&batch(i32::MAX - 4));
+        sequences.on_acked(&batch(i32::MAX - 4));
         let mut number = || {
             let mut batch = batch(0);
-            sequences.number(&mut batch);
+            sequences.assign(&mut batch);
             batch.stamp.base_sequence
         };
         let stamps = [number(), number(), number()];
         assert_eq!(stamps, [i32::MAX - 2, i32::MAX, 1]);
         let ages = stamps.map(|base| sequences.age(&batch(base)));
         assert_eq!(ages, [6, 4, 2]);
-        sequences.acked(&batch(i32::MAX));
+        sequences.on_acked(&batch(i32::MAX));
         assert_eq!(sequences.last_acked, Some(0));
-        sequences.acked(&batch(i32::MAX - 2));
+        sequences.on_acked(&batch(i32::MAX - 2));
         assert_eq!(sequences.last_acked, Some(0), "an earlier one moves nothing back");
-        sequences.acked(&batch(1));
+        sequences.on_acked(&batch(1));
         assert!(sequences.all_acked());
     }
 }

@@ -17,15 +17,15 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
+use wire::sans_io::{Instant, Nanos};
 
 use super::Producer;
-use super::add_partitions::Joins;
+use super::add_partitions::Additions;
 use crate::consumer::{GroupMetadata, OffsetAndMetadata};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
-use crate::net::{Features, sooner};
+use crate::net::{Features, min_deadline};
 
 /// First level of the feature `transaction.version` at which writing to a partition adds it to the
 /// transaction.
@@ -86,17 +86,17 @@ pub(super) struct Transactions {
     pub started: bool,
     /// Cause of `AbortableError` or `FatalError`.
     error: Option<ClientError>,
-    pub of_id: Coordinator,
-    pub of_group: Coordinator,
+    pub transaction_coordinator: Coordinator,
+    pub group_coordinator: Coordinator,
     /// True while a transaction request is in flight; there is at most one.
-    pub asked: bool,
+    pub request_in_flight: bool,
     pub retry_at: Option<Instant>,
     /// Cluster features as of the end of the last transaction; they apply to the next one.
     features: Features,
     /// `Some` if the transaction must add its partitions explicitly.
-    pub joins: Option<Joins>,
+    pub additions: Option<Additions>,
     /// True if the epoch must be bumped after the transaction has ended (`clientSideEpochBumpRequired`).
-    pub bump: bool,
+    pub needs_epoch_bump: bool,
 }
 
 /// Kind of the transaction request in flight.
@@ -120,13 +120,13 @@ impl Transactions {
             result: None,
             started: false,
             error: None,
-            of_id: Coordinator::default(),
-            of_group: Coordinator::default(),
-            asked: false,
+            transaction_coordinator: Coordinator::default(),
+            group_coordinator: Coordinator::default(),
+            request_in_flight: false,
             retry_at: None,
             features: Features::default(),
-            joins: None,
-            bump: false,
+            additions: None,
+            needs_epoch_bump: false,
         }
     }
 
@@ -135,28 +135,30 @@ impl Transactions {
     }
 
     pub fn deadline(&self) -> Option<Instant> {
-        let limit = self.operation.as_ref().map(|(_, limit)| *limit);
+        let deadline = self.operation.as_ref().map(|(_, deadline)| *deadline);
         let open = matches!(
             self.state,
             TransactionState::InTransaction | TransactionState::Committing | TransactionState::Aborting
         );
-        let joins = open && self.joins.as_ref().is_some_and(Joins::has_work);
-        sooner(limit, self.retry_at.filter(|_| joins || self.operation.is_some()))
+        let has_additions = open && self.additions.as_ref().is_some_and(Additions::has_work);
+        min_deadline(deadline, self.retry_at.filter(|_| has_additions || self.operation.is_some()))
     }
 
     /// Returns the error that `send` throws if records cannot be sent now.
-    pub fn refusal(&self) -> Option<ClientError> {
+    pub fn send_error(&self) -> Option<ClientError> {
         match self.state {
             TransactionState::InTransaction => None,
-            TransactionState::AbortableError | TransactionState::FatalError => Some(self.in_error()),
+            TransactionState::AbortableError | TransactionState::FatalError => {
+                Some(self.error_state_exception())
+            }
             state => Some(ClientError::illegal_state(format!(
                 "Cannot add partition to transaction while in state  {}",
-                name_of(state)
+                state_name(state)
             ))),
         }
     }
 
-    fn in_error(&self) -> ClientError {
+    fn error_state_exception(&self) -> ClientError {
         let text = "Cannot execute transactional method because we are in an error state";
         let error = ClientError::kafka(text);
         match &self.error {
@@ -166,7 +168,7 @@ impl Transactions {
     }
 
     /// Returns the error for unsent batches if the transaction will not be committed.
-    pub fn end_of_unsent(&self) -> Option<ClientError> {
+    pub fn unsent_batch_error(&self) -> Option<ClientError> {
         match self.state {
             TransactionState::AbortableError => self.error.clone(),
             TransactionState::Aborting => Some(ClientError {
@@ -186,7 +188,7 @@ impl Transactions {
     }
 
     /// Records that the coordinator may know of the transaction.
-    pub fn written(&mut self) {
+    pub fn mark_started(&mut self) {
         self.started = true;
     }
 
@@ -197,22 +199,22 @@ impl Transactions {
             return self.fail(error.clone());
         }
         // The leader's next sequence number is unknown, so the next transaction must restart from 0.
-        self.bump |= self.joins.is_some();
+        self.needs_epoch_bump |= self.additions.is_some();
         if self.state == TransactionState::Aborting {
             return;
         }
         if !error.code.retriable() && error.code != ErrorCode::INVALID_TXN_STATE {
-            return self.abortable(error.clone());
+            return self.fail_abortable(error.clone());
         }
         let text = "Transaction Request was aborted after exhausting retries.";
         let aborted = ClientError::from_code(ErrorCode::TRANSACTION_ABORTABLE, Some(text));
-        self.abortable(aborted.caused_by(error.clone()));
+        self.fail_abortable(aborted.caused_by(error.clone()));
     }
 
     /// Handles a partition whose next sequence number is unknown (`maybeResolveSequences`). An earlier
     /// abortable error remains the cause.
-    pub fn numbers_end(&mut self) {
-        self.bump |= self.joins.is_some();
+    pub fn on_sequence_unresolved(&mut self) {
+        self.needs_epoch_bump |= self.additions.is_some();
         if self.state != TransactionState::AbortableError {
             let text = "The client hasn't received acknowledgment for some previously sent messages and can no longer \
                         retry them. It is safe to abort the transaction and continue.";
@@ -222,17 +224,17 @@ impl Transactions {
 
     /// Applies newer cluster features. An upgrade to version 2 requires an epoch bump, so that a late marker
     /// of an older transaction cannot end a new one.
-    pub fn follow(&mut self, features: Features, at_start: bool) {
+    pub fn update_features(&mut self, features: Features, at_start: bool) {
         if features.epoch <= self.features.epoch {
             return;
         }
-        let joined_by_request = self.joins_by_request();
+        let added_explicitly = self.adds_explicitly();
         self.features = features;
-        self.bump |= !at_start && joined_by_request && !self.joins_by_request();
+        self.needs_epoch_bump |= !at_start && added_explicitly && !self.adds_explicitly();
     }
 
     /// Returns true if the next transaction must add its partitions explicitly.
-    pub fn joins_by_request(&self) -> bool {
+    pub fn adds_explicitly(&self) -> bool {
         self.features.transaction_version < VERSION_2
     }
 
@@ -245,7 +247,7 @@ impl Transactions {
     }
 
     /// Makes the transaction abort-only. Errors during an abort are ignored (`transitionToAbortableError`).
-    pub fn abortable(&mut self, error: ClientError) {
+    pub fn fail_abortable(&mut self, error: ClientError) {
         match self.state {
             TransactionState::FatalError | TransactionState::Aborting => return,
             // There is nothing to abort, and without a producer id the producer is unusable.
@@ -253,20 +255,20 @@ impl Transactions {
             _ => {}
         }
         self.state = TransactionState::AbortableError;
-        self.refuse(error.clone());
+        self.fail_operation(error.clone());
         self.error = Some(error);
     }
 
     /// Fails the pending operation; the application may request it again.
-    pub fn refuse(&mut self, error: ClientError) {
+    pub fn fail_operation(&mut self, error: ClientError) {
         if self.operation.take().is_some() {
             self.result = Some(Err(error));
         }
     }
 
     /// Returns the error that Java throws if a different operation follows one that timed out.
-    fn pending(&self, asked: &Operation) -> Option<ClientError> {
-        let before = match (self.state, asked) {
+    fn pending_operation_error(&self, requested: &Operation) -> Option<ClientError> {
+        let before = match (self.state, requested) {
             (TransactionState::Initializing, Operation::Init)
             | (TransactionState::Committing, Operation::End { commit: true })
             | (TransactionState::Aborting, Operation::End { commit: false }) => return None,
@@ -275,7 +277,7 @@ impl Transactions {
             (TransactionState::Aborting, _) => "abortTransaction",
             _ => return None,
         };
-        let now = match asked {
+        let now = match requested {
             Operation::Init => "initTransactions",
             Operation::Offsets { .. } => "sendOffsetsToTransaction",
             Operation::End { commit: true } => "commitTransaction",
@@ -286,7 +288,7 @@ impl Transactions {
         )))
     }
 
-    pub fn done(&mut self) {
+    pub fn complete_operation(&mut self) {
         if self.operation.take().is_some() {
             self.result = Some(Ok(()));
         }
@@ -306,7 +308,7 @@ pub(super) fn is_fatal(error: ErrorCode) -> bool {
     )
 }
 
-fn name_of(state: TransactionState) -> &'static str {
+fn state_name(state: TransactionState) -> &'static str {
     match state {
         TransactionState::Uninitialized => "UNINITIALIZED",
         TransactionState::Initializing => "INITIALIZING",
@@ -348,7 +350,7 @@ impl Producer {
     /// `initTransactions`: ends any open transaction of an earlier producer with this id, and fences that
     /// producer.
     pub fn init_transactions(&mut self, now: Instant) {
-        self.ask(now, Operation::Init, TransactionState::Initializing);
+        self.start_operation(now, Operation::Init, TransactionState::Initializing);
     }
 
     /// `beginTransaction`.
@@ -358,14 +360,16 @@ impl Producer {
             TransactionState::Ready => {
                 transactions.state = TransactionState::InTransaction;
                 transactions.started = false;
-                self.begin_joining();
+                self.reset_additions();
                 Ok(())
             }
-            TransactionState::AbortableError | TransactionState::FatalError => Err(transactions.in_error()),
+            TransactionState::AbortableError | TransactionState::FatalError => {
+                Err(transactions.error_state_exception())
+            }
             state => Err(ClientError::illegal_state(format!(
                 "TransactionalId {}: Invalid transition attempted from state {} to state IN_TRANSACTION",
                 transactions.id,
-                name_of(state)
+                state_name(state)
             ))),
         }
     }
@@ -377,29 +381,29 @@ impl Producer {
         group: GroupMetadata,
         offsets: Vec<(TopicPartition, OffsetAndMetadata)>,
     ) {
-        self.ask(now, Operation::Offsets { group, offsets }, TransactionState::InTransaction);
+        self.start_operation(now, Operation::Offsets { group, offsets }, TransactionState::InTransaction);
     }
 
     /// `commitTransaction` or `abortTransaction`.
     pub fn end_transaction(&mut self, now: Instant, commit: bool) {
         let state = if commit { TransactionState::Committing } else { TransactionState::Aborting };
-        self.ask(now, Operation::End { commit }, state);
+        self.start_operation(now, Operation::End { commit }, state);
     }
 
-    fn ask(&mut self, now: Instant, operation: Operation, state: TransactionState) {
-        let limit = now + self.config.max_block;
+    fn start_operation(&mut self, now: Instant, operation: Operation, state: TransactionState) {
+        let deadline = now + self.config.max_block;
         let transactions = self.transactions.as_mut().expect("transactions require a transactional.id");
         let aborts = matches!(operation, Operation::End { commit: false });
-        let refused = match transactions.state {
+        let rejected = match transactions.state {
             TransactionState::FatalError => true,
             TransactionState::AbortableError => !aborts,
             _ => false,
         };
-        if refused {
-            transactions.result = Some(Err(transactions.in_error()));
+        if rejected {
+            transactions.result = Some(Err(transactions.error_state_exception()));
             return;
         }
-        if let Some(error) = transactions.pending(&operation) {
+        if let Some(error) = transactions.pending_operation_error(&operation) {
             transactions.result = Some(Err(error));
             return;
         }
@@ -409,10 +413,10 @@ impl Producer {
         }
         transactions.result = None;
         transactions.retry_at = None;
-        transactions.operation = Some((operation, limit));
+        transactions.operation = Some((operation, deadline));
         if matches!(state, TransactionState::Committing | TransactionState::Aborting) {
-            transactions.follow(self.net.features(), false);
-            self.accumulator.set_hurry(true);
+            transactions.update_features(self.net.features(), false);
+            self.accumulator.set_skip_linger(true);
         }
     }
 }

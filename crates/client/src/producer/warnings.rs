@@ -9,7 +9,7 @@ use wire::error::ErrorCode;
 use super::Producer;
 use super::accumulator::SlotIndex;
 use super::batch::ProducerBatch;
-use super::sender::Answer;
+use super::sender::BatchResult;
 use crate::error::ClientError;
 
 impl Producer {
@@ -24,46 +24,46 @@ impl Producer {
         self.warnings.as_mut().map(core::mem::take).unwrap_or_default()
     }
 
-    pub(super) fn warn_of_split(&mut self, slot: SlotIndex, batch: &ProducerBatch, answer: &Answer<'_>) {
+    pub(super) fn warn_of_split(&mut self, slot: SlotIndex, batch: &ProducerBatch, result: &BatchResult<'_>) {
         self.warn(|producer| {
             format!(
                 "Got error produce response in correlation id {} on topic-partition {}, splitting and retrying ({} \
                  attempts left). Error: {}",
-                answer.correlation,
+                result.correlation,
                 producer.accumulator.slot(slot).partition,
                 producer.config.retries.saturating_sub(batch.attempts),
-                error_text(answer)
+                error_text(result)
             )
         });
     }
 
-    pub(super) fn warn_of_retry(&mut self, slot: SlotIndex, batch: &ProducerBatch, answer: &Answer<'_>) {
+    pub(super) fn warn_of_retry(&mut self, slot: SlotIndex, batch: &ProducerBatch, result: &BatchResult<'_>) {
         self.warn(|producer| {
             format!(
                 "Got error produce response with correlation id {} on topic-partition {}, retrying ({} attempts left). \
                  Error: {}",
-                answer.correlation,
+                result.correlation,
                 producer.accumulator.slot(slot).partition,
                 producer.config.retries - batch.attempts - 1,
-                error_text(answer)
+                error_text(result)
             )
         });
     }
 
     /// Warns if the error is an `InvalidMetadataException`.
-    pub(super) fn warn_of_stale_metadata(&mut self, slot: SlotIndex, answer: &Answer<'_>) {
-        if !answer.error.refreshes_metadata() {
+    pub(super) fn warn_of_stale_metadata(&mut self, slot: SlotIndex, result: &BatchResult<'_>) {
+        if !result.error.refreshes_metadata() {
             return;
         }
         self.warn(|producer| {
             let partition = &producer.accumulator.slot(slot).partition;
-            if answer.error == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
+            if result.error == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
                 return format!(
                     "Received unknown topic or partition error in produce request on partition {partition}. The \
                      topic-partition may not exist or the user may not have Describe access to it"
                 );
             }
-            let ClientError { class, message, .. } = ClientError::from_code(answer.error, answer.message);
+            let ClientError { class, message, .. } = ClientError::from_code(result.error, result.message);
             format!(
                 "Received invalid metadata error in produce request on partition {partition} due to {class}: {message} \
                  Going to request metadata update now"
@@ -83,9 +83,9 @@ impl Producer {
 }
 
 /// `Sender.formatErrMsg`.
-fn error_text(answer: &Answer<'_>) -> String {
-    match answer.message.filter(|message| !message.is_empty()) {
-        Some(message) => format!("{}. Error Message: {message}", answer.error.name()),
-        None => answer.error.name().into(),
+fn error_text(result: &BatchResult<'_>) -> String {
+    match result.message.filter(|message| !message.is_empty()) {
+        Some(message) => format!("{}. Error Message: {message}", result.error.name()),
+        None => result.error.name().into(),
     }
 }

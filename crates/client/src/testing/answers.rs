@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 
 use wire::batch::Batch;
-use wire::drive::{ConnId, Nanos};
 use wire::error::ErrorCode;
 use wire::frame::encode_response_at;
 use wire::messages::InitProducerIdResponse;
@@ -22,14 +21,15 @@ use wire::messages::offset_for_leader_epoch_request::OffsetForLeaderEpochRequest
 use wire::messages::offset_for_leader_epoch_response::*;
 use wire::messages::produce_request::ProduceRequest;
 use wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
+use wire::sans_io::{ConnId, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Rope, Uuid};
 
 use super::partition::Partition;
-use super::{Due, Fake, Fall, LATENCY, TOPIC, Wanted};
+use super::{Due, FakeCluster, FetchedPartition, LATENCY, RequestAction, TOPIC};
 use crate::io::Input;
 
-impl Fake {
+impl FakeCluster {
     pub(super) fn api_versions(&mut self, conn: ConnId, version: i16, correlation: i32) {
         let range = |info: &wire::ApiInfo| {
             let range = info.broker_versions()?;
@@ -58,7 +58,7 @@ impl Fake {
         let frame =
             encode_response_at(ApiKey::ApiVersions, version, body_version, correlation, &response).unwrap();
         let frame = frame.slice(4, frame.len() - 4);
-        self.later(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
+        self.schedule(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
     }
 
     pub(super) fn metadata(&self, request: &MetadataRequest<'_>, version: i16) -> MetadataResponse<'static> {
@@ -90,18 +90,19 @@ impl Fake {
             }
         };
         let all = [MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(Cow::Borrowed(TOPIC)) }];
-        let asked = request.topics.as_deref().unwrap_or(if self.topic_exists { &all } else { &[] }).iter();
+        let requested =
+            request.topics.as_deref().unwrap_or(if self.topic_exists { &all } else { &[] }).iter();
         MetadataResponse {
             brokers: brokers.collect(),
             cluster_id: Some(Cow::Borrowed("test")),
             controller_id: 1,
-            topics: asked
-                .map(|asked| match asked.name.as_deref() {
+            topics: requested
+                .map(|requested| match requested.name.as_deref() {
                     Some(name) => topic(name),
-                    None if asked.topic_id == self.topic_id => topic(TOPIC),
+                    None if requested.topic_id == self.topic_id => topic(TOPIC),
                     None => MetadataResponseTopic {
                         error_code: ErrorCode::UNKNOWN_TOPIC_ID.0,
-                        topic_id: asked.topic_id,
+                        topic_id: requested.topic_id,
                         ..MetadataResponseTopic::default()
                     },
                 })
@@ -110,8 +111,8 @@ impl Fake {
         }
     }
 
-    pub(super) fn producer_id(&mut self, fall: Fall) -> InitProducerIdResponse {
-        if let Fall::Refuse(error) = fall {
+    pub(super) fn producer_id(&mut self, action: RequestAction) -> InitProducerIdResponse {
+        if let RequestAction::Reject(error) = action {
             let error_code = error.0;
             return InitProducerIdResponse { error_code, producer_epoch: -1, ..Default::default() };
         }
@@ -123,12 +124,12 @@ impl Fake {
         }
     }
 
-    pub(super) fn produced(
+    pub(super) fn produce_response(
         &mut self,
         node: i32,
         request: &ProduceRequest<'_>,
         version: i16,
-        fall: Fall,
+        action: RequestAction,
     ) -> ProduceResponse<'static> {
         let mut responses = Vec::new();
         for topic in &request.topic_data {
@@ -140,13 +141,13 @@ impl Fake {
                     base_offset: -1,
                     ..PartitionProduceResponse::default()
                 };
-                let refused = match fall {
-                    Fall::Refuse(error) => error,
+                let rejected = match action {
+                    RequestAction::Reject(error) => error,
                     _ if partition.leader != node => ErrorCode::NOT_LEADER_OR_FOLLOWER,
                     _ => ErrorCode::NONE,
                 };
-                response.error_code = refused.0;
-                if refused == ErrorCode::NONE {
+                response.error_code = rejected.0;
+                if rejected == ErrorCode::NONE {
                     let records = data.records.as_ref().unwrap();
                     match partition.check_sequence(records) {
                         Ok(known) => {
@@ -154,12 +155,12 @@ impl Fake {
                         }
                         Err(error) => response.error_code = error.0,
                     }
-                    if let Fall::DoAndSay(error) = fall {
+                    if let RequestAction::ApplyWithError(error) = action {
                         response.error_code = error.0;
                         response.base_offset = -1;
                     }
                 }
-                if refused == ErrorCode::NOT_LEADER_OR_FOLLOWER && version >= 10 && partition.leader > 0 {
+                if rejected == ErrorCode::NOT_LEADER_OR_FOLLOWER && version >= 10 && partition.leader > 0 {
                     response.current_leader.leader_id = partition.leader;
                     response.current_leader.leader_epoch = partition.epoch;
                 }
@@ -181,7 +182,7 @@ impl Fake {
         request: &FetchRequest<'_>,
         version: i16,
         correlation: i32,
-        fall: Fall,
+        action: RequestAction,
     ) {
         let mut session = request.session_id;
         if request.session_epoch == 0 {
@@ -191,15 +192,16 @@ impl Fake {
         }
         if request.session_epoch < 0 {
             self.fetch_sessions.remove(&session);
-            return self.answer(conn, ApiKey::Fetch, version, correlation, &FetchResponse::default());
+            return self.respond(conn, ApiKey::Fetch, version, correlation, &FetchResponse::default());
         }
-        let Some(known) = self.fetch_sessions.get_mut(&session).filter(|_| fall == Fall::Answer) else {
-            let error = match fall {
-                Fall::Refuse(error) => error,
+        let Some(known) = self.fetch_sessions.get_mut(&session).filter(|_| action == RequestAction::Respond)
+        else {
+            let error = match action {
+                RequestAction::Reject(error) => error,
                 _ => ErrorCode::FETCH_SESSION_ID_NOT_FOUND,
             };
             let response = FetchResponse { error_code: error.0, ..FetchResponse::default() };
-            return self.answer(conn, ApiKey::Fetch, version, correlation, &response);
+            return self.respond(conn, ApiKey::Fetch, version, correlation, &response);
         };
         for partition in request.forgotten_topics_data.iter().flat_map(|topic| &topic.partitions) {
             known.remove(partition);
@@ -209,14 +211,15 @@ impl Fake {
                 known.insert(partition.partition, (topic.topic_id, partition.fetch_offset));
             }
         }
-        let wanted: Vec<Wanted> = known.iter().map(|(&partition, &(id, at))| (partition, id, at)).collect();
+        let wanted: Vec<FetchedPartition> =
+            known.iter().map(|(&partition, &(id, at))| (partition, id, at)).collect();
         let response = self.fetch_response(node, version, &wanted, session);
         if response.responses.is_empty() {
             let wait = Nanos::from_millis(request.max_wait_ms as u64);
             self.held.insert(conn, Vec::new());
-            self.later(wait, Due::Fetch { conn, node, version, correlation, wanted, session });
+            self.schedule(wait, Due::Fetch { conn, node, version, correlation, wanted, session });
         } else {
-            self.answer(conn, ApiKey::Fetch, version, correlation, &response);
+            self.respond(conn, ApiKey::Fetch, version, correlation, &response);
         }
     }
 
@@ -224,7 +227,7 @@ impl Fake {
         &self,
         node: i32,
         version: i16,
-        wanted: &[Wanted],
+        wanted: &[FetchedPartition],
         session_id: i32,
     ) -> FetchResponse<'static> {
         let mut partitions = Vec::new();
@@ -240,9 +243,12 @@ impl Fake {
             };
             if !id.is_zero() && id != self.topic_id {
                 data.error_code = ErrorCode::UNKNOWN_TOPIC_ID.0;
-            } else if partition.leader == node && self.closest.is_some_and(|closest| closest != node) {
-                data.preferred_read_replica = self.closest.expect("the preferred replica was checked above");
-            } else if partition.leader != node && self.closest != Some(node) {
+            } else if partition.leader == node
+                && self.preferred_replica.is_some_and(|closest| closest != node)
+            {
+                data.preferred_read_replica =
+                    self.preferred_replica.expect("the preferred replica was checked above");
+            } else if partition.leader != node && self.preferred_replica != Some(node) {
                 data.error_code = ErrorCode::NOT_LEADER_OR_FOLLOWER.0;
             } else if offset > partition.end() || offset < partition.start {
                 data.error_code = ErrorCode::OFFSET_OUT_OF_RANGE.0;
@@ -263,7 +269,7 @@ impl Fake {
         let topic = FetchableTopicResponse {
             topic: if version <= 12 { Cow::Borrowed(TOPIC) } else { Cow::Borrowed("") },
             topic_id: if version > 12 {
-                wanted.first().map_or(Uuid::ZERO, |asked| asked.1)
+                wanted.first().map_or(Uuid::ZERO, |requested| requested.1)
             } else {
                 Uuid::ZERO
             },
@@ -277,24 +283,24 @@ impl Fake {
         &self,
         node: i32,
         request: &ListOffsetsRequest<'_>,
-        fall: Fall,
+        action: RequestAction,
     ) -> ListOffsetsResponse<'static> {
-        let answer = |asked: &wire::messages::list_offsets_request::ListOffsetsPartition| {
-            let partition = &self.partitions[asked.partition_index as usize];
-            let error = match fall {
-                Fall::Refuse(error) => error,
+        let result = |requested: &wire::messages::list_offsets_request::ListOffsetsPartition| {
+            let partition = &self.partitions[requested.partition_index as usize];
+            let error = match action {
+                RequestAction::Reject(error) => error,
                 _ if partition.leader != node => ErrorCode::NOT_LEADER_OR_FOLLOWER,
                 _ => ErrorCode::NONE,
             };
-            let is_young = |batch: &&Rope| {
-                Batch::parse(batch).is_ok_and(|batch| batch.header.max_timestamp >= asked.timestamp)
+            let is_recent = |batch: &&Rope| {
+                Batch::parse(batch).is_ok_and(|batch| batch.header.max_timestamp >= requested.timestamp)
             };
-            let found = partition.log.iter().find(is_young);
+            let found = partition.log.iter().find(is_recent);
             ListOffsetsPartitionResponse {
-                partition_index: asked.partition_index,
+                partition_index: requested.partition_index,
                 error_code: error.0,
                 timestamp: -1,
-                offset: match asked.timestamp {
+                offset: match requested.timestamp {
                     -2 => partition.start,
                     -1 => partition.end(),
                     _ => found.map_or(-1, |batch| Batch::parse(batch).unwrap().header.base_offset),
@@ -303,7 +309,7 @@ impl Fake {
             }
         };
         let topic = |topic: &wire::messages::list_offsets_request::ListOffsetsTopic<'_>| {
-            let partitions = topic.partitions.iter().map(answer).collect();
+            let partitions = topic.partitions.iter().map(result).collect();
             ListOffsetsTopicResponse { name: Cow::Owned(topic.name.to_string()), partitions }
         };
         ListOffsetsResponse { topics: request.topics.iter().map(topic).collect(), ..Default::default() }
@@ -317,14 +323,15 @@ impl Fake {
         let mut topics = Vec::new();
         for topic in &request.topics {
             let mut partitions = Vec::new();
-            for asked in &topic.partitions {
-                let partition = &self.partitions[asked.partition as usize];
+            for requested in &topic.partitions {
+                let partition = &self.partitions[requested.partition as usize];
                 let error = if partition.leader == node { 0 } else { ErrorCode::NOT_LEADER_OR_FOLLOWER.0 };
-                let epoch = partition.epochs.iter().rev().find(|&&(epoch, _)| epoch <= asked.leader_epoch);
-                let next = partition.epochs.iter().find(|&&(epoch, _)| epoch > asked.leader_epoch);
+                let epoch =
+                    partition.epochs.iter().rev().find(|&&(epoch, _)| epoch <= requested.leader_epoch);
+                let next = partition.epochs.iter().find(|&&(epoch, _)| epoch > requested.leader_epoch);
                 partitions.push(EpochEndOffset {
                     error_code: error,
-                    partition: asked.partition,
+                    partition: requested.partition,
                     leader_epoch: epoch.map_or(-1, |&(epoch, _)| epoch),
                     end_offset: match (epoch, next) {
                         (None, _) => -1,

@@ -18,7 +18,6 @@ use alloc::vec::Vec;
 use codecs::StdCodecs;
 use rand_core::SeedableRng as _;
 use wire::batch::{BatchBuilder, BatchOptions};
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::error::ErrorCode;
 use wire::frame::{RequestHeader, encode_response};
 use wire::messages::InitProducerIdRequest;
@@ -27,12 +26,13 @@ use wire::messages::list_offsets_request::ListOffsetsRequest;
 use wire::messages::metadata_request::MetadataRequest;
 use wire::messages::offset_for_leader_epoch_request::OffsetForLeaderEpochRequest;
 use wire::messages::produce_request::ProduceRequest;
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Codecs, Message, Reader, Rope, Uuid};
 
 use crate::Rng;
 use crate::backoff::below;
-use crate::event::{ClientEvent, Fate, Made};
+use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
 use crate::io::{Input, Output, Outputs, Process};
 pub use partition::Partition;
 
@@ -42,26 +42,26 @@ const LATENCY: Nanos = Nanos::from_millis(1);
 const WALL_AT_START: i64 = 1_767_225_600_000;
 
 /// A partition in a fetch: index, topic id and offset.
-type Wanted = (i32, Uuid, i64);
+type FetchedPartition = (i32, Uuid, i64);
 
 /// Treatment of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fall {
+pub enum RequestAction {
     /// Apply the request and respond.
-    Answer,
+    Respond,
     /// Do not apply the request; respond with this error.
-    Refuse(ErrorCode),
+    Reject(ErrorCode),
     /// Apply the request, but respond with this error.
-    DoAndSay(ErrorCode),
+    ApplyWithError(ErrorCode),
     /// Apply the request, then break the connection.
-    DoAndBreak,
+    ApplyAndDisconnect,
     /// Break the connection without applying the request.
-    Break,
+    Disconnect,
 }
 
 /// A received request, as passed to rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct SeenRequest {
     pub at: Instant,
     pub node: i32,
     pub key: ApiKey,
@@ -83,9 +83,21 @@ impl Machine for Process {
 }
 
 enum Due {
-    ToBroker { conn: ConnId, frame: Rope },
-    ToClient { input: Input },
-    Fetch { conn: ConnId, node: i32, version: i16, correlation: i32, wanted: Vec<Wanted>, session: i32 },
+    ToBroker {
+        conn: ConnId,
+        frame: Rope,
+    },
+    ToClient {
+        input: Input,
+    },
+    Fetch {
+        conn: ConnId,
+        node: i32,
+        version: i16,
+        correlation: i32,
+        wanted: Vec<FetchedPartition>,
+        session: i32,
+    },
 }
 
 /// Overrides an API: takes version, correlation id and body, and returns a complete response frame, or `None`
@@ -93,10 +105,10 @@ enum Due {
 pub type Handler = Box<dyn FnMut(i16, i32, &mut Reader<'_>) -> Option<Rope>>;
 
 /// Chooses the treatment of each request.
-pub type Rule = Box<dyn FnMut(&Seen) -> Fall>;
+pub type Rule = Box<dyn FnMut(&SeenRequest) -> RequestAction>;
 
 /// The cluster, the clock, and a record of the client's outputs.
-pub struct Fake {
+pub struct FakeCluster {
     pub now: Instant,
     pub partitions: Vec<Partition>,
     pub topic_exists: bool,
@@ -104,11 +116,11 @@ pub struct Fake {
     pub topic_id: Uuid,
     pub down: Vec<i32>,
     /// Brokers that accept nothing and never respond.
-    pub silent: Vec<i32>,
+    pub unresponsive: Vec<i32>,
     pub brokers: i32,
     pub sessions: bool,
     /// Preferred read replica that leaders return to consumers.
-    pub closest: Option<i32>,
+    pub preferred_replica: Option<i32>,
     pub versions: SortedMap<ApiKey, (i16, i16)>,
     /// Finalized features that brokers report.
     pub finalized: Vec<(&'static str, i16)>,
@@ -118,7 +130,7 @@ pub struct Fake {
     pub mangle: Option<Rng>,
     pub next_producer_id: i64,
     pub first_producer_epoch: i16,
-    pub seen: Vec<Seen>,
+    pub seen: Vec<SeenRequest>,
     pub events: Vec<(Instant, ClientEvent)>,
     pub exit: Option<i32>,
     pub stdout: String,
@@ -146,30 +158,30 @@ pub fn ms(ms: u64) -> Instant {
     Instant(0).plus_millis(ms)
 }
 
-impl Fake {
+impl FakeCluster {
     /// Creates brokers 1, 2, …; partition `p` is led by broker `p % brokers + 1`.
-    pub fn new(brokers: i32, partitions: i32) -> Fake {
+    pub fn new(brokers: i32, partitions: i32) -> FakeCluster {
         let partition = |p: i32| Partition {
             leader: p % brokers + 1,
             epoch: 0,
             log: Vec::new(),
             start: 0,
             epochs: Vec::new(),
-            largest: usize::MAX,
+            max_message_bytes: usize::MAX,
         };
-        Fake {
+        FakeCluster {
             now: Instant(0),
             partitions: (0..partitions).map(partition).collect(),
             topic_exists: true,
             topic_id: TOPIC_ID,
             down: Vec::new(),
-            silent: Vec::new(),
+            unresponsive: Vec::new(),
             brokers,
             sessions: true,
-            closest: None,
+            preferred_replica: None,
             versions: SortedMap::new(),
             finalized: Vec::new(),
-            rule: Box::new(|_| Fall::Answer),
+            rule: Box::new(|_| RequestAction::Respond),
             handlers: SortedMap::new(),
             mangle: None,
             next_producer_id: 1000,
@@ -238,7 +250,7 @@ impl Fake {
         let dead: Vec<ConnId> =
             self.conns.iter().filter(|&(_, &to)| to == node).map(|(&conn, _)| conn).collect();
         for conn in dead {
-            self.break_off(conn);
+            self.reset_connection(conn);
         }
     }
 
@@ -260,11 +272,11 @@ impl Fake {
         acked
     }
 
-    pub fn failed(&self) -> Vec<(u64, Fate, &'static str, String)> {
+    pub fn failed(&self) -> Vec<(u64, FailureOutcome, &'static str, String)> {
         let mut failed = Vec::new();
         for (_, event) in &self.events {
-            if let ClientEvent::BatchFailed { error, message, fate, records, .. } = event {
-                let tell = |made: &Made| (made.number, *fate, *error, message.clone());
+            if let ClientEvent::BatchFailed { error, message, fate: outcome, records, .. } = event {
+                let tell = |made: &SubmittedMessage| (made.number, *outcome, *error, message.clone());
                 failed.extend(records.iter().map(tell));
             }
         }
@@ -289,30 +301,30 @@ impl Fake {
         machine.handle(Now { mono: self.now, wall_ms }, input, &StdCodecs, &mut self.out);
         for output in core::mem::take(&mut self.out.items) {
             self.trace.extend_from_slice(format!("{:?} {output:?}\n", self.now).as_bytes());
-            self.carry_out(output);
+            self.execute(output);
         }
     }
 
-    fn carry_out(&mut self, output: Output) {
+    fn execute(&mut self, output: Output) {
         match output {
             Output::Connect { conn, to } => {
                 let node = to.host.strip_prefix("broker-").and_then(|id| id.parse().ok());
                 let Some(node) = node.filter(|node| (1..=self.brokers).contains(node)) else {
-                    let input = Input::ConnectFailed { conn, why: ConnError::UnknownHost };
-                    return self.later(LATENCY, Due::ToClient { input });
+                    let input = Input::ConnectFailed { conn, reason: ConnError::UnknownHost };
+                    return self.schedule(LATENCY, Due::ToClient { input });
                 };
-                if self.silent.contains(&node) {
+                if self.unresponsive.contains(&node) {
                     return;
                 }
                 let input = if self.down.contains(&node) {
-                    Input::ConnectFailed { conn, why: ConnError::Refused }
+                    Input::ConnectFailed { conn, reason: ConnError::Refused }
                 } else {
                     self.conns.insert(conn, node);
                     Input::Connected { conn }
                 };
-                self.later(LATENCY, Due::ToClient { input });
+                self.schedule(LATENCY, Due::ToClient { input });
             }
-            Output::Send { conn, frame } => self.later(LATENCY, Due::ToBroker { conn, frame }),
+            Output::Send { conn, frame } => self.schedule(LATENCY, Due::ToBroker { conn, frame }),
             Output::Close { conn } => drop(self.conns.remove(&conn)),
             Output::Event(event) => self.events.push((self.now, event)),
             Output::Stdout(text) => self.stdout.push_str(&text),
@@ -321,15 +333,15 @@ impl Fake {
         }
     }
 
-    fn later(&mut self, after: Nanos, due: Due) {
+    fn schedule(&mut self, after: Nanos, due: Due) {
         self.next += 1;
         self.due.insert((self.now + after, self.next), due);
     }
 
-    fn break_off(&mut self, conn: ConnId) {
+    fn reset_connection(&mut self, conn: ConnId) {
         self.held.remove(&conn);
         if self.conns.remove(&conn).is_some() {
-            self.later(LATENCY, Due::ToClient { input: Input::Closed { conn, why: ConnError::Reset } });
+            self.schedule(LATENCY, Due::ToClient { input: Input::Closed { conn, reason: ConnError::Reset } });
         }
     }
 
@@ -351,13 +363,13 @@ impl Fake {
                 let Some(&node) = self.conns.get(&conn) else { return };
                 if let Some(held) = self.held.get_mut(&conn) {
                     held.push(frame);
-                } else if !self.silent.contains(&node) {
+                } else if !self.unresponsive.contains(&node) {
                     self.request(conn, node, &frame);
                 }
             }
             Due::Fetch { conn, node, version, correlation, wanted, session } => {
                 let response = self.fetch_response(node, version, &wanted, session);
-                self.answer(conn, ApiKey::Fetch, version, correlation, &response);
+                self.respond(conn, ApiKey::Fetch, version, correlation, &response);
                 for frame in self.held.remove(&conn).unwrap_or_default() {
                     self.deliver(machine, Due::ToBroker { conn, frame });
                 }
@@ -370,17 +382,17 @@ impl Fake {
         let mut r = Reader::new(&frame);
         let header = RequestHeader::decode(&mut r).unwrap();
         let (key, version) = (header.key().unwrap(), header.api_version);
-        let seen = Seen { at: self.now, node, key, version };
+        let seen = SeenRequest { at: self.now, node, key, version };
         self.seen.push(seen);
-        let fall = (self.rule)(&seen);
-        if fall == Fall::Break {
-            return self.break_off(conn);
+        let action = (self.rule)(&seen);
+        if action == RequestAction::Disconnect {
+            return self.reset_connection(conn);
         }
         let correlation = header.correlation_id;
         if let Some(handler) = self.handlers.get_mut(&key) {
             if let Some(frame) = handler(version, correlation, &mut r) {
                 let frame = frame.slice(4, frame.len() - 4);
-                self.later(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
+                self.schedule(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
             }
             return;
         }
@@ -389,58 +401,58 @@ impl Fake {
             ApiKey::Metadata => {
                 let request = MetadataRequest::decode(&mut r, version).unwrap();
                 let response = self.metadata(&request, version);
-                self.answer_unless(fall, conn, key, version, correlation, &response);
+                self.respond_unless(action, conn, key, version, correlation, &response);
             }
             ApiKey::Produce => {
                 let request = ProduceRequest::decode(&mut r, version).unwrap();
                 r.finish().unwrap();
-                let response = self.produced(node, &request, version, fall);
+                let response = self.produce_response(node, &request, version, action);
                 if request.acks != 0 {
-                    self.answer_unless(fall, conn, key, version, correlation, &response);
+                    self.respond_unless(action, conn, key, version, correlation, &response);
                 }
             }
             ApiKey::InitProducerId => {
                 let request = InitProducerIdRequest::decode(&mut r, version).unwrap();
                 assert_eq!(request.transactional_id, None);
-                let response = self.producer_id(fall);
-                self.answer_unless(fall, conn, key, version, correlation, &response);
+                let response = self.producer_id(action);
+                self.respond_unless(action, conn, key, version, correlation, &response);
             }
             ApiKey::Fetch => {
                 let request = FetchRequest::decode(&mut r, version).unwrap();
-                self.fetch(conn, node, &request, version, correlation, fall);
+                self.fetch(conn, node, &request, version, correlation, action);
             }
             ApiKey::ListOffsets => {
                 let request = ListOffsetsRequest::decode(&mut r, version).unwrap();
-                let response = self.list_offsets(node, &request, fall);
-                self.answer_unless(fall, conn, key, version, correlation, &response);
+                let response = self.list_offsets(node, &request, action);
+                self.respond_unless(action, conn, key, version, correlation, &response);
             }
             ApiKey::OffsetForLeaderEpoch => {
                 let request = OffsetForLeaderEpochRequest::decode(&mut r, version).unwrap();
                 let response = self.epoch_ends(node, &request);
-                self.answer_unless(fall, conn, key, version, correlation, &response);
+                self.respond_unless(action, conn, key, version, correlation, &response);
             }
             other => panic!("the scripted broker does not know {other}"),
         }
-        if fall == Fall::DoAndBreak {
-            self.break_off(conn);
+        if action == RequestAction::ApplyAndDisconnect {
+            self.reset_connection(conn);
         }
     }
 
-    fn answer_unless<'a, M: Message<'a>>(
+    fn respond_unless<'a, M: Message<'a>>(
         &mut self,
-        fall: Fall,
+        action: RequestAction,
         conn: ConnId,
         key: ApiKey,
         version: i16,
         correlation: i32,
         response: &M,
     ) {
-        if fall != Fall::DoAndBreak {
-            self.answer(conn, key, version, correlation, response);
+        if action != RequestAction::ApplyAndDisconnect {
+            self.respond(conn, key, version, correlation, response);
         }
     }
 
-    pub fn answer<'a, M: Message<'a>>(
+    pub fn respond<'a, M: Message<'a>>(
         &mut self,
         conn: ConnId,
         key: ApiKey,
@@ -450,7 +462,7 @@ impl Fake {
     ) {
         let frame = encode_response(key, version, correlation, response).unwrap();
         let frame = frame.slice(4, frame.len() - 4);
-        self.later(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
+        self.schedule(LATENCY, Due::ToClient { input: Input::Frame { conn, frame } });
     }
 }
 

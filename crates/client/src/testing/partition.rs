@@ -18,7 +18,7 @@ pub struct Partition {
     /// Start offset of each leader epoch.
     pub epochs: Vec<(i32, i64)>,
     /// `max.message.bytes`
-    pub largest: usize,
+    pub max_message_bytes: usize,
 }
 
 impl Partition {
@@ -58,7 +58,7 @@ impl Partition {
     /// Checks a batch of an idempotent producer as a leader does: `None` to append it, the offset of a
     /// duplicate, or an error. The last five batches of each producer in the log are considered.
     pub fn check_sequence(&self, records: &Rope) -> Result<Option<i64>, ErrorCode> {
-        if records.len() > self.largest {
+        if records.len() > self.max_message_bytes {
             return Err(ErrorCode::MESSAGE_TOO_LARGE);
         }
         let new = Batch::parse(records).unwrap().header;

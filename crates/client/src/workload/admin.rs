@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 
 use rand_core::{Rng as _, SeedableRng};
 use wire::Codecs;
-use wire::drive::{ConnId, Instant, Nanos, Now};
+use wire::sans_io::{ConnId, Instant, Nanos, Now};
 use wire::sorted::SortedSet;
 
 use crate::Rng;
@@ -50,7 +50,7 @@ impl AdminClient {
                     self.run(now, codecs, out);
                 }
             }
-            input => self.pass(now, input, codecs, out),
+            input => self.forward(now, input, codecs, out),
         }
     }
 
@@ -67,12 +67,12 @@ impl AdminClient {
         let mut seed = [0; 32];
         self.rng.fill_bytes(&mut seed);
         self.running = Some(Box::new(CommandProcess::new(self.spec.command.clone(), Rng::from_seed(seed))));
-        self.pass(now, Input::Start, codecs, out);
-        self.pass(now, Input::StdinClosed, codecs, out);
+        self.forward(now, Input::Start, codecs, out);
+        self.forward(now, Input::StdinClosed, codecs, out);
     }
 
     /// Forwards an input to the running command and tracks its connections and exit.
-    fn pass(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
+    fn forward(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         let Some(command) = &mut self.running else { return };
         if let Input::Closed { conn, .. } | Input::ConnectFailed { conn, .. } = &input {
             self.open.remove(conn);

@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 use super::polled::Collector;
@@ -16,7 +16,7 @@ use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::{Input, Output, Outputs};
 use crate::mutant::Mutants;
-use crate::net::sooner;
+use crate::net::min_deadline;
 
 /// Partitions that a consumer reads.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ pub struct ConsumerSpec {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doing {
+enum State {
     /// `poll`.
     Polling,
     /// In `commitSync`, before processing the records of the last poll.
@@ -101,8 +101,8 @@ pub struct ConsumerClient {
     metadata_version: u64,
     started: bool,
     /// Current activity of the application thread.
-    doing: Doing,
-    stop_asked: bool,
+    state: State,
+    stop_requested: bool,
     closing: bool,
     exit: Option<i32>,
     deadline: Option<Instant>,
@@ -124,8 +124,8 @@ impl ConsumerClient {
             consumer,
             metadata_version: 0,
             started: false,
-            doing: Doing::Polling,
-            stop_asked: false,
+            state: State::Polling,
+            stop_requested: false,
             closing: false,
             exit: None,
             deadline: None,
@@ -139,26 +139,26 @@ impl ConsumerClient {
         }
         match input {
             Input::Start => self.start(out),
-            Input::Stop => self.stop_asked = true,
+            Input::Stop => self.stop_requested = true,
             _ => {}
         }
-        self.consumer.take(now, input, out);
+        self.consumer.handle_owned(now, input, out);
         loop {
             if self.started && !self.closing {
                 self.assign_topics();
-                self.work(now, codecs, out);
+                self.run_application(now, codecs, out);
             }
             if self.exit.is_some() {
                 break;
             }
             self.consumer.drive(now, out);
             // Driving the consumer may have raised an exception, which the next poll throws.
-            let goes_on = match self.doing {
-                Doing::Polling => self.consumer.has_records(),
-                Doing::CommittingBefore | Doing::CommittingAfter => self.consumer.has_commit_result(),
-                Doing::Processing(_) => false,
+            let has_work = match self.state {
+                State::Polling => self.consumer.has_records(),
+                State::CommittingBefore | State::CommittingAfter => self.consumer.has_commit_result(),
+                State::Processing(_) => false,
             };
-            if self.closing || !goes_on {
+            if self.closing || !has_work {
                 break;
             }
         }
@@ -167,7 +167,7 @@ impl ConsumerClient {
         }
         self.deadline = match self.exit {
             Some(_) => None,
-            None => sooner(self.doing.until(), self.consumer.next_deadline()),
+            None => min_deadline(self.state.until(), self.consumer.next_deadline()),
         };
     }
 
@@ -186,7 +186,7 @@ impl ConsumerClient {
         match self.spec.assignment.clone() {
             Assignment::Partitions(partitions) => {
                 for partition in &partitions {
-                    self.consumer.assign(partition, self.spec.from.of(partition));
+                    self.consumer.assign(partition, self.spec.from.start_at(partition));
                 }
             }
             Assignment::Topics(topics) => {
@@ -211,31 +211,31 @@ impl ConsumerClient {
         }
         for topic in topics {
             for partition in super::partitions_of(self.consumer.metadata(), topic) {
-                self.consumer.assign(&partition, self.spec.from.of(&partition));
+                self.consumer.assign(&partition, self.spec.from.start_at(&partition));
             }
         }
     }
 
     /// Runs the application loop: poll, optionally commit, process, optionally commit.
-    fn work(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
+    fn run_application(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         loop {
-            match self.doing {
-                Doing::Polling => {
+            match self.state {
+                State::Polling => {
                     if !self.poll(now, codecs, out) {
                         return;
                     }
                 }
-                Doing::Processing(until) if until > now.mono => return,
-                Doing::Processing(_) => {
-                    self.doing = Doing::Polling;
-                    self.commit_if(Commit::After, Doing::CommittingAfter, now, out);
+                State::Processing(until) if until > now.mono => return,
+                State::Processing(_) => {
+                    self.state = State::Polling;
+                    self.commit_if(Commit::After, State::CommittingAfter, now, out);
                 }
-                Doing::CommittingBefore | Doing::CommittingAfter => {
+                State::CommittingBefore | State::CommittingAfter => {
                     match self.consumer.take_commit_result() {
                         None => return,
                         Some(Err(error)) => return self.fail(&error, out),
-                        Some(Ok(())) if self.doing == Doing::CommittingBefore => self.process(now, out),
-                        Some(Ok(())) => self.doing = Doing::Polling,
+                        Some(Ok(())) if self.state == State::CommittingBefore => self.process(now, out),
+                        Some(Ok(())) => self.state = State::Polling,
                     }
                 }
             }
@@ -244,24 +244,24 @@ impl ConsumerClient {
 
     /// Polls once. Returns true if the loop should continue.
     fn poll(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
-        if self.stop_asked {
+        if self.stop_requested {
             self.closing = true;
-            self.consumer.begin_close(now, out);
+            self.consumer.start_close(now, out);
             return false;
         }
-        self.consumer.begin_poll(now, out);
+        self.consumer.start_poll(now, out);
         if !self.consumer.has_records() {
             return false;
         }
         let collector = &mut self.collector;
         let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
-            collector.take(partition, record);
+            collector.push(partition, record);
         });
         match polled {
             Ok(0) => {}
             Ok(_) => {
                 self.consumer.end_poll(now);
-                if !self.commit_if(Commit::Before, Doing::CommittingBefore, now, out) {
+                if !self.commit_if(Commit::Before, State::CommittingBefore, now, out) {
                     self.process(now, out);
                 }
             }
@@ -274,18 +274,18 @@ impl ConsumerClient {
     }
 
     /// Starts a commit if `when` is the configured commit point. Returns true if it did.
-    fn commit_if(&mut self, when: Commit, doing: Doing, now: Now, out: &mut Outputs) -> bool {
+    fn commit_if(&mut self, when: Commit, state: State, now: Now, out: &mut Outputs) -> bool {
         let commits = self.spec.commit == when && self.consumer.config().group.is_some();
         if commits {
-            self.doing = doing;
+            self.state = state;
             self.consumer.commit_sync(now, None, out);
         }
         commits
     }
 
     fn process(&mut self, now: Now, out: &mut Outputs) {
-        let until = self.collector.tell(now.mono, self.spec.processing, out);
-        self.doing = Doing::Processing(until);
+        let until = self.collector.emit(now.mono, self.spec.processing, out);
+        self.state = State::Processing(until);
     }
 
     /// Terminates the application after an unhandled exception.
@@ -307,17 +307,17 @@ impl ConsumerClient {
     }
 }
 
-impl Doing {
+impl State {
     fn until(self) -> Option<Instant> {
         match self {
-            Doing::Processing(until) => Some(until),
+            State::Processing(until) => Some(until),
             _ => None,
         }
     }
 }
 
 impl From {
-    fn of(&self, partition: &TopicPartition) -> StartAt {
+    fn start_at(&self, partition: &TopicPartition) -> StartAt {
         match self {
             From::Reset => StartAt::Reset,
             From::Beginning => StartAt::Beginning,

@@ -17,7 +17,7 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use crate::config::{ClientKind, ConfigError, ConsumerConfig, ProducerConfig, Settings, setting};
 use crate::event::TopicPartition;
@@ -25,7 +25,7 @@ use crate::metadata::Metadata;
 
 pub use admin::{AdminClient, AdminSpec};
 pub use consumer::{Assignment, Commit, ConsumerClient, ConsumerSpec, From};
-pub use polled::message_of;
+pub use polled::parse_message;
 pub use producer::{ProducerClient, ProducerSpec};
 pub use reader::{ReaderClient, ReaderSpec};
 pub use transactional::{TransactionalClient, TransactionalSpec};
@@ -54,13 +54,13 @@ impl Names {
 pub fn consumer_config(
     given: &Settings,
     group: Option<&str>,
-    commits_by_itself: bool,
+    auto_commit: bool,
 ) -> Result<ConsumerConfig, ConfigError> {
     let mut settings = given.clone();
     if let Some(group) = group {
         settings.insert("group.id".into(), group.to_string());
     }
-    if !commits_by_itself {
+    if !auto_commit {
         settings.insert("enable.auto.commit".into(), "false".into());
     }
     ConsumerConfig::parse(&settings)
@@ -89,6 +89,6 @@ pub fn transactional_config(
 
 /// Returns the known partitions of a topic.
 fn partitions_of(metadata: &Metadata, topic: &Arc<str>) -> Vec<TopicPartition> {
-    let count = metadata.topic_named(topic).map_or(0, |index| metadata.topic(index).partitions.len());
+    let count = metadata.topic_by_name(topic).map_or(0, |index| metadata.topic(index).partitions.len());
     (0..count as i32).map(|partition| TopicPartition { topic: topic.clone(), partition }).collect()
 }

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::batch::Record;
-use wire::drive::{Instant, Nanos};
 use wire::same_name;
+use wire::sans_io::{Instant, Nanos};
 
 use super::Names;
 use crate::event::{ClientEvent, MessageId, Polled, PolledRecord, TopicPartition};
@@ -15,21 +15,21 @@ use crate::io::Outputs;
 /// Byte that pads a value to the configured size.
 const PADDING: u8 = b' ';
 /// Initial capacity for one partition's records of a poll; a consumer that keeps up rarely gets more.
-const USUAL_POLL: usize = 16;
+const TYPICAL_POLL_SIZE: usize = 16;
 
 /// Reusable buffer with the key or value of a producer's latest message: `kN` or `NAME-N`, padded. The next
 /// one usually differs in only one digit.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Numbered {
+pub(super) struct NumberedText {
     bytes: Vec<u8>,
     number: u64,
     last_digit: usize,
 }
 
-impl Numbered {
+impl NumberedText {
     /// Returns the text for `number`. `prefix` and `size` must be the same in every call.
     #[inline]
-    pub fn of(&mut self, prefix: [&str; 2], number: u64, size: usize) -> &[u8] {
+    pub fn format(&mut self, prefix: [&str; 2], number: u64, size: usize) -> &[u8] {
         match self.bytes.get_mut(self.last_digit) {
             Some(digit @ ..b'9') if number == self.number + 1 => *digit += 1,
             _ => self.write(prefix, number, size),
@@ -66,36 +66,37 @@ fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
 /// Parses a value of the form `NAME-N` with one of the given names. `likely` is the index of the name to try
 /// first.
 #[inline(always)]
-pub fn message_of(names: &Names, value: &[u8], likely: u32) -> Option<MessageId> {
+pub fn parse_message(names: &Names, value: &[u8], likely: u32) -> Option<MessageId> {
     // Consumers mostly read consecutive messages of one producer.
-    match names.0.get(likely as usize).and_then(|name| number_of(name, value)) {
+    match names.0.get(likely as usize).and_then(|name| parse_number(name, value)) {
         Some(number) => Some(MessageId { client: likely, number }),
-        None => message_of_any(names, value),
+        None => parse_message_any_name(names, value),
     }
 }
 
 #[inline(never)]
-fn message_of_any(names: &Names, value: &[u8]) -> Option<MessageId> {
+fn parse_message_any_name(names: &Names, value: &[u8]) -> Option<MessageId> {
     (0..)
         .zip(&*names.0)
-        .find_map(|(client, name)| Some(MessageId { client, number: number_of(name, value)? }))
+        .find_map(|(client, name)| Some(MessageId { client, number: parse_number(name, value)? }))
 }
 
 /// Parses the `N` of `NAME-N`.
 #[inline(always)]
-fn number_of(name: &str, value: &[u8]) -> Option<u32> {
-    let (begin, [b'-', text @ ..]) = value.split_at_checked(name.len())? else { return None };
-    let (number, digits) = text.first_chunk().and_then(short_number).or_else(|| any_number(text))?;
-    (same_name(begin, name.as_bytes()) && is_padding(&text[digits..])).then_some(number)
+fn parse_number(name: &str, value: &[u8]) -> Option<u32> {
+    let (prefix, [b'-', text @ ..]) = value.split_at_checked(name.len())? else { return None };
+    let (number, digits) =
+        text.first_chunk().and_then(parse_short_number).or_else(|| parse_any_number(text))?;
+    (same_name(prefix, name.as_bytes()) && is_padding(&text[digits..])).then_some(number)
 }
 
 /// Parses a leading number of fewer than eight digits within one machine word (SWAR). Returns it and its
 /// digit count.
 #[inline(always)]
-fn short_number(text: &[u8; 8]) -> Option<(u32, usize)> {
-    const EACH: u64 = u64::MAX / 0xff;
-    let values = u64::from_le_bytes(*text) ^ (EACH * b'0' as u64);
-    let above_nine = (values.wrapping_add(EACH * (0x80 - 10)) | values) & (EACH * 0x80);
+fn parse_short_number(text: &[u8; 8]) -> Option<(u32, usize)> {
+    const LANES: u64 = u64::MAX / 0xff;
+    let values = u64::from_le_bytes(*text) ^ (LANES * b'0' as u64);
+    let above_nine = (values.wrapping_add(LANES * (0x80 - 10)) | values) & (LANES * 0x80);
     let digits @ 1..8 = above_nine.trailing_zeros() / 8 else { return None };
     // Shift in leading zeros, then combine adjacent lanes into two, four and eight digits.
     let ones = values << (64 - 8 * digits);
@@ -105,7 +106,7 @@ fn short_number(text: &[u8; 8]) -> Option<(u32, usize)> {
 }
 
 #[inline(never)]
-fn any_number(text: &[u8]) -> Option<(u32, usize)> {
+fn parse_any_number(text: &[u8]) -> Option<(u32, usize)> {
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let add = |number: u32, digit: &u8| number.checked_mul(10)?.checked_add(u32::from(digit - b'0'));
     text[..digits].iter().try_fold(0, add).filter(|_| digits > 0).map(|number| (number, digits))
@@ -137,16 +138,16 @@ impl Collector {
 
     /// Adds a record. The records of one partition must be consecutive.
     #[inline(always)]
-    pub fn take(&mut self, partition: &TopicPartition, record: &Record<'_>) {
+    pub fn push(&mut self, partition: &TopicPartition, record: &Record<'_>) {
         let same = |last: &TopicPartition| {
             last.partition == partition.partition && Arc::ptr_eq(&last.topic, &partition.topic)
         };
         if !self.parts.last().is_some_and(|(last, _, _)| same(last)) {
-            self.begin_part(partition);
+            self.start_partition(partition);
         }
         let (_, records, foreign) = self.parts.last_mut().expect("the record's partition was pushed above");
         let value = record.value.unwrap_or_default();
-        let message = match message_of(&self.names, value, self.likely) {
+        let message = match parse_message(&self.names, value, self.likely) {
             Some(message) => {
                 self.likely = message.client;
                 message
@@ -157,12 +158,12 @@ impl Collector {
     }
 
     #[inline(never)]
-    fn begin_part(&mut self, partition: &TopicPartition) {
-        self.parts.push((partition.clone(), Vec::with_capacity(USUAL_POLL), Vec::new()));
+    fn start_partition(&mut self, partition: &TopicPartition) {
+        self.parts.push((partition.clone(), Vec::with_capacity(TYPICAL_POLL_SIZE), Vec::new()));
     }
 
     /// Emits the events of the poll. Returns the time at which the application has processed all its records.
-    pub fn tell(&mut self, now: Instant, per_record: Nanos, out: &mut Outputs) -> Instant {
+    pub fn emit(&mut self, now: Instant, per_record: Nanos, out: &mut Outputs) -> Instant {
         self.polls += 1;
         let mut from = now;
         for (partition, records, foreign) in self.parts.drain(..) {
@@ -190,47 +191,47 @@ mod tests {
     use alloc::{format, vec};
 
     #[test]
-    fn a_number_in_a_word_is_what_its_digits_say() {
+    fn swar_parser_matches_the_general_parser() {
         for number in [0, 9, 10, 987, 9_999, 50_607, 123_456, 9_999_999] {
             for behind in (0..=u8::MAX).filter(|byte| !byte.is_ascii_digit()) {
                 let text = [format!("{number}").as_bytes(), &[behind], b"1234567"].concat();
-                assert_eq!(short_number(text.first_chunk().unwrap()), any_number(&text));
-                assert_eq!(any_number(&text).unwrap().0, number);
+                assert_eq!(parse_short_number(text.first_chunk().unwrap()), parse_any_number(&text));
+                assert_eq!(parse_any_number(&text).unwrap().0, number);
             }
         }
-        assert_eq!((short_number(b"12345678"), short_number(b" 1234567")), (None, None));
+        assert_eq!((parse_short_number(b"12345678"), parse_short_number(b" 1234567")), (None, None));
     }
 
     #[test]
-    fn every_byte_of_the_padding_counts() {
+    fn every_padding_byte_is_checked() {
         let names = Names::new(vec!["shop".into()]);
         for size in 6..110 {
-            let value = Numbered::default().of(["shop", "-"], 1, size).to_vec();
-            assert!(message_of(&names, &value, 0).is_some());
-            for place in 0..size {
+            let value = NumberedText::default().format(["shop", "-"], 1, size).to_vec();
+            assert!(parse_message(&names, &value, 0).is_some());
+            for position in 0..size {
                 let mut damaged = value.clone();
-                damaged[place] = b'x';
-                assert_eq!(message_of(&names, &damaged, 0), None, "byte {place} of {size}");
+                damaged[position] = b'x';
+                assert_eq!(parse_message(&names, &damaged, 0), None, "byte {position} of {size}");
             }
         }
     }
 
     #[test]
-    fn a_value_is_recognised_by_the_client_that_made_it() {
+    fn value_is_attributed_to_its_producer() {
         let names = Names::new(vec!["shop".into(), "shop.1".into(), "shop-1".into()]);
         for (client, name) in names.0.iter().enumerate() {
-            let mut value = Numbered::default();
+            let mut value = NumberedText::default();
             for number in (1..120).chain([119, 0, 7, 4_294_967_295]) {
-                let value = value.of([name, "-"], number, 24);
+                let value = value.format([name, "-"], number, 24);
                 assert_eq!(value, format!("{:24}", format!("{name}-{number}")).as_bytes());
                 let message = MessageId { client: client as u32, number: number as u32 };
                 for likely in 0..4 {
-                    assert_eq!(message_of(&names, value, likely), Some(message), "{name} {number}");
+                    assert_eq!(parse_message(&names, value, likely), Some(message), "{name} {number}");
                 }
             }
         }
         for foreign in ["shop-", "shop-x", "shop-1x", "shop", "", "shop-4294967296", "bar-1"] {
-            assert_eq!(message_of(&names, foreign.as_bytes(), 0), None, "{foreign}");
+            assert_eq!(parse_message(&names, foreign.as_bytes(), 0), None, "{foreign}");
         }
     }
 }

@@ -4,17 +4,17 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 
 use super::Rate;
-use super::polled::Numbered;
+use super::polled::NumberedText;
 use crate::Rng;
 use crate::config::{ConfigError, ProducerConfig, Settings};
-use crate::event::{ClientEvent, Made};
+use crate::event::{ClientEvent, SubmittedMessage};
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::TopicIndex;
 use crate::mutant::Mutants;
-use crate::net::sooner;
+use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer, SendError};
 
 /// Messages that become due within one tick are sent together at its end, like an application thread that
@@ -54,7 +54,7 @@ pub struct ProducerClient {
     topic: Option<TopicIndex>,
     start: Instant,
     /// Messages created in this incarnation, including one that is blocked in `send`.
-    made: u64,
+    created: u64,
     /// Time at which the next message is due; `None` after the last one.
     due: Option<Instant>,
     /// Creation time of the message that is blocked in `send`.
@@ -62,8 +62,8 @@ pub struct ProducerClient {
     stopping: bool,
     exited: bool,
     deadline: Option<Instant>,
-    value: Numbered,
-    key: Numbered,
+    value: NumberedText,
+    key: NumberedText,
 }
 
 impl ProducerClient {
@@ -78,14 +78,14 @@ impl ProducerClient {
             producer,
             topic: None,
             start: Instant(0),
-            made: 0,
+            created: 0,
             due: None,
             blocked_since: None,
             stopping: false,
             exited: false,
             deadline: None,
-            value: Numbered::default(),
-            key: Numbered::default(),
+            value: NumberedText::default(),
+            key: NumberedText::default(),
         })
     }
 
@@ -103,8 +103,8 @@ impl ProducerClient {
             Input::Stop => self.stop(),
             _ => {}
         }
-        self.producer.take(now, input, codecs, out);
-        self.make_due(now, out);
+        self.producer.handle_owned(now, input, codecs, out);
+        self.send_due(now, out);
         self.producer.drive(now, codecs, out);
         if self.stopping && self.producer.incomplete() == 0 {
             self.producer.finish_close(out);
@@ -127,28 +127,28 @@ impl ProducerClient {
 
     /// Returns the number of the next message, which is where a restarted process continues.
     pub fn next_message(&self) -> u64 {
-        self.spec.first_message + self.made
+        self.spec.first_message + self.created
     }
 
     /// `flush` and `close`: submitted records are sent, and a blocked `send` fails.
     fn stop(&mut self) {
         self.stopping = true;
-        self.producer.begin_close();
+        self.producer.start_close();
     }
 
-    fn make_due(&mut self, now: Now, out: &mut Outputs) {
+    fn send_due(&mut self, now: Now, out: &mut Outputs) {
         let Some(topic) = self.topic else { return };
         let (first, mut count) = (self.next_message(), 0);
         if let Some(since) = self.blocked_since.take() {
             if self.stopping {
-                self.producer.abandon(topic, Made { number: first - 1, at: since }, out);
+                self.producer.abandon(topic, SubmittedMessage { number: first - 1, at: since }, out);
             } else {
                 self.send(now, topic, first - 1, since, out);
             }
         }
         while !self.stopping && self.blocked_since.is_none() && self.due.is_some_and(|due| due <= now.mono) {
             let number = self.next_message();
-            self.made += 1;
+            self.created += 1;
             self.due = self.next_due();
             count += 1;
             self.send(now, topic, number, now.mono, out);
@@ -156,23 +156,23 @@ impl ProducerClient {
         if count > 0 {
             out.event(|| ClientEvent::MessagesMade { topic: self.spec.topic.clone(), first, count });
         }
-        let all_made = self.due.is_none() && self.blocked_since.is_none();
-        if all_made {
+        let all_sent = self.due.is_none() && self.blocked_since.is_none();
+        if all_sent {
             self.producer.flush();
         }
     }
 
     #[inline(always)]
     fn send(&mut self, now: Now, topic: TopicIndex, number: u64, at: Instant, out: &mut Outputs) {
-        let value = self.value.of([&self.spec.name, "-"], number, self.spec.size);
-        let key = number.checked_rem(u64::from(self.spec.keys)).map(|key| self.key.of(["k", ""], key, 0));
+        let value = self.value.format([&self.spec.name, "-"], number, self.spec.size);
+        let key = number.checked_rem(u64::from(self.spec.keys)).map(|key| self.key.format(["k", ""], key, 0));
         let record = NewRecord {
             partition: self.spec.partition,
             timestamp: now.wall_ms,
             key,
             value: Some(value),
             headers: &[],
-            made: Made { number, at },
+            message: SubmittedMessage { number, at },
         };
         if let Err(SendError::Blocked) = self.producer.send(now, topic, &record, out) {
             self.blocked_since = Some(at);
@@ -181,16 +181,16 @@ impl ProducerClient {
 
     /// Returns the time at which the next message is due; `None` after the last one.
     fn next_due(&self) -> Option<Instant> {
-        let left = self.spec.count.is_none_or(|count| self.next_message() < count);
-        if !left || self.spec.rate.messages == 0 {
+        let has_more = self.spec.count.is_none_or(|count| self.next_message() < count);
+        if !has_more || self.spec.rate.messages == 0 {
             return None;
         }
         let Rate { messages, per } = self.spec.rate;
         // The product overflows 64 bits only after billions of messages, and 128-bit division is slow.
-        let after = match self.made.checked_mul(per.0) {
+        let after = match self.created.checked_mul(per.0) {
             Some(product) => product / messages,
             None => {
-                let after = u128::from(self.made) * u128::from(per.0) / u128::from(messages);
+                let after = u128::from(self.created) * u128::from(per.0) / u128::from(messages);
                 u64::try_from(after).unwrap_or(u64::MAX)
             }
         };
@@ -201,13 +201,13 @@ impl ProducerClient {
         if self.exited {
             return None;
         }
-        let makes = self.topic.is_some() && !self.stopping && self.blocked_since.is_none();
-        let due = self.due.filter(|_| makes).map(|due| self.tick_of(due));
-        sooner(due, self.producer.next_deadline())
+        let is_sending = self.topic.is_some() && !self.stopping && self.blocked_since.is_none();
+        let due = self.due.filter(|_| is_sending).map(|due| self.round_to_tick(due));
+        min_deadline(due, self.producer.next_deadline())
     }
 
     /// Rounds a due time up to the tick at which the message is sent.
-    fn tick_of(&self, due: Instant) -> Instant {
+    fn round_to_tick(&self, due: Instant) -> Instant {
         let interval = self.spec.rate.per.0 / self.spec.rate.messages.max(1);
         if interval >= TICK.0 {
             return due;

@@ -4,8 +4,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 use super::Names;
@@ -40,9 +40,9 @@ pub struct ReaderClient {
     /// The topics whose partitions are not known yet.
     unknown: Vec<Arc<str>>,
     /// Partitions not yet read to their end, with the end offset once it is known.
-    left: SortedMap<TopicPartition, Option<i64>>,
+    remaining: SortedMap<TopicPartition, Option<i64>>,
     /// True once any end offset has been received.
-    any_end: bool,
+    has_end_offset: bool,
     started: bool,
     exited: bool,
     deadline: Option<Instant>,
@@ -60,8 +60,8 @@ impl ReaderClient {
             unknown: spec.topics.clone(),
             spec,
             consumer,
-            left: SortedMap::new(),
-            any_end: false,
+            remaining: SortedMap::new(),
+            has_end_offset: false,
             started: false,
             exited: false,
             deadline: None,
@@ -86,15 +86,15 @@ impl ReaderClient {
         self.consumer.handle(now, &input, out);
         self.assign_known();
         for (partition, end) in self.consumer.take_end_offsets() {
-            if let Some(known) = self.left.get_mut(&partition) {
-                (*known, self.any_end) = (Some(end), true);
+            if let Some(known) = self.remaining.get_mut(&partition) {
+                (*known, self.has_end_offset) = (Some(end), true);
                 out.event(|| ClientEvent::EndOffset { partition, end });
             }
         }
         while self.read(now, codecs, out) {
             self.consumer.drive(now, out);
             if !self.consumer.has_records() {
-                self.find_ended(out);
+                self.check_end_reached(out);
                 break;
             }
         }
@@ -107,14 +107,14 @@ impl ReaderClient {
     }
 
     /// Returns the partitions not yet read to their end, with their end offsets if known.
-    pub fn left(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>)> {
-        self.left.iter().map(|(partition, end)| (partition, *end))
+    pub fn remaining(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>)> {
+        self.remaining.iter().map(|(partition, end)| (partition, *end))
     }
 
     fn assign_known(&mut self) {
         let metadata = self.consumer.metadata();
         let is_known = |topic: &Arc<str>| {
-            let index = metadata.topic_named(topic);
+            let index = metadata.topic_by_name(topic);
             index.is_some_and(|index| !metadata.topic(index).partitions.is_empty())
         };
         let (known, unknown) = core::mem::take(&mut self.unknown).into_iter().partition(is_known);
@@ -123,11 +123,11 @@ impl ReaderClient {
         for topic in &known {
             for partition in super::partitions_of(self.consumer.metadata(), topic) {
                 self.consumer.assign(&partition, StartAt::Beginning);
-                self.left.insert(partition, None);
+                self.remaining.insert(partition, None);
             }
         }
         if !known.is_empty() {
-            self.consumer.ask_end_offsets();
+            self.consumer.request_end_offsets();
         }
     }
 
@@ -136,11 +136,11 @@ impl ReaderClient {
         while self.consumer.has_records() {
             let collector = &mut self.collector;
             let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
-                collector.take(partition, record);
+                collector.push(partition, record);
             });
             match polled {
                 Ok(0) => {}
-                Ok(_) => drop(self.collector.tell(now.mono, Nanos::ZERO, out)),
+                Ok(_) => drop(self.collector.emit(now.mono, Nanos::ZERO, out)),
                 Err(error) => {
                     let (error, message) = (error.code.name(), error.message);
                     out.event(|| ClientEvent::ConsumerFailed { error, message });
@@ -152,11 +152,11 @@ impl ReaderClient {
         true
     }
 
-    fn find_ended(&mut self, out: &mut Outputs) {
+    fn check_end_reached(&mut self, out: &mut Outputs) {
         let consumer = &self.consumer;
         let mut position_of = consumer.positions();
-        if self.any_end {
-            self.left.retain(|partition, end| {
+        if self.has_end_offset {
+            self.remaining.retain(|partition, end| {
                 let Some(end) = *end else { return true };
                 let Some(position) = position_of(partition) else { return true };
                 if position >= end {
@@ -170,10 +170,10 @@ impl ReaderClient {
         // A topic that does not exist has nothing to read.
         let metadata = consumer.metadata();
         self.unknown.retain(|topic| {
-            let index = metadata.topic_named(topic);
+            let index = metadata.topic_by_name(topic);
             index.is_none_or(|index| metadata.topic(index).error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
         });
-        if self.started && self.left.is_empty() && self.unknown.is_empty() {
+        if self.started && self.remaining.is_empty() && self.unknown.is_empty() {
             self.exit(0, out);
         }
     }

@@ -12,26 +12,28 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use wire::Codecs;
-use wire::drive::{Endpoint, Instant, Nanos, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::polled::message_of;
+use super::polled::parse_message;
 use super::{Names, transactional_config};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ConfigError, Settings};
 use crate::consumer::{Consumer, OffsetAndMetadata, Subscription};
 use crate::error::ClientError;
-use crate::event::{ClientEvent, Made, MessageId, Polled, PolledRecord, TopicPartition, TransactionEnd};
+use crate::event::{
+    ClientEvent, MessageId, Polled, PolledRecord, SubmittedMessage, TopicPartition, TransactionEnd,
+};
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::TopicIndex;
 use crate::mutant::Mutants;
-use crate::net::sooner;
+use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer, SendError};
 
 /// Time that a poll waits for more records (`poll(Duration.ofMillis(200))`).
-const POLL: Nanos = Nanos::from_millis(200);
+const POLL_TIMEOUT: Nanos = Nanos::from_millis(200);
 
 /// Configuration of a scenario's transactional copier.
 #[derive(Clone, Debug)]
@@ -64,7 +66,7 @@ pub struct TransactionalSpec {
 }
 
 #[derive(Clone, Debug)]
-struct Source {
+struct SourceRecord {
     partition: TopicPartition,
     offset: i64,
     key: Option<Bytes>,
@@ -74,7 +76,7 @@ struct Source {
 
 /// Current activity of the application thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doing {
+enum State {
     /// `initTransactions`.
     Initializing,
     /// In `poll`; `until` limits the wait once some records are buffered.
@@ -101,19 +103,19 @@ pub struct TransactionalClient {
     producer: Producer,
     consumer: Consumer,
     to: Option<TopicIndex>,
-    doing: Doing,
+    state: State,
     /// Records that were read but are not in a transaction yet.
-    buffer: VecDeque<Source>,
+    buffer: VecDeque<SourceRecord>,
     /// Records of the current transaction.
-    batch: Vec<Source>,
+    batch: Vec<SourceRecord>,
     /// Partitions revoked since the transaction started.
-    taken: SortedSet<TopicPartition>,
+    revoked: SortedSet<TopicPartition>,
     /// Number of the transaction's first record, and the count of records submitted so far.
     first: u64,
     sent: u64,
     transaction: u64,
     polls: u64,
-    stop_asked: bool,
+    stop_requested: bool,
     exit: Option<i32>,
     deadline: Option<Instant>,
 }
@@ -130,7 +132,8 @@ impl TransactionalClient {
             transactional_config(&spec.config, &spec.name, &spec.group, spec.transaction_size)?;
         producer_config.common.mutants = spec.mutants;
         consumer_config.common.mutants = spec.mutants;
-        let id = producer_config.transactional_id.clone().expect("transactional_config sets a transactional.id");
+        let id =
+            producer_config.transactional_id.clone().expect("transactional_config sets a transactional.id");
         let own = fork(&mut rng);
         let consumer = Consumer::new(consumer_config, &spec.name, spec.bootstrap.clone(), own);
         let producer = Producer::new(producer_config, &spec.name, spec.bootstrap.clone(), rng);
@@ -139,15 +142,15 @@ impl TransactionalClient {
             producer,
             consumer,
             to: None,
-            doing: Doing::Initializing,
+            state: State::Initializing,
             buffer: VecDeque::new(),
             batch: Vec::new(),
-            taken: SortedSet::new(),
+            revoked: SortedSet::new(),
             first: spec.first.0,
             sent: 0,
             transaction: spec.first.1,
             polls: 0,
-            stop_asked: false,
+            stop_requested: false,
             exit: None,
             deadline: None,
             spec,
@@ -164,34 +167,34 @@ impl TransactionalClient {
                 self.to = Some(self.producer.topic(&self.spec.to));
                 self.producer.init_transactions(now.mono);
             }
-            Input::Stop => self.stop_asked = true,
+            Input::Stop => self.stop_requested = true,
             _ => {}
         }
         self.producer.handle(now, &input, codecs, out);
         self.consumer.handle(now, &input, out);
         while self.exit.is_none() {
-            let moved = self.work(now, codecs, out);
+            let progressed = self.step(now, codecs, out);
             self.producer.drive(now, codecs, out);
-            if self.doing != Doing::Initializing {
+            if self.state != State::Initializing {
                 self.consumer.drive(now, out);
             }
-            self.forget_given_up();
-            if !moved && !self.can_go_on() {
+            self.drop_revoked();
+            if !progressed && !self.can_proceed() {
                 break;
             }
         }
-        self.deadline = match (self.exit, self.doing) {
+        self.deadline = match (self.exit, self.state) {
             (Some(_), _) => None,
-            (None, doing) => {
-                let own = match doing {
-                    Doing::Polling { until } => until,
-                    Doing::Working { until, .. } => Some(until).filter(|until| *until > now.mono),
+            (None, state) => {
+                let own = match state {
+                    State::Polling { until } => until,
+                    State::Working { until, .. } => Some(until).filter(|until| *until > now.mono),
                     _ => None,
                 };
                 // The consumer starts only after the producer has an id.
-                let initializing = doing == Doing::Initializing;
-                let reads = self.consumer.next_deadline().filter(|_| !initializing);
-                sooner(own, sooner(self.producer.next_deadline(), reads))
+                let initializing = state == State::Initializing;
+                let consumer_deadline = self.consumer.next_deadline().filter(|_| !initializing);
+                min_deadline(own, min_deadline(self.producer.next_deadline(), consumer_deadline))
             }
         };
     }
@@ -202,70 +205,70 @@ impl TransactionalClient {
     }
 
     /// Returns true if driving the clients has produced what the application is waiting for.
-    fn can_go_on(&self) -> bool {
-        match self.doing {
-            Doing::Polling { .. } => self.consumer.has_records(),
-            Doing::Flushing => self.producer.incomplete() == 0,
-            Doing::Closing => false,
-            Doing::Working { .. } => self.producer.must_abort(),
+    fn can_proceed(&self) -> bool {
+        match self.state {
+            State::Polling { .. } => self.consumer.has_records(),
+            State::Flushing => self.producer.incomplete() == 0,
+            State::Closing => false,
+            State::Working { .. } => self.producer.must_abort(),
             _ => self.producer.has_transaction_result(),
         }
     }
 
     /// Runs one step of the application thread. Returns true if it made progress.
-    fn work(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
-        match self.doing {
-            Doing::Initializing => match self.producer.take_transaction_result() {
-                None if self.stop_asked => self.close(now, out),
+    fn step(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
+        match self.state {
+            State::Initializing => match self.producer.take_transaction_result() {
+                None if self.stop_requested => self.close(now, out),
                 None => false,
                 Some(Ok(())) => self.subscribe(out),
                 Some(Err(error)) => self.fail(&error, None, out),
             },
-            Doing::Polling { until } => self.poll(now, until, codecs, out),
-            Doing::Working { record, until } if self.producer.must_abort() => {
+            State::Polling { until } => self.poll(now, until, codecs, out),
+            State::Working { record, until } if self.producer.must_abort() => {
                 let _ = (record, until);
                 self.abort(now)
             }
-            Doing::Working { until, .. } if until > now.mono => false,
-            Doing::Working { record, until } => self.transform(now, record, until, out),
-            Doing::Flushing if self.producer.must_abort() || self.producer.incomplete() == 0 => {
+            State::Working { until, .. } if until > now.mono => false,
+            State::Working { record, until } => self.transform(now, record, until, out),
+            State::Flushing if self.producer.must_abort() || self.producer.incomplete() == 0 => {
                 self.abort(now)
             }
-            Doing::Flushing => false,
-            Doing::SendingOffsets => match self.producer.take_transaction_result() {
+            State::Flushing => false,
+            State::SendingOffsets => match self.producer.take_transaction_result() {
                 None => false,
                 Some(Ok(())) => {
                     self.producer.end_transaction(now.mono, true);
-                    self.doing = Doing::Committing;
+                    self.state = State::Committing;
                     true
                 }
                 Some(Err(error)) => self.abort_or_fail(now, &error, TransactionEnd::Aborted, out),
             },
-            Doing::Committing => match self.producer.take_transaction_result() {
+            State::Committing => match self.producer.take_transaction_result() {
                 None => false,
                 Some(Ok(())) => {
-                    self.tell_end(TransactionEnd::Committed, out);
+                    self.emit_transaction_end(TransactionEnd::Committed, out);
                     self.batch.clear();
-                    self.doing = Doing::Polling { until: None };
+                    self.state = State::Polling { until: None };
                     true
                 }
                 Some(Err(error)) => self.abort_or_fail(now, &error, TransactionEnd::Indefinite, out),
             },
-            Doing::Aborting => match self.producer.take_transaction_result() {
+            State::Aborting => match self.producer.take_transaction_result() {
                 None => false,
                 Some(Ok(())) => {
-                    self.tell_end(TransactionEnd::Aborted, out);
-                    let taken = &self.taken;
-                    let own = self.batch.drain(..).filter(|source| !taken.contains(&source.partition));
+                    self.emit_transaction_end(TransactionEnd::Aborted, out);
+                    let revoked = &self.revoked;
+                    let own = self.batch.drain(..).filter(|source| !revoked.contains(&source.partition));
                     for source in own.rev() {
                         self.buffer.push_front(source);
                     }
-                    self.doing = Doing::Polling { until: None };
+                    self.state = State::Polling { until: None };
                     true
                 }
                 Some(Err(error)) => self.fail(&error, Some(TransactionEnd::Aborted), out),
             },
-            Doing::Closing => {
+            State::Closing => {
                 if self.producer.incomplete() == 0 && self.consumer.is_closed() {
                     self.finish(0, out);
                 }
@@ -276,10 +279,10 @@ impl TransactionalClient {
 
     fn subscribe(&mut self, out: &mut Outputs) -> bool {
         let topics = Subscription::Topics([self.spec.from.clone()].into());
-        self.consumer.keep_given_up();
+        self.consumer.track_revoked();
         match self.consumer.subscribe(topics) {
             Ok(()) => {
-                self.doing = Doing::Polling { until: None };
+                self.state = State::Polling { until: None };
                 true
             }
             Err(error) => self.fail(&error, None, out),
@@ -289,18 +292,18 @@ impl TransactionalClient {
     // --- reading
 
     fn poll(&mut self, now: Now, until: Option<Instant>, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
-        if self.stop_asked {
+        if self.stop_requested {
             return self.close(now, out);
         }
         // Poll even with a full buffer; otherwise the member would never notice that it was removed from the
         // group.
-        self.consumer.begin_poll(now, out);
-        self.forget_given_up();
+        self.consumer.start_poll(now, out);
+        self.drop_revoked();
         let size = self.spec.transaction_size.max(1) as usize;
         if self.buffer.len() >= size {
             return match self.consumer.take_error() {
                 Some(error) => self.fail(&error, None, out),
-                None => self.begin(now, out),
+                None => self.start_transaction(now, out),
             };
         }
         let before = self.buffer.len();
@@ -309,11 +312,11 @@ impl TransactionalClient {
         let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
             let value = record.value.unwrap_or_default();
             let foreign = MessageId { client: MessageId::FOREIGN, number: 0 };
-            let message = message_of(names, value, likely).unwrap_or(foreign);
+            let message = parse_message(names, value, likely).unwrap_or(foreign);
             if message.client != MessageId::FOREIGN {
                 likely = message.client;
             }
-            buffer.push_back(Source {
+            buffer.push_back(SourceRecord {
                 partition: partition.clone(),
                 offset: record.offset,
                 key: record.key.map(Bytes::copy_from_slice),
@@ -327,61 +330,61 @@ impl TransactionalClient {
         match (self.buffer.is_empty(), self.buffer.len() > before, until) {
             (true, ..) => false,
             (false, true, _) if self.buffer.len() < size => {
-                self.doing = Doing::Polling { until: Some(now.mono + POLL) };
+                self.state = State::Polling { until: Some(now.mono + POLL_TIMEOUT) };
                 false
             }
             (false, false, Some(until)) if until > now.mono => false,
             (false, false, None) => {
-                self.doing = Doing::Polling { until: Some(now.mono + POLL) };
+                self.state = State::Polling { until: Some(now.mono + POLL_TIMEOUT) };
                 false
             }
-            _ => self.begin(now, out),
+            _ => self.start_transaction(now, out),
         }
     }
 
     /// Drops buffered records of revoked partitions, which another member now processes.
-    fn forget_given_up(&mut self) {
-        let given_up = self.consumer.take_given_up();
-        if !given_up.is_empty() {
-            self.buffer.retain(|source| !given_up.contains(&source.partition));
+    fn drop_revoked(&mut self) {
+        let newly_revoked = self.consumer.take_revoked();
+        if !newly_revoked.is_empty() {
+            self.buffer.retain(|source| !newly_revoked.contains(&source.partition));
             if !self.batch.is_empty() {
-                self.taken.extend(given_up);
+                self.revoked.extend(newly_revoked);
             }
-            if self.buffer.is_empty() && matches!(self.doing, Doing::Polling { .. }) {
+            if self.buffer.is_empty() && matches!(self.state, State::Polling { .. }) {
                 // The buffer is empty, so the poll timeout no longer applies.
-                self.doing = Doing::Polling { until: None };
+                self.state = State::Polling { until: None };
             }
         }
     }
 
     // --- a transaction
 
-    fn begin(&mut self, now: Now, out: &mut Outputs) -> bool {
+    fn start_transaction(&mut self, now: Now, out: &mut Outputs) -> bool {
         self.consumer.end_poll(now);
         if let Err(error) = self.producer.begin_transaction() {
             return self.fail(&error, None, out);
         }
         let size = (self.spec.transaction_size.max(1) as usize).min(self.buffer.len());
         self.batch = self.buffer.drain(..size).collect();
-        self.taken.clear();
+        self.revoked.clear();
         self.first += self.sent;
         self.sent = 0;
         let (transactional_id, number) = (self.id.clone(), self.transaction);
         out.event(|| ClientEvent::TransactionBegan { transactional_id, number });
-        self.doing = Doing::Working { record: 0, until: now.mono + self.spec.processing };
+        self.state = State::Working { record: 0, until: now.mono + self.spec.processing };
         true
     }
 
     /// Submits the processed record, and any following ones whose processing has also finished.
     fn transform(&mut self, now: Now, from: usize, until: Instant, out: &mut Outputs) -> bool {
-        let began = Instant(until.0.saturating_sub(self.spec.processing.0));
+        let started_at = Instant(until.0.saturating_sub(self.spec.processing.0));
         let (mut record, mut due) = (from, until);
         while record < self.batch.len() && due <= now.mono {
             match self.send(now, record, out) {
                 Ok(_) => {}
                 Err(SendError::Blocked) => break,
-                Err(SendError::Refused(error)) => {
-                    self.tell_processed(from..record, began, out);
+                Err(SendError::Rejected(error)) => {
+                    self.emit_processed(from..record, started_at, out);
                     // The next transaction would fail on the same record, in a busy loop.
                     if matches!(error.code, ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::INVALID_TOPIC_EXCEPTION)
                     {
@@ -394,14 +397,14 @@ impl TransactionalClient {
             record += 1;
             due += self.spec.processing;
         }
-        self.tell_processed(from..record, began, out);
+        self.emit_processed(from..record, started_at, out);
         if record < self.batch.len() {
-            self.doing = Doing::Working { record, until: due };
+            self.state = State::Working { record, until: due };
             return record > from;
         }
-        if self.aborts_on_purpose() || self.batch.iter().any(|s| self.taken.contains(&s.partition)) {
+        if self.aborts_on_purpose() || self.batch.iter().any(|s| self.revoked.contains(&s.partition)) {
             self.producer.flush();
-            self.doing = Doing::Flushing;
+            self.state = State::Flushing;
             return true;
         }
         let mut offsets: SortedMap<TopicPartition, i64> = SortedMap::new();
@@ -413,7 +416,7 @@ impl TransactionalClient {
         };
         let group = self.consumer.group_metadata().expect("transactional_config sets a group.id");
         self.producer.send_offsets(now.mono, group, offsets.into_iter().map(committed).collect());
-        self.doing = Doing::SendingOffsets;
+        self.state = State::SendingOffsets;
         true
     }
 
@@ -430,14 +433,19 @@ impl TransactionalClient {
             key: source.key.as_deref(),
             value: source.value.as_deref(),
             headers: &[],
-            made: Made { number: self.first + self.sent, at: now.mono },
+            message: SubmittedMessage { number: self.first + self.sent, at: now.mono },
         };
         let to = self.to.expect("the output topic is registered on Input::Start");
         self.producer.send(now, to, &new, out)
     }
 
     /// Emits the events for records of the batch that have now been processed.
-    fn tell_processed(&mut self, records: core::ops::Range<usize>, mut began: Instant, out: &mut Outputs) {
+    fn emit_processed(
+        &mut self,
+        records: core::ops::Range<usize>,
+        mut started_at: Instant,
+        out: &mut Outputs,
+    ) {
         if records.is_empty() {
             return;
         }
@@ -445,21 +453,21 @@ impl TransactionalClient {
         let (first, count) = (self.first + self.sent - records.len() as u64, records.len() as u32);
         out.event(|| ClientEvent::MessagesMade { topic: self.spec.to.clone(), first, count });
         for run in self.batch[records].chunk_by(|a, b| a.partition == b.partition) {
-            let (poll, processing_from, per_record) = (self.polls, began, self.spec.processing);
+            let (poll, processing_from, per_record) = (self.polls, started_at, self.spec.processing);
             out.event(|| {
                 let records =
                     run.iter().map(|s| PolledRecord { offset: s.offset, message: s.message }).collect();
                 let (partition, foreign) = (run[0].partition.clone(), Vec::new());
                 ClientEvent::Polled(Polled { partition, poll, records, foreign, processing_from, per_record })
             });
-            began += Nanos(per_record.0.saturating_mul(run.len() as u64));
+            started_at += Nanos(per_record.0.saturating_mul(run.len() as u64));
         }
     }
 
     fn abort(&mut self, now: Now) -> bool {
-        self.producer.flushed();
+        self.producer.end_flush();
         self.producer.end_transaction(now.mono, false);
-        self.doing = Doing::Aborting;
+        self.state = State::Aborting;
         true
     }
 
@@ -477,7 +485,7 @@ impl TransactionalClient {
         }
     }
 
-    fn tell_end(&mut self, end: TransactionEnd, out: &mut Outputs) {
+    fn emit_transaction_end(&mut self, end: TransactionEnd, out: &mut Outputs) {
         let (transactional_id, number) = (self.id.clone(), self.transaction);
         self.transaction += 1;
         out.event(|| ClientEvent::TransactionEnded {
@@ -492,16 +500,16 @@ impl TransactionalClient {
     // --- shutdown
 
     fn close(&mut self, now: Now, out: &mut Outputs) -> bool {
-        self.producer.begin_close();
-        self.consumer.begin_close(now, out);
-        self.doing = Doing::Closing;
+        self.producer.start_close();
+        self.consumer.start_close(now, out);
+        self.state = State::Closing;
         true
     }
 
     /// Exits after a fatal exception.
     fn fail(&mut self, error: &ClientError, end: Option<TransactionEnd>, out: &mut Outputs) -> bool {
         if let Some(end) = end {
-            self.tell_end(end, out);
+            self.emit_transaction_end(end, out);
         }
         out.event(|| ClientEvent::ProducerFailed {
             error: error.code.name(),

@@ -12,8 +12,8 @@ use client::workload::{
     Assignment, Commit, ConsumerClient, ConsumerSpec, From, Names, ProducerClient, ProducerSpec, Rate,
 };
 use client::{ClientEvent, TopicPartition};
-use testing::{Fake, Machine, bootstrap, ms, rng, settings, topic};
-use wire::drive::{Instant, Nanos, Now};
+use testing::{FakeCluster, Machine, bootstrap, ms, rng, settings, topic};
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::{ApiKey, Codecs};
 
 /// A process whose allocations are counted.
@@ -35,23 +35,27 @@ impl Machine for Counted {
 
 /// Allocations of a client, and the number of batches or polls that held its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Life {
+pub struct AllocationCount {
     /// From the start to the end of the work, including handshake and metadata.
     pub allocations: u64,
     /// Number of acknowledged batches, or of polls.
     pub parts: u64,
 }
 
-fn live(fake: &mut Fake, process: Process, is_part: fn(&ClientEvent) -> bool) -> Life {
+fn count_allocations(
+    fake: &mut FakeCluster,
+    process: Process,
+    is_part: fn(&ClientEvent) -> bool,
+) -> AllocationCount {
     let mut counted = Counted { process, allocations: 0 };
     fake.start(&mut counted);
     fake.run(&mut counted, ms(3_000));
     let parts = fake.events.iter().filter(|(_, event)| is_part(event)).count() as u64;
-    Life { allocations: counted.allocations, parts }
+    AllocationCount { allocations: counted.allocations, parts }
 }
 
 /// Measures a producer of `records` records that are all due at once.
-pub fn produce(records: u64, batch_size: &str) -> Life {
+pub fn produce(records: u64, batch_size: &str) -> AllocationCount {
     let spec = ProducerSpec {
         name: "shop".into(),
         bootstrap: bootstrap(),
@@ -65,16 +69,19 @@ pub fn produce(records: u64, batch_size: &str) -> Life {
         config: settings(&[("batch.size", batch_size)]),
         mutants: Mutants::NONE,
     };
-    let mut fake = Fake::new(1, 1);
-    let process = Process::Producer(Box::new(ProducerClient::new(spec, rng(1)).expect("the producer settings are valid")));
-    let life = live(&mut fake, process, |event| matches!(event, ClientEvent::BatchAcked { .. }));
+    let mut fake = FakeCluster::new(1, 1);
+    let process = Process::Producer(Box::new(
+        ProducerClient::new(spec, rng(1)).expect("the producer settings are valid"),
+    ));
+    let measured =
+        count_allocations(&mut fake, process, |event| matches!(event, ClientEvent::BatchAcked { .. }));
     assert_eq!(fake.acked().len() as u64, records);
-    assert!(fake.count(ApiKey::Produce) as u64 <= life.parts);
-    life
+    assert!(fake.count(ApiKey::Produce) as u64 <= measured.parts);
+    measured
 }
 
 /// Measures a consumer of `records` records in one batch.
-pub fn consume(records: u64, max_poll_records: &str) -> Life {
+pub fn consume(records: u64, max_poll_records: &str) -> AllocationCount {
     let partition = TopicPartition { topic: topic(), partition: 0 };
     let spec = ConsumerSpec {
         name: "billing".into(),
@@ -87,11 +94,13 @@ pub fn consume(records: u64, max_poll_records: &str) -> Life {
         config: settings(&[("max.poll.records", max_poll_records)]),
         mutants: Mutants::NONE,
     };
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     let values: Vec<String> = (0..records).map(|n| format!("shop-{n}")).collect();
     fake.produce(0, &values.iter().map(String::as_str).collect::<Vec<_>>());
-    let process = Process::Consumer(Box::new(ConsumerClient::new(spec, rng(1)).expect("the consumer settings are valid")));
-    let life = live(&mut fake, process, |event| matches!(event, ClientEvent::Polled(_)));
+    let process = Process::Consumer(Box::new(
+        ConsumerClient::new(spec, rng(1)).expect("the consumer settings are valid"),
+    ));
+    let measured = count_allocations(&mut fake, process, |event| matches!(event, ClientEvent::Polled(_)));
     assert_eq!(fake.polled(0).len() as u64, records);
-    life
+    measured
 }

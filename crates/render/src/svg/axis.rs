@@ -3,13 +3,13 @@
 //! and linear time is drawn below.
 
 /// Parameters of an elastic axis.
-pub struct Elastic<'a> {
+pub struct AxisParams<'a> {
     pub from: i64,
     pub to: i64,
     /// Turning points, in any order.
     pub turns: Vec<i64>,
     /// Maximum number of turning points; more would leave no room for any of them.
-    pub most: usize,
+    pub max_turns: usize,
     /// A length that counts as short. Longer intervals get more room, but only logarithmically.
     pub short: f64,
     /// Returns the relative importance of the interval between two values.
@@ -21,34 +21,34 @@ pub struct Elastic<'a> {
 pub struct Axis {
     /// The values at which the scale changes, both ends included.
     pub knots: Vec<i64>,
-    places: Vec<f64>,
+    positions: Vec<f64>,
 }
 
 impl Axis {
-    pub fn new(elastic: &Elastic<'_>) -> Axis {
-        let mut knots = vec![elastic.from];
-        knots.extend(chosen(elastic));
-        knots.push(elastic.to.max(elastic.from + 1));
-        let mut places = vec![0.0];
+    pub fn new(params: &AxisParams<'_>) -> Axis {
+        let mut knots = vec![params.from];
+        knots.extend(select_turns(params));
+        knots.push(params.to.max(params.from + 1));
+        let mut positions = vec![0.0];
         for pair in knots.windows(2) {
-            let long = 1.0 + 0.35 * (1.0 + (pair[1] - pair[0]) as f64 / elastic.short).log2();
-            places.push(places[places.len() - 1] + long * (elastic.weight)(pair[0], pair[1]));
+            let width = 1.0 + 0.35 * (1.0 + (pair[1] - pair[0]) as f64 / params.short).log2();
+            positions.push(positions[positions.len() - 1] + width * (params.weight)(pair[0], pair[1]));
         }
-        let whole = places[places.len() - 1];
-        places.iter_mut().for_each(|place| *place /= whole);
-        Axis { knots, places }
+        let total = positions[positions.len() - 1];
+        positions.iter_mut().for_each(|position| *position /= total);
+        Axis { knots, positions }
     }
 
     /// Returns the position of a value.
-    pub fn place(&self, value: i64) -> f64 {
+    pub fn position(&self, value: i64) -> f64 {
         let next = self.knots.partition_point(|knot| *knot <= value).clamp(1, self.knots.len() - 1);
         let (from, to) = (self.knots[next - 1], self.knots[next]);
         let share = ((value - from) as f64 / (to - from) as f64).clamp(0.0, 1.0);
-        self.places[next - 1] + share * (self.places[next] - self.places[next - 1])
+        self.positions[next - 1] + share * (self.positions[next] - self.positions[next - 1])
     }
 
     /// Returns the position that a value would have on a linear axis.
-    pub fn true_place(&self, value: i64) -> f64 {
+    pub fn linear_position(&self, value: i64) -> f64 {
         let (from, to) = (self.knots[0], self.knots[self.knots.len() - 1]);
         (value - from) as f64 / (to - from) as f64
     }
@@ -56,26 +56,28 @@ impl Axis {
 
 /// Returns the turning points inside the axis. While there are too many, drops the one closest to a
 /// neighbour.
-fn chosen(Elastic { from, to, turns, most, .. }: &Elastic<'_>) -> Vec<i64> {
-    let near = (to - from) / 2000;
+fn select_turns(AxisParams { from, to, turns, max_turns, .. }: &AxisParams<'_>) -> Vec<i64> {
+    let min_gap = (to - from) / 2000;
     let mut turns = turns.clone();
     turns.sort_unstable();
-    let mut chosen: Vec<i64> = Vec::new();
+    let mut select_turns: Vec<i64> = Vec::new();
     for turn in turns {
-        if turn - chosen.last().unwrap_or(from) > near && to - turn > near {
-            chosen.push(turn);
+        if turn - select_turns.last().unwrap_or(from) > min_gap && to - turn > min_gap {
+            select_turns.push(turn);
         }
     }
-    while chosen.len() > *most {
-        let gap = |place: usize| {
-            let before = if place == 0 { *from } else { chosen[place - 1] };
-            let after = chosen.get(place + 1).unwrap_or(to);
-            (chosen[place] - before).min(after - chosen[place])
+    while select_turns.len() > *max_turns {
+        let gap = |index: usize| {
+            let before = if index == 0 { *from } else { select_turns[index - 1] };
+            let after = select_turns.get(index + 1).unwrap_or(to);
+            (select_turns[index] - before).min(after - select_turns[index])
         };
-        let least = (0..chosen.len()).min_by_key(|place| gap(*place)).expect("the loop condition guarantees at least one turning point");
-        chosen.remove(least);
+        let closest = (0..select_turns.len())
+            .min_by_key(|place| gap(*place))
+            .expect("the loop condition guarantees at least one turning point");
+        select_turns.remove(closest);
     }
-    chosen
+    select_turns
 }
 
 #[cfg(test)]
@@ -83,16 +85,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_rise_with_values_and_short_stretches_can_be_seen() {
+    fn positions_increase_and_short_intervals_stay_visible() {
         let turns = vec![10_000_000, 19_300_000, 19_900_000, 19_900_100, -5, 99_000_000];
-        let elastic = Elastic { from: 0, to: 20_400_000, turns, most: 9, short: 1e5, weight: &|_, _| 1.0 };
-        let axis = Axis::new(&elastic);
+        let params =
+            AxisParams { from: 0, to: 20_400_000, turns, max_turns: 9, short: 1e5, weight: &|_, _| 1.0 };
+        let axis = Axis::new(&params);
         assert_eq!(axis.knots, [0, 10_000_000, 19_300_000, 19_900_000, 20_400_000]);
-        let places: Vec<f64> = (0..=204).map(|tenth| axis.place(tenth * 100_000)).collect();
-        assert!(places.windows(2).all(|pair| pair[0] < pair[1]));
-        assert_eq!((places[0], places[204]), (0.0, 1.0));
-        assert!(axis.place(19_900_000) - axis.place(19_300_000) > 0.15);
-        let few = Axis::new(&Elastic { most: 1, ..elastic });
+        let positions: Vec<f64> = (0..=204).map(|tenth| axis.position(tenth * 100_000)).collect();
+        assert!(positions.windows(2).all(|pair| pair[0] < pair[1]));
+        assert_eq!((positions[0], positions[204]), (0.0, 1.0));
+        assert!(axis.position(19_900_000) - axis.position(19_300_000) > 0.15);
+        let few = Axis::new(&AxisParams { max_turns: 1, ..params });
         assert_eq!(few.knots, [0, 10_000_000, 20_400_000]);
     }
 }

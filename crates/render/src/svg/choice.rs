@@ -2,13 +2,13 @@
 
 use broker_core::event::ChangeReason;
 use reports::{Verdict, ViolationReport};
-use sim::film::fact::Told;
+use sim::film::fact::FactKind;
 use sim::film::{Fate, Message};
 
 use super::group::Group;
-use super::run::{Commit, Life, Partition, Run};
+use super::run::{Commit, Liveness, Partition, Run};
 use super::spans::Micros;
-use super::waits::{Curve, QUEUE};
+use super::waits::{Curve, LONG_QUEUE};
 
 /// The kind of picture of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,24 +29,24 @@ pub enum Subject<'a> {
 
 /// A violation, with its time in the film.
 #[derive(Clone, Copy, Debug)]
-pub struct Found<'a> {
+pub struct Finding<'a> {
     pub at: Micros,
-    pub promised: bool,
+    pub guaranteed: bool,
     pub name: &'a str,
     pub explanation: &'a str,
 }
 
 impl Run<'_> {
     /// Returns the violations on a partition.
-    pub fn found(&self, partition: &Partition) -> Vec<Found<'_>> {
-        self.found_where(|found| found.subject == partition.name)
+    pub fn findings(&self, partition: &Partition) -> Vec<Finding<'_>> {
+        self.findings_where(|findings| findings.subject == partition.name)
     }
 
-    pub fn found_where(&self, holds: impl Fn(&ViolationReport) -> bool) -> Vec<Found<'_>> {
-        let all = self.report.violations.iter().enumerate().filter(|(_, found)| holds(found));
-        all.map(|(place, found)| Found {
-            at: self.found_at(place),
-            promised: found.promised,
+    pub fn findings_where(&self, predicate: impl Fn(&ViolationReport) -> bool) -> Vec<Finding<'_>> {
+        let all = self.report.violations.iter().enumerate().filter(|(_, found)| predicate(found));
+        all.map(|(index, found)| Finding {
+            at: self.finding_time(index),
+            guaranteed: found.guaranteed,
             name: &found.name,
             explanation: &found.explanation,
         })
@@ -54,23 +54,23 @@ impl Run<'_> {
     }
 
     /// Returns the time of a violation, to the microsecond if the film recorded it.
-    fn found_at(&self, place: usize) -> Micros {
-        let told = |told: &Told| matches!(told, Told::Violation { number } if *number == place);
-        let fact = self.film.facts.iter().find(|fact| told(&fact.told));
-        let seconds = self.report.violations[place].at_seconds;
+    fn finding_time(&self, index: usize) -> Micros {
+        let is_it = |is_it: &FactKind| matches!(is_it, FactKind::Violation { number } if *number == index);
+        let fact = self.film.facts.iter().find(|fact| is_it(&fact.kind));
+        let seconds = self.report.violations[index].at_seconds;
         fact.map_or((seconds * 1e6) as Micros, |fact| self.micros(fact.at)).min(self.end)
     }
 
     /// Returns the time of the last truncation of any replica of the partition.
-    fn last_cut(&self, partition: &Partition) -> Option<Micros> {
-        partition.brokers.iter().filter_map(|broker| self.log(partition, *broker).last_cut()).max()
+    fn last_truncation(&self, partition: &Partition) -> Option<Micros> {
+        partition.brokers.iter().filter_map(|broker| self.log(partition, *broker).last_truncation()).max()
     }
 
     /// Scores how informative a picture is.
-    fn drama(&self, partition: &Partition, kind: Kind) -> f64 {
-        let found = !self.found(partition).is_empty();
+    fn score(&self, partition: &Partition, kind: Kind) -> f64 {
+        let found = !self.findings(partition).is_empty();
         if kind == Kind::Logs {
-            return match (found, self.last_cut(partition).is_some()) {
+            return match (found, self.last_truncation(partition).is_some()) {
                 (true, true) => 40.0,
                 (true, false) => 11.0,
                 _ => -1.0,
@@ -89,46 +89,49 @@ impl Run<'_> {
 
     /// Returns the picture with the highest score, the first one in case of a tie.
     pub fn best(&self) -> Option<Subject<'_>> {
-        let of = |kind| self.partitions.iter().map(move |partition| Subject::Partition(partition, kind));
-        let pictures = of(Kind::Isr).chain(of(Kind::Logs)).chain(self.groups.iter().map(Subject::Group));
+        let subjects =
+            |kind| self.partitions.iter().map(move |partition| Subject::Partition(partition, kind));
+        let pictures =
+            subjects(Kind::Isr).chain(subjects(Kind::Logs)).chain(self.groups.iter().map(Subject::Group));
         let mut best: Option<(f64, Subject<'_>)> = None;
         for picture in pictures {
-            let drama = match picture {
-                Subject::Partition(partition, kind) => self.drama(partition, kind),
-                Subject::Group(group) => group.drama(!self.found_in(group).is_empty()),
+            let score = match picture {
+                Subject::Partition(partition, kind) => self.score(partition, kind),
+                Subject::Group(group) => group.score(!self.group_findings(group).is_empty()),
             };
-            if best.is_none_or(|(most, _)| drama > most) {
-                best = Some((drama, picture));
+            if best.is_none_or(|(best_score, _)| score > best_score) {
+                best = Some((score, picture));
             }
         }
         best.map(|(_, picture)| picture)
     }
 
     /// Returns the default time of a picture: the failure of the run, or its turning point.
-    pub fn opening(&self, partition: &Partition, kind: Kind) -> Micros {
-        let found = self.found(partition);
-        if let Some(broken) = found.iter().find(|found| found.promised) {
+    pub fn default_time(&self, partition: &Partition, kind: Kind) -> Micros {
+        let found = self.findings(partition);
+        if let Some(broken) = found.iter().find(|found| found.guaranteed) {
             return broken.at;
         }
         if self.report.verdict != Verdict::Pass {
-            return self.failure();
+            return self.failure_time();
         }
         let turn = match kind {
-            Kind::Logs => self.last_cut(partition),
+            Kind::Logs => self.last_truncation(partition),
             Kind::Isr => self.isr_turn(partition),
         };
-        let peak = || self.writers(partition).iter().filter_map(|writer| writer.curve.top(QUEUE)).max();
+        let peak =
+            || self.writers(partition).iter().filter_map(|writer| writer.curve.peak_time(LONG_QUEUE)).max();
         let found = found.first().map(|found| found.at);
         turn.or(found).or_else(|| peak().filter(|_| kind == Kind::Isr)).unwrap_or(self.end)
     }
 
     /// Returns the time at which the run failed: that of the first violation on any subject, or the end of
     /// the run. Violations of a guarantee take precedence.
-    pub fn failure(&self) -> Micros {
+    pub fn failure_time(&self) -> Micros {
         let all = &self.report.violations;
-        let first = all.iter().position(|found| found.promised).or((!all.is_empty()).then_some(0));
+        let first = all.iter().position(|found| found.guaranteed).or((!all.is_empty()).then_some(0));
         let first = first.filter(|_| self.report.verdict == Verdict::Violation);
-        first.map_or(self.end, |first| self.found_at(first))
+        first.map_or(self.end, |first| self.finding_time(first))
     }
 
     /// Returns the time of the most notable change of a partition's ISR.
@@ -145,16 +148,17 @@ impl Run<'_> {
             .history
             .iter()
             .find(|s| s.value.isr.len() < s.value.replicas.len() && s.value.leader >= 0);
-        let dies = partition.brokers.iter().flat_map(|broker| self.standings(partition, *broker));
-        let dies = dies.filter(|span| span.value.life != Life::Runs).map(|span| span.from).min();
+        let first_down = partition.brokers.iter().flat_map(|broker| self.replica_states(partition, *broker));
+        let first_down =
+            first_down.filter(|span| span.value.liveness != Liveness::Running).map(|span| span.from).min();
         let moved = moved.map(|pair| pair[1].from);
-        preferred_election(partition).or(moved).or(shrunk.map(|span| span.from)).or(dies)
+        preferred_election(partition).or(moved).or(shrunk.map(|span| span.from)).or(first_down)
     }
 
     /// Returns the messages that were sent to a partition.
     pub fn messages(&self, partition: &Partition) -> impl Iterator<Item = &Message> {
-        let place = partition.place;
-        self.film.messages.values().flatten().filter(move |message| message.partition == Some(place))
+        let index = partition.index;
+        self.film.messages.values().flatten().filter(move |message| message.partition == Some(index))
     }
 
     /// Returns the producers of a partition's topic, those with the longest queue first.
@@ -165,36 +169,39 @@ impl Run<'_> {
                 messages.iter().filter_map(|message| self.film.partitions.get(message.partition? as usize));
             if topics.into_iter().any(|of| *of.topic == *partition.topic) {
                 let name = self.film.processes.get(*proc as usize).map_or("", |name| &**name);
-                writers.push(Writer { name, messages, curve: self.waiting(messages) });
+                writers.push(Writer { name, messages, curve: self.pending_curve(messages) });
             }
         }
-        writers.sort_by_key(|writer| std::cmp::Reverse(writer.curve.most()));
+        writers.sort_by_key(|writer| std::cmp::Reverse(writer.curve.max()));
         writers
     }
 
     /// Returns the number of a producer's messages that are awaiting a response, over time.
-    fn waiting(&self, messages: &[Message]) -> Curve {
+    fn pending_curve(&self, messages: &[Message]) -> Curve {
         let time = |at: u64| self.micros(sim::world::SimTime(at));
-        let made = messages.iter().map(|message| time(message.made)).collect();
-        Curve::new(made, messages.iter().filter_map(|message| message.answered.map(time)).collect())
+        let made = messages.iter().map(|message| time(message.created)).collect();
+        Curve::new(made, messages.iter().filter_map(|message| message.completed.map(time)).collect())
     }
 
     /// Returns the number of acknowledged messages of a partition that are lost at `at`. A message is lost
     /// from the time at which the leader does not have it.
-    pub fn gone(&self, partition: &Partition, at: Micros) -> usize {
+    pub fn lost_at(&self, partition: &Partition, at: Micros) -> usize {
         let lost = self.messages(partition).filter(|message| message.fate == Fate::Lost);
-        let found =
-            self.found(partition).iter().find(|found| found.name == "lost-write").map_or(self.end, |f| f.at);
+        let found = self
+            .findings(partition)
+            .iter()
+            .find(|found| found.name == "lost-write")
+            .map_or(self.end, |f| f.at);
         let logs: Vec<_> =
             partition.brokers.iter().map(|broker| (*broker, self.log(partition, *broker))).collect();
         lost.filter(|message| {
-            let acked = message.answered.map_or(0, |at| self.micros(sim::world::SimTime(at)));
+            let acked = message.completed.map_or(0, |at| self.micros(sim::world::SimTime(at)));
             let offset = message.offset.unwrap_or(-1);
-            let without = partition.history.iter().filter(|span| span.to > acked).find_map(|span| {
+            let missing_since = partition.history.iter().filter(|span| span.to > acked).find_map(|span| {
                 let (_, log) = logs.iter().find(|(broker, _)| *broker == span.value.leader)?;
-                log.without(offset, span.from.max(acked), span.to)
+                log.first_missing(offset, span.from.max(acked), span.to)
             });
-            without.unwrap_or(found) <= at
+            missing_since.unwrap_or(found) <= at
         })
         .count()
     }

@@ -48,21 +48,25 @@ impl Log {
     }
 
     /// Returns the first time in `from..to` at which the record at `offset` is missing from the log.
-    pub fn without(&self, offset: i64, from: Micros, to: Micros) -> Option<Micros> {
+    pub fn first_missing(&self, offset: i64, from: Micros, to: Micros) -> Option<Micros> {
         if self.end(from) <= offset {
             return Some(from);
         }
-        let cut = |change: &&Change| change.epoch < 0 && change.next <= offset;
-        self.0.iter().filter(|change| from < change.at && change.at < to).find(cut).map(|change| change.at)
+        let removes_offset = |change: &&Change| change.epoch < 0 && change.next <= offset;
+        self.0
+            .iter()
+            .filter(|change| from < change.at && change.at < to)
+            .find(removes_offset)
+            .map(|change| change.at)
     }
 
     /// Returns the time of the last truncation.
-    pub fn last_cut(&self) -> Option<Micros> {
+    pub fn last_truncation(&self) -> Option<Micros> {
         self.0.iter().rfind(|change| change.epoch < 0).map(|change| change.at)
     }
 
     /// Returns the time of the last truncation up to `at`, and the number of records that it removed.
-    pub fn cut_before(&self, at: Micros) -> Option<(Micros, i64)> {
+    pub fn truncation_before(&self, at: Micros) -> Option<(Micros, i64)> {
         let last = self.0.iter().rposition(|change| change.at <= at && change.epoch < 0)?;
         let before = last.checked_sub(1).map_or(0, |before| self.0[before].next);
         Some((self.0[last].at, before - self.0[last].next))
@@ -70,11 +74,11 @@ impl Log {
 
     /// Returns the contents of the log at `at`, and the pieces that were truncated before.
     pub fn at(&self, at: Micros) -> (Vec<Piece>, Vec<Piece>) {
-        let (mut pieces, mut cut): (Vec<Piece>, Vec<Piece>) = (Vec::new(), Vec::new());
+        let (mut pieces, mut truncated): (Vec<Piece>, Vec<Piece>) = (Vec::new(), Vec::new());
         for change in self.0.iter().take_while(|change| change.at <= at) {
             while let Some(last) = pieces.pop_if(|last| last.next > change.first) {
                 let first = last.first.max(change.first);
-                cut.push(Piece { first, ..last });
+                truncated.push(Piece { first, ..last });
                 if last.first < change.first {
                     pieces.push(Piece { next: change.first, ..last });
                 }
@@ -86,7 +90,7 @@ impl Log {
                 _ => {}
             }
         }
-        (pieces, cut)
+        (pieces, truncated)
     }
 }
 
@@ -121,7 +125,7 @@ mod tests {
 
     /// Broker 1 appends 250 records and 378 more, dies, and truncates when it returns under a new leader.
     #[test]
-    fn what_is_cut_off_is_remembered() {
+    fn truncated_records_are_remembered() {
         let change = |at, first, next, epoch| Change { at, first, next, epoch };
         let log = Log::new(vec![
             change(9, 250, 250, -1),
@@ -132,15 +136,18 @@ mod tests {
         ]);
         assert_eq!((log.end(4), log.end(9), log.end(99)), (628, 250, 921));
         let missing = [(300, 1, 9), (300, 4, 12), (100, 4, 12), (700, 4, 12)];
-        let missing = missing.map(|(offset, from, to)| log.without(offset, from, to));
+        let missing = missing.map(|(offset, from, to)| log.first_missing(offset, from, to));
         assert_eq!(missing, [Some(1), Some(9), None, Some(4)]);
-        assert_eq!((log.last_cut(), log.cut_before(8), log.cut_before(99)), (Some(9), None, Some((9, 378))));
+        assert_eq!(
+            (log.last_truncation(), log.truncation_before(8), log.truncation_before(99)),
+            (Some(9), None, Some((9, 378)))
+        );
         assert_eq!(log.at(8), (vec![piece(0, 628, 0)], vec![]));
         assert_eq!(log.at(10), (vec![piece(0, 250, 0), piece(250, 921, 2)], vec![piece(250, 628, 0)]));
     }
 
     #[test]
-    fn only_records_of_one_epoch_are_the_same() {
+    fn records_match_only_within_an_epoch() {
         let leader = [piece(0, 250, 0), piece(250, 900, 2)];
         assert_eq!(compare(piece(0, 628, 0), &leader), (vec![piece(0, 250, 0)], vec![piece(250, 628, 0)]));
         assert_eq!(compare(piece(250, 800, 2), &leader), (vec![piece(250, 800, 2)], vec![]));

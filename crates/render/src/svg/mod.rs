@@ -10,15 +10,15 @@ mod axis;
 mod choice;
 mod group;
 mod headline;
+mod layout;
 mod logs;
 mod owners;
-mod paper;
 mod ribbon;
 mod run;
 mod scale;
-mod sheet;
 mod spans;
 mod strip;
+mod svg_writer;
 mod waits;
 mod words;
 
@@ -26,14 +26,14 @@ use reports::RunReport;
 use sim::film::Film;
 use sim::scenario::{Scenario, units};
 
-use axis::{Axis, Elastic};
+use axis::{Axis, AxisParams};
 use choice::{Kind, Subject};
 use group::Group;
 use headline::Headline;
-use paper::{Letters, Paper};
-use run::{Life, Partition, Run};
-use sheet::Sheet;
+use layout::Layout;
+use run::{Liveness, Partition, Run};
 use spans::Micros;
+use svg_writer::{Font, SvgWriter};
 
 /// The width of a picture; its height depends on the content.
 const WIDTH: f64 = 1400.0;
@@ -43,18 +43,18 @@ const EM: f64 = 19.0;
 
 /// A value of `--svg-of`: `orders-0`, `logs:orders-0` or `group:billing`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Of {
+pub enum Selection {
     Partition(Kind, String),
     Group(String),
 }
 
 /// Parses the value of `--svg-of`.
-pub fn of(text: &str) -> Result<Of, String> {
+pub fn parse_selection(text: &str) -> Result<Selection, String> {
     let (kind, partition) = match text.split_once(':') {
         None => (Kind::Isr, text),
         Some(("isr", partition)) => (Kind::Isr, partition),
         Some(("logs", partition)) => (Kind::Logs, partition),
-        Some(("group", group)) if !group.is_empty() => return Ok(Of::Group(group.to_owned())),
+        Some(("group", group)) if !group.is_empty() => return Ok(Selection::Group(group.to_owned())),
         Some((other, _)) => {
             return Err(format!("unknown picture \"{other}\", expected isr, logs or group"));
         }
@@ -63,15 +63,14 @@ pub fn of(text: &str) -> Result<Of, String> {
         partition.rsplit_once('-').is_some_and(|(topic, n)| !topic.is_empty() && n.parse::<u32>().is_ok());
     if !is_partition {
         return Err(
-            "expected a partition such as orders-0, logs:orders-0 for its logs, or group:billing"
-                .to_owned(),
+            "expected a partition such as orders-0, logs:orders-0 for its logs, or group:billing".to_owned()
         );
     }
-    Ok(Of::Partition(kind, partition.to_owned()))
+    Ok(Selection::Partition(kind, partition.to_owned()))
 }
 
 /// Parses the value of `--svg-at` into microseconds since the first step started.
-pub fn moment(text: &str) -> Result<i64, String> {
+pub fn parse_time(text: &str) -> Result<i64, String> {
     let time = units::duration(text).map(|time| (time.as_secs_f64() * 1e6) as i64);
     time.ok_or_else(|| "expected a time of the run such as 19.3s".to_owned())
 }
@@ -81,17 +80,17 @@ pub fn draw(
     film: &Film,
     scenario: &Scenario,
     report: &RunReport,
-    of: Option<&Of>,
+    selection: Option<&Selection>,
     at: Option<Micros>,
 ) -> Result<String, String> {
     let run = Run::new(film, scenario, report);
-    let subject = match of {
-        Some(Of::Partition(kind, name)) => {
+    let subject = match selection {
+        Some(Selection::Partition(kind, name)) => {
             let found = run.partitions.iter().find(|known| known.name == *name);
             let names = run.partitions.iter().map(|known| &*known.name);
             Subject::Partition(found.ok_or_else(|| unknown("partition", name, names))?, *kind)
         }
-        Some(Of::Group(name)) => {
+        Some(Selection::Group(name)) => {
             let found = run.groups.iter().find(|known| *known.name == **name);
             let names = run.groups.iter().map(|known| &*known.name);
             Subject::Group(found.ok_or_else(|| unknown("group", name, names))?)
@@ -99,11 +98,11 @@ pub fn draw(
         None => run.best().ok_or("this run has no partitions to draw")?,
     };
     let at = at.unwrap_or_else(|| match subject {
-        Subject::Partition(partition, kind) => run.opening(partition, kind),
-        Subject::Group(group) => run.group_opening(group),
+        Subject::Partition(partition, kind) => run.default_time(partition, kind),
+        Subject::Group(group) => run.group_default_time(group),
     });
     if at > run.end {
-        let (at, end) = (words::exactly(at), words::exactly(run.end));
+        let (at, end) = (words::timestamp(at), words::timestamp(run.end));
         return Err(format!(
             "the run ended at {end}, before {at}\n  = help: choose an earlier time with --svg-at"
         ));
@@ -119,52 +118,52 @@ fn unknown<'a>(kind: &str, name: &str, known: impl Iterator<Item = &'a str>) -> 
 }
 
 fn picture(run: &Run<'_>, subject: Subject<'_>, at: Micros) -> String {
-    let mut paper = Paper::default();
+    let mut svg = SvgWriter::default();
     let headline = headline::headline(run, subject, at);
-    let of = match subject {
+    let subject_name = match subject {
         Subject::Partition(partition, _) => partition.name.clone(),
         Subject::Group(group) => format!("group {}", group.name),
     };
-    let top = head(&mut paper, run, &of, &headline);
+    let top = header(&mut svg, run, &subject_name, &headline);
     // The y coordinates at which the time axis starts to apply and at which the picture ends.
-    let (sheet, timely, bottom) = match subject {
+    let (layout, axis_top, bottom) = match subject {
         Subject::Partition(partition, Kind::Isr) => {
-            let sheet = sheet(run, partition, at);
-            let bottom = isr(&mut paper, run, partition, &sheet, top);
-            (sheet, top, bottom)
+            let layout = partition_layout(run, partition, at);
+            let bottom = isr(&mut svg, run, partition, &layout, top);
+            (layout, top, bottom)
         }
         Subject::Partition(partition, Kind::Logs) => {
-            let sheet = sheet(run, partition, at);
-            let logs = strip::draw(&mut paper, run, partition, &sheet, top);
+            let layout = partition_layout(run, partition, at);
+            let logs = strip::draw(&mut svg, run, partition, &layout, top);
             let (first, row) = (logs + 1.6 * EM, 2.3 * EM);
-            ribbon::draw(&mut paper, run, partition, &sheet, (first, row));
-            (sheet, logs + 0.6 * EM, first + row * partition.brokers.len() as f64)
+            ribbon::draw(&mut svg, run, partition, &layout, (first, row));
+            (layout, logs + 0.6 * EM, first + row * partition.brokers.len() as f64)
         }
         Subject::Group(group) => {
-            let sheet = group_sheet(run, group, at);
-            let bottom = owners::draw(&mut paper, group, &sheet, top);
-            (sheet, top, bottom)
+            let layout = group_layout(run, group, at);
+            let bottom = owners::draw(&mut svg, group, &layout, top);
+            (layout, top, bottom)
         }
     };
-    let bottom = scale::draw(&mut paper, &sheet, (timely + 0.3 * EM, bottom), run.end);
-    let title = format!("{}. {} {}", run.scenario.title, headline.said, headline.alarm);
-    paper.into_svg((WIDTH, (bottom + MARGIN).ceil()), title.trim())
+    let bottom = scale::draw(&mut svg, &layout, (axis_top + 0.3 * EM, bottom), run.end);
+    let title = format!("{}. {} {}", run.scenario.title, headline.normal, headline.alarm);
+    svg.into_svg((WIDTH, (bottom + MARGIN).ceil()), title.trim())
 }
 
 /// Draws the title and the headline. Returns the y coordinate below them.
-fn head(paper: &mut Paper, run: &Run<'_>, of: &str, headline: &Headline) -> f64 {
-    let of = format!("{of} · seed {}", run.report.seed);
+fn header(svg: &mut SvgWriter, run: &Run<'_>, subject_name: &str, headline: &Headline) -> f64 {
+    let subject_name = format!("{subject_name} · seed {}", run.report.seed);
     let room = WIDTH - 2.0 * MARGIN;
     let title = &run.scenario.title;
     let title = textwrap::wrap(title, 90).first().map_or_else(String::new, |line| line.to_string());
-    paper.text(MARGIN, MARGIN, Letters::soft(EM), &title);
-    paper.text(WIDTH - MARGIN, MARGIN, Letters::soft(EM).end(), &of);
-    let whole = format!("{} {}", headline.said, headline.alarm);
-    let size = (2.74 * EM).min(room / paper::width(whole.trim(), 1.0));
-    paper.sentence((MARGIN, MARGIN + 3.7 * EM), size, &headline.said, &headline.alarm);
+    svg.text(MARGIN, MARGIN, Font::muted(EM), &title);
+    svg.text(WIDTH - MARGIN, MARGIN, Font::muted(EM).end(), &subject_name);
+    let full_text = format!("{} {}", headline.normal, headline.alarm);
+    let size = (2.74 * EM).min(room / svg_writer::width(full_text.trim(), 1.0));
+    svg.sentence((MARGIN, MARGIN + 3.7 * EM), size, &headline.normal, &headline.alarm);
     let mut y = MARGIN + 5.6 * EM;
-    for line in textwrap::wrap(&headline.under, 110).iter().take(2) {
-        paper.text(MARGIN, y, Letters::soft(1.16 * EM), line);
+    for line in textwrap::wrap(&headline.detail, 110).iter().take(2) {
+        svg.text(MARGIN, y, Font::muted(1.16 * EM), line);
         y += 1.6 * EM;
     }
     y
@@ -172,51 +171,59 @@ fn head(paper: &mut Paper, run: &Run<'_>, of: &str, headline: &Headline) -> f64 
 
 /// Draws the ISR and the queues of the two producers with the longest ones. Returns the y coordinate below
 /// them.
-fn isr(paper: &mut Paper, run: &Run<'_>, partition: &Partition, sheet: &Sheet, top: f64) -> f64 {
-    let (head, row) = (top + EM, if partition.brokers.len() > 3 { 3.4 } else { 4.2 } * EM);
-    ribbon::draw(paper, run, partition, sheet, (head, row));
-    for (place, broker) in run.rows(partition).into_iter().enumerate() {
-        ribbon::state(paper, run, partition, broker, sheet, head + (place as f64 + 0.5) * row);
+fn isr(svg: &mut SvgWriter, run: &Run<'_>, partition: &Partition, layout: &Layout, top: f64) -> f64 {
+    let (first_row, row) = (top + EM, if partition.brokers.len() > 3 { 3.4 } else { 4.2 } * EM);
+    ribbon::draw(svg, run, partition, layout, (first_row, row));
+    for (index, broker) in run.rows(partition).into_iter().enumerate() {
+        ribbon::state(svg, run, partition, broker, layout, first_row + (index as f64 + 0.5) * row);
     }
-    let bottom = head + row * partition.brokers.len() as f64;
-    ribbon::captions(paper, partition, sheet, bottom + 1.6 * EM);
+    let bottom = first_row + row * partition.brokers.len() as f64;
+    ribbon::captions(svg, partition, layout, bottom + 1.6 * EM);
     let writers = run.writers(partition);
-    writers.iter().take(2).fold(bottom + 1.9 * EM, |top, writer| waits::draw(paper, run, writer, sheet, top))
+    writers.iter().take(2).fold(bottom + 1.9 * EM, |top, writer| waits::draw(svg, run, writer, layout, top))
 }
 
-fn sheet(run: &Run<'_>, partition: &Partition, at: Micros) -> Sheet {
-    let silent = |id: &i32| {
-        let spans = run.standings(partition, *id).into_iter();
-        spans.filter(|span| span.value.life != Life::Runs).map(|span| span.from).collect::<Vec<_>>()
+fn partition_layout(run: &Run<'_>, partition: &Partition, at: Micros) -> Layout {
+    let down_times = |id: &i32| {
+        let spans = run.replica_states(partition, *id).into_iter();
+        spans
+            .filter(|span| span.value.liveness != Liveness::Running)
+            .map(|span| span.from)
+            .collect::<Vec<_>>()
     };
     let mut turns: Vec<Micros> = partition.history.iter().map(|span| span.from).collect();
-    turns.extend(partition.brokers.iter().flat_map(silent));
-    turns.extend(partition.brokers.iter().filter_map(|id| run.log(partition, *id).last_cut()));
+    turns.extend(partition.brokers.iter().flat_map(down_times));
+    turns.extend(partition.brokers.iter().filter_map(|id| run.log(partition, *id).last_truncation()));
     // Intervals with a problem get more room.
-    let restless = |from: Micros, to: Micros| {
+    let weight = |from: Micros, to: Micros| {
         let now = &spans::at(&partition.history, (from + to) / 2).value;
-        let dead = now.isr.iter().any(|id| run.life_at(*id, (from + to) / 2).value != Life::Runs);
+        let dead = now.isr.iter().any(|id| run.liveness_at(*id, (from + to) / 2).value != Liveness::Running);
         if now.leader < 0 || now.isr.len() < now.replicas.len() || dead { 1.3 } else { 0.6 }
     };
-    measured(run, turns, at, &restless)
+    layout_with_turns(run, turns, at, &weight)
 }
 
-fn group_sheet(run: &Run<'_>, group: &Group, at: Micros) -> Sheet {
+fn group_layout(run: &Run<'_>, group: &Group, at: Micros) -> Layout {
     let owners = || group.rows.iter().flat_map(|row| &row.owners);
-    let restless = |from: Micros, to: Micros| {
+    let weight = |from: Micros, to: Micros| {
         let middle = (from + to) / 2;
         let idle = owners().any(|span| span.value.idle && span.from <= middle && middle < span.to);
         if idle { 1.3 } else { 0.6 }
     };
-    measured(run, owners().map(|span| span.from).collect(), at, &restless)
+    layout_with_turns(run, owners().map(|span| span.from).collect(), at, &weight)
 }
 
 /// Returns the layout of a picture whose time axis is stretched around `turns`.
-fn measured(run: &Run<'_>, turns: Vec<Micros>, at: Micros, weight: &dyn Fn(Micros, Micros) -> f64) -> Sheet {
+fn layout_with_turns(
+    run: &Run<'_>,
+    turns: Vec<Micros>,
+    at: Micros,
+    weight: &dyn Fn(Micros, Micros) -> f64,
+) -> Layout {
     let (left, right) = (MARGIN, WIDTH - MARGIN);
-    let most = ((right - left) / EM / 6.0) as usize;
-    let axis = Axis::new(&Elastic { from: 0, to: run.end, turns, most, short: 1e5, weight });
-    Sheet { left, x0: (left + 8.0 * EM).round(), x1: (right - 12.6 * EM).round(), right, em: EM, at, axis }
+    let max_turns = ((right - left) / EM / 6.0) as usize;
+    let axis = Axis::new(&AxisParams { from: 0, to: run.end, turns, max_turns, short: 1e5, weight });
+    Layout { left, x0: (left + 8.0 * EM).round(), x1: (right - 12.6 * EM).round(), right, em: EM, at, axis }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use broker_core::event::{ChangeReason, PartitionState};
 use reports::RunReport;
 use sim::film::Film;
-use sim::film::fact::Told;
+use sim::film::fact::FactKind;
 use sim::scenario::Scenario;
 use sim::world::{ProcEvent, SimTime};
 use wire::sorted::SortedMap;
@@ -14,34 +14,34 @@ use super::spans::{self, Micros, Span};
 
 /// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Life {
-    Runs,
+pub enum Liveness {
+    Running,
     Dead,
     Paused,
     Stopped,
 }
 
-impl Life {
-    pub fn word(self) -> &'static str {
+impl Liveness {
+    pub fn label(self) -> &'static str {
         match self {
-            Life::Runs => "runs",
-            Life::Dead => "dead",
-            Life::Paused => "paused",
-            Life::Stopped => "stopped",
+            Liveness::Running => "runs",
+            Liveness::Dead => "dead",
+            Liveness::Paused => "paused",
+            Liveness::Stopped => "stopped",
         }
     }
 
     /// Returns the state after `event`, if the event changes it. A starting broker does not count as running
     /// yet.
-    fn after(event: &ProcEvent) -> Option<Life> {
+    fn after(event: &ProcEvent) -> Option<Liveness> {
         Some(match event {
-            ProcEvent::Running | ProcEvent::Resumed => Life::Runs,
+            ProcEvent::Running | ProcEvent::Resumed => Liveness::Running,
             ProcEvent::Killed
             | ProcEvent::PowerLost { .. }
             | ProcEvent::Halted { .. }
-            | ProcEvent::OpenFailed { .. } => Life::Dead,
-            ProcEvent::Paused => Life::Paused,
-            ProcEvent::Exited { .. } => Life::Stopped,
+            | ProcEvent::OpenFailed { .. } => Liveness::Dead,
+            ProcEvent::Paused => Liveness::Paused,
+            ProcEvent::Exited { .. } => Liveness::Stopped,
             _ => return None,
         })
     }
@@ -60,7 +60,7 @@ pub struct Commit {
 #[derive(Clone, Debug)]
 pub struct Partition {
     /// Index of the partition in the film.
-    pub place: u32,
+    pub index: u32,
     pub topic: String,
     /// The partition's name, such as `purchases-0`.
     pub name: String,
@@ -72,9 +72,9 @@ pub struct Partition {
 
 /// The state of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Standing {
-    pub life: Life,
-    pub holds: bool,
+pub struct ReplicaState {
+    pub liveness: Liveness,
+    pub is_replica: bool,
     pub in_sync: bool,
     pub leads: bool,
     /// Out of the ISR, but has all committed records (KIP-966).
@@ -83,15 +83,15 @@ pub struct Standing {
     pub fresh: bool,
 }
 
-impl Standing {
-    pub fn word(self) -> &'static str {
+impl ReplicaState {
+    pub fn label(self) -> &'static str {
         match self {
-            Standing { holds: false, .. } => "no replica",
-            Standing { life, .. } if life != Life::Runs => life.word(),
-            Standing { leads: true, .. } => "leader",
-            Standing { in_sync: true, .. } => "in sync",
-            Standing { eligible: true, .. } => "out, may lead",
-            Standing { fresh: true, .. } => "catching up",
+            ReplicaState { is_replica: false, .. } => "no replica",
+            ReplicaState { liveness, .. } if liveness != Liveness::Running => liveness.label(),
+            ReplicaState { leads: true, .. } => "leader",
+            ReplicaState { in_sync: true, .. } => "in sync",
+            ReplicaState { eligible: true, .. } => "out, may lead",
+            ReplicaState { fresh: true, .. } => "catching up",
             _ => "out",
         }
     }
@@ -105,7 +105,7 @@ pub struct Run<'a> {
     pub end: Micros,
     pub partitions: Vec<Partition>,
     pub groups: Vec<Group>,
-    lives: SortedMap<i32, Vec<Span<Life>>>,
+    liveness_spans: SortedMap<i32, Vec<Span<Liveness>>>,
     logs: SortedMap<(u32, i32), Log>,
 }
 
@@ -119,12 +119,12 @@ impl<'a> Run<'a> {
             end,
             partitions: Vec::new(),
             groups: group::groups(film, end, &|at| micros(film, at)),
-            lives: SortedMap::new(),
+            liveness_spans: SortedMap::new(),
             logs: SortedMap::new(),
         };
         let ids = run.ids();
         run.partitions = run.read_partitions();
-        run.lives = run.read_lives(&ids);
+        run.liveness_spans = run.read_liveness(&ids);
         run.logs = run.read_logs(&ids);
         run
     }
@@ -136,15 +136,15 @@ impl<'a> Run<'a> {
 
     /// Returns the node ID by process index.
     fn ids(&self) -> SortedMap<u32, i32> {
-        let place = |name: &str| self.film.processes.iter().position(|process| **process == *name);
+        let index = |name: &str| self.film.processes.iter().position(|process| **process == *name);
         let nodes = self.scenario.cluster.nodes.iter();
-        nodes.filter_map(|node| Some((place(&node.name)? as u32, node.id))).collect()
+        nodes.filter_map(|node| Some((index(&node.name)? as u32, node.id))).collect()
     }
 
     fn read_partitions(&self) -> Vec<Partition> {
         let mut commits = vec![Vec::new(); self.film.partitions.len()];
         for fact in &self.film.facts {
-            if let Told::Partition { partition, before, state, reason } = &fact.told {
+            if let FactKind::Partition { partition, before, state, reason } = &fact.kind {
                 let (before, after) = (before.clone(), state.clone());
                 commits[*partition as usize].push(Commit {
                     at: self.micros(fact.at),
@@ -156,29 +156,37 @@ impl<'a> Run<'a> {
         }
         let known = self.film.partitions.iter().zip(commits).enumerate();
         // A partition without commits was requested but never created.
-        let made = known.filter(|(_, (_, commits))| !commits.is_empty());
-        made.map(|(place, (partition, commits))| {
-            let changes: Vec<(Micros, PartitionState)> =
-                commits.iter().map(|c| (c.at, shown(&c.after))).collect();
-            let history = spans::spans(&changes, self.end);
-            let mut brokers = Vec::new();
-            for broker in history.iter().flat_map(|span| &span.value.replicas) {
-                if !brokers.contains(broker) {
-                    brokers.push(*broker);
+        let created = known.filter(|(_, (_, commits))| !commits.is_empty());
+        created
+            .map(|(index, (partition, commits))| {
+                let changes: Vec<(Micros, PartitionState)> =
+                    commits.iter().map(|c| (c.at, visible_state(&c.after))).collect();
+                let history = spans::spans(&changes, self.end);
+                let mut brokers = Vec::new();
+                for broker in history.iter().flat_map(|span| &span.value.replicas) {
+                    if !brokers.contains(broker) {
+                        brokers.push(*broker);
+                    }
                 }
-            }
-            let topic = partition.topic.to_string();
-            Partition { place: place as u32, topic, name: partition.to_string(), brokers, commits, history }
-        })
-        .collect()
+                let topic = partition.topic.to_string();
+                Partition {
+                    index: index as u32,
+                    topic,
+                    name: partition.to_string(),
+                    brokers,
+                    commits,
+                    history,
+                }
+            })
+            .collect()
     }
 
-    fn read_lives(&self, ids: &SortedMap<u32, i32>) -> SortedMap<i32, Vec<Span<Life>>> {
-        let life = |proc: u32| {
+    fn read_liveness(&self, ids: &SortedMap<u32, i32>) -> SortedMap<i32, Vec<Span<Liveness>>> {
+        let liveness = |proc: u32| {
             let name = &self.film.processes[proc as usize];
-            life_of(self.film, name, self.end, &|at| self.micros(at))
+            liveness_of(self.film, name, self.end, &|at| self.micros(at))
         };
-        ids.iter().map(|(proc, id)| (*id, life(*proc))).collect()
+        ids.iter().map(|(proc, id)| (*id, liveness(*proc))).collect()
     }
 
     fn read_logs(&self, ids: &SortedMap<u32, i32>) -> SortedMap<(u32, i32), Log> {
@@ -195,45 +203,46 @@ impl<'a> Run<'a> {
         for [at, proc, partition, first, last, epoch] in &self.film.appends.0 {
             put(*proc, *partition, Change { at: time(*at), first: *first, next: last + 1, epoch: *epoch });
         }
-        logs.into_iter().map(|(of, changes)| (of, Log::new(changes))).collect()
+        logs.into_iter().map(|(key, changes)| (key, Log::new(changes))).collect()
     }
 
     /// Returns the log of a replica, which is empty if the film has no record of it.
     pub fn log(&self, partition: &Partition, broker: i32) -> Log {
-        self.logs.get(&(partition.place, broker)).cloned().unwrap_or_default()
+        self.logs.get(&(partition.index, broker)).cloned().unwrap_or_default()
     }
 
-    pub fn life_at(&self, broker: i32, at: Micros) -> &Span<Life> {
-        const ALWAYS: Span<Life> = Span { from: 0, to: Micros::MAX, value: Life::Runs };
-        self.lives.get(&broker).map_or(&ALWAYS, |lives| spans::at(lives, at))
+    pub fn liveness_at(&self, broker: i32, at: Micros) -> &Span<Liveness> {
+        const ALWAYS: Span<Liveness> = Span { from: 0, to: Micros::MAX, value: Liveness::Running };
+        self.liveness_spans.get(&broker).map_or(&ALWAYS, |liveness_spans| spans::at(liveness_spans, at))
     }
 
     /// Returns the broker that sent the most Fetch response bytes to a consumer.
-    pub fn source(&self, client: u32) -> Option<i32> {
+    pub fn fetch_source(&self, client: u32) -> Option<i32> {
         /// API key of Fetch.
         const FETCH: i16 = 1;
         let mut sent: SortedMap<u32, u64> = SortedMap::new();
-        for frame in self.film.frames.iter().filter(|f| f.to == client && f.answers && f.api == FETCH) {
+        for frame in self.film.frames.iter().filter(|f| f.to == client && f.is_response && f.api == FETCH) {
             *sent.entry(frame.from).or_default() += u64::from(frame.bytes);
         }
-        let (most, _) = sent.into_iter().max_by_key(|(_, bytes)| *bytes)?;
-        self.ids().get(&most).copied()
+        let (busiest, _) = sent.into_iter().max_by_key(|(_, bytes)| *bytes)?;
+        self.ids().get(&busiest).copied()
     }
 
     /// Returns the state of a replica over time.
-    pub fn standings(&self, partition: &Partition, broker: i32) -> Vec<Span<Standing>> {
-        let always = [Span { from: 0, to: self.end, value: Life::Runs }];
-        let lives = self.lives.get(&broker).map_or(&always[..], Vec::as_slice);
-        let mut spans = spans::together(&partition.history, lives, self.end, |now, life| Standing {
-            life: *life,
-            holds: now.replicas.contains(&broker),
-            in_sync: now.isr.contains(&broker),
-            leads: now.leader == broker,
-            eligible: now.elr.contains(&broker),
-            fresh: false,
-        });
+    pub fn replica_states(&self, partition: &Partition, broker: i32) -> Vec<Span<ReplicaState>> {
+        let always = [Span { from: 0, to: self.end, value: Liveness::Running }];
+        let liveness_spans = self.liveness_spans.get(&broker).map_or(&always[..], Vec::as_slice);
+        let mut spans =
+            spans::combine(&partition.history, liveness_spans, self.end, |now, liveness| ReplicaState {
+                liveness: *liveness,
+                is_replica: now.replicas.contains(&broker),
+                in_sync: now.isr.contains(&broker),
+                leads: now.leader == broker,
+                eligible: now.elr.contains(&broker),
+                fresh: false,
+            });
         for span in spans.iter_mut().take_while(|span| !span.value.in_sync) {
-            span.value.fresh = span.value.holds;
+            span.value.fresh = span.value.is_replica;
         }
         spans
     }
@@ -242,10 +251,10 @@ impl<'a> Run<'a> {
     /// others stays contiguous.
     pub fn rows(&self, partition: &Partition) -> Vec<i32> {
         let out = |broker: i32| -> i64 {
-            let spans = self.standings(partition, broker);
-            let share = |span: &Span<Standing>| match span.value {
-                Standing { in_sync: false, holds: true, .. } => 1000,
-                Standing { life: Life::Runs, .. } => 0,
+            let spans = self.replica_states(partition, broker);
+            let share = |span: &Span<ReplicaState>| match span.value {
+                ReplicaState { in_sync: false, is_replica: true, .. } => 1000,
+                ReplicaState { liveness: Liveness::Running, .. } => 0,
                 _ => 1,
             };
             spans.iter().map(|span| share(span) * (span.to - span.from)).sum()
@@ -262,14 +271,19 @@ impl<'a> Run<'a> {
 }
 
 /// Returns the state of a process over time.
-pub fn life_of(film: &Film, name: &str, end: Micros, micros: &dyn Fn(SimTime) -> Micros) -> Vec<Span<Life>> {
-    let place = film.processes.iter().position(|process| **process == *name).map(|place| place as u32);
-    let told = film.facts.iter().filter(|fact| fact.proc.is_some() && fact.proc == place);
-    let changes = told.filter_map(|fact| {
-        let Told::Process(event) = &fact.told else { return None };
-        Some((micros(fact.at), Life::after(event)?))
+pub fn liveness_of(
+    film: &Film,
+    name: &str,
+    end: Micros,
+    micros: &dyn Fn(SimTime) -> Micros,
+) -> Vec<Span<Liveness>> {
+    let index = film.processes.iter().position(|process| **process == *name).map(|index| index as u32);
+    let facts = film.facts.iter().filter(|fact| fact.proc.is_some() && fact.proc == index);
+    let changes = facts.filter_map(|fact| {
+        let FactKind::Process(event) = &fact.kind else { return None };
+        Some((micros(fact.at), Liveness::after(event)?))
     });
-    let changes: Vec<_> = std::iter::once((0, Life::Stopped)).chain(changes).collect();
+    let changes: Vec<_> = std::iter::once((0, Liveness::Stopped)).chain(changes).collect();
     spans::spans(&changes, end)
 }
 
@@ -278,7 +292,7 @@ fn micros(film: &Film, at: SimTime) -> Micros {
 }
 
 /// Reduces a state to the fields that pictures show, so that invisible changes do not start a new span.
-fn shown(state: &PartitionState) -> PartitionState {
+fn visible_state(state: &PartitionState) -> PartitionState {
     let mut isr = state.isr.clone();
     isr.sort_unstable();
     PartitionState { partition_epoch: 0, last_known_elr: Vec::new(), isr, ..state.clone() }

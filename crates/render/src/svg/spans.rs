@@ -17,8 +17,8 @@ pub struct Span<T> {
 /// at the same time, the last one wins.
 pub fn spans<T: Clone + PartialEq>(changes: &[(Micros, T)], end: Micros) -> Vec<Span<T>> {
     let mut spans: Vec<Span<T>> = Vec::new();
-    for (place, (at, value)) in changes.iter().enumerate() {
-        let next = changes.get(place + 1);
+    for (index, (at, value)) in changes.iter().enumerate() {
+        let next = changes.get(index + 1);
         let to = next.map_or(end, |(at, _)| *at);
         let from = if spans.is_empty() { 0.min(*at) } else { *at };
         match spans.last_mut() {
@@ -32,12 +32,12 @@ pub fn spans<T: Clone + PartialEq>(changes: &[(Micros, T)], end: Micros) -> Vec<
 
 /// Returns the span that contains `at`, clamped to the first or last span.
 pub fn at<T>(spans: &[Span<T>], at: Micros) -> &Span<T> {
-    let begun = spans.partition_point(|span| span.from <= at);
-    &spans[begun.max(1) - 1]
+    let started = spans.partition_point(|span| span.from <= at);
+    &spans[started.max(1) - 1]
 }
 
 /// Combines two series of spans into one.
-pub fn together<A, B, T: Clone + PartialEq>(
+pub fn combine<A, B, T: Clone + PartialEq>(
     left: &[Span<A>],
     right: &[Span<B>],
     end: Micros,
@@ -57,13 +57,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_change_of_a_moment_counts() {
+    fn the_last_simultaneous_change_wins() {
         let found = spans(&[(0, 'a'), (0, 'b'), (5, 'b'), (7, 'c'), (7, 'd')], 9);
         assert_eq!(found, [Span { from: 0, to: 7, value: 'b' }, Span { from: 7, to: 9, value: 'd' }]);
         assert_eq!([-1, 6, 7, 99].map(|now| at(&found, now).value), ['b', 'b', 'd', 'd']);
         let other = spans(&[(0, 1), (6, 2)], 9);
         let both: Vec<_> =
-            together(&found, &other, 9, |a, b| (*a, *b)).iter().map(|s| (s.from, s.value)).collect();
+            combine(&found, &other, 9, |a, b| (*a, *b)).iter().map(|s| (s.from, s.value)).collect();
         assert_eq!(both, [(0, ('b', 1)), (6, ('b', 2)), (7, ('d', 2))]);
     }
 }

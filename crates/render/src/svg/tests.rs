@@ -5,13 +5,14 @@ use sim::runner::{self, RunOptions};
 use super::*;
 
 /// Draws a picture of a built-in scenario.
-fn picture_of(lab: &str, of_what: Option<&str>, at: Option<&str>) -> Result<String, String> {
+fn picture_of(lab: &str, selection: Option<&str>, at: Option<&str>) -> Result<String, String> {
     let path = format!("{}/../../scenarios/labs/{lab}.json", env!("CARGO_MANIFEST_DIR"));
-    let sheet = sim::scenario::load(path.as_ref()).unwrap();
-    let scenario = sheet.variant(None).unwrap();
+    let file = sim::scenario::load(path.as_ref()).unwrap();
+    let scenario = file.variant(None).unwrap();
     let outcome = runner::run(&scenario, &RunOptions { film: true, ..RunOptions::of_seed(7) }).unwrap();
-    let (of_what, at) = (of_what.map(|text| of(text).unwrap()), at.map(|text| moment(text).unwrap()));
-    draw(outcome.film.as_ref().unwrap(), &scenario, &outcome.report, of_what.as_ref(), at)
+    let (selection, at) =
+        (selection.map(|text| parse_selection(text).unwrap()), at.map(|text| parse_time(text).unwrap()));
+    draw(outcome.film.as_ref().unwrap(), &scenario, &outcome.report, selection.as_ref(), at)
 }
 
 #[test]
@@ -32,16 +33,16 @@ fn a_killed_leader_leaves_the_isr() {
         before.contains(">In sync: 1, 2 and 3. <tspan fill=\"#a83f00\"></tspan>")
             && before.contains(">5.00 s<")
     );
-    let why = picture_of("kill-broker-1", Some("orders-0"), None).unwrap_err();
+    let error = picture_of("kill-broker-1", Some("orders-0"), None).unwrap_err();
     assert!(
-        why.contains("no partition orders-0") && why.contains("purchases-0, purchases-1 and purchases-2"),
-        "{why}"
+        error.contains("no partition orders-0") && error.contains("purchases-0, purchases-1 and purchases-2"),
+        "{error}"
     );
     assert!(picture_of("kill-broker-1", None, Some("2h")).unwrap_err().contains("the run ended at 28."));
 }
 
 #[test]
-fn lost_messages_are_seen_in_the_logs() {
+fn lost_messages_are_shown_in_the_logs() {
     let svg = picture_of("unclean-election", None, None).unwrap();
     for text in [">378 acknowledged messages are gone.<", ">378 cut off<", ">epoch 2<", ">offset<"] {
         assert!(svg.contains(text), "{text} is not in\n{svg}");
@@ -61,12 +62,12 @@ fn a_dead_member_keeps_its_partitions() {
     ] {
         assert!(svg.contains(text), "{text} is not in\n{svg}");
     }
-    let why = picture_of("consumer-group-of-two", Some("group:audit"), None).unwrap_err();
-    assert!(why.contains("no group audit") && why.contains("it had billing"), "{why}");
+    let error = picture_of("consumer-group-of-two", Some("group:audit"), None).unwrap_err();
+    assert!(error.contains("no group audit") && error.contains("it had billing"), "{error}");
 }
 
 #[test]
-fn a_calm_partition_says_who_reads_and_writes() {
+fn an_undisturbed_partition_shows_its_producers_and_consumers() {
     let svg = picture_of("rack-reads-from-follower", None, None).unwrap();
     assert!(svg.contains("the leader has. near reads from broker-3, a follower.<"), "{svg}");
     let svg = picture_of("sticky-partitioner", None, None).unwrap();
@@ -74,13 +75,13 @@ fn a_calm_partition_says_who_reads_and_writes() {
 }
 
 #[test]
-fn pictures_and_moments_have_names() {
-    assert_eq!(of("a-b-0"), Ok(Of::Partition(Kind::Isr, "a-b-0".to_owned())));
-    assert_eq!(of("logs:a-0"), Ok(Of::Partition(Kind::Logs, "a-0".to_owned())));
-    assert_eq!(of("group:a:b"), Ok(Of::Group("a:b".to_owned())));
+fn picture_and_time_options_are_parsed() {
+    assert_eq!(parse_selection("a-b-0"), Ok(Selection::Partition(Kind::Isr, "a-b-0".to_owned())));
+    assert_eq!(parse_selection("logs:a-0"), Ok(Selection::Partition(Kind::Logs, "a-0".to_owned())));
+    assert_eq!(parse_selection("group:a:b"), Ok(Selection::Group("a:b".to_owned())));
     for wrong in ["group:", "", "orders", "-0", "orders-x", "orders--1x", "quorum:orders-0"] {
-        assert!(of(wrong).is_err(), "{wrong}");
+        assert!(parse_selection(wrong).is_err(), "{wrong}");
     }
-    assert_eq!(moment("19.3s"), Ok(19_300_000));
-    assert!(moment("19").is_err());
+    assert_eq!(parse_time("19.3s"), Ok(19_300_000));
+    assert!(parse_time("19").is_err());
 }

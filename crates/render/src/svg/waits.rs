@@ -6,17 +6,17 @@ use sim::film::{Fate, Message};
 use sim::world::SimTime;
 
 use super::choice::Writer;
-use super::paper::{self, BAD, BAD_GROUND, Letters, Paper, fitting, short};
+use super::layout::Layout;
 use super::run::Run;
-use super::sheet::Sheet;
 use super::spans::Micros;
-use super::words::{count, lasting};
+use super::svg_writer::{self, BAD, BAD_BACKGROUND, Font, SvgWriter, coord, first_fitting};
+use super::words::{count, duration};
 
 /// Fewer pending messages than this are normal.
-pub const FEW: i64 = 15;
+pub const NORMAL_PENDING: i64 = 15;
 
 /// More pending messages than this never occur in normal operation.
-pub const QUEUE: i64 = 40;
+pub const LONG_QUEUE: i64 = 40;
 
 /// A count over time, as pairs of a time and the count from then on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,9 +24,9 @@ pub struct Curve(Vec<(Micros, i64)>);
 
 impl Curve {
     /// Counts the items that have started but not ended. Both lists may be in any order.
-    pub fn new(begun: Vec<Micros>, ended: Vec<Micros>) -> Curve {
-        let begun = begun.into_iter().map(|at| (at, 1));
-        let mut steps: Vec<(Micros, i64)> = begun.chain(ended.into_iter().map(|at| (at, -1))).collect();
+    pub fn new(started: Vec<Micros>, ended: Vec<Micros>) -> Curve {
+        let started = started.into_iter().map(|at| (at, 1));
+        let mut steps: Vec<(Micros, i64)> = started.chain(ended.into_iter().map(|at| (at, -1))).collect();
         steps.sort_unstable_by_key(|(at, step)| (*at, -step));
         let mut now = 0;
         steps.iter_mut().for_each(|(_, step)| {
@@ -36,7 +36,7 @@ impl Curve {
         Curve(steps)
     }
 
-    pub fn most(&self) -> i64 {
+    pub fn max(&self) -> i64 {
         self.0.iter().map(|(_, count)| *count).max().unwrap_or(0)
     }
 
@@ -46,38 +46,38 @@ impl Curve {
     }
 
     /// Returns the time of the maximum, if that is at least `threshold`.
-    pub fn top(&self, least: i64) -> Option<Micros> {
-        let most = self.most();
-        self.0.iter().find(|(_, count)| *count == most && most >= least).map(|(at, _)| *at)
+    pub fn peak_time(&self, threshold: i64) -> Option<Micros> {
+        let max = self.max();
+        self.0.iter().find(|(_, count)| *count == max && max >= threshold).map(|(at, _)| *at)
     }
 
     /// Returns the intervals in which the count rises far above its usual level.
-    fn hills(&self) -> Vec<Hill> {
-        let high = (self.most() / 4).max(FEW);
-        let (mut hills, mut hill, mut low): (Vec<Hill>, Option<Hill>, Micros) = (Vec::new(), None, 0);
-        for (place, (at, count)) in self.0.iter().copied().enumerate() {
+    fn spikes(&self) -> Vec<Spike> {
+        let high = (self.max() / 4).max(NORMAL_PENDING);
+        let (mut spikes, mut spike, mut low): (Vec<Spike>, Option<Spike>, Micros) = (Vec::new(), None, 0);
+        for (index, (at, count)) in self.0.iter().copied().enumerate() {
             // The count stays constant until the next step.
-            let top = self.0.get(place + 1).map_or(at, |(next, _)| *next);
-            match &mut hill {
+            let top = self.0.get(index + 1).map_or(at, |(next, _)| *next);
+            match &mut spike {
                 None if count <= high / 8 => low = at,
-                None if count >= high => hill = Some(Hill { from: low, top, count, over: None }),
+                None if count >= high => spike = Some(Spike { from: low, top, count, over: None }),
                 None => {}
-                Some(hill) if count >= hill.count => (hill.top, hill.count) = (top, count),
+                Some(spike) if count >= spike.count => (spike.top, spike.count) = (top, count),
                 Some(over) if count <= over.count / 20 => {
-                    hills.push(Hill { over: Some(at), ..*over });
-                    (hill, low) = (None, at);
+                    spikes.push(Spike { over: Some(at), ..*over });
+                    (spike, low) = (None, at);
                 }
                 Some(_) => {}
             }
         }
-        hills.extend(hill);
-        hills
+        spikes.extend(spike);
+        spikes
     }
 }
 
 /// An interval in which many messages are pending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Hill {
+struct Spike {
     from: Micros,
     /// The time at which the count started to fall.
     top: Micros,
@@ -87,73 +87,78 @@ struct Hill {
 }
 
 /// A curve and its labels.
-pub struct Shown<'a> {
+pub struct LabeledCurve<'a> {
     pub name: &'a str,
     /// A short description of what is counted.
     pub counts: &'a str,
     pub curve: &'a Curve,
     /// Describes the outcome of the items pending at a given time, in a long and a short form.
-    pub done: &'a dyn Fn(Micros) -> (String, String),
+    pub outcome: &'a dyn Fn(Micros) -> (String, String),
 }
 
 /// Draws a producer's pending messages starting at `top`. Returns the y coordinate below them.
-pub fn draw(paper: &mut Paper, run: &Run<'_>, writer: &Writer<'_>, sheet: &Sheet, top: f64) -> f64 {
-    let done = |at| answered(run, writer.messages, at);
+pub fn draw(svg: &mut SvgWriter, run: &Run<'_>, writer: &Writer<'_>, layout: &Layout, top: f64) -> f64 {
+    let outcome = |at| describe_outcome(run, writer.messages, at);
     let Writer { name, curve: waiting, .. } = writer;
-    let bottom =
-        curve(paper, sheet, &Shown { name, counts: "waits for acks", curve: waiting, done: &done }, top);
-    state(paper, run, writer, sheet, bottom - 1.2 * sheet.em);
+    let bottom = curve(
+        svg,
+        layout,
+        &LabeledCurve { name, counts: "waits for acks", curve: waiting, outcome: &outcome },
+        top,
+    );
+    state(svg, run, writer, layout, bottom - 1.2 * layout.em);
     bottom
 }
 
 /// Draws a curve and its name starting at `top`. Returns the y coordinate below it.
-pub fn curve(paper: &mut Paper, sheet: &Sheet, shown: &Shown<'_>, top: f64) -> f64 {
-    let em = sheet.em;
+pub fn curve(svg: &mut SvgWriter, layout: &Layout, labeled: &LabeledCurve<'_>, top: f64) -> f64 {
+    let em = layout.em;
     let (head, height) = (top + 1.6 * em, 4.4 * em);
     let bottom = head + height;
-    let highest = shown.curve.most().max(40) as f64;
+    let highest = labeled.curve.max().max(40) as f64;
     let y = |count: i64| ((bottom - count as f64 / highest * height) * 2.0).round() / 2.0;
-    let line = path(shown.curve, sheet, &y);
-    paper.area(&format!("{line}V{}H{}Z", short(bottom), short(sheet.x0)), BAD_GROUND);
-    paper.line(&line, em / 6.5, BAD);
-    let hills = shown.curve.hills();
-    for (place, hill) in hills.iter().enumerate() {
-        let room = hills.get(place + 1).map_or(sheet.x1, |next| sheet.x(next.from));
-        label(paper, shown, hill, sheet, (y(hill.count), bottom, room));
+    let line = path(labeled.curve, layout, &y);
+    svg.area(&format!("{line}V{}H{}Z", coord(bottom), coord(layout.x0)), BAD_BACKGROUND);
+    svg.line(&line, em / 6.5, BAD);
+    let spikes = labeled.curve.spikes();
+    for (index, spike) in spikes.iter().enumerate() {
+        let room = spikes.get(index + 1).map_or(layout.x1, |next| layout.x(next.from));
+        label(svg, labeled, spike, layout, (y(spike.count), bottom, room));
     }
-    sheet.name(paper, bottom - 1.2 * em, shown.name, 1.15);
-    paper.text(sheet.left, bottom + 0.17 * em, Letters::soft(em), shown.counts);
+    layout.name(svg, bottom - 1.2 * em, labeled.name, 1.15);
+    svg.text(layout.left, bottom + 0.17 * em, Font::muted(em), labeled.counts);
     bottom
 }
 
 /// Draws the producer's state at the time of the picture.
-fn state(paper: &mut Paper, run: &Run<'_>, writer: &Writer<'_>, sheet: &Sheet, y: f64) {
+fn state(svg: &mut SvgWriter, run: &Run<'_>, writer: &Writer<'_>, layout: &Layout, y: f64) {
     let time = |at: u64| run.micros(SimTime(at));
-    let waiting = writer.curve.at(sheet.at);
-    let sent = writer.messages.iter().filter(|message| time(message.made) <= sheet.at).count() as i64;
-    let lost: usize = run.partitions.iter().map(|partition| run.gone(partition, sheet.at)).sum();
-    let theirs = writer.messages.iter().filter(|message| message.fate == Fate::Lost).count().min(lost) as i64;
-    let (state, bad) = match (waiting, theirs) {
-        (FEW.., _) => (format!("{} wait", count(waiting)), true),
+    let waiting = writer.curve.at(layout.at);
+    let sent = writer.messages.iter().filter(|message| time(message.created) <= layout.at).count() as i64;
+    let lost: usize = run.partitions.iter().map(|partition| run.lost_at(partition, layout.at)).sum();
+    let own_lost =
+        writer.messages.iter().filter(|message| message.fate == Fate::Lost).count().min(lost) as i64;
+    let (state, bad) = match (waiting, own_lost) {
+        (NORMAL_PENDING.., _) => (format!("{} wait", count(waiting)), true),
         (_, 0) => ("none lost".to_owned(), false),
         (_, lost) => (format!("{} lost", count(lost)), true),
     };
-    sheet.state(paper, y, &state, bad, &format!("of {}", count(sent)));
+    layout.state(svg, y, &state, bad, &format!("of {}", count(sent)));
 }
 
 /// Returns the curve as SVG path data. Each pixel shows the highest value within it, so short spikes stay
 /// visible.
-fn path(curve: &Curve, sheet: &Sheet, y: &dyn Fn(i64) -> f64) -> String {
-    let mut data = format!("M{} {}", short(sheet.x0), short(y(0)));
-    let (mut pixel, mut highest, mut last) = (sheet.x0, 0, 0);
+fn path(curve: &Curve, layout: &Layout, y: &dyn Fn(i64) -> f64) -> String {
+    let mut data = format!("M{} {}", coord(layout.x0), coord(y(0)));
+    let (mut pixel, mut highest, mut last) = (layout.x0, 0, 0);
     let mut put = |pixel: f64, highest: i64, last: i64, to: f64| {
-        let _ = write!(data, "L{} {}", short(pixel), short(y(highest)));
+        let _ = write!(data, "L{} {}", coord(pixel), coord(y(highest)));
         if to > pixel + 1.0 {
-            let _ = write!(data, "V{}H{}", short(y(last)), short(to - 1.0));
+            let _ = write!(data, "V{}H{}", coord(y(last)), coord(to - 1.0));
         }
     };
     for (at, count) in &curve.0 {
-        let here = sheet.x(*at).min(sheet.x1);
+        let here = layout.x(*at).min(layout.x1);
         if here != pixel {
             put(pixel, highest, last, here);
             (pixel, highest) = (here, 0);
@@ -161,46 +166,46 @@ fn path(curve: &Curve, sheet: &Sheet, y: &dyn Fn(i64) -> f64) -> String {
         last = *count;
         highest = highest.max(last);
     }
-    put(pixel, highest, last, sheet.x1 + 1.0);
+    put(pixel, highest, last, layout.x1 + 1.0);
     data
 }
 
 /// Labels a spike with its height and outcome, where there is room.
 fn label(
-    paper: &mut Paper,
-    shown: &Shown<'_>,
-    hill: &Hill,
-    sheet: &Sheet,
+    svg: &mut SvgWriter,
+    labeled: &LabeledCurve<'_>,
+    spike: &Spike,
+    layout: &Layout,
     (peak, bottom, room): (f64, f64, f64),
 ) {
-    let (em, x) = (sheet.em, sheet.x(hill.top));
-    let (size, number, y) = (1.55 * em, count(hill.count), bottom - 0.8 * em);
-    if x - sheet.x(hill.from) <= paper::width(&number, size) * 1.5 + em {
+    let (em, x) = (layout.em, layout.x(spike.top));
+    let (size, number, y) = (1.55 * em, count(spike.count), bottom - 0.8 * em);
+    if x - layout.x(spike.from) <= svg_writer::width(&number, size) * 1.5 + em {
         return;
     }
     let above = if y - peak < size { peak - 0.4 * em } else { y };
-    paper.text(x - 0.7 * em, above, Letters::strong(size).ink(BAD).end(), &number);
-    let Some(over) = hill.over.filter(|over| sheet.x(*over) - x < 2.0 * em) else { return };
-    let time = if over - hill.top < 1000 {
+    svg.text(x - 0.7 * em, above, Font::strong(size).color(BAD).end(), &number);
+    let Some(over) = spike.over.filter(|over| layout.x(*over) - x < 2.0 * em) else { return };
+    let time = if over - spike.top < 1000 {
         "at once".to_owned()
     } else {
-        format!("within {}", lasting(over - hill.top))
+        format!("within {}", duration(over - spike.top))
     };
-    let (all, short) = (shown.done)(hill.top);
+    let (all, short) = (labeled.outcome)(spike.top);
     let (long, short) = (format!("{all} {time}"), format!("{short} {time}"));
     // Place the text beside the slope, however steep it is.
-    let x = (x + 1.1 * em).max(sheet.x(over) + 0.6 * em);
-    if let Some(said) = fitting(&[&long, &short], room - x - 0.3 * em, em) {
-        paper.text(x, y, Letters::strong(em), said);
+    let x = (x + 1.1 * em).max(layout.x(over) + 0.6 * em);
+    if let Some(text) = first_fitting(&[&long, &short], room - x - 0.3 * em, em) {
+        svg.text(x, y, Font::strong(em), text);
     }
 }
 
 /// Describes the outcome of the messages pending at `at`, in a long and a short form.
-fn answered(run: &Run<'_>, messages: &[Message], at: Micros) -> (String, String) {
+fn describe_outcome(run: &Run<'_>, messages: &[Message], at: Micros) -> (String, String) {
     let time = |at: u64| run.micros(SimTime(at));
-    let waited = messages
-        .iter()
-        .filter(|m| time(m.made) <= at && m.answered.is_some_and(|answered| time(answered) >= at));
+    let waited = messages.iter().filter(|m| {
+        time(m.created) <= at && m.completed.is_some_and(|describe_outcome| time(describe_outcome) >= at)
+    });
     let (failed, acknowledged): (Vec<&Message>, Vec<&Message>) =
         waited.partition(|message| matches!(message.fate, Fate::Failed | Fate::Indefinite));
     match (acknowledged.len(), failed.len()) {
@@ -218,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hill_has_a_top_and_an_end() {
+    fn a_spike_has_a_peak_and_an_end() {
         // One message per second is acknowledged immediately, and 200 are pending from 5 s to 9 s.
         let calm: Vec<Micros> = (0..20).map(|second| second * 1_000_000).collect();
         let many = (0..200).map(|n| 5_000_000 + n * 1_000);
@@ -226,10 +231,10 @@ mod tests {
             calm.iter().copied().chain(many).collect(),
             calm.iter().map(|at| at + 500).chain(std::iter::repeat_n(9_000_000, 200)).collect(),
         );
-        assert_eq!((curve.most(), curve.at(4_999_999), curve.at(8_500_000)), (201, 0, 200));
-        let hills = curve.hills();
-        assert_eq!(hills.len(), 1, "{hills:?}");
+        assert_eq!((curve.max(), curve.at(4_999_999), curve.at(8_500_000)), (201, 0, 200));
+        let spikes = curve.spikes();
+        assert_eq!(spikes.len(), 1, "{spikes:?}");
         // Six pending messages are still within the normal level.
-        assert_eq!((hills[0].from, hills[0].over), (5_005_000, Some(9_000_000)));
+        assert_eq!((spikes[0].from, spikes[0].over), (5_005_000, Some(9_000_000)));
     }
 }

@@ -3,12 +3,12 @@
 use super::spans::Micros;
 
 /// `19.294 s`
-pub fn exactly(at: Micros) -> String {
+pub fn timestamp(at: Micros) -> String {
     format!("{:.3} s", at as f64 / 1e6)
 }
 
 /// Formats a duration: `9.3 s`, `8 ms` or `0.4 ms`.
-pub fn lasting(time: Micros) -> String {
+pub fn duration(time: Micros) -> String {
     let ms = time as f64 / 1e3;
     if time >= 99_500 {
         format!("{:.1} s", ms / 1e3)
@@ -42,7 +42,7 @@ pub fn list<T: ToString>(items: &[T]) -> String {
 }
 
 /// `is` or `are`
-pub fn is<T>(items: &[T]) -> &'static str {
+pub fn is_or_are<T>(items: &[T]) -> &'static str {
     if items.len() == 1 { "is" } else { "are" }
 }
 
@@ -51,12 +51,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_and_lists() {
+    fn formats_numbers_and_lists() {
         assert_eq!(
             [0, 999, 1_993, -1_234, 1_000_000].map(count),
             ["0", "999", "1,993", "-1,234", "1,000,000"]
         );
-        assert_eq!([420, 8_000, 12_400, 9_300_000].map(lasting), ["0.4 ms", "8 ms", "12 ms", "9.3 s"]);
+        assert_eq!([420, 8_000, 12_400, 9_300_000].map(duration), ["0.4 ms", "8 ms", "12 ms", "9.3 s"]);
         assert_eq!(list(&[1, 2, 3]), "1, 2 and 3");
         assert_eq!((list(&[1]), list::<i32>(&[])), ("1".to_owned(), String::new()));
     }

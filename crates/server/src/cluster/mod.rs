@@ -1,7 +1,7 @@
 //! A whole cluster in this process, with one thread per node. Nodes can be killed, stopped, paused and
 //! restarted.
 
-mod given;
+mod custom;
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -15,30 +15,30 @@ use broker_core::node::{NewCluster, Node};
 use codecs::StdCodecs;
 use tempfile::TempDir;
 use wire::Uuid;
-use wire::drive::Endpoint;
+use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
 
-use crate::board::{Board, Phase};
 use crate::clock::Clock;
-use crate::disk::{self, FileDisk, Lasts, Medium};
-use crate::layout::{self, Layout, Planned};
+use crate::disk::{self, FileDisk, SyncMode, SyncedLengths};
+use crate::layout::{self, Layout, PlannedNode};
 use crate::metrics::{Sample, Source};
-use crate::net::{Bound, bind};
+use crate::net::{BoundPort, bind};
 use crate::network::Network;
-use crate::node::{Command, Running, Start, start};
+use crate::node::{Command, NodeHandle, NodeParams, start};
+use crate::status::{Phase, StatusTable};
 use crate::{NodeError, Observer, StorageError, UpError, lock, seed};
-pub use given::GivenNode;
+pub use custom::NodeSpec;
 
 /// Time that a broker gets to hand over its leadership before it is killed.
-const STOP: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time to wait for a started node; it continues to start after that.
-const READY: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum time to wait for a node's metrics; it responds between two inputs.
-const MEASURE: Duration = Duration::from_secs(1);
+const METRICS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Settings that `highwater up` manages and users cannot override.
-const DECIDED: [&str; 12] = [
+const MANAGED_SETTINGS: [&str; 12] = [
     "node.id",
     "broker.id",
     "process.roles",
@@ -69,7 +69,7 @@ pub struct ClusterSpec {
     /// Receives the events of all nodes.
     pub observer: Option<Observer>,
     /// Whether the nodes collect counters for [`crate::metrics`].
-    pub measured: bool,
+    pub collects_metrics: bool,
 }
 
 /// A node of a cluster.
@@ -81,18 +81,18 @@ struct Member {
     config: NodeConfig,
     /// Directory that the node's paths are relative to.
     root: PathBuf,
-    medium: Arc<Medium>,
-    running: Mutex<Option<Running>>,
+    synced_lengths: Arc<SyncedLengths>,
+    running: Mutex<Option<NodeHandle>>,
 }
 
 /// A running cluster. Dropping it kills its nodes.
 pub struct Cluster {
     members: Vec<Member>,
-    board: Arc<Board>,
+    status_table: Arc<StatusTable>,
     clock: Clock,
     network: Arc<Network>,
     observer: Option<Observer>,
-    measured: bool,
+    collects_metrics: bool,
     dir: PathBuf,
     /// Keeps other processes out of the directory.
     _lock: Option<File>,
@@ -114,8 +114,8 @@ impl Cluster {
     /// Starts all nodes. All validation happens before anything is written.
     pub fn up(spec: ClusterSpec) -> Result<Cluster, UpError> {
         raise_file_limit();
-        if let Some(name) = DECIDED.iter().find(|name| spec.settings.contains_key(**name)) {
-            return Err(UpError::Decided(name));
+        if let Some(name) = MANAGED_SETTINGS.iter().find(|name| spec.settings.contains_key(**name)) {
+            return Err(UpError::ManagedSetting(name));
         }
         let layout = layout::plan(spec.dir.as_deref(), spec.brokers, spec.controllers)?;
         let bound = bind_all(&layout, spec.port)?;
@@ -127,35 +127,35 @@ impl Cluster {
             return Err(UpError::InUse(dir));
         };
         let clock = Clock::default();
-        let lasts = lasts(&temporary);
-        format(&layout, &members, lasts, clock)
+        let sync_mode = sync_mode(&temporary);
+        format(&layout, &members, sync_mode, clock)
             .map_err(|error| UpError::Format { dir: dir.clone(), error })?;
         let cluster = Cluster {
-            board: Arc::new(Board::new(members.len())),
-            network: Arc::new(Network::new(members.iter().flat_map(places))),
+            status_table: Arc::new(StatusTable::new(members.len())),
+            network: Arc::new(Network::new(members.iter().flat_map(listener_addresses))),
             members,
             clock,
             observer: spec.observer,
-            measured: spec.measured,
+            collects_metrics: spec.collects_metrics,
             dir,
             _lock: Some(lock),
             temporary,
         };
-        for (at, bound) in bound.into_iter().enumerate() {
-            let running = cluster.launch(at, vec![bound]).map_err(UpError::Thread)?;
-            *cluster.running(at) = Some(running);
+        for (index, bound) in bound.into_iter().enumerate() {
+            let running = cluster.launch(index, vec![bound]).map_err(UpError::Thread)?;
+            *cluster.running(index) = Some(running);
         }
         Ok(cluster)
     }
 
     /// Waits until all nodes serve.
     pub fn wait_ready(&self) -> Result<(), NodeError> {
-        let settled = |phases: &[Phase]| {
+        let is_done = |phases: &[Phase]| {
             phases.iter().all(|p| *p == Phase::Running) || phases.iter().any(Phase::has_ended)
         };
-        self.board.wait(READY, settled);
-        let late = self.status().into_iter().find(|node| node.phase != Phase::Running);
-        late.map_or(Ok(()), |node| {
+        self.status_table.wait(READY_TIMEOUT, is_done);
+        let not_running = self.status().into_iter().find(|node| node.phase != Phase::Running);
+        not_running.map_or(Ok(()), |node| {
             Err(NodeError::NotReady { name: node.name.to_string(), phase: node.phase })
         })
     }
@@ -172,84 +172,87 @@ impl Cluster {
 
     /// Returns the status of all nodes, brokers first.
     pub fn status(&self) -> Vec<NodeStatus> {
-        let status = |(at, member): (usize, &Member)| NodeStatus {
+        let status = |(index, member): (usize, &Member)| NodeStatus {
             name: member.name.clone(),
             port: member.ports[0],
-            phase: self.board.get(at),
+            phase: self.status_table.get(index),
         };
         self.members.iter().enumerate().map(status).collect()
     }
 
     /// Terminates a node like kill -9: no leadership handover and no further writes.
     pub fn kill(&self, name: &str) -> Result<(), NodeError> {
-        self.end_at_once(name, |_| Ok(()))
+        self.kill_then(name, |_| Ok(()))
     }
 
     /// Simulates a power loss: kills a node and discards its unsynced data.
     pub fn power_off(&self, name: &str) -> Result<(), NodeError> {
-        self.end_at_once(name, |member| {
-            let Member { config, root, medium, .. } = member;
+        self.kill_then(name, |member| {
+            let Member { config, root, synced_lengths, .. } = member;
             let metadata = Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir));
-            let mut dirs = config.log_dirs.iter().chain(metadata).map(|dir| disk::at(root, dir));
+            let mut dirs = config.log_dirs.iter().chain(metadata).map(|dir| disk::resolve_path(root, dir));
             dirs.try_for_each(|dir| {
-                medium.lose_power(&dir).map_err(|error| NodeError::PowerOff { dir, error })
+                synced_lengths.lose_power(&dir).map_err(|error| NodeError::PowerOff { dir, error })
             })
         })
     }
 
     /// Kills a node and runs `then` before the node can be started again.
-    fn end_at_once(&self, name: &str, then: fn(&Member) -> Result<(), NodeError>) -> Result<(), NodeError> {
-        let at = self.find(name)?;
+    fn kill_then(&self, name: &str, then: fn(&Member) -> Result<(), NodeError>) -> Result<(), NodeError> {
+        let index = self.find(name)?;
         // Held until the node's files are closed, so that it cannot be restarted earlier.
-        let mut running = self.running(at);
-        let node = running.take().filter(|_| !self.board.get(at).has_ended());
+        let mut running = self.running(index);
+        let node = running.take().filter(|_| !self.status_table.get(index).has_ended());
         let node = node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?;
-        node.tell(Command::Kill);
+        node.send(Command::Kill);
         node.join();
-        then(&self.members[at])
+        then(&self.members[index])
     }
 
     /// Stops a node like SIGTERM: a broker first hands over its leadership, and is killed if that takes over
     /// 30 seconds.
     pub fn stop(&self, name: &str) -> Result<(), NodeError> {
-        let at = self.find(name)?;
-        let mut running = self.running(at);
-        if self.board.get(at) == Phase::Paused {
+        let index = self.find(name)?;
+        let mut running = self.running(index);
+        if self.status_table.get(index) == Phase::Paused {
             return Err(NodeError::Paused(name.to_owned()));
         }
-        let node = running.take().filter(|_| !self.board.get(at).has_ended());
-        self.end(vec![(at, node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?)]);
+        let node = running.take().filter(|_| !self.status_table.get(index).has_ended());
+        self.stop_nodes(vec![(index, node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?)]);
         Ok(())
     }
 
     /// Starts a stopped node and waits until it is serving.
     pub fn start(&self, name: &str) -> Result<(), NodeError> {
-        let at = self.find(name)?;
-        self.begin(name)?;
-        let settled = |phases: &[Phase]| phases[at] == Phase::Running || phases[at].has_ended();
-        if !self.board.wait(READY, settled) {
-            return Err(NodeError::StartTimeout { name: name.to_owned(), phase: self.board.get(at) });
+        let index = self.find(name)?;
+        self.start_no_wait(name)?;
+        let is_done = |phases: &[Phase]| phases[index] == Phase::Running || phases[index].has_ended();
+        if !self.status_table.wait(READY_TIMEOUT, is_done) {
+            return Err(NodeError::StartTimeout {
+                name: name.to_owned(),
+                phase: self.status_table.get(index),
+            });
         }
-        match self.board.get(at) {
+        match self.status_table.get(index) {
             Phase::Failed(failure) => Err(NodeError::Failed { name: name.to_owned(), failure }),
             _ => Ok(()),
         }
     }
 
     /// Starts a stopped node without waiting for it.
-    pub fn begin(&self, name: &str) -> Result<(), NodeError> {
-        let at = self.find(name)?;
-        let mut running = self.running(at);
-        if running.is_some() && !self.board.get(at).has_ended() {
+    pub fn start_no_wait(&self, name: &str) -> Result<(), NodeError> {
+        let index = self.find(name)?;
+        let mut running = self.running(index);
+        if running.is_some() && !self.status_table.get(index).has_ended() {
             return Err(NodeError::AlreadyRunning(name.to_owned()));
         }
         if let Some(ended) = running.take() {
             ended.join();
         }
         let bind = |port: &u16| bind(&Endpoint::new("localhost", *port)).map_err(|e| UpError::port(*port, e));
-        let bound: Result<Vec<Bound>, UpError> = self.members[at].ports.iter().map(bind).collect();
+        let bound: Result<Vec<BoundPort>, UpError> = self.members[index].ports.iter().map(bind).collect();
         let bound = bound.map_err(|error| NodeError::Bind(Box::new(error)))?;
-        *running = Some(self.launch(at, bound).map_err(NodeError::Thread)?);
+        *running = Some(self.launch(index, bound).map_err(NodeError::Thread)?);
         Ok(())
     }
 
@@ -260,7 +263,7 @@ impl Cluster {
 
     /// Resumes a paused node.
     pub fn resume(&self, name: &str) -> Result<(), NodeError> {
-        if self.board.get(self.find(name)?) != Phase::Paused {
+        if self.status_table.get(self.find(name)?) != Phase::Paused {
             return Err(NodeError::NotPaused(name.to_owned()));
         }
         self.signal(name, Command::Resume, |phase| *phase != Phase::Paused)
@@ -270,36 +273,42 @@ impl Cluster {
     pub fn stop_all(&self) {
         for brokers in [true, false] {
             let members = self.members.iter().enumerate().filter(|(_, member)| member.broker == brokers);
-            let all: Vec<(usize, Running)> =
-                members.filter_map(|(at, _)| Some((at, self.running(at).take()?))).collect();
-            self.end(all);
+            let all: Vec<(usize, NodeHandle)> =
+                members.filter_map(|(index, _)| Some((index, self.running(index).take()?))).collect();
+            self.stop_nodes(all);
         }
     }
 
     /// Kills the nodes that are being stopped, without waiting for their graceful shutdown.
-    pub fn hurry(&self) {
-        self.board.hurry();
+    pub fn force_stop(&self) {
+        self.status_table.interrupt();
     }
 
     /// Stops nodes concurrently, and kills those that exceed the timeout.
-    fn end(&self, nodes: Vec<(usize, Running)>) {
-        for (at, node) in &nodes {
+    fn stop_nodes(&self, nodes: Vec<(usize, NodeHandle)>) {
+        for (index, node) in &nodes {
             // A paused node would not process the signal.
-            node.tell(if self.board.get(*at) == Phase::Paused { Command::Kill } else { Command::Stop });
+            node.send(if self.status_table.get(*index) == Phase::Paused {
+                Command::Kill
+            } else {
+                Command::Stop
+            });
         }
-        self.board.wait_unless_hurried(STOP, |phases| nodes.iter().all(|(at, _)| phases[*at].has_ended()));
+        self.status_table.wait_interruptible(STOP_TIMEOUT, |phases| {
+            nodes.iter().all(|(index, _)| phases[*index].has_ended())
+        });
         for (_, node) in nodes {
-            node.tell(Command::Kill);
+            node.send(Command::Kill);
             node.join();
         }
     }
 
     fn signal(&self, name: &str, command: Command, done: fn(&Phase) -> bool) -> Result<(), NodeError> {
-        let at = self.find(name)?;
-        let running = self.running(at);
-        let node = running.as_ref().filter(|_| !self.board.get(at).has_ended());
-        node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?.tell(command);
-        self.board.wait(READY, |phases| done(&phases[at]) || phases[at].has_ended());
+        let index = self.find(name)?;
+        let running = self.running(index);
+        let node = running.as_ref().filter(|_| !self.status_table.get(index).has_ended());
+        node.ok_or_else(|| NodeError::NotRunning(name.to_owned()))?.send(command);
+        self.status_table.wait(READY_TIMEOUT, |phases| done(&phases[index]) || phases[index].has_ended());
         Ok(())
     }
 
@@ -310,29 +319,33 @@ impl Cluster {
         })
     }
 
-    fn running(&self, at: usize) -> MutexGuard<'_, Option<Running>> {
+    fn running(&self, index: usize) -> MutexGuard<'_, Option<NodeHandle>> {
         // A panic under this lock leaves either `Some` or `None`, both valid, so poisoning is ignored.
-        self.members[at].running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.members[index].running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn launch(&self, at: usize, bound: Vec<Bound>) -> std::io::Result<Running> {
-        let Member { name, config, root, medium, .. } = &self.members[at];
+    fn launch(&self, index: usize, bound: Vec<BoundPort>) -> std::io::Result<NodeHandle> {
+        let Member { name, config, root, synced_lengths, .. } = &self.members[index];
         // Set before the thread runs, so that a waiter does not mistake the node for terminated.
-        self.board.set(at, Phase::Starting);
-        let start_with = Start {
-            at,
+        self.status_table.set(index, Phase::Starting);
+        let params = NodeParams {
+            index,
             name: name.clone(),
             config: config.clone(),
             root: root.clone(),
-            lasts: lasts(&self.temporary),
-            medium: medium.clone(),
-            ports: bound.into_iter().enumerate().map(|(at, bound)| (config.listener_at(at), bound)).collect(),
+            sync_mode: sync_mode(&self.temporary),
+            synced_lengths: synced_lengths.clone(),
+            ports: bound
+                .into_iter()
+                .enumerate()
+                .map(|(index, bound)| (config.listener_at(index), bound))
+                .collect(),
             clock: self.clock,
             network: self.network.clone(),
             observer: self.observer.clone(),
-            measured: self.measured,
+            collects_metrics: self.collects_metrics,
         };
-        start(start_with, self.board.clone())
+        start(params, self.status_table.clone())
     }
 }
 
@@ -343,25 +356,28 @@ impl Source for Cluster {
 
     fn samples(&self) -> Vec<Sample> {
         let runs = |phase: Phase| !phase.has_ended() && phase != Phase::Paused;
-        let asked = self.members.iter().enumerate().filter(|(at, _)| runs(self.board.get(*at)));
+        let requests =
+            self.members.iter().enumerate().filter(|(index, _)| runs(self.status_table.get(*index)));
         // Skip a node that is being stopped instead of waiting for its lock.
-        let asked = asked.filter_map(|(_, member)| {
+        let requests = requests.filter_map(|(_, member)| {
             let running = member.running.try_lock().ok()?;
             Some((member.name.clone(), running.as_ref()?.measure()))
         });
-        let asked: Vec<_> = asked.collect();
-        let told =
-            asked.into_iter().filter_map(|(name, told)| Some((name, told.recv_timeout(MEASURE).ok()?)));
-        told.flat_map(|(name, samples)| samples.into_iter().map(move |sample| sample.with("node", &name)))
+        let requests: Vec<_> = requests.collect();
+        let responses = requests
+            .into_iter()
+            .filter_map(|(name, responses)| Some((name, responses.recv_timeout(METRICS_TIMEOUT).ok()?)));
+        responses
+            .flat_map(|(name, samples)| samples.into_iter().map(move |sample| sample.with("node", &name)))
             .collect()
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for at in 0..self.members.len() {
-            if let Some(node) = self.running(at).take() {
-                node.tell(Command::Kill);
+        for index in 0..self.members.len() {
+            if let Some(node) = self.running(index).take() {
+                node.send(Command::Kill);
                 node.join();
             }
         }
@@ -376,13 +392,14 @@ pub(crate) fn raise_file_limit() {
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).ok();
 }
 
-fn bind_all(layout: &Layout, first: u16) -> Result<Vec<Bound>, UpError> {
+fn bind_all(layout: &Layout, first: u16) -> Result<Vec<BoundPort>, UpError> {
     let last = usize::from(first) + layout.nodes.len() - 1;
     if last > usize::from(u16::MAX) {
-        return Err(UpError::NoSuchPort { last });
+        return Err(UpError::PortOutOfRange { last });
     }
-    let port = |at: usize| if first == 0 { 0 } else { first + at as u16 };
-    let bind = |at| bind(&Endpoint::new("localhost", port(at))).map_err(|e| UpError::port(port(at), e));
+    let port = |index: usize| if first == 0 { 0 } else { first + index as u16 };
+    let bind =
+        |index| bind(&Endpoint::new("localhost", port(index))).map_err(|e| UpError::port(port(index), e));
     (0..layout.nodes.len()).map(bind).collect()
 }
 
@@ -395,25 +412,25 @@ fn directory(dir: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), UpError> 
             Ok((full, None))
         }
         None => {
-            let made = tempfile::Builder::new().prefix("highwater-").tempdir();
-            let made = made.map_err(|error| UpError::Dir { dir: std::env::temp_dir(), error })?;
-            Ok((made.path().to_owned(), Some(made)))
+            let created = tempfile::Builder::new().prefix("highwater-").tempdir();
+            let created = created.map_err(|error| UpError::Dir { dir: std::env::temp_dir(), error })?;
+            Ok((created.path().to_owned(), Some(created)))
         }
     }
 }
 
 /// Files in a temporary directory do not outlive the cluster, so they need no fsync.
-fn lasts(temporary: &Option<TempDir>) -> Lasts {
-    if temporary.is_some() { Lasts::WithUs } else { Lasts::ForEver }
+fn sync_mode(temporary: &Option<TempDir>) -> SyncMode {
+    if temporary.is_some() { SyncMode::None } else { SyncMode::Fsync }
 }
 
 /// Returns the advertised endpoint, node name and real address of each listener.
-fn places(member: &Member) -> Vec<(Endpoint, Arc<str>, SocketAddr)> {
+fn listener_addresses(member: &Member) -> Vec<(Endpoint, Arc<str>, SocketAddr)> {
     let real = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let place = |(listener, port): (&ListenerSpec, &u16)| {
+    let address = |(listener, port): (&ListenerSpec, &u16)| {
         (listener.endpoint.clone(), member.name.clone(), real(*port))
     };
-    member.config.listeners.iter().zip(&member.ports).map(place).collect()
+    member.config.listeners.iter().zip(&member.ports).map(address).collect()
 }
 
 fn members(
@@ -426,10 +443,10 @@ fn members(
     let voters: Vec<String> =
         nodes().filter(|(n, _)| !n.broker).map(|(n, port)| format!("{}@localhost:{port}", n.id)).collect();
     let brokers = nodes().filter(|(n, _)| n.broker).count();
-    let member = |(node, port): (&Planned, &u16)| {
+    let member = |(node, port): (&PlannedNode, &u16)| {
         let name = node.name();
         let path = dir.join(&name);
-        let path = path.to_str().ok_or_else(|| UpError::NoText(dir.to_owned()))?;
+        let path = path.to_str().ok_or_else(|| UpError::NonUtf8Path(dir.to_owned()))?;
         let config = NodeConfig::parse(&properties(node, *port, path, &voters.join(","), brokers, settings))?;
         Ok(Member {
             name: name.into(),
@@ -437,7 +454,7 @@ fn members(
             ports: vec![*port],
             config,
             root: "/".into(),
-            medium: Arc::default(),
+            synced_lengths: Arc::default(),
             running: Mutex::new(None),
         })
     };
@@ -446,7 +463,7 @@ fn members(
 
 /// Returns the equivalent of the node's `server.properties`.
 fn properties(
-    node: &Planned,
+    node: &PlannedNode,
     port: u16,
     dir: &str,
     voters: &str,
@@ -476,10 +493,15 @@ fn properties(
 }
 
 /// Formats new directories like `kafka-storage format`, and waits until they are durable.
-fn format(layout: &Layout, members: &[Member], lasts: Lasts, clock: Clock) -> Result<(), StorageError> {
+fn format(
+    layout: &Layout,
+    members: &[Member],
+    sync_mode: SyncMode,
+    clock: Clock,
+) -> Result<(), StorageError> {
     let id = layout.cluster_id.clone().unwrap_or_else(|| random_uuid().to_text());
     let cluster = NewCluster { id, voters: None };
-    let mut disk = FileDisk::new("/", lasts, Arc::default(), Arc::new(|| {}))?;
+    let mut disk = FileDisk::new("/", sync_mode, Arc::default(), Arc::new(|| {}))?;
     let mut tickets: Vec<Ticket> = Vec::new();
     for (member, _) in members.iter().zip(&layout.nodes).filter(|(_, node)| !node.formatted) {
         disk.mkdir(&member.config.metadata.dir)?;
@@ -491,7 +513,8 @@ fn format(layout: &Layout, members: &[Member], lasts: Lasts, clock: Clock) -> Re
 
 /// Returns a random id that does not start with a dash, which a command line would mistake for an option.
 pub(crate) fn random_uuid() -> Uuid {
-    let draw = || Uuid::from_random(seed()[..16].try_into().expect("a 16-byte slice converts to a 16-byte array"));
+    let draw =
+        || Uuid::from_random(seed()[..16].try_into().expect("a 16-byte slice converts to a 16-byte array"));
     std::iter::repeat_with(draw)
         .find(|id| !id.to_text().starts_with('-'))
         .expect("the iterator of random ids is infinite")

@@ -5,7 +5,8 @@ use std::io;
 use super::VERBS;
 use crate::NodeError;
 
-const SLOW_USAGE: &str = "slow needs at least one node and a delay, for example: slow broker-1 broker-2 200ms";
+const SLOW_USAGE: &str =
+    "slow needs at least one node and a delay, for example: slow broker-1 broker-2 200ms";
 
 /// Why a request to a running cluster failed.
 #[derive(Debug, thiserror::Error)]

@@ -11,7 +11,7 @@ use crate::network::Fault;
 const MAX_DELAY: Duration = Duration::from_secs(3600);
 
 /// Returns true if a verb acts on links.
-pub(super) fn is_of_links(verb: &str) -> bool {
+pub(super) fn is_link_verb(verb: &str) -> bool {
     matches!(verb, "cut" | "slow" | "heal")
 }
 
@@ -19,7 +19,7 @@ pub(super) fn is_of_links(verb: &str) -> bool {
 /// is named.
 pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<(), CommandError> {
     let (words, delay) = match (verb, words.split_last()) {
-        ("slow", Some((last, rest))) => (rest, time(last)?),
+        ("slow", Some((last, rest))) => (rest, parse_delay(last)?),
         ("slow", None) => return Err(CommandError::SlowUsage),
         _ => (words, Duration::ZERO),
     };
@@ -51,7 +51,7 @@ pub(super) fn change(cluster: &Cluster, verb: &str, words: &[&str]) -> Result<()
 }
 
 /// Parses a duration such as `200ms` or `1.5s`, of at most one hour.
-fn time(text: &str) -> Result<Duration, CommandError> {
+fn parse_delay(text: &str) -> Result<Duration, CommandError> {
     let delay = wire::duration::parse(text).map(|nanos| Duration::from_nanos(nanos.0));
     delay.filter(|delay| *delay <= MAX_DELAY).ok_or_else(|| CommandError::InvalidDelay(text.to_owned()))
 }
@@ -59,13 +59,13 @@ fn time(text: &str) -> Result<Duration, CommandError> {
 /// Returns a line for each pair of nodes with a faulty link.
 pub(super) fn status(cluster: &Cluster) -> String {
     let faults = cluster.network().faults();
-    let mut told = SortedSet::new();
+    let mut printed = SortedSet::new();
     let mut text = String::new();
     for ((from, to), fault) in &faults {
-        let back = faults.iter().any(|((a, b), other)| (a, b, other) == (to, from, fault));
-        if !back {
+        let is_symmetric = faults.iter().any(|((a, b), other)| (a, b, other) == (to, from, fault));
+        if !is_symmetric {
             text += &format!("{from} -> {to}  {fault}\n");
-        } else if told.insert((from.min(to), from.max(to))) {
+        } else if printed.insert((from.min(to), from.max(to))) {
             text += &format!("{from} | {to}  {fault}\n");
         }
     }
@@ -77,11 +77,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_as_people_write_them() {
-        assert_eq!(time("200ms").unwrap(), Duration::from_millis(200));
-        assert_eq!(time("1.5s").unwrap(), Duration::from_millis(1500));
+    fn delays_are_parsed_in_ms_and_s() {
+        assert_eq!(parse_delay("200ms").unwrap(), Duration::from_millis(200));
+        assert_eq!(parse_delay("1.5s").unwrap(), Duration::from_millis(1500));
         for wrong in ["200", "-1s", "NaNs", "infs", "ms", "s", "", "1e9s", "broker-2"] {
-            assert!(time(wrong).unwrap_err().to_string().contains("200ms"), "{wrong}");
+            assert!(parse_delay(wrong).unwrap_err().to_string().contains("200ms"), "{wrong}");
         }
     }
 }

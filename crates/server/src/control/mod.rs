@@ -21,9 +21,9 @@ use error::CommandError;
 pub use error::RequestError;
 
 /// Maximum length of a request, in bytes.
-const LONGEST: u64 = 4096;
+const MAX_REQUEST_LEN: u64 = 4096;
 /// Time within which a client must send its request.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Supported commands.
 pub const VERBS: [&str; 10] =
@@ -41,8 +41,8 @@ fn directory() -> io::Result<PathBuf> {
     }
     let meta = fs::symlink_metadata(&dir)?;
     if !meta.is_dir() || meta.uid() != user || meta.mode() & 0o077 != 0 {
-        let why = format!("{} is accessible to other users: remove it", dir.display());
-        return Err(io::Error::new(ErrorKind::PermissionDenied, why));
+        let message = format!("{} is accessible to other users: remove it", dir.display());
+        return Err(io::Error::new(ErrorKind::PermissionDenied, message));
     }
     Ok(dir)
 }
@@ -54,7 +54,7 @@ fn socket(port: u16) -> io::Result<PathBuf> {
 /// Serves control requests until it is dropped.
 pub struct Control {
     path: PathBuf,
-    ended: Arc<AtomicBool>,
+    stopped: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -69,30 +69,30 @@ impl Control {
             _ => {}
         }
         let listener = UnixListener::bind(&path)?;
-        let ended = Arc::new(AtomicBool::new(false));
-        let flag = ended.clone();
+        let stopped = Arc::new(AtomicBool::new(false));
+        let flag = stopped.clone();
         let serve = move || {
             for stream in listener.incoming() {
                 if flag.load(Ordering::Relaxed) {
                     return;
                 }
                 let cluster = cluster.clone();
-                let answer = move || {
+                let reply = move || {
                     // Ignore errors from a client that disconnects early.
-                    stream.and_then(|stream| answer(&cluster, stream)).ok();
+                    stream.and_then(|stream| reply(&cluster, stream)).ok();
                 };
                 // If no thread can be spawned, the client sees the connection close without a response.
-                std::thread::Builder::new().name("control".into()).spawn(answer).ok();
+                std::thread::Builder::new().name("control".into()).spawn(reply).ok();
             }
         };
         let thread = std::thread::Builder::new().name("control".into()).spawn(serve)?;
-        Ok(Control { path, ended, thread: Some(thread) })
+        Ok(Control { path, stopped, thread: Some(thread) })
     }
 }
 
 impl Drop for Control {
     fn drop(&mut self) {
-        self.ended.store(true, Ordering::Relaxed);
+        self.stopped.store(true, Ordering::Relaxed);
         // Wake the thread, which is blocked in `accept`.
         let woken = UnixStream::connect(&self.path).is_ok();
         fs::remove_file(&self.path).ok();
@@ -102,23 +102,23 @@ impl Drop for Control {
     }
 }
 
-fn answer(cluster: &Cluster, stream: UnixStream) -> io::Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    let mut question = String::new();
-    BufReader::new(&stream).take(LONGEST).read_line(&mut question)?;
-    let words: Vec<&str> = question.split_whitespace().collect();
-    let answer = match carry_out(cluster, &words) {
+fn reply(cluster: &Cluster, stream: UnixStream) -> io::Result<()> {
+    stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
+    let mut request = String::new();
+    BufReader::new(&stream).take(MAX_REQUEST_LEN).read_line(&mut request)?;
+    let words: Vec<&str> = request.split_whitespace().collect();
+    let reply = match execute(cluster, &words) {
         Ok(text) => format!("ok\n{text}"),
-        Err(why) => format!("error\n{why}"),
+        Err(message) => format!("error\n{message}"),
     };
-    (&stream).write_all(answer.as_bytes())
+    (&stream).write_all(reply.as_bytes())
 }
 
-fn carry_out(cluster: &Cluster, words: &[&str]) -> Result<String, CommandError> {
+fn execute(cluster: &Cluster, words: &[&str]) -> Result<String, CommandError> {
     let verb = *words.first().ok_or(CommandError::Empty)?;
     let act = match verb {
         "status" => return Ok(status(cluster)),
-        verb if links::is_of_links(verb) => {
+        verb if links::is_link_verb(verb) => {
             return links::change(cluster, verb, &words[1..]).map(|()| status(cluster));
         }
         "kill" => Cluster::kill,
@@ -145,15 +145,15 @@ pub fn status(cluster: &Cluster) -> String {
 }
 
 /// Sends a request to the cluster whose first broker has this port, and waits for the response.
-pub fn ask(port: u16, words: &[String]) -> Result<String, RequestError> {
+pub fn send_request(port: u16, words: &[String]) -> Result<String, RequestError> {
     let path = socket(port).map_err(RequestError::SocketDir)?;
     let mut stream = UnixStream::connect(path).map_err(|_| RequestError::NoCluster(port))?;
     stream.write_all((words.join(" ") + "\n").as_bytes()).map_err(RequestError::Connection)?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).map_err(RequestError::Connection)?;
-    match answer.split_once('\n') {
+    let mut reply = String::new();
+    stream.read_to_string(&mut reply).map_err(RequestError::Connection)?;
+    match reply.split_once('\n') {
         Some(("ok", text)) => Ok(text.to_owned()),
-        Some(("error", why)) => Err(RequestError::Refused(why.to_owned())),
+        Some(("error", message)) => Err(RequestError::Refused(message.to_owned())),
         _ => Err(RequestError::NoResponse),
     }
 }

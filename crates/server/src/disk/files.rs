@@ -13,12 +13,12 @@ use std::sync::Arc;
 use broker_core::disk::FileId;
 
 /// Maximum number of descriptors per node.
-const MOST: usize = 1000;
+const MAX_DESCRIPTORS: usize = 1000;
 /// A node keeps descriptors for half of its open files, but at least this many: two of a replica's three
 /// files are rarely used indexes.
-const FEW: usize = 100;
+const MIN_DESCRIPTORS: usize = 100;
 
-struct Open {
+struct OpenFile {
     path: String,
     descriptor: Option<Arc<File>>,
     /// True if the file was used since the last eviction pass.
@@ -30,41 +30,41 @@ struct Open {
 /// All files that one node has open.
 pub(super) struct Files {
     root: PathBuf,
-    all: BTreeMap<u64, Open>,
+    all: BTreeMap<u64, OpenFile>,
     by_path: BTreeSet<(String, u64)>,
     next: u64,
     descriptors: usize,
-    pub(super) most: usize,
+    pub(super) max_descriptors: usize,
 }
 
-pub(crate) fn at(root: &Path, path: &str) -> PathBuf {
+pub(crate) fn resolve_path(root: &Path, path: &str) -> PathBuf {
     root.join(path.trim_start_matches('/'))
 }
 
 fn open(root: &Path, path: &str, create: bool) -> io::Result<File> {
-    OpenOptions::new().read(true).append(true).create(create).open(at(root, path))
+    OpenOptions::new().read(true).append(true).create(create).open(resolve_path(root, path))
 }
 
 impl Files {
     pub(super) fn new(root: PathBuf) -> Files {
         let (all, by_path) = (BTreeMap::new(), BTreeSet::new());
-        Files { root, all, by_path, next: 0, descriptors: 0, most: MOST }
+        Files { root, all, by_path, next: 0, descriptors: 0, max_descriptors: MAX_DESCRIPTORS }
     }
 
     pub(super) fn open(&mut self, path: &str, create: bool) -> io::Result<FileId> {
         let descriptor = Some(Arc::new(open(&self.root, path, create)?));
         self.next += 1;
         self.by_path.insert((path.to_owned(), self.next));
-        self.all.insert(self.next, Open { path: path.to_owned(), descriptor, used: true, pinned: false });
+        self.all.insert(self.next, OpenFile { path: path.to_owned(), descriptor, used: true, pinned: false });
         self.descriptors += 1;
-        self.make_room(self.next);
+        self.evict(self.next);
         Ok(FileId(self.next))
     }
 
     pub(super) fn close(&mut self, file: FileId) {
-        let was = self.all.remove(&file.0).expect("only an open file is closed");
-        self.by_path.remove(&(was.path, file.0));
-        self.descriptors -= usize::from(was.descriptor.is_some());
+        let closed = self.all.remove(&file.0).expect("only an open file is closed");
+        self.by_path.remove(&(closed.path, file.0));
+        self.descriptors -= usize::from(closed.descriptor.is_some());
     }
 
     /// Returns the descriptor of an open file, reopening it if necessary.
@@ -77,22 +77,22 @@ impl Files {
         let descriptor = Arc::new(open(&self.root, &known.path, false)?);
         known.descriptor = Some(descriptor.clone());
         self.descriptors += 1;
-        self.make_room(file.0);
+        self.evict(file.0);
         Ok(descriptor)
     }
 
     /// Closes the least recently used descriptors if there are too many, but never that of `keep`.
-    fn make_room(&mut self, but: u64) {
-        let most = self.most.min(FEW.max(self.all.len() / 2));
-        if self.descriptors <= most {
+    fn evict(&mut self, keep: u64) {
+        let max_descriptors = self.max_descriptors.min(MIN_DESCRIPTORS.max(self.all.len() / 2));
+        if self.descriptors <= max_descriptors {
             return;
         }
         // Evict several at once, since each pass scans all files.
-        let enough = most - most / 4;
+        let target = max_descriptors - max_descriptors / 4;
         // Second-chance eviction: a recently used file is skipped once.
         for _ in 0..2 {
-            for (_, file) in self.all.iter_mut().filter(|(id, file)| **id != but && !file.pinned) {
-                if self.descriptors <= enough {
+            for (_, file) in self.all.iter_mut().filter(|(id, file)| **id != keep && !file.pinned) {
+                if self.descriptors <= target {
                     return;
                 }
                 if !std::mem::take(&mut file.used) && file.descriptor.take().is_some() {
@@ -111,7 +111,7 @@ impl Files {
     }
 
     /// Updates the paths of open files after a rename.
-    pub(super) fn renamed(&mut self, from: &str, to: &str) {
+    pub(super) fn on_renamed(&mut self, from: &str, to: &str) {
         for id in self.below(from) {
             let file = self.all.get_mut(&id).expect("every id in the path index is an open file");
             let new = format!("{to}{}", &file.path[from.len()..]);
@@ -125,8 +125,8 @@ impl Files {
     pub(super) fn pin(&mut self, path: &str) {
         for id in self.below(path) {
             // A file that cannot be opened is already gone.
-            let had = self.get(FileId(id)).is_ok();
-            self.all.get_mut(&id).expect("every id in the path index is an open file").pinned = had;
+            let is_open = self.get(FileId(id)).is_ok();
+            self.all.get_mut(&id).expect("every id in the path index is an open file").pinned = is_open;
         }
     }
 }
@@ -145,17 +145,17 @@ mod tests {
     }
 
     #[test]
-    fn more_files_are_open_than_there_are_descriptors() {
+    fn more_files_can_be_open_than_descriptors() {
         let home = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(home.path().join("a")).unwrap();
-        let mut files = Files { most: 3, ..Files::new(home.path().to_owned()) };
+        let mut files = Files { max_descriptors: 3, ..Files::new(home.path().to_owned()) };
         let all: Vec<FileId> = (0..10).map(|n| files.open(&format!("a/{n}"), true).unwrap()).collect();
         for (n, file) in (0..).zip(&all) {
             files.get(*file).unwrap().write_all(&[n]).unwrap();
             assert!(files.descriptors <= 3);
         }
         std::fs::rename(home.path().join("a"), home.path().join("b")).unwrap();
-        files.renamed("a", "b");
+        files.on_renamed("a", "b");
         files.pin("b/4");
         std::fs::remove_file(home.path().join("b/4")).unwrap();
         for (n, file) in (0..).zip(&all) {

@@ -18,20 +18,20 @@ use std::thread::JoinHandle;
 use broker_core::disk::Ticket;
 use bytes::Bytes;
 
-use super::medium::Medium;
+use super::synced_lengths::SyncedLengths;
 
 /// Number of files from which the whole file system is synced instead of each file.
-const MANY: usize = 8;
+const SYNCFS_THRESHOLD: usize = 8;
 /// Maximum number of requests per group, which bounds the latency of the first.
-const BATCH: usize = 4096;
+const MAX_BATCH: usize = 4096;
 
 /// Whether writes are synced to the storage device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lasts {
+pub enum SyncMode {
     /// The data must survive a power loss of this machine.
-    ForEver,
+    Fsync,
     /// The data is needed only while this process lives, so the page cache suffices.
-    WithUs,
+    None,
 }
 
 /// Data to make durable.
@@ -42,7 +42,7 @@ pub(super) enum Job {
     /// The entries of directories.
     Dirs(Vec<PathBuf>),
     /// A complete small file, then its name, then its new parent directories.
-    Replace { path: PathBuf, content: Bytes, above: Vec<PathBuf> },
+    Replace { path: PathBuf, content: Bytes, new_parents: Vec<PathBuf> },
 }
 
 /// A flush request; `key` is the path under which the disk tracks it.
@@ -55,7 +55,7 @@ pub(super) struct Request {
 
 /// Result of a flush request.
 #[derive(Debug)]
-pub(super) struct Done {
+pub(super) struct FlushResult {
     pub ticket: Ticket,
     pub key: Option<String>,
     pub result: Result<(), Arc<io::Error>>,
@@ -66,24 +66,24 @@ pub(super) struct Done {
 #[derive(Debug)]
 pub(super) struct Flusher {
     requests: Option<Sender<Request>>,
-    ended: Arc<AtomicBool>,
+    stopped: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Flusher {
     pub(super) fn spawn(
         name: &str,
-        lasts: Lasts,
-        medium: Arc<Medium>,
-        done: Sender<Done>,
+        sync_mode: SyncMode,
+        synced_lengths: Arc<SyncedLengths>,
+        done: Sender<FlushResult>,
         wake: Arc<dyn Fn() + Send + Sync>,
     ) -> io::Result<Flusher> {
         let (requests, waiting) = channel();
-        let ended = Arc::new(AtomicBool::new(false));
-        let flag = ended.clone();
-        let work = move || work(lasts, &medium, &waiting, &flag, &done, &*wake);
+        let stopped = Arc::new(AtomicBool::new(false));
+        let flag = stopped.clone();
+        let work = move || work(sync_mode, &synced_lengths, &waiting, &flag, &done, &*wake);
         let thread = std::thread::Builder::new().name(name.to_owned()).spawn(work)?;
-        Ok(Flusher { requests: Some(requests), ended, thread: Some(thread) })
+        Ok(Flusher { requests: Some(requests), stopped, thread: Some(thread) })
     }
 
     pub(super) fn request(&self, request: Request) {
@@ -95,7 +95,7 @@ impl Flusher {
 
 impl Drop for Flusher {
     fn drop(&mut self) {
-        self.ended.store(true, Ordering::Relaxed);
+        self.stopped.store(true, Ordering::Relaxed);
         self.requests = None;
         if let Some(thread) = self.thread.take() {
             // A panic of the thread has already been printed.
@@ -105,22 +105,23 @@ impl Drop for Flusher {
 }
 
 fn work(
-    lasts: Lasts,
-    medium: &Medium,
+    sync_mode: SyncMode,
+    synced_lengths: &SyncedLengths,
     waiting: &Receiver<Request>,
-    ended: &AtomicBool,
-    done: &Sender<Done>,
+    stopped: &AtomicBool,
+    done: &Sender<FlushResult>,
     wake: &(dyn Fn() + Send + Sync),
 ) {
     while let Ok(first) = waiting.recv() {
-        if ended.load(Ordering::Relaxed) {
+        if stopped.load(Ordering::Relaxed) {
             return;
         }
-        let batch: Vec<Request> = std::iter::once(first).chain(waiting.try_iter().take(BATCH - 1)).collect();
-        let results = flush(&batch, lasts, medium);
+        let batch: Vec<Request> =
+            std::iter::once(first).chain(waiting.try_iter().take(MAX_BATCH - 1)).collect();
+        let results = flush(&batch, sync_mode, synced_lengths);
         for (request, result) in batch.into_iter().zip(results) {
-            let told = Done { ticket: request.ticket, key: request.key, result };
-            if done.send(told).is_err() {
+            let completion = FlushResult { ticket: request.ticket, key: request.key, result };
+            if done.send(completion).is_err() {
                 return;
             }
         }
@@ -131,61 +132,64 @@ fn work(
 type Results = Vec<Result<(), Arc<io::Error>>>;
 
 /// Executes a group of requests. A request fails with the error of its first failing step.
-fn flush(batch: &[Request], lasts: Lasts, medium: &Medium) -> Results {
+fn flush(batch: &[Request], sync_mode: SyncMode, synced_lengths: &SyncedLengths) -> Results {
     let mut results: Results = batch.iter().map(|_| Ok(())).collect();
-    let last: BTreeMap<&Path, usize> = replaced(batch).map(|(at, path, _)| (path, at)).collect();
-    let is_last = |at: usize, path: &Path| last.get(path) == Some(&at);
+    let last: BTreeMap<&Path, usize> = replaced(batch).map(|(index, path, _)| (path, index)).collect();
+    let is_last = |index: usize, path: &Path| last.get(path) == Some(&index);
     let mut files = Vec::new();
-    for (at, request) in batch.iter().enumerate() {
+    for (index, request) in batch.iter().enumerate() {
         match &request.job {
-            Job::File(file) => files.push((at, file.clone())),
-            Job::Replace { path, content, .. } if is_last(at, path) => match write(&temporary(path), content)
-            {
-                Ok(file) => files.push((at, Arc::new(file))),
-                Err(error) => results[at] = Err(Arc::new(error)),
-            },
+            Job::File(file) => files.push((index, file.clone())),
+            Job::Replace { path, content, .. } if is_last(index, path) => {
+                match write(&temporary(path), content) {
+                    Ok(file) => files.push((index, Arc::new(file))),
+                    Err(error) => results[index] = Err(Arc::new(error)),
+                }
+            }
             // A later replacement of the same path supersedes this one before it becomes visible.
             Job::Replace { .. } | Job::Dirs(_) => {}
         }
     }
     // Record the lengths first, since data written during the sync may not be covered by it.
-    let before: Vec<_> = files.iter().map(|(at, file)| (*at, file.metadata())).collect();
-    if lasts == Lasts::ForEver {
+    let before: Vec<_> = files.iter().map(|(index, file)| (*index, file.metadata())).collect();
+    if sync_mode == SyncMode::Fsync {
         sync(&files, &mut results);
     }
-    for (_, meta) in before.iter().filter(|(at, _)| results[*at].is_ok()) {
+    for (_, meta) in before.iter().filter(|(index, _)| results[*index].is_ok()) {
         // If the length is unknown, the previous durable length stays.
-        meta.iter().for_each(|meta| medium.synced(meta));
+        meta.iter().for_each(|meta| synced_lengths.on_synced(meta));
     }
-    for (at, path, _) in replaced(batch) {
-        if is_last(at, path) && results[at].is_ok() {
-            results[at] = fs::rename(temporary(path), path).map_err(Arc::new);
+    for (index, path, _) in replaced(batch) {
+        if is_last(index, path) && results[index].is_ok() {
+            results[index] = fs::rename(temporary(path), path).map_err(Arc::new);
         }
     }
     let mut dirs = Vec::new();
-    for (at, request) in batch.iter().enumerate().filter(|(at, _)| results[*at].is_ok()) {
-        let (parent, above) = match &request.job {
+    for (index, request) in batch.iter().enumerate().filter(|(index, _)| results[*index].is_ok()) {
+        let (parent, new_parents) = match &request.job {
             Job::File(_) => continue,
             Job::Dirs(dirs) => (None, dirs),
-            Job::Replace { path, above, .. } => (path.parent(), above),
+            Job::Replace { path, new_parents, .. } => (path.parent(), new_parents),
         };
-        dirs.extend(parent.into_iter().chain(above.iter().map(PathBuf::as_path)).map(|dir| (at, dir)));
+        dirs.extend(
+            parent.into_iter().chain(new_parents.iter().map(PathBuf::as_path)).map(|dir| (index, dir)),
+        );
     }
-    if lasts == Lasts::ForEver {
+    if sync_mode == SyncMode::Fsync {
         sync_dirs(&dirs, &mut results);
     }
     // A superseded replacement gets the result of the one that superseded it.
-    for (at, path, _) in replaced(batch) {
-        if !is_last(at, path) {
-            results[at] = results[last[path]].clone();
+    for (index, path, _) in replaced(batch) {
+        if !is_last(index, path) {
+            results[index] = results[last[path]].clone();
         }
     }
     results
 }
 
 fn replaced(batch: &[Request]) -> impl Iterator<Item = (usize, &Path, &Bytes)> {
-    batch.iter().enumerate().filter_map(|(at, request)| match &request.job {
-        Job::Replace { path, content, .. } => Some((at, path.as_path(), content)),
+    batch.iter().enumerate().filter_map(|(index, request)| match &request.job {
+        Job::Replace { path, content, .. } => Some((index, path.as_path(), content)),
         _ => None,
     })
 }
@@ -207,41 +211,46 @@ fn write(path: &Path, content: &[u8]) -> io::Result<File> {
 fn sync_dirs(dirs: &[(usize, &Path)], results: &mut Results) {
     let mut opened: BTreeMap<&Path, Result<Arc<File>, Arc<io::Error>>> = BTreeMap::new();
     let mut files = Vec::new();
-    for &(at, dir) in dirs {
+    for &(index, dir) in dirs {
         match opened.entry(dir).or_insert_with(|| File::open(dir).map(Arc::new).map_err(Arc::new)) {
-            Ok(file) => files.push((at, file.clone())),
-            Err(error) => results[at] = Err(error.clone()),
+            Ok(file) => files.push((index, file.clone())),
+            Err(error) => results[index] = Err(error.clone()),
         }
     }
     sync(&files, results);
 }
 
 /// Open files, keyed by address, with the indexes of the requests for each.
-type Askers<'a> = BTreeMap<*const File, (&'a Arc<File>, Vec<usize>)>;
+type RequestsByFile<'a> = BTreeMap<*const File, (&'a Arc<File>, Vec<usize>)>;
 
 /// Syncs each file once for all its requests; many files of one file system are synced together.
 fn sync(files: &[(usize, Arc<File>)], results: &mut Results) {
-    let mut systems: BTreeMap<u64, Askers<'_>> = BTreeMap::new();
-    for (at, file) in files {
+    let mut systems: BTreeMap<u64, RequestsByFile<'_>> = BTreeMap::new();
+    for (index, file) in files {
         match file.metadata() {
             Ok(meta) => {
                 let files = systems.entry(meta.dev()).or_default();
-                files.entry(Arc::as_ptr(file)).or_insert_with(|| (file, Vec::new())).1.push(*at);
+                files.entry(Arc::as_ptr(file)).or_insert_with(|| (file, Vec::new())).1.push(*index);
             }
-            Err(error) => results[*at] = Err(Arc::new(error)),
+            Err(error) => results[*index] = Err(Arc::new(error)),
         }
     }
     for files in systems.into_values() {
-        let together =
-            if files.len() >= MANY { sync_system(files.values().next().expect("the length check above implies at least one file").0) } else { None };
-        for (file, askers) in files.into_values() {
+        let together = if files.len() >= SYNCFS_THRESHOLD {
+            sync_file_system(
+                files.values().next().expect("the length check above implies at least one file").0,
+            )
+        } else {
+            None
+        };
+        for (file, requesters) in files.into_values() {
             let result = match &together {
                 Some(result) => result.clone(),
                 None => file.sync_all().map_err(Arc::new),
             };
             if let Err(error) = result {
-                for at in askers {
-                    results[at] = Err(error.clone());
+                for index in requesters {
+                    results[index] = Err(error.clone());
                 }
             }
         }
@@ -250,7 +259,7 @@ fn sync(files: &[(usize, Arc<File>)], results: &mut Results) {
 
 /// Syncs the whole file system of a file, if the operating system supports that.
 #[cfg(target_os = "linux")]
-fn sync_system(file: &File) -> Option<Result<(), Arc<io::Error>>> {
+fn sync_file_system(file: &File) -> Option<Result<(), Arc<io::Error>>> {
     Some(rustix::fs::syncfs(file).map_err(|e| Arc::new(e.into())))
 }
 

@@ -7,7 +7,7 @@
 
 mod files;
 mod flush;
-mod medium;
+mod synced_lengths;
 #[cfg(test)]
 mod tests;
 
@@ -26,13 +26,13 @@ use rustix::io::Errno;
 use wire::Rope;
 
 use files::Files;
-pub(crate) use files::at;
-pub use flush::Lasts;
-use flush::{Done, Flusher, Job, Request};
-pub use medium::Medium;
+pub(crate) use files::resolve_path;
+pub use flush::SyncMode;
+use flush::{FlushResult, Flusher, Job, Request};
+pub use synced_lengths::SyncedLengths;
 
 /// Maximum number of buffers per vectored write.
-const PIECES: usize = 64;
+const MAX_IO_SLICES: usize = 64;
 
 /// One node's files below a root directory. Dropping it closes them, like the end of a process.
 pub struct FileDisk {
@@ -43,15 +43,15 @@ pub struct FileDisk {
     new_dirs: BTreeSet<String>,
     /// File replacements and directory syncs in progress, by path.
     replacing: BTreeMap<String, Ticket>,
-    naming: BTreeMap<String, Ticket>,
+    dir_syncs: BTreeMap<String, Ticket>,
     contents: Flusher,
     names: Flusher,
-    done: Receiver<Done>,
+    done: Receiver<FlushResult>,
     wake: Arc<dyn Fn() + Send + Sync>,
-    medium: Arc<Medium>,
+    synced_lengths: Arc<SyncedLengths>,
     /// Completions that `take_synced` has not returned yet.
-    ended: VecDeque<(Ticket, Result<(), DiskError>)>,
-    complaints: Vec<String>,
+    completed: VecDeque<(Ticket, Result<(), DiskError>)>,
+    error_messages: Vec<String>,
 }
 
 impl FileDisk {
@@ -59,11 +59,11 @@ impl FileDisk {
     /// completion.
     pub fn new(
         root: impl Into<PathBuf>,
-        lasts: Lasts,
-        medium: Arc<Medium>,
+        sync_mode: SyncMode,
+        synced_lengths: Arc<SyncedLengths>,
         wake: Arc<dyn Fn() + Send + Sync>,
     ) -> io::Result<FileDisk> {
-        let (tell, done) = channel();
+        let (sender, done) = channel();
         let root = root.into();
         Ok(FileDisk {
             files: Files::new(root.clone()),
@@ -71,35 +71,41 @@ impl FileDisk {
             next_ticket: 0,
             new_dirs: BTreeSet::new(),
             replacing: BTreeMap::new(),
-            naming: BTreeMap::new(),
-            contents: Flusher::spawn("sync-logs", lasts, medium.clone(), tell.clone(), wake.clone())?,
-            names: Flusher::spawn("sync-names", lasts, medium.clone(), tell, wake.clone())?,
+            dir_syncs: BTreeMap::new(),
+            contents: Flusher::spawn(
+                "sync-logs",
+                sync_mode,
+                synced_lengths.clone(),
+                sender.clone(),
+                wake.clone(),
+            )?,
+            names: Flusher::spawn("sync-names", sync_mode, synced_lengths.clone(), sender, wake.clone())?,
             done,
             wake,
-            medium,
-            ended: VecDeque::new(),
-            complaints: Vec::new(),
+            synced_lengths,
+            completed: VecDeque::new(),
+            error_messages: Vec::new(),
         })
     }
 
     /// Takes the next completed request, to be passed to the node as `Input::Synced`.
     pub fn take_synced(&mut self) -> Option<(Ticket, Result<(), DiskError>)> {
         while let Ok(done) = self.done.try_recv() {
-            self.note(done);
+            self.on_flush_completed(done);
         }
-        self.ended.pop_front()
+        self.completed.pop_front()
     }
 
     /// Blocks until all these requests have completed, for example when formatting a directory.
     pub fn wait_for(&mut self, tickets: &[Ticket]) -> Result<(), DiskError> {
-        let mut left: BTreeSet<Ticket> = tickets.iter().copied().collect();
-        while !left.is_empty() {
-            while let Some((ticket, result)) = self.ended.pop_front() {
-                if left.remove(&ticket) {
+        let mut remaining: BTreeSet<Ticket> = tickets.iter().copied().collect();
+        while !remaining.is_empty() {
+            while let Some((ticket, result)) = self.completed.pop_front() {
+                if remaining.remove(&ticket) {
                     result?;
                 }
             }
-            if !left.is_empty() {
+            if !remaining.is_empty() {
                 self.wait();
             }
         }
@@ -108,26 +114,26 @@ impl FileDisk {
 
     /// Adds the operating system's most recent message to an error of this disk.
     pub fn explain(&mut self, error: DiskError) -> crate::WriteError {
-        crate::WriteError { error, detail: self.take_complaints().pop() }
+        crate::WriteError { error, detail: self.take_error_messages().pop() }
     }
 
     /// Takes the operating system's error messages, for users; the core sees only the kind of error.
-    pub fn take_complaints(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.complaints)
+    pub fn take_error_messages(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.error_messages)
     }
 
     fn path(&self, path: &str) -> PathBuf {
-        at(&self.root, path)
+        resolve_path(&self.root, path)
     }
 
     fn file(&mut self, file: FileId) -> Result<Arc<File>, DiskError> {
-        self.files.get(file).map_err(|e| self.failed("open", &e))
+        self.files.get(file).map_err(|e| self.convert_error("open", &e))
     }
 
-    fn failed(&mut self, what: &str, error: &io::Error) -> DiskError {
-        let known = kind(error);
+    fn convert_error(&mut self, operation: &str, error: &io::Error) -> DiskError {
+        let known = error_kind(error);
         if known == DiskError::Io || known == DiskError::Full {
-            self.complaints.push(format!("{what}: {error}"));
+            self.error_messages.push(format!("{operation}: {error}"));
         }
         known
     }
@@ -137,61 +143,61 @@ impl FileDisk {
         Ticket(self.next_ticket)
     }
 
-    fn note(&mut self, done: Done) {
+    fn on_flush_completed(&mut self, done: FlushResult) {
         if let Some(key) = &done.key {
-            for under_way in [&mut self.replacing, &mut self.naming] {
-                if under_way.get(key) == Some(&done.ticket) {
-                    under_way.remove(key);
+            for in_progress in [&mut self.replacing, &mut self.dir_syncs] {
+                if in_progress.get(key) == Some(&done.ticket) {
+                    in_progress.remove(key);
                 }
             }
         }
-        let result = done.result.map_err(|e| self.failed(done.key.as_deref().unwrap_or("sync"), &e));
-        self.ended.push_back((done.ticket, result));
+        let result = done.result.map_err(|e| self.convert_error(done.key.as_deref().unwrap_or("sync"), &e));
+        self.completed.push_back((done.ticket, result));
     }
 
     fn wait(&mut self) {
         let done = self.done.recv().expect("the flush threads run until the disk is dropped");
-        self.note(done);
+        self.on_flush_completed(done);
     }
 
     /// Blocks until no replacement of `path` is in progress.
-    fn settle(&mut self, path: &str) {
+    fn wait_for_replace(&mut self, path: &str) {
         while self.replacing.contains_key(path) {
             self.wait();
         }
     }
 
     /// Returns the names of the files in a directory whose replacement is in progress.
-    fn arriving(&self, dir: &str) -> Vec<String> {
+    fn pending_names(&self, dir: &str) -> Vec<String> {
         let dir = format!("{dir}/");
         let below = self.replacing.range(dir.clone()..).map_while(|(path, _)| path.strip_prefix(&dir));
         below.filter(|name| !name.contains('/')).map(str::to_owned).collect()
     }
 
     /// Blocks until no request is in progress at or below `path`, which is about to be renamed or removed.
-    fn settle_names(&mut self, path: &str) {
-        while is_under_way(&self.replacing, path) || is_under_way(&self.naming, path) {
+    fn wait_for_subtree(&mut self, path: &str) {
+        while is_in_progress(&self.replacing, path) || is_in_progress(&self.dir_syncs, path) {
             self.wait();
         }
     }
 
     /// Returns the parents of the new directories along `path`, including `path` itself. These no longer
     /// count as new, since requests are executed in order.
-    fn above(&mut self, path: &str) -> Vec<PathBuf> {
-        let mut above = Vec::new();
-        let mut at = Some(path);
-        while let Some(dir) = at {
+    fn new_parents(&mut self, path: &str) -> Vec<PathBuf> {
+        let mut new_parents = Vec::new();
+        let mut current = Some(path);
+        while let Some(dir) = current {
             let parent = dir.rsplit_once('/').map(|(parent, _)| parent);
             if self.new_dirs.remove(dir) {
-                above.push(self.path(parent.unwrap_or("")));
+                new_parents.push(self.path(parent.unwrap_or("")));
             }
-            at = parent;
+            current = parent;
         }
-        above
+        new_parents
     }
 }
 
-fn is_under_way(requests: &BTreeMap<String, Ticket>, path: &str) -> bool {
+fn is_in_progress(requests: &BTreeMap<String, Ticket>, path: &str) -> bool {
     let below =
         |key: &str| key.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     // Siblings whose names continue with a character below `/` sort between a directory and its contents.
@@ -199,7 +205,7 @@ fn is_under_way(requests: &BTreeMap<String, Ticket>, path: &str) -> bool {
         || requests.range(format!("{path}/")..).next().is_some_and(|(key, _)| below(key))
 }
 
-fn kind(error: &io::Error) -> DiskError {
+fn error_kind(error: &io::Error) -> DiskError {
     match error.kind() {
         // A path below a regular file does not exist.
         ErrorKind::NotFound | ErrorKind::NotADirectory => DiskError::NotFound,
@@ -214,14 +220,14 @@ fn kind(error: &io::Error) -> DiskError {
 
 /// Appends all pieces to a file.
 fn append(mut file: &File, pieces: &[Bytes]) -> io::Result<()> {
-    for pieces in pieces.chunks(PIECES) {
+    for pieces in pieces.chunks(MAX_IO_SLICES) {
         let mut slices: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
-        let mut left = &mut slices[..];
-        IoSlice::advance_slices(&mut left, 0);
-        while !left.is_empty() {
-            match file.write_vectored(left) {
+        let mut remaining = &mut slices[..];
+        IoSlice::advance_slices(&mut remaining, 0);
+        while !remaining.is_empty() {
+            match file.write_vectored(remaining) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
-                Ok(written) => IoSlice::advance_slices(&mut left, written),
+                Ok(written) => IoSlice::advance_slices(&mut remaining, written),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
@@ -258,10 +264,10 @@ fn names(dir: &Path) -> io::Result<Vec<String>> {
 
 impl Disk for FileDisk {
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
-        self.settle(path);
-        let opened = self.files.open(path, create).map_err(|e| self.failed(path, &e))?;
-        let known = self.files.get(opened).and_then(|file| self.medium.opened(&file));
-        known.map_err(|e| self.failed(path, &e))?;
+        self.wait_for_replace(path);
+        let opened = self.files.open(path, create).map_err(|e| self.convert_error(path, &e))?;
+        let known = self.files.get(opened).and_then(|file| self.synced_lengths.on_opened(&file));
+        known.map_err(|e| self.convert_error(path, &e))?;
         Ok(opened)
     }
 
@@ -270,18 +276,18 @@ impl Disk for FileDisk {
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        let mut made = String::new();
+        let mut created = String::new();
         for name in path.split('/').filter(|name| !name.is_empty()) {
-            if !made.is_empty() {
-                made.push('/');
+            if !created.is_empty() {
+                created.push('/');
             }
-            made.push_str(name);
-            match fs::create_dir(self.path(&made)) {
+            created.push_str(name);
+            match fs::create_dir(self.path(&created)) {
                 Ok(()) => {
-                    self.new_dirs.insert(made.clone());
+                    self.new_dirs.insert(created.clone());
                 }
-                Err(_) if self.path(&made).is_dir() => {}
-                Err(error) => return Err(self.failed(&made, &error)),
+                Err(_) if self.path(&created).is_dir() => {}
+                Err(error) => return Err(self.convert_error(&created, &error)),
             }
         }
         Ok(())
@@ -290,10 +296,10 @@ impl Disk for FileDisk {
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         // Do not wait for replacements: opening thousands of logs, each of which writes a small file, would
         // block thousands of times.
-        let mut names = names(&self.path(path)).map_err(|e| self.failed(path, &e))?;
-        for name in self.arriving(path) {
+        let mut names = names(&self.path(path)).map_err(|e| self.convert_error(path, &e))?;
+        for name in self.pending_names(path) {
             let temporary = flush::temporary(Path::new(&name));
-            names.retain(|there| Path::new(there) != temporary);
+            names.retain(|existing| Path::new(existing) != temporary);
             if let Err(at) = names.binary_search(&name) {
                 names.insert(at, name);
             }
@@ -302,29 +308,29 @@ impl Disk for FileDisk {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.settle_names(from);
-        self.settle_names(to);
+        self.wait_for_subtree(from);
+        self.wait_for_subtree(to);
         if self.path(to).is_dir() {
             return Err(DiskError::Exists);
         }
         // Keep an open file at the destination usable.
         self.files.pin(to);
-        fs::rename(self.path(from), self.path(to)).map_err(|e| self.failed(from, &e))?;
-        self.files.renamed(from, to);
+        fs::rename(self.path(from), self.path(to)).map_err(|e| self.convert_error(from, &e))?;
+        self.files.on_renamed(from, to);
         Ok(())
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.settle_names(path);
+        self.wait_for_subtree(path);
         self.files.pin(path);
         let full = self.path(path);
         let removed = fs::symlink_metadata(&full)
             .and_then(|meta| if meta.is_dir() { fs::remove_dir_all(&full) } else { fs::remove_file(&full) });
-        removed.map_err(|e| self.failed(path, &e))
+        removed.map_err(|e| self.convert_error(path, &e))
     }
 
     fn len(&mut self, file: FileId) -> Result<u64, DiskError> {
-        self.file(file)?.metadata().map(|meta| meta.len()).map_err(|e| self.failed("fstat", &e))
+        self.file(file)?.metadata().map(|meta| meta.len()).map_err(|e| self.convert_error("fstat", &e))
     }
 
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError> {
@@ -333,19 +339,19 @@ impl Disk for FileDisk {
             return Err(DiskError::Eof);
         }
         let file = self.file(file)?;
-        let bytes = read(&file, offset, len).map_err(|e| self.failed("read", &e))?;
+        let bytes = read(&file, offset, len).map_err(|e| self.convert_error("read", &e))?;
         out.push(bytes.into());
         Ok(())
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, out: &mut [u8]) -> Result<(), DiskError> {
         let read = self.file(file)?.read_exact_at(out, offset);
-        read.map_err(|e| self.failed("read", &e))
+        read.map_err(|e| self.convert_error("read", &e))
     }
 
     fn append(&mut self, file: FileId, pieces: &[Bytes]) -> Result<(), DiskError> {
         let file = self.file(file)?;
-        append(&file, pieces).map_err(|e| self.failed("append", &e))
+        append(&file, pieces).map_err(|e| self.convert_error("append", &e))
     }
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
@@ -354,16 +360,16 @@ impl Disk for FileDisk {
             return Ok(());
         }
         let file = self.file(file)?;
-        let truncated = file.set_len(len).and_then(|()| self.medium.truncated(&file));
-        truncated.map_err(|e| self.failed("truncate", &e))
+        let truncated = file.set_len(len).and_then(|()| self.synced_lengths.on_truncated(&file));
+        truncated.map_err(|e| self.convert_error("truncate", &e))
     }
 
     fn replace(&mut self, path: &str, content: Bytes) -> Ticket {
         self.files.pin(path);
         let ticket = self.ticket();
-        let above = path.rsplit_once('/').map_or(Vec::new(), |(dir, _)| self.above(dir));
+        let new_parents = path.rsplit_once('/').map_or(Vec::new(), |(dir, _)| self.new_parents(dir));
         self.replacing.insert(path.to_owned(), ticket);
-        let job = Job::Replace { path: self.path(path), content, above };
+        let job = Job::Replace { path: self.path(path), content, new_parents };
         self.names.request(Request { ticket, key: Some(path.to_owned()), job });
         ticket
     }
@@ -373,8 +379,8 @@ impl Disk for FileDisk {
         match self.files.get(file) {
             Ok(file) => self.contents.request(Request { ticket, key: None, job: Job::File(file) }),
             Err(error) => {
-                let failed = self.failed("sync", &error);
-                self.ended.push_back((ticket, Err(failed)));
+                let failed = self.convert_error("sync", &error);
+                self.completed.push_back((ticket, Err(failed)));
                 (self.wake)();
             }
         }
@@ -383,9 +389,9 @@ impl Disk for FileDisk {
 
     fn sync_dir(&mut self, path: &str) -> Ticket {
         let ticket = self.ticket();
-        let mut dirs = self.above(path);
+        let mut dirs = self.new_parents(path);
         dirs.push(self.path(path));
-        self.naming.insert(path.to_owned(), ticket);
+        self.dir_syncs.insert(path.to_owned(), ticket);
         self.names.request(Request { ticket, key: Some(path.to_owned()), job: Job::Dirs(dirs) });
         ticket
     }

@@ -8,15 +8,15 @@ use proptest::prelude::*;
 use super::*;
 
 fn disk(root: &Path) -> FileDisk {
-    let mut disk = FileDisk::new(root, Lasts::ForEver, Arc::default(), Arc::new(|| {})).unwrap();
+    let mut disk = FileDisk::new(root, SyncMode::Fsync, Arc::default(), Arc::new(|| {})).unwrap();
     // Forces descriptors to be closed and reopened all the time.
-    disk.files.most = 1;
+    disk.files.max_descriptors = 1;
     disk
 }
 
 /// A disk operation. There are few paths, so that operations collide.
 #[derive(Clone, Debug)]
-enum Act {
+enum Operation {
     Mkdir(&'static str),
     Append(&'static str, u8),
     Truncate(&'static str, u8),
@@ -24,28 +24,28 @@ enum Act {
     Rename(&'static str, &'static str),
     Remove(&'static str),
     SyncDir(&'static str),
-    Look(&'static str),
+    Inspect(&'static str),
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn operations() -> impl Strategy<Value = Vec<Operation>> {
     let dir = || prop::sample::select(vec!["d", "d/t-0", "d/t-1", "e"]);
     let file = || prop::sample::select(vec!["d/f", "d/t-0/f", "d/t-0/g", "e/f"]);
     let any_path = || prop::sample::select(vec!["d", "d/t-0", "d/t-1", "e", "d/f", "d/t-0/f", "e/f"]);
     let act = prop_oneof![
-        dir().prop_map(Act::Mkdir),
-        (file(), any::<u8>()).prop_map(|(f, n)| Act::Append(f, n)),
-        (file(), any::<u8>()).prop_map(|(f, n)| Act::Truncate(f, n)),
-        (file(), any::<u8>()).prop_map(|(f, n)| Act::Replace(f, n)),
-        (any_path(), any_path()).prop_map(|(from, to)| Act::Rename(from, to)),
-        any_path().prop_map(Act::Remove),
-        dir().prop_map(Act::SyncDir),
-        any_path().prop_map(Act::Look),
+        dir().prop_map(Operation::Mkdir),
+        (file(), any::<u8>()).prop_map(|(f, n)| Operation::Append(f, n)),
+        (file(), any::<u8>()).prop_map(|(f, n)| Operation::Truncate(f, n)),
+        (file(), any::<u8>()).prop_map(|(f, n)| Operation::Replace(f, n)),
+        (any_path(), any_path()).prop_map(|(from, to)| Operation::Rename(from, to)),
+        any_path().prop_map(Operation::Remove),
+        dir().prop_map(Operation::SyncDir),
+        any_path().prop_map(Operation::Inspect),
     ];
     prop::collection::vec(act, 1..40)
 }
 
 /// Applies an operation and describes its result.
-fn act(disk: &mut dyn Disk, act: &Act) -> String {
+fn act(disk: &mut dyn Disk, act: &Operation) -> String {
     let with_file = |disk: &mut dyn Disk, path: &str, create, work: &dyn Fn(&mut dyn Disk, FileId)| {
         let opened = disk.open(path, create);
         if let Ok(file) = opened {
@@ -57,15 +57,15 @@ fn act(disk: &mut dyn Disk, act: &Act) -> String {
         format!("{:?}", opened.err())
     };
     match act {
-        Act::Mkdir(dir) => format!("{:?}", disk.mkdir(dir)),
-        Act::Append(path, n) => with_file(disk, path, true, &|disk, file| {
+        Operation::Mkdir(dir) => format!("{:?}", disk.mkdir(dir)),
+        Operation::Append(path, n) => with_file(disk, path, true, &|disk, file| {
             let pieces = vec![Bytes::from(vec![*n; usize::from(*n)]); 2];
             disk.append(file, &pieces).unwrap();
         }),
-        Act::Truncate(path, n) => {
+        Operation::Truncate(path, n) => {
             with_file(disk, path, false, &|disk, file| disk.truncate(file, u64::from(*n)).unwrap())
         }
-        Act::Replace(path, n) => {
+        Operation::Replace(path, n) => {
             // The core replaces files only in existing directories.
             let dir = path.rsplit_once('/').unwrap().0;
             if disk.list(dir).is_ok() && disk.list(path).is_err() {
@@ -74,18 +74,18 @@ fn act(disk: &mut dyn Disk, act: &Act) -> String {
             String::new()
         }
         // The core never renames a path into itself or a file onto a directory.
-        Act::Rename(from, to) if from.starts_with(to) || to.starts_with(from) || disk.exists(to) => {
+        Operation::Rename(from, to) if from.starts_with(to) || to.starts_with(from) || disk.exists(to) => {
             String::new()
         }
-        Act::Rename(from, to) => format!("{:?}", disk.rename(from, to)),
-        Act::Remove(path) => format!("{:?}", disk.remove(path)),
-        Act::SyncDir(dir) => {
+        Operation::Rename(from, to) => format!("{:?}", disk.rename(from, to)),
+        Operation::Remove(path) => format!("{:?}", disk.remove(path)),
+        Operation::SyncDir(dir) => {
             if disk.list(dir).is_ok() {
                 disk.sync_dir(dir);
             }
             String::new()
         }
-        Act::Look(path) => {
+        Operation::Inspect(path) => {
             format!("{} {:?} {:?}", disk.exists(path), disk.list(path), disk.read_file(path).ok())
         }
     }
@@ -94,10 +94,10 @@ fn act(disk: &mut dyn Disk, act: &Act) -> String {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn real_files_do_what_the_disk_in_memory_does(acts in acts()) {
+    fn file_disk_matches_memory_disk(operations in operations()) {
         let root = tempfile::tempdir().unwrap();
         let (mut real, mut memory) = (disk(root.path()), MemDisk::new());
-        for step in &acts {
+        for step in &operations {
             prop_assert_eq!(act(&mut real, step), act(&mut memory, step), "{:?}", step);
         }
         let tickets: Vec<Ticket> = (1..=real.next_ticket).map(Ticket).collect();
@@ -106,7 +106,7 @@ proptest! {
 }
 
 #[test]
-fn a_thousand_replaced_files_are_seen_at_once_and_durable_together() {
+fn replaced_files_are_visible_immediately_and_synced_together() {
     let root = tempfile::tempdir().unwrap();
     let mut disk = disk(root.path());
     let tickets: Vec<Ticket> = (0..1000)
@@ -117,7 +117,7 @@ fn a_thousand_replaced_files_are_seen_at_once_and_durable_together() {
         .collect();
     assert_eq!(disk.read_file("data/t-999/partition.metadata").unwrap(), "version: 0");
     disk.wait_for(&tickets).unwrap();
-    assert!(disk.replacing.is_empty() && disk.naming.is_empty());
+    assert!(disk.replacing.is_empty() && disk.dir_syncs.is_empty());
     // The last content wins, and every ticket completes.
     let tickets =
         ["one", "two", "three"].map(|text| disk.replace("data/f", Bytes::from_static(text.as_bytes())));
@@ -128,7 +128,7 @@ fn a_thousand_replaced_files_are_seen_at_once_and_durable_together() {
 
 /// A broker that opens thousands of logs replaces a file in each and lists the directory.
 #[test]
-fn nobody_waits_for_a_replaced_file_to_see_its_name() {
+fn list_does_not_wait_for_replacements() {
     let root = tempfile::tempdir().unwrap();
     let mut disk = disk(root.path());
     disk.mkdir("data/t-0").unwrap();
@@ -141,7 +141,7 @@ fn nobody_waits_for_a_replaced_file_to_see_its_name() {
 }
 
 #[test]
-fn what_fails_is_told_in_the_words_of_the_operating_system() {
+fn failures_keep_the_os_error_message() {
     let root = tempfile::tempdir().unwrap();
     let mut disk = disk(root.path());
     assert_eq!(disk.open("missing/f", true), Err(DiskError::NotFound));
@@ -149,22 +149,23 @@ fn what_fails_is_told_in_the_words_of_the_operating_system() {
     assert_eq!(disk.open("d", true), Err(DiskError::Exists));
     let file = disk.open("d/f", true).unwrap();
     disk.append(file, &[Bytes::from_static(b"four")]).unwrap();
-    let began = Instant::now();
+    let started = Instant::now();
     // A length from a corrupt file causes no allocation.
     assert_eq!(disk.read(file, 0, usize::MAX / 2, &mut Rope::new()), Err(DiskError::Eof));
-    assert!(began.elapsed() < Duration::from_secs(1));
+    assert!(started.elapsed() < Duration::from_secs(1));
     let long = "x".repeat(300);
     assert_eq!(disk.open(&long, true), Err(DiskError::Io));
-    assert!(disk.take_complaints()[0].contains("File name too long"));
+    assert!(disk.take_error_messages()[0].contains("File name too long"));
     let ticket = disk.replace(&long, Bytes::new());
     assert_eq!(disk.wait_for(&[ticket]), Err(DiskError::Io));
 }
 
 #[test]
-fn a_loss_of_power_leaves_what_was_synced() {
+fn power_loss_keeps_only_synced_data() {
     let home = tempfile::tempdir().unwrap();
-    let medium = Arc::new(Medium::default());
-    let mut disk = FileDisk::new(home.path(), Lasts::ForEver, medium.clone(), Arc::new(|| {})).unwrap();
+    let synced_lengths = Arc::new(SyncedLengths::default());
+    let mut disk =
+        FileDisk::new(home.path(), SyncMode::Fsync, synced_lengths.clone(), Arc::new(|| {})).unwrap();
     let files = ["synced", "truncated", "never"].map(|path| disk.open(path, true).unwrap());
     for file in files {
         disk.append(file, &[Bytes::from_static(b"0123456789")]).unwrap();
@@ -177,7 +178,7 @@ fn a_loss_of_power_leaves_what_was_synced() {
         disk.append(file, &[Bytes::from_static(b"later and longer")]).unwrap();
     }
     drop(disk);
-    medium.lose_power(home.path()).unwrap();
+    synced_lengths.lose_power(home.path()).unwrap();
     let left = |path| fs::read_to_string(home.path().join(path)).unwrap();
     assert_eq!(["synced", "truncated", "never", "replaced"].map(left), ["0123456789", "0123", "", "all"]);
 }

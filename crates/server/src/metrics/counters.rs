@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 use broker_core::event::Event;
 use broker_core::metadata::MetadataImage;
-use wire::drive::ConnId;
 use wire::frame::{RequestHeader, decode_response};
 use wire::messages::{FetchRequest, ProduceRequest};
+use wire::sans_io::ConnId;
 use wire::{ApiKey, ErrorCode, Message, Reader, Rope, Uuid};
 
 use super::Sample;
 
 /// `BrokerTopicMetrics` of one topic, or of all topics together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Topic {
+struct TopicCounters {
     messages_in: i64,
     bytes_in: i64,
     bytes_out: i64,
@@ -28,7 +28,7 @@ struct Topic {
     failed_fetch_requests: i64,
 }
 
-impl Topic {
+impl TopicCounters {
     fn samples(&self) -> [Sample; 8] {
         [
             Sample::new("kafka_server_brokertopicmetrics_messagesin_total", self.messages_in),
@@ -69,8 +69,8 @@ enum Pending {
 /// Counters since the node was started.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
-    all: Topic,
-    topics: BTreeMap<Arc<str>, Topic>,
+    all: TopicCounters,
+    topics: BTreeMap<Arc<str>, TopicCounters>,
     /// Keyed by Kafka's request name and version.
     requests: BTreeMap<(&'static str, i16), i64>,
     isr_shrinks: i64,
@@ -80,7 +80,7 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
-    fn count(&mut self, topic: &Arc<str>, change: impl Fn(&mut Topic)) {
+    fn count(&mut self, topic: &Arc<str>, change: impl Fn(&mut TopicCounters)) {
         change(&mut self.all);
         match self.topics.get_mut(topic) {
             Some(known) => change(known),
@@ -88,11 +88,11 @@ impl Counters {
         }
     }
 
-    pub(crate) fn accepted(&mut self, conn: ConnId) {
+    pub(crate) fn on_accepted(&mut self, conn: ConnId) {
         self.conns.insert(conn, None);
     }
 
-    pub(crate) fn closed(&mut self, conn: ConnId) {
+    pub(crate) fn on_closed(&mut self, conn: ConnId) {
         self.conns.remove(&conn);
     }
 
@@ -110,7 +110,7 @@ impl Counters {
     }
 
     /// Counts a received frame if it is a request, that is, on an accepted connection.
-    pub(crate) fn heard(&mut self, conn: ConnId, frame: &Rope, image: &MetadataImage) {
+    pub(crate) fn on_frame_received(&mut self, conn: ConnId, frame: &Rope, image: &MetadataImage) {
         if !self.conns.contains_key(&conn) {
             return;
         }
@@ -121,7 +121,7 @@ impl Counters {
         let version = header.api_version;
         *self.requests.entry((key.name(), version)).or_default() += 1;
         let pending = match key {
-            ApiKey::Produce => self.produce(&mut reader, version, image),
+            ApiKey::Produce => self.on_produce_request(&mut reader, version, image),
             ApiKey::Fetch => {
                 let Ok(fetch) = FetchRequest::decode(&mut reader, version) else { return };
                 let follower = fetch.replica_id.max(fetch.replica_state.replica_id) >= 0;
@@ -134,11 +134,16 @@ impl Counters {
         self.conns.insert(conn, pending);
     }
 
-    fn produce(&mut self, reader: &mut Reader<'_>, version: i16, image: &MetadataImage) -> Option<Pending> {
+    fn on_produce_request(
+        &mut self,
+        reader: &mut Reader<'_>,
+        version: i16,
+        image: &MetadataImage,
+    ) -> Option<Pending> {
         let request = ProduceRequest::decode(reader, version).ok()?;
         let mut bytes = Vec::new();
         for topic in &request.topic_data {
-            let Some(name) = name_of(image, &topic.name, topic.topic_id) else { continue };
+            let Some(name) = topic_name(image, &topic.name, topic.topic_id) else { continue };
             for partition in &topic.partition_data {
                 let size = partition.records.as_ref().map_or(0, Rope::len) as i64;
                 bytes.push((name.clone(), partition.index, size));
@@ -146,35 +151,35 @@ impl Counters {
         }
         for (name, _, size) in &bytes {
             // With acks=0 there is no response, so the bytes are counted now.
-            let taken = if request.acks == 0 { *size } else { 0 };
+            let bytes_in = if request.acks == 0 { *size } else { 0 };
             self.count(name, |topic| {
                 topic.produce_requests += 1;
-                topic.bytes_in += taken;
+                topic.bytes_in += bytes_in;
             });
         }
         (request.acks != 0).then_some(Pending::Produce { version, bytes })
     }
 
     /// Counts a sent frame, including its size prefix, if it is the response to a pending request.
-    pub(crate) fn sent(&mut self, conn: ConnId, frame: &Rope, image: &MetadataImage) {
+    pub(crate) fn on_frame_sent(&mut self, conn: ConnId, frame: &Rope, image: &MetadataImage) {
         let Some(pending) = self.conns.get_mut(&conn).and_then(Option::take) else { return };
         let frame = frame.slice(4, frame.len().saturating_sub(4));
         match pending {
-            Pending::Produce { version, bytes } => self.produced(&frame, version, &bytes, image),
-            Pending::Fetch { version, follower } => self.fetched(&frame, version, follower, image),
+            Pending::Produce { version, bytes } => self.on_produce_response(&frame, version, &bytes, image),
+            Pending::Fetch { version, follower } => self.on_fetch_response(&frame, version, follower, image),
         }
     }
 
-    fn produced(
+    fn on_produce_response(
         &mut self,
         frame: &Rope,
         version: i16,
         bytes: &[(Arc<str>, i32, i64)],
         image: &MetadataImage,
     ) {
-        let Ok((_, answer)) = decode_response::<ProduceRequest<'_>>(frame, version) else { return };
-        for topic in &answer.responses {
-            let Some(name) = name_of(image, &topic.name, topic.topic_id) else { continue };
+        let Ok((_, response)) = decode_response::<ProduceRequest<'_>>(frame, version) else { return };
+        for topic in &response.responses {
+            let Some(name) = topic_name(image, &topic.name, topic.topic_id) else { continue };
             for partition in &topic.partition_responses {
                 let sent = bytes.iter().find(|(topic, at, _)| *topic == name && *at == partition.index);
                 let size = sent.map_or(0, |(_, _, size)| *size);
@@ -186,10 +191,10 @@ impl Counters {
         }
     }
 
-    fn fetched(&mut self, frame: &Rope, version: i16, follower: bool, image: &MetadataImage) {
-        let Ok((_, answer)) = decode_response::<FetchRequest<'_>>(frame, version) else { return };
-        for topic in &answer.responses {
-            let Some(name) = name_of(image, &topic.topic, topic.topic_id) else { continue };
+    fn on_fetch_response(&mut self, frame: &Rope, version: i16, follower: bool, image: &MetadataImage) {
+        let Ok((_, response)) = decode_response::<FetchRequest<'_>>(frame, version) else { return };
+        for topic in &response.responses {
+            let Some(name) = topic_name(image, &topic.topic, topic.topic_id) else { continue };
             for partition in &topic.partitions {
                 let size = partition.records.as_ref().map_or(0, Rope::len) as i64;
                 let failed = i64::from(ErrorCode(partition.error_code) != ErrorCode::NONE);
@@ -219,7 +224,7 @@ impl Counters {
 }
 
 /// Resolves a topic's name; newer versions carry only its id.
-fn name_of(image: &MetadataImage, name: &str, id: Uuid) -> Option<Arc<str>> {
+fn topic_name(image: &MetadataImage, name: &str, id: Uuid) -> Option<Arc<str>> {
     let topic = if name.is_empty() { image.topics.topic(id) } else { image.topics.topic_named(name) };
     topic.map(|topic| topic.name.clone())
 }

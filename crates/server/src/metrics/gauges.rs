@@ -6,7 +6,7 @@ use broker_core::replica::ReplicaRole;
 use super::Sample;
 
 /// Samples the current gauges of a node.
-pub(crate) fn of_node(node: &Node) -> Vec<Sample> {
+pub(crate) fn node_gauges(node: &Node) -> Vec<Sample> {
     let mut samples = Vec::new();
     if node.config().roles.broker {
         // The values of Kafka's `BrokerState`.
@@ -16,16 +16,17 @@ pub(crate) fn of_node(node: &Node) -> Vec<Sample> {
             NodeState::Stopping => 6,
         };
         samples.push(Sample::new("kafka_server_kafkaserver_brokerstate", state));
-        of_replicas(node, &mut samples);
+        replica_gauges(node, &mut samples);
     }
     if node.controller().is_some() {
-        of_cluster(node, &mut samples);
+        controller_gauges(node, &mut samples);
     }
     samples
 }
 
-fn of_replicas(node: &Node, samples: &mut Vec<Sample>) {
-    let (mut leads, mut all, mut offline, mut under, mut below, mut at_least) = (0, 0, 0, 0, 0, 0);
+fn replica_gauges(node: &Node, samples: &mut Vec<Sample>) {
+    let (mut leaders, mut all, mut offline, mut under_replicated, mut under_min_isr, mut at_min_isr) =
+        (0, 0, 0, 0, 0, 0);
     for replica in node.replicas().into_iter().flat_map(|replicas| replicas.partitions()) {
         all += 1;
         offline += i64::from(replica.role == ReplicaRole::Offline);
@@ -33,10 +34,10 @@ fn of_replicas(node: &Node, samples: &mut Vec<Sample>) {
             let topic = node.image().topics.topic(replica.topic_id);
             let known = topic.and_then(|topic| topic.partitions.get(&replica.partition));
             let (in_sync, min) = (replica.isr.len(), replica.effective_min_isr);
-            leads += 1;
-            under += i64::from(known.is_some_and(|known| in_sync < known.replicas.len()));
-            below += i64::from(in_sync < min);
-            at_least += i64::from(in_sync == min);
+            leaders += 1;
+            under_replicated += i64::from(known.is_some_and(|known| in_sync < known.replicas.len()));
+            under_min_isr += i64::from(in_sync < min);
+            at_min_isr += i64::from(in_sync == min);
         }
         let Some(log) = replica.log else { continue };
         let values = [
@@ -50,17 +51,17 @@ fn of_replicas(node: &Node, samples: &mut Vec<Sample>) {
         }));
     }
     let counts = [
-        ("kafka_server_replicamanager_leadercount", leads),
+        ("kafka_server_replicamanager_leadercount", leaders),
         ("kafka_server_replicamanager_partitioncount", all),
         ("kafka_server_replicamanager_offlinereplicacount", offline),
-        ("kafka_server_replicamanager_underreplicatedpartitions", under),
-        ("kafka_server_replicamanager_underminisrpartitioncount", below),
-        ("kafka_server_replicamanager_atminisrpartitioncount", at_least),
+        ("kafka_server_replicamanager_underreplicatedpartitions", under_replicated),
+        ("kafka_server_replicamanager_underminisrpartitioncount", under_min_isr),
+        ("kafka_server_replicamanager_atminisrpartitioncount", at_min_isr),
     ];
     samples.extend(counts.map(|(name, value)| Sample::new(name, value)));
 }
 
-fn of_cluster(node: &Node, samples: &mut Vec<Sample>) {
+fn controller_gauges(node: &Node, samples: &mut Vec<Sample>) {
     let image = node.image();
     let partitions = || image.topics.iter().flat_map(|topic| topic.partitions.values());
     let active = node.controller().is_some_and(|controller| controller.is_active());

@@ -9,12 +9,12 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::{Sample, page};
-use crate::board::Phase;
+use crate::status::Phase;
 
 /// Maximum length of a request head, in bytes.
-const LONGEST: usize = 8 << 10;
+const MAX_HEAD_LEN: usize = 8 << 10;
 /// Time within which a client must send its request, and accept the response.
-const PATIENCE: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Nodes whose metrics can be served.
 pub trait Source: Send + Sync {
@@ -28,7 +28,7 @@ pub trait Source: Send + Sync {
 pub struct Metrics {
     /// Port on the loopback interface.
     pub port: u16,
-    ended: Arc<AtomicBool>,
+    stopped: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -41,25 +41,25 @@ impl Metrics {
     /// Starts serving the nodes of `source` on the listener.
     pub fn listen(listener: TcpListener, source: Arc<dyn Source>) -> io::Result<Metrics> {
         let port = listener.local_addr()?.port();
-        let ended = Arc::new(AtomicBool::new(false));
-        let flag = ended.clone();
+        let stopped = Arc::new(AtomicBool::new(false));
+        let flag = stopped.clone();
         let serve = move || {
             for stream in listener.incoming() {
                 if flag.load(Ordering::Relaxed) {
                     return;
                 }
                 // Ignore errors from a client that disconnects early.
-                stream.and_then(|stream| answer(stream, &*source)).ok();
+                stream.and_then(|stream| respond(stream, &*source)).ok();
             }
         };
         let thread = std::thread::Builder::new().name("metrics".into()).spawn(serve)?;
-        Ok(Metrics { port, ended, thread: Some(thread) })
+        Ok(Metrics { port, stopped, thread: Some(thread) })
     }
 }
 
 impl Drop for Metrics {
     fn drop(&mut self) {
-        self.ended.store(true, Ordering::Relaxed);
+        self.stopped.store(true, Ordering::Relaxed);
         // Wake the thread, which is blocked in `accept`.
         let woken = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).is_ok();
         if let Some(thread) = self.thread.take().filter(|_| woken) {
@@ -68,7 +68,7 @@ impl Drop for Metrics {
     }
 }
 
-fn answer(mut stream: TcpStream, source: &dyn Source) -> io::Result<()> {
+fn respond(mut stream: TcpStream, source: &dyn Source) -> io::Result<()> {
     let head = head(&mut stream)?;
     let mut words = head.split_whitespace();
     let (status, body) = match (words.next(), words.next()) {
@@ -81,7 +81,7 @@ fn answer(mut stream: TcpStream, source: &dyn Source) -> io::Result<()> {
         _ => ("400 Bad Request", "malformed HTTP request\n".to_owned()),
     };
     let (length, sent) = (body.len(), if head.starts_with("HEAD") { "" } else { &body });
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_write_timeout(Some(REQUEST_TIMEOUT))?;
     write!(
         stream,
         "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n\
@@ -91,14 +91,14 @@ fn answer(mut stream: TcpStream, source: &dyn Source) -> io::Result<()> {
 
 /// Reads the request up to the empty line, subject to the size limit and the timeout.
 fn head(stream: &mut TcpStream) -> io::Result<String> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let (mut head, mut buffer) = (Vec::new(), [0; 1024]);
-    while head.len() < LONGEST && !head.windows(4).any(|end| end == b"\r\n\r\n") {
-        let left = PATIENCE.saturating_sub(begun.elapsed());
-        if left.is_zero() {
+    while head.len() < MAX_HEAD_LEN && !head.windows(4).any(|end| end == b"\r\n\r\n") {
+        let remaining = REQUEST_TIMEOUT.saturating_sub(started.elapsed());
+        if remaining.is_zero() {
             return Err(io::ErrorKind::TimedOut.into());
         }
-        stream.set_read_timeout(Some(left))?;
+        stream.set_read_timeout(Some(remaining))?;
         match stream.read(&mut buffer)? {
             0 => break,
             read => head.extend_from_slice(&buffer[..read]),
@@ -109,7 +109,7 @@ fn head(stream: &mut TcpStream) -> io::Result<String> {
 
 /// Returns status 200 if all nodes are serving, and a body with each node's phase.
 fn health(phases: &[(Arc<str>, Phase)]) -> (&'static str, String) {
-    let serves = phases.iter().all(|(_, phase)| *phase == Phase::Running);
+    let all_running = phases.iter().all(|(_, phase)| *phase == Phase::Running);
     let body = phases.iter().map(|(name, phase)| format!("{name} {phase}\n")).collect();
-    (if serves { "200 OK" } else { "503 Service Unavailable" }, body)
+    (if all_running { "200 OK" } else { "503 Service Unavailable" }, body)
 }

@@ -10,7 +10,7 @@ use std::fmt::Write;
 use wire::sorted::SortedMap;
 
 pub(crate) use counters::Counters;
-pub(crate) use gauges::of_node;
+pub(crate) use gauges::node_gauges;
 pub use http::{Metrics, Source};
 
 /// One metric value with its labels.
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_of_one_name_stand_together_and_labels_are_escaped() {
+    fn samples_are_grouped_by_name_and_labels_are_escaped() {
         let samples = [
             Sample::new("b_total", 2).with("node", "a\"b\\c\n"),
             Sample::new("a", 1),

@@ -7,17 +7,17 @@ use std::net::IpAddr;
 use bytes::{Buf, Bytes, BytesMut};
 use mio::net::TcpStream;
 use wire::Rope;
-use wire::drive::{ConnError, Instant};
+use wire::sans_io::{ConnError, Instant};
 
 /// Maximum number of buffers per vectored write.
-const PIECES: usize = 64;
+const MAX_IO_SLICES: usize = 64;
 
 /// Result of one read.
-pub(super) enum Got {
+pub(super) enum ReadResult {
     /// Bytes were read, and more may be available.
     Bytes,
     /// No bytes are available now.
-    Nothing,
+    WouldBlock,
     /// The stream has ended.
     End(ConnError),
 }
@@ -34,7 +34,7 @@ pub(super) struct Conn {
     pub unsent: VecDeque<Bytes>,
     pub unsent_bytes: usize,
     /// True if the node was notified of backpressure on this connection.
-    pub jammed: bool,
+    pub backpressured: bool,
     /// True if bytes may be available; readiness is edge-triggered and reported only once.
     pub readable: bool,
     /// True once the peer has closed or the stream is broken; reading continues until a read reports the end.
@@ -45,13 +45,13 @@ pub(super) struct Conn {
     pub paused: bool,
     /// True once input is ignored: the node has closed the connection, or an invalid size has made the stream
     /// unreadable.
-    pub deaf: bool,
+    pub ignores_input: bool,
     /// Set once the node has closed the connection: it is dropped when everything is sent, or at this time.
-    pub closes_by: Option<Instant>,
+    pub close_deadline: Option<Instant>,
     /// Time of the last read or write.
-    pub moved: Instant,
+    pub last_active: Instant,
     /// Bytes currently charged to the memory limit.
-    pub counted: usize,
+    pub charged_bytes: usize,
 }
 
 impl Conn {
@@ -64,36 +64,36 @@ impl Conn {
             received: BytesMut::new(),
             unsent: VecDeque::new(),
             unsent_bytes: 0,
-            jammed: false,
+            backpressured: false,
             readable: false,
             ending: false,
             queued: false,
             paused: false,
-            deaf: false,
-            closes_by: None,
-            moved: now,
-            counted: 0,
+            ignores_input: false,
+            close_deadline: None,
+            last_active: now,
+            charged_bytes: 0,
         }
     }
 
     /// Reads once.
-    pub(super) fn read(&mut self, scratch: &mut [u8], now: Instant) -> Got {
+    pub(super) fn read(&mut self, scratch: &mut [u8], now: Instant) -> ReadResult {
         loop {
             return match self.stream.read(scratch) {
-                Ok(0) => Got::End(ConnError::Closed),
+                Ok(0) => ReadResult::End(ConnError::Closed),
                 Ok(n) => {
                     self.received.extend_from_slice(&scratch[..n]);
-                    self.moved = now;
+                    self.last_active = now;
                     // A short read has drained the socket; later data triggers a new readiness event.
                     self.readable = n == scratch.len() || self.ending;
-                    Got::Bytes
+                    ReadResult::Bytes
                 }
                 Err(e) if e.kind() == ErrorKind::Interrupted => continue,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {
                     self.readable = false;
-                    Got::Nothing
+                    ReadResult::WouldBlock
                 }
-                Err(e) => Got::End(why(&e)),
+                Err(e) => ReadResult::End(conn_error(&e)),
             };
         }
     }
@@ -107,12 +107,13 @@ impl Conn {
     /// Writes as much as the operating system accepts.
     pub(super) fn flush(&mut self, now: Instant) -> io::Result<()> {
         while self.unsent_bytes > 0 && !self.connecting {
-            let slices: Vec<IoSlice<'_>> = self.unsent.iter().take(PIECES).map(|p| IoSlice::new(p)).collect();
+            let slices: Vec<IoSlice<'_>> =
+                self.unsent.iter().take(MAX_IO_SLICES).map(|p| IoSlice::new(p)).collect();
             match self.stream.write_vectored(&slices) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(written) => {
-                    self.sent(written);
-                    self.moved = now;
+                    self.advance_unsent(written);
+                    self.last_active = now;
                 }
                 Err(e) if e.kind() == ErrorKind::Interrupted => {}
                 Err(e) if e.kind() == ErrorKind::WouldBlock => break,
@@ -122,7 +123,7 @@ impl Conn {
         Ok(())
     }
 
-    fn sent(&mut self, mut written: usize) {
+    fn advance_unsent(&mut self, mut written: usize) {
         self.unsent_bytes -= written;
         while written > 0 {
             let first = self.unsent.front_mut().expect("no more bytes are written than were queued");
@@ -136,13 +137,13 @@ impl Conn {
     }
 
     /// Returns the number of buffered bytes.
-    pub(super) fn holds(&self) -> usize {
+    pub(super) fn buffered_bytes(&self) -> usize {
         self.received.len() + self.unsent_bytes
     }
 }
 
 /// Converts an operating system error to the core's error type.
-pub(super) fn why(error: &io::Error) -> ConnError {
+pub(super) fn conn_error(error: &io::Error) -> ConnError {
     match error.kind() {
         ErrorKind::ConnectionRefused => ConnError::Refused,
         ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable => {

@@ -7,7 +7,7 @@
 //! total of buffered bytes ([`Limits::memory`]). Connections are served round-robin, one frame each.
 
 mod conn;
-mod names;
+mod dns;
 mod ports;
 #[cfg(test)]
 mod tests;
@@ -23,23 +23,23 @@ use mio::event::Event;
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token, Waker};
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos};
 
 use crate::clock::Clock;
 use crate::framing::take_frame;
-use conn::{Conn, Got, why};
-use names::Resolver;
-pub use names::{known, resolves};
+use conn::{Conn, ReadResult, conn_error};
+use dns::Resolver;
+pub use dns::{literal_address, resolves};
 use ports::Port;
-pub use ports::{Bound, bind};
+pub use ports::{BoundPort, bind};
 
 const WAKER: Token = Token(usize::MAX);
 /// Listener tokens count down from here, and connection tokens up from 1.
-const PORTS: usize = usize::MAX - 1;
+const FIRST_LISTENER_TOKEN: usize = usize::MAX - 1;
 /// Time that a closed connection gets to deliver its unsent data.
 const LINGER: Nanos = Nanos::from_secs(5);
 /// Connections that buffer at most this many bytes are never evicted for memory.
-const SMALL: usize = 64 << 10;
+const EVICTION_THRESHOLD: usize = 64 << 10;
 
 /// Limits on the resources that peers can consume.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ impl Default for Limits {
 
 /// An event on the sockets.
 #[derive(Clone, Debug)]
-pub enum News {
+pub enum SocketEvent {
     /// An inbound connection was accepted.
     Accepted { conn: ConnId, listener: Listener, peer: IpAddr },
     /// An outbound connection was established.
@@ -77,11 +77,11 @@ pub enum News {
     /// A connection was closed.
     Closed(ConnId, ConnError),
     /// A warning for the operator.
-    Note(String),
+    Warning(String),
 }
 
 /// Readiness of a connection, as reported by the operating system.
-struct Woken {
+struct Readiness {
     readable: bool,
     ending: bool,
     writable: bool,
@@ -109,10 +109,10 @@ pub struct Sockets {
     to_flush: Vec<ConnId>,
     /// Number of closed connections that are still sending.
     lingering: usize,
-    news: VecDeque<News>,
+    pending_events: VecDeque<SocketEvent>,
     resolver: Resolver,
     /// Bytes buffered by all connections.
-    held: usize,
+    buffered_bytes: usize,
     scratch: Vec<u8>,
 }
 
@@ -136,8 +136,8 @@ impl Sockets {
             ready: VecDeque::new(),
             to_flush: Vec::new(),
             lingering: 0,
-            news: VecDeque::new(),
-            held: 0,
+            pending_events: VecDeque::new(),
+            buffered_bytes: 0,
             scratch: vec![0; 128 << 10],
         })
     }
@@ -148,29 +148,31 @@ impl Sockets {
     }
 
     /// Waits for socket events or until the timeout. New connections get their ids from `ids`.
-    pub fn wait(&mut self, longest: Option<Duration>, ids: &mut dyn FnMut() -> ConnId) -> io::Result<()> {
-        let busy = !self.news.is_empty() || !self.ready.is_empty() || self.has_visitors();
+    pub fn wait(&mut self, max_wait: Option<Duration>, ids: &mut dyn FnMut() -> ConnId) -> io::Result<()> {
+        let busy = !self.pending_events.is_empty() || !self.ready.is_empty() || self.can_accept();
         let sweep = (self.lingering > 0 || self.retry_at.is_some()).then_some(Duration::from_millis(500));
-        let timeout = if busy { Some(Duration::ZERO) } else { longest.into_iter().chain(sweep).min() };
+        let timeout = if busy { Some(Duration::ZERO) } else { max_wait.into_iter().chain(sweep).min() };
         match self.poll.poll(&mut self.events, timeout) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(()),
             result => result?,
         }
-        let woken = |e: &Event| {
+        let readiness = |e: &Event| {
             let ending = e.is_read_closed() || e.is_error();
-            let woken = Woken {
+            let readiness = Readiness {
                 readable: e.is_readable() || ending,
                 ending,
                 writable: e.is_writable() || e.is_error(),
             };
-            (e.token(), woken)
+            (e.token(), readiness)
         };
-        let events: Vec<(Token, Woken)> = self.events.iter().map(woken).collect();
-        for (token, woken) in events {
+        let events: Vec<(Token, Readiness)> = self.events.iter().map(readiness).collect();
+        for (token, readiness) in events {
             match token {
                 WAKER => {}
-                Token(at) if at > PORTS / 2 => self.ports[PORTS - at].waiting = true,
-                Token(id) => self.woken(ConnId(id as u64), woken),
+                Token(index) if index > FIRST_LISTENER_TOKEN / 2 => {
+                    self.ports[FIRST_LISTENER_TOKEN - index].waiting = true
+                }
+                Token(id) => self.on_readiness(ConnId(id as u64), readiness),
             }
         }
         while let Some((conn, address)) = self.resolver.next() {
@@ -185,79 +187,79 @@ impl Sockets {
     }
 
     /// Returns the next event; `None` means that the caller should wait.
-    pub fn next(&mut self) -> Option<News> {
+    pub fn next(&mut self) -> Option<SocketEvent> {
         loop {
-            if let Some(news) = self.news.pop_front() {
-                return Some(news);
+            if let Some(event) = self.pending_events.pop_front() {
+                return Some(event);
             }
             let id = self.ready.pop_front()?;
-            if let Some(news) = self.turn(id) {
-                return Some(news);
+            if let Some(event) = self.poll_conn(id) {
+                return Some(event);
             }
         }
     }
 
     /// Takes one frame from a connection, or reads from it once.
-    fn turn(&mut self, id: ConnId) -> Option<News> {
+    fn poll_conn(&mut self, id: ConnId) -> Option<SocketEvent> {
         let now = self.clock.mono();
         let conn = self.conns.get_mut(&id)?;
         conn.queued = false;
-        if conn.paused || conn.deaf {
+        if conn.paused || conn.ignores_input {
             return None;
         }
-        let news = match take_frame(&mut conn.received, conn.frame_limit) {
-            Ok(Some(frame)) => Some(News::Frame(id, Rope::from(frame))),
+        let event = match take_frame(&mut conn.received, conn.frame_limit) {
+            Ok(Some(frame)) => Some(SocketEvent::Frame(id, Rope::from(frame))),
             Err(announced) => {
-                conn.deaf = true;
-                return Some(News::Oversized(id, announced));
+                conn.ignores_input = true;
+                return Some(SocketEvent::Oversized(id, announced));
             }
             Ok(None) if !conn.readable => return None,
             Ok(None) => match conn.read(&mut self.scratch, now) {
-                Got::Bytes => None,
-                Got::Nothing => return None,
-                Got::End(why) => {
-                    self.note_unfinished(id, "the peer disconnected");
+                ReadResult::Bytes => None,
+                ReadResult::WouldBlock => return None,
+                ReadResult::End(reason) => {
+                    self.warn_of_partial_request(id, "the peer disconnected");
                     self.drop_conn(id);
-                    return Some(News::Closed(id, why));
+                    return Some(SocketEvent::Closed(id, reason));
                 }
             },
         };
         conn.queued = true;
         self.ready.push_back(id);
-        self.recount(id);
-        news
+        self.update_memory(id);
+        event
     }
 
     /// Starts to connect; the result arrives as an event.
     pub fn connect(&mut self, conn: ConnId, to: &Endpoint) {
-        match known(to) {
+        match literal_address(to) {
             Some(address) => self.connect_to(conn, Ok(address)),
             None => {
                 self.resolving.insert(conn);
-                self.resolver.begin(conn, to.clone());
+                self.resolver.start(conn, to.clone());
             }
         }
     }
 
     fn connect_to(&mut self, id: ConnId, address: Result<SocketAddr, ConnError>) {
         let stream = address.and_then(|address| {
-            let mut stream = TcpStream::connect(address).map_err(|e| why(&e))?;
+            let mut stream = TcpStream::connect(address).map_err(|e| conn_error(&e))?;
             let interest = Interest::READABLE | Interest::WRITABLE;
             let registered = self.poll.registry().register(&mut stream, Token(id.0 as usize), interest);
-            registered.map(|()| stream).map_err(|e| why(&e))
+            registered.map(|()| stream).map_err(|e| conn_error(&e))
         });
         match stream {
             Ok(stream) => {
                 self.conns.insert(id, Conn::new(stream, None, i32::MAX as usize, self.clock.mono()));
             }
-            Err(why) => self.news.push_back(News::ConnectFailed(id, why)),
+            Err(reason) => self.pending_events.push_back(SocketEvent::ConnectFailed(id, reason)),
         }
     }
 
     /// Queues a frame for the next [`Sockets::flush`].
     pub fn send(&mut self, id: ConnId, frame: &Rope) {
         // The connection may have ended before the node received that event.
-        let Some(conn) = self.conns.get_mut(&id).filter(|conn| conn.closes_by.is_none()) else { return };
+        let Some(conn) = self.conns.get_mut(&id).filter(|conn| conn.close_deadline.is_none()) else { return };
         conn.send(frame);
         self.to_flush.push(id);
     }
@@ -272,42 +274,42 @@ impl Sockets {
     fn flush_conn(&mut self, id: ConnId) {
         let Some(conn) = self.conns.get_mut(&id) else { return };
         if let Err(error) = conn.flush(self.clock.mono()) {
-            let told = conn.closes_by.is_some();
+            let closed_by_node = conn.close_deadline.is_some();
             self.drop_conn(id);
-            if !told {
-                self.news.push_back(News::Closed(id, why(&error)));
+            if !closed_by_node {
+                self.pending_events.push_back(SocketEvent::Closed(id, conn_error(&error)));
             }
             return;
         }
-        let left = conn.unsent_bytes;
-        if conn.closes_by.is_some() {
-            if left == 0 {
+        let bytes_left = conn.unsent_bytes;
+        if conn.close_deadline.is_some() {
+            if bytes_left == 0 {
                 self.drop_conn(id);
             }
-        } else if !conn.connecting && (left > 0 || conn.jammed) {
-            conn.jammed = left > 0;
-            self.news.push_back(News::Sent(id, left));
+        } else if !conn.connecting && (bytes_left > 0 || conn.backpressured) {
+            conn.backpressured = bytes_left > 0;
+            self.pending_events.push_back(SocketEvent::Sent(id, bytes_left));
         }
-        self.recount(id);
+        self.update_memory(id);
     }
 
     /// Pauses or resumes the delivery of a connection's frames.
     pub fn pause(&mut self, id: ConnId, paused: bool) {
         if let Some(conn) = self.conns.get_mut(&id) {
             conn.paused = paused;
-            self.give_turn(id);
+            self.mark_ready(id);
         }
     }
 
     /// Closes a connection once its queued data is sent; `reason` is for the warning about an incomplete
     /// request. No further events follow.
-    pub fn close(&mut self, id: ConnId, why: &str) {
+    pub fn close(&mut self, id: ConnId, reason: &str) {
         let now = self.clock.mono();
         self.resolving.remove(&id);
-        self.note_unfinished(id, why);
+        self.warn_of_partial_request(id, reason);
         let Some(conn) = self.conns.get_mut(&id) else { return };
-        if conn.closes_by.is_none() {
-            (conn.deaf, conn.closes_by) = (true, Some(now + LINGER));
+        if conn.close_deadline.is_none() {
+            (conn.ignores_input, conn.close_deadline) = (true, Some(now + LINGER));
             self.lingering += 1;
         }
         if conn.connecting {
@@ -318,15 +320,16 @@ impl Sockets {
     }
 
     /// Warns if the peer has sent only part of a request.
-    fn note_unfinished(&mut self, id: ConnId, why: &str) {
-        let Some(conn) = self.conns.get(&id).filter(|conn| !conn.deaf) else { return };
-        if let (Some(peer), came @ 1..) = (conn.from, conn.received.len()) {
-            let text = format!("closed the connection from {peer}: {why}, after {came} bytes of a request");
-            self.news.push_back(News::Note(text));
+    fn warn_of_partial_request(&mut self, id: ConnId, reason: &str) {
+        let Some(conn) = self.conns.get(&id).filter(|conn| !conn.ignores_input) else { return };
+        if let (Some(peer), received @ 1..) = (conn.from, conn.received.len()) {
+            let text =
+                format!("closed the connection from {peer}: {reason}, after {received} bytes of a request");
+            self.pending_events.push_back(SocketEvent::Warning(text));
         }
     }
 
-    fn give_turn(&mut self, id: ConnId) {
+    fn mark_ready(&mut self, id: ConnId) {
         if let Some(conn) = self.conns.get_mut(&id)
             && !conn.queued
         {
@@ -335,7 +338,7 @@ impl Sockets {
         }
     }
 
-    fn woken(&mut self, id: ConnId, Woken { readable, ending, writable }: Woken) {
+    fn on_readiness(&mut self, id: ConnId, Readiness { readable, ending, writable }: Readiness) {
         let Some(conn) = self.conns.get_mut(&id) else { return };
         if conn.connecting {
             match (conn.stream.take_error(), conn.stream.peer_addr()) {
@@ -343,11 +346,11 @@ impl Sockets {
                     conn.connecting = false;
                     // Disable Nagle's algorithm for small requests; the socket also works if this fails.
                     conn.stream.set_nodelay(true).ok();
-                    self.news.push_back(News::Connected(id));
+                    self.pending_events.push_back(SocketEvent::Connected(id));
                 }
                 (Ok(Some(error)) | Err(error), _) => {
                     self.drop_conn(id);
-                    self.news.push_back(News::ConnectFailed(id, why(&error)));
+                    self.pending_events.push_back(SocketEvent::ConnectFailed(id, conn_error(&error)));
                     return;
                 }
                 // Still connecting.
@@ -357,7 +360,7 @@ impl Sockets {
         if readable && let Some(conn) = self.conns.get_mut(&id) {
             conn.readable = true;
             conn.ending |= ending;
-            self.give_turn(id);
+            self.mark_ready(id);
         }
         if writable && self.conns.get(&id).is_some_and(|conn| conn.unsent_bytes > 0) {
             self.flush_conn(id);
@@ -366,8 +369,8 @@ impl Sockets {
 
     fn drop_conn(&mut self, id: ConnId) {
         let Some(conn) = self.conns.remove(&id) else { return };
-        self.held -= conn.counted;
-        self.lingering -= usize::from(conn.closes_by.is_some());
+        self.buffered_bytes -= conn.charged_bytes;
+        self.lingering -= usize::from(conn.close_deadline.is_some());
         if let Some(from) = conn.from
             && let Some(count) = self.addresses.get_mut(&from)
         {
@@ -381,23 +384,26 @@ impl Sockets {
 
     /// Updates a connection's memory charge. While the total exceeds the limit, closes the large connection
     /// that has been inactive for longest.
-    fn recount(&mut self, id: ConnId) {
+    fn update_memory(&mut self, id: ConnId) {
         let Some(conn) = self.conns.get_mut(&id) else { return };
-        let holds = conn.holds();
-        self.held = self.held - conn.counted + holds;
-        conn.counted = holds;
-        while self.held > self.limits.memory {
-            let large = self.conns.iter().filter(|(_, conn)| conn.counted > SMALL);
-            let Some((&stale, conn)) = large.min_by_key(|(_, conn)| conn.moved) else { return };
+        let buffered = conn.buffered_bytes();
+        self.buffered_bytes = self.buffered_bytes - conn.charged_bytes + buffered;
+        conn.charged_bytes = buffered;
+        while self.buffered_bytes > self.limits.memory {
+            let large = self.conns.iter().filter(|(_, conn)| conn.charged_bytes > EVICTION_THRESHOLD);
+            let Some((&stale, conn)) = large.min_by_key(|(_, conn)| conn.last_active) else { return };
             let (unread, peer) = (conn.unsent_bytes, conn.from);
-            let (counted, told) = (conn.counted, conn.closes_by.is_some());
+            let (charged, closed_by_node) = (conn.charged_bytes, conn.close_deadline.is_some());
             self.drop_conn(stale);
-            if !told {
+            if !closed_by_node {
                 let peer = peer.map_or_else(|| "a peer".to_owned(), |peer| peer.to_string());
-                let what = if unread > 0 { "did not read its responses" } else { "did not finish its request" };
-                let why = format!("closed the connection from {peer}: it {what}, and {counted} bytes were buffered");
-                self.news.push_back(News::Note(why));
-                self.news.push_back(News::Closed(stale, ConnError::TimedOut));
+                let problem =
+                    if unread > 0 { "did not read its responses" } else { "did not finish its request" };
+                let text = format!(
+                    "closed the connection from {peer}: it {problem}, and {charged} bytes were buffered"
+                );
+                self.pending_events.push_back(SocketEvent::Warning(text));
+                self.pending_events.push_back(SocketEvent::Closed(stale, ConnError::TimedOut));
             }
         }
     }
@@ -408,9 +414,10 @@ impl Sockets {
             return;
         }
         let now = self.clock.mono();
-        let late = |conn: &Conn| conn.closes_by.is_some_and(|by| by <= now);
-        let over: Vec<ConnId> = self.conns.iter().filter(|(_, c)| late(c)).map(|(id, _)| *id).collect();
-        for id in over {
+        let is_expired = |conn: &Conn| conn.close_deadline.is_some_and(|by| by <= now);
+        let expired: Vec<ConnId> =
+            self.conns.iter().filter(|(_, c)| is_expired(c)).map(|(id, _)| *id).collect();
+        for id in expired {
             self.drop_conn(id);
         }
     }

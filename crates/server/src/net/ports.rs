@@ -5,17 +5,17 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
 
 use broker_core::io::Listener;
 use mio::{Interest, Token};
-use wire::drive::{ConnId, Endpoint, Nanos};
+use wire::sans_io::{ConnId, Endpoint, Nanos};
 
 use super::conn::Conn;
-use super::{News, PORTS, Sockets, known};
+use super::{FIRST_LISTENER_TOKEN, SocketEvent, Sockets, literal_address};
 
 /// Delay before accepting again after an error.
-const RETRY: Nanos = Nanos::from_millis(500);
+const ACCEPT_RETRY_DELAY: Nanos = Nanos::from_millis(500);
 
 /// A bound port that is not served yet; incoming connections wait in its backlog.
 #[derive(Debug)]
-pub struct Bound {
+pub struct BoundPort {
     /// One for each address of the host.
     sockets: Vec<TcpListener>,
     /// The actual port, even if any free one was requested.
@@ -23,8 +23,8 @@ pub struct Bound {
 }
 
 /// Binds a port. `localhost` means 127.0.0.1 and, if available, ::1, since clients may try either first.
-pub fn bind(endpoint: &Endpoint) -> io::Result<Bound> {
-    let address = match known(endpoint) {
+pub fn bind(endpoint: &Endpoint) -> io::Result<BoundPort> {
+    let address = match literal_address(endpoint) {
         Some(address) => address,
         None => return Err(io::Error::new(ErrorKind::InvalidInput, "not an address of this machine")),
     };
@@ -39,7 +39,7 @@ pub fn bind(endpoint: &Endpoint) -> io::Result<Bound> {
             Err(_) => {}
         }
     }
-    Ok(Bound { sockets, port })
+    Ok(BoundPort { sockets, port })
 }
 
 /// One listening socket.
@@ -54,11 +54,11 @@ pub(super) struct Port {
 
 impl Sockets {
     /// Takes over a bound port. No connection is accepted until [`Sockets::open_ports`] opens it.
-    pub fn listen(&mut self, bound: Bound, listener: Listener, frame_limit: usize) -> io::Result<()> {
+    pub fn listen(&mut self, bound: BoundPort, listener: Listener, frame_limit: usize) -> io::Result<()> {
         for socket in bound.sockets {
             socket.set_nonblocking(true)?;
             let mut socket = mio::net::TcpListener::from_std(socket);
-            let token = Token(PORTS - self.ports.len());
+            let token = Token(FIRST_LISTENER_TOKEN - self.ports.len());
             self.poll.registry().register(&mut socket, token, Interest::READABLE)?;
             self.ports.push(Port { socket, listener, frame_limit, open: false, waiting: false });
         }
@@ -78,7 +78,7 @@ impl Sockets {
     }
 
     /// Returns true if a pending connection could be accepted now.
-    pub(super) fn has_visitors(&self) -> bool {
+    pub(super) fn can_accept(&self) -> bool {
         !self.is_full() && self.ports.iter().any(|port| port.open && port.waiting)
     }
 
@@ -101,8 +101,9 @@ impl Sockets {
                     Err(error) => {
                         // Most likely no descriptors are left.
                         self.ports[at].waiting = false;
-                        self.retry_at = Some(self.clock.mono() + RETRY);
-                        self.news.push_back(News::Note(format!("cannot accept a connection: {error}")));
+                        self.retry_at = Some(self.clock.mono() + ACCEPT_RETRY_DELAY);
+                        self.pending_events
+                            .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
                     }
                 }
             }
@@ -118,13 +119,16 @@ impl Sockets {
     ) {
         let count = self.addresses.get(&peer).copied().unwrap_or(0);
         if count >= self.limits.per_address {
-            let why = format!("refused a connection from {peer}: it already has {count} (max.connections.per.ip)");
-            return self.news.push_back(News::Note(why));
+            let text =
+                format!("refused a connection from {peer}: it already has {count} (max.connections.per.ip)");
+            return self.pending_events.push_back(SocketEvent::Warning(text));
         }
         let conn = ids();
         let interest = Interest::READABLE | Interest::WRITABLE;
         if let Err(error) = self.poll.registry().register(&mut stream, Token(conn.0 as usize), interest) {
-            return self.news.push_back(News::Note(format!("cannot accept a connection: {error}")));
+            return self
+                .pending_events
+                .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
         }
         // Disable Nagle's algorithm for responses; the socket also works if this fails.
         stream.set_nodelay(true).ok();
@@ -132,6 +136,6 @@ impl Sockets {
         self.addresses.insert(peer, count + 1);
         self.accepted += 1;
         self.conns.insert(conn, Conn::new(stream, Some(peer), frame_limit, self.clock.mono()));
-        self.news.push_back(News::Accepted { conn, listener, peer });
+        self.pending_events.push_back(SocketEvent::Accepted { conn, listener, peer });
     }
 }

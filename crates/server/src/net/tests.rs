@@ -28,10 +28,10 @@ impl Server {
     }
 
     /// Waits for the next event.
-    fn news(&mut self) -> News {
+    fn event(&mut self) -> SocketEvent {
         loop {
-            if let Some(news) = self.sockets.next() {
-                return news;
+            if let Some(event) = self.sockets.next() {
+                return event;
             }
             let ids = &mut self.ids;
             let mut next = || {
@@ -43,8 +43,8 @@ impl Server {
     }
 
     fn accepted(&mut self) -> ConnId {
-        match self.news() {
-            News::Accepted { conn, .. } => conn,
+        match self.event() {
+            SocketEvent::Accepted { conn, .. } => conn,
             other => panic!("{other:?}"),
         }
     }
@@ -55,42 +55,42 @@ fn frame(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn frames_come_in_answers_go_out_and_a_closed_connection_still_gets_what_was_sent() {
+fn frames_are_exchanged_and_close_flushes_queued_data() {
     let mut server = Server::new(Limits::default());
     let mut client = server.client();
     let conn = server.accepted();
     client.write_all(&[frame(b"one"), frame(b"two")].concat()).unwrap();
-    assert!(matches!(server.news(), News::Frame(of, f) if of == conn && f.to_bytes() == "one"));
+    assert!(matches!(server.event(), SocketEvent::Frame(of, f) if of == conn && f.to_bytes() == "one"));
     server.sockets.pause(conn, true);
     assert!(server.sockets.next().is_none(), "a paused connection delivers nothing");
     server.sockets.pause(conn, false);
-    assert!(matches!(server.news(), News::Frame(_, f) if f.to_bytes() == "two"));
+    assert!(matches!(server.event(), SocketEvent::Frame(_, f) if f.to_bytes() == "two"));
     server.sockets.send(conn, &Rope::from(bytes::Bytes::from(frame(b"answer"))));
     server.sockets.close(conn, "done");
-    let mut answer = Vec::new();
-    client.read_to_end(&mut answer).unwrap();
-    assert_eq!(answer, frame(b"answer"));
-    assert!(server.sockets.conns.is_empty() && server.sockets.held == 0);
+    let mut response = Vec::new();
+    client.read_to_end(&mut response).unwrap();
+    assert_eq!(response, frame(b"answer"));
+    assert!(server.sockets.conns.is_empty() && server.sockets.buffered_bytes == 0);
 }
 
 #[test]
-fn impossible_sizes_and_half_frames_end_a_connection_and_nothing_else() {
+fn invalid_sizes_and_partial_frames_close_only_their_connection() {
     let mut server = Server::new(Limits::default());
     let mut client = server.client();
     let conn = server.accepted();
     client.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
-    assert!(matches!(server.news(), News::Oversized(of, 0x4745_5420) if of == conn));
+    assert!(matches!(server.event(), SocketEvent::Oversized(of, 0x4745_5420) if of == conn));
     server.sockets.close(conn, "done");
     let mut client = server.client();
     server.accepted();
     client.write_all(&frame(b"cut off")[..6]).unwrap();
     client.shutdown(Shutdown::Both).unwrap();
-    assert!(matches!(server.news(), News::Closed(..)));
-    assert_eq!((server.sockets.accepted, server.sockets.held), (0, 0));
+    assert!(matches!(server.event(), SocketEvent::Closed(..)));
+    assert_eq!((server.sockets.accepted, server.sockets.buffered_bytes), (0, 0));
 }
 
 #[test]
-fn who_does_not_read_costs_bounded_memory() {
+fn peer_that_does_not_read_uses_bounded_memory() {
     let limits = Limits { memory: 32 << 20, ..Limits::default() };
     let mut server = Server::new(limits);
     let idle: Vec<Plain> = (0..4).map(|_| server.client()).collect();
@@ -99,57 +99,60 @@ fn who_does_not_read_costs_bounded_memory() {
     for conn in &conns {
         server.sockets.send(*conn, &large);
         server.sockets.flush();
-        assert!(server.sockets.held <= limits.memory);
+        assert!(server.sockets.buffered_bytes <= limits.memory);
     }
     // The first connection reported backpressure and was then closed as the longest inactive one.
     let mut closed = Vec::new();
-    let mut jammed = Vec::new();
-    while let Some(news) = server.sockets.next() {
-        match news {
-            News::Closed(conn, _) => closed.push(conn),
-            News::Sent(conn, left) if left > 0 => jammed.push(conn),
-            News::Note(text) => assert!(text.contains("did not read its responses"), "{text}"),
+    let mut backpressured = Vec::new();
+    while let Some(event) = server.sockets.next() {
+        match event {
+            SocketEvent::Closed(conn, _) => closed.push(conn),
+            SocketEvent::Sent(conn, left) if left > 0 => backpressured.push(conn),
+            SocketEvent::Warning(text) => assert!(text.contains("did not read its responses"), "{text}"),
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(jammed, conns);
+    assert_eq!(backpressured, conns);
     assert_eq!(closed, conns[..closed.len()]);
     assert!(!closed.is_empty() && closed.len() < conns.len());
 }
 
 #[test]
-fn connections_are_limited_in_all_and_by_address() {
+fn connections_are_limited_in_total_and_per_address() {
     let mut server = Server::new(Limits { connections: 1, ..Limits::default() });
     let first = server.client();
     let mut second = server.client();
     let conn = server.accepted();
     second.write_all(&frame(b"me")).unwrap();
-    assert!(!server.sockets.has_visitors(), "there is no room");
+    assert!(!server.sockets.can_accept(), "there is no room");
     drop(first);
-    assert!(matches!(server.news(), News::Closed(of, _) if of == conn));
+    assert!(matches!(server.event(), SocketEvent::Closed(of, _) if of == conn));
     server.accepted();
-    assert!(matches!(server.news(), News::Frame(_, f) if f.to_bytes() == "me"), "who waited is served");
+    assert!(
+        matches!(server.event(), SocketEvent::Frame(_, f) if f.to_bytes() == "me"),
+        "who waited is served"
+    );
 
     let mut server = Server::new(Limits { per_address: 1, ..Limits::default() });
     let _first = server.client();
     server.accepted();
     let mut second = server.client();
-    assert!(matches!(server.news(), News::Note(text) if text.contains("max.connections.per.ip")));
+    assert!(matches!(server.event(), SocketEvent::Warning(text) if text.contains("max.connections.per.ip")));
     assert_eq!(second.read(&mut [0]).unwrap(), 0, "it is closed");
 }
 
 #[test]
-fn connections_out_stand_or_fail_with_the_reason() {
+fn outbound_connections_succeed_or_fail_with_a_reason() {
     let mut server = Server::new(Limits::default());
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     server.sockets.connect(ConnId(1000), &Endpoint::new("localhost", port));
-    assert!(matches!(server.news(), News::Connected(ConnId(1000))));
+    assert!(matches!(server.event(), SocketEvent::Connected(ConnId(1000))));
     drop(taken);
     server.sockets.connect(ConnId(1001), &Endpoint::new("127.0.0.1", port));
-    let mut news = server.news();
-    while !matches!(news, News::ConnectFailed(..)) {
-        news = server.news();
+    let mut event = server.event();
+    while !matches!(event, SocketEvent::ConnectFailed(..)) {
+        event = server.event();
     }
-    assert!(matches!(news, News::ConnectFailed(ConnId(1001), ConnError::Refused)));
+    assert!(matches!(event, SocketEvent::ConnectFailed(ConnId(1001), ConnError::Refused)));
 }

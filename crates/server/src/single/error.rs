@@ -3,10 +3,10 @@
 use std::io;
 use std::path::PathBuf;
 
-use broker_core::config::{ConfigError, gone};
-use wire::drive::Endpoint;
+use broker_core::config::{ConfigError, removed_setting_hint};
+use wire::sans_io::Endpoint;
 
-use super::LARGEST;
+use super::MAX_FILE_SIZE;
 use crate::{DirectoryError, StorageError};
 
 /// A [`PropertiesError`] with the file in which it was found.
@@ -26,7 +26,7 @@ pub enum PropertiesError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The file exceeds the size limit.
-    #[error("too large for a properties file: more than {LARGEST} bytes")]
+    #[error("too large for a properties file: more than {MAX_FILE_SIZE} bytes")]
     TooLarge,
     /// The file is not in the format of Java properties.
     #[error(transparent)]
@@ -71,7 +71,7 @@ pub enum PropertiesError {
 impl From<ConfigError> for PropertiesError {
     fn from(error: ConfigError) -> PropertiesError {
         let hint = match &error {
-            ConfigError::Unknown { name, .. } => gone(name),
+            ConfigError::Unknown { name, .. } => removed_setting_hint(name),
             _ => None,
         };
         match hint {

@@ -10,7 +10,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::Properties;
 
 /// Keys that every `meta.properties` must have.
-const NEEDED: [&str; 2] = ["cluster.id", "node.id"];
+const REQUIRED_KEYS: [&str; 2] = ["cluster.id", "node.id"];
 
 /// Returns the report on a node's directories, and true if there are no problems.
 pub fn info(properties: &Properties) -> (String, bool) {
@@ -20,7 +20,7 @@ pub fn info(properties: &Properties) -> (String, bool) {
     let (mut found, mut problems) = (Vec::new(), Vec::new());
     let mut first: Option<SortedMap<String, String>> = None;
     for dir in dirs {
-        match look(&dir, first.as_ref()) {
+        match read_meta(&dir, first.as_ref()) {
             Ok(meta) => {
                 found.push(dir);
                 first.get_or_insert(meta);
@@ -45,20 +45,23 @@ pub fn info(properties: &Properties) -> (String, bool) {
 }
 
 /// Reads a directory's `meta.properties`, and checks that it has the same cluster and node id as `other`.
-fn look(dir: &str, other: Option<&SortedMap<String, String>>) -> Result<SortedMap<String, String>, String> {
+fn read_meta(
+    dir: &str,
+    other: Option<&SortedMap<String, String>>,
+) -> Result<SortedMap<String, String>, String> {
     let path = Path::new(dir);
     if !path.is_dir() {
-        let why = if path.exists() { "is not a directory" } else { "does not exist" };
-        return Err(format!("{dir} {why}"));
+        let reason = if path.exists() { "is not a directory" } else { "does not exist" };
+        return Err(format!("{dir} {reason}"));
     }
     let file = path.join("meta.properties");
     if !file.exists() {
         return Err(format!("{dir} is not formatted."));
     }
-    let failed = |why: String| format!("Error loading {}: {why}", file.display());
+    let failed = |reason: String| format!("Error loading {}: {reason}", file.display());
     let opened = File::open(&file).map_err(|e| failed(e.to_string()))?;
     let meta = super::entries(opened).map_err(|e| failed(e.to_string()))?;
-    if let Some(missing) = NEEDED.iter().find(|name| !meta.contains_key(**name)) {
+    if let Some(missing) = REQUIRED_KEYS.iter().find(|name| !meta.contains_key(**name)) {
         return Err(failed(format!("No {missing} was found.")));
     }
     let differs = |name: &str| other.is_some_and(|other| other.get(name) != meta.get(name));
@@ -80,10 +83,10 @@ fn list(text: &mut String, [one, many]: [&str; 2], all: &[String]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::single::{FirstVoters, format, random_id};
+    use crate::single::{InitialVoters, format, random_id};
 
     #[test]
-    fn directories_are_described_as_kafka_s_tool_does_it() {
+    fn output_matches_kafka_storage_info() {
         let home = tempfile::tempdir().unwrap();
         let home = home.path().to_str().unwrap();
         let given = [
@@ -98,17 +101,17 @@ mod tests {
             Properties::parse(given.map(|(name, value)| (name.to_owned(), value)).into()).unwrap();
         let missing = format!("Found problems:\n  {home}/a does not exist\n  {home}/b does not exist\n\n");
         assert_eq!(info(&properties), (missing, false));
-        format(&properties, &random_id(), FirstVoters::Unsaid).unwrap();
-        let (text, is_right) = info(&properties);
-        assert!(is_right, "{text}");
+        format(&properties, &random_id(), InitialVoters::Unspecified).unwrap();
+        let (text, is_ok) = info(&properties);
+        assert!(is_ok, "{text}");
         let start =
             format!("Found log directories:\n  {home}/a\n  {home}/b\n\nFound metadata: {{cluster.id=");
         assert!(text.starts_with(&start) && text.ends_with(", node.id=1, version=1}\n\n"), "{text}");
         let meta = format!("{home}/b/meta.properties");
         let other = std::fs::read_to_string(&meta).unwrap().replace("node.id=1", "node.id=5");
         std::fs::write(&meta, other).unwrap();
-        let (text, is_right) = info(&properties);
+        let (text, is_ok) = info(&properties);
         let problem = "Found problem:\n  Mismatched node IDs between storage directories.\n\n";
-        assert!(!is_right && text.ends_with(problem), "{text}");
+        assert!(!is_ok && text.ends_with(problem), "{text}");
     }
 }

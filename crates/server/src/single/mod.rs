@@ -9,30 +9,31 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::config::{NodeConfig, without_effect};
+use broker_core::config::{NodeConfig, unsupported_reason};
 use broker_core::node::{self, NewCluster, Node};
 use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
 use codecs::StdCodecs;
 use wire::Uuid;
 use wire::sorted::SortedMap;
 
-use crate::board::{Board, Phase};
 use crate::clock::Clock;
 use crate::cluster::{raise_file_limit, random_uuid};
-use crate::disk::{FileDisk, Lasts};
+use crate::disk::{FileDisk, SyncMode};
 use crate::metrics::{Sample, Source};
-use crate::net::{bind, known};
-use crate::node::{Command, Running, Start, start};
+use crate::net::{bind, literal_address};
+use crate::node::{Command, NodeHandle, NodeParams, start};
+use crate::status::{Phase, StatusTable};
 use crate::{Observer, StorageError, seed};
 pub use error::{FileError, FormatError, PropertiesError, StartError};
 pub use info::info;
 
 /// Settings whose values are directories, possibly relative to the working directory.
-const DIRECTORIES: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
+const DIRECTORY_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
 /// Maximum size of a properties file, in bytes.
-const LARGEST: u64 = 1 << 20;
+const MAX_FILE_SIZE: u64 = 1 << 20;
 /// Settings that take effect in this server but not in the simulator.
-const IN_EFFECT: [&str; 3] = ["listener.security.protocol.map", "max.connections", "max.connections.per.ip"];
+const SERVER_ONLY_SETTINGS: [&str; 3] =
+    ["listener.security.protocol.map", "max.connections", "max.connections.per.ip"];
 
 /// A parsed `server.properties`.
 #[derive(Clone, Debug)]
@@ -55,7 +56,8 @@ impl Properties {
     }
 
     fn parse(mut given: SortedMap<String, String>) -> Result<Properties, PropertiesError> {
-        for (name, value) in given.iter_mut().filter(|(name, _)| DIRECTORIES.contains(&name.as_str())) {
+        for (name, value) in given.iter_mut().filter(|(name, _)| DIRECTORY_SETTINGS.contains(&name.as_str()))
+        {
             let absolute = |dir: &str| {
                 let path = std::path::absolute(dir.trim())
                     .map_err(|error| PropertiesError::Directory { setting: name.clone(), error })?;
@@ -67,18 +69,19 @@ impl Properties {
             *value = value.split(',').map(absolute).collect::<Result<Vec<String>, _>>()?.join(",");
         }
         let config = NodeConfig::parse(&given)?;
-        plain_text_only(&config)?;
-        let idle = |(name, value): (&String, &String)| {
-            let why = without_effect(false, name, value).filter(|_| !IN_EFFECT.contains(&name.as_str()))?;
-            Some(format!("{name}={value} has no effect: {why}"))
+        check_plaintext(&config)?;
+        let no_effect_warning = |(name, value): (&String, &String)| {
+            let reason = unsupported_reason(false, name, value)
+                .filter(|_| !SERVER_ONLY_SETTINGS.contains(&name.as_str()))?;
+            Some(format!("{name}={value} has no effect: {reason}"))
         };
-        Ok(Properties { warnings: given.iter().filter_map(idle).collect(), config })
+        Ok(Properties { warnings: given.iter().filter_map(no_effect_warning).collect(), config })
     }
 
     /// Checks that all listeners are on loopback addresses. The error names one that is not.
     fn check_listeners(&self) -> Result<(), StartError> {
         for listener in &self.config.listeners {
-            if !known(&listener.endpoint).is_some_and(|address| address.ip().is_loopback()) {
+            if !literal_address(&listener.endpoint).is_some_and(|address| address.ip().is_loopback()) {
                 return Err(StartError::Exposed {
                     listener: listener.name.clone(),
                     endpoint: listener.endpoint.clone(),
@@ -92,20 +95,20 @@ impl Properties {
 /// The entries of a properties file.
 fn entries(text: impl Read) -> Result<SortedMap<String, String>, PropertiesError> {
     let mut bytes = Vec::new();
-    text.take(LARGEST + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > LARGEST {
+    text.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_SIZE {
         return Err(PropertiesError::TooLarge);
     }
     // Without a byte-order mark, Kafka reads even valid UTF-8 as ISO-8859-1. Doing the same keeps a non-ASCII `log.dirs`
     // pointing at the directory that Kafka or an earlier release created.
-    if !bytes.starts_with(wire::text::MARK.as_bytes()) && !wire::text::is_utf16(&bytes) {
+    if !bytes.starts_with(wire::text::BOM.as_bytes()) && !wire::text::is_utf16(&bytes) {
         bytes = bytes.into_iter().map(char::from).collect::<String>().into_bytes();
     }
     Ok(wire::properties::load(&bytes)?)
 }
 
 /// Rejects listeners with a security protocol, rather than serving them in plaintext.
-fn plain_text_only(config: &NodeConfig) -> Result<(), PropertiesError> {
+fn check_plaintext(config: &NodeConfig) -> Result<(), PropertiesError> {
     let map = config.given.get("listener.security.protocol.map").map_or("", String::as_str);
     for listener in &config.listeners {
         let mapped = map.split(',').filter_map(|entry| entry.trim().rsplit_once(':'));
@@ -125,20 +128,20 @@ fn plain_text_only(config: &NodeConfig) -> Result<(), PropertiesError> {
 }
 
 /// A node that runs alone in this process.
-pub struct Single {
-    board: Arc<Board>,
-    running: Running,
+pub struct SingleNode {
+    status_table: Arc<StatusTable>,
+    running: NodeHandle,
 }
 
-impl Single {
+impl SingleNode {
     /// Binds the ports and starts the node. `insecure` allows listeners that other machines can reach, and
     /// `collects_metrics` enables the counters of [`crate::metrics`].
     pub fn start(
         properties: Properties,
         insecure: bool,
         observer: Option<Observer>,
-        measured: bool,
-    ) -> Result<Single, StartError> {
+        collects_metrics: bool,
+    ) -> Result<SingleNode, StartError> {
         if !insecure {
             properties.check_listeners()?;
         }
@@ -149,35 +152,35 @@ impl Single {
         if !metadata.join("meta.properties").exists() {
             return Err(StartError::NotFormatted(metadata));
         }
-        let bound = config.listeners.iter().enumerate().map(|(place, listener)| {
+        let bound = config.listeners.iter().enumerate().map(|(index, listener)| {
             let bound = bind(&listener.endpoint);
             let failed = |error| StartError::Bind { endpoint: listener.endpoint.clone(), error };
-            Ok((config.listener_at(place), bound.map_err(failed)?))
+            Ok((config.listener_at(index), bound.map_err(failed)?))
         });
         let ports = bound.collect::<Result<Vec<_>, StartError>>()?;
-        let board = Arc::new(Board::new(1));
-        board.set(0, Phase::Starting);
+        let status_table = Arc::new(StatusTable::new(1));
+        status_table.set(0, Phase::Starting);
         let name = Arc::from(format!("node {}", config.node_id));
-        let start_with = Start {
-            at: 0,
+        let params = NodeParams {
+            index: 0,
             name,
             config,
             root: "/".into(),
-            lasts: Lasts::ForEver,
-            medium: Arc::default(),
+            sync_mode: SyncMode::Fsync,
+            synced_lengths: Arc::default(),
             ports,
             clock: Clock::default(),
             network: Arc::default(),
             observer,
-            measured,
+            collects_metrics,
         };
-        let running = start(start_with, board.clone()).map_err(StartError::Thread)?;
-        Ok(Single { board, running })
+        let running = start(params, status_table.clone()).map_err(StartError::Thread)?;
+        Ok(SingleNode { status_table, running })
     }
 
     /// Requests a graceful shutdown, like SIGTERM.
     pub fn stop(&self) {
-        self.running.tell(Command::Stop);
+        self.running.send(Command::Stop);
     }
 
     /// Waits until the node is serving or has terminated.
@@ -191,14 +194,14 @@ impl Single {
     }
 
     fn wait(&self, until: fn(&Phase) -> bool) -> Phase {
-        while !self.board.wait(Duration::from_secs(3600), |phases| until(&phases[0])) {}
-        self.board.get(0)
+        while !self.status_table.wait(Duration::from_secs(3600), |phases| until(&phases[0])) {}
+        self.status_table.get(0)
     }
 }
 
-impl Source for Single {
+impl Source for SingleNode {
     fn phases(&self) -> Vec<(Arc<str>, Phase)> {
-        vec![("node".into(), self.board.get(0))]
+        vec![("node".into(), self.status_table.get(0))]
     }
 
     fn samples(&self) -> Vec<Sample> {
@@ -208,9 +211,9 @@ impl Source for Single {
 
 /// Initial voters of a controller with a dynamic quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FirstVoters {
+pub enum InitialVoters {
     /// No flag was given; the configuration may name the voters.
-    Unsaid,
+    Unspecified,
     /// `--standalone`: this controller is the only voter.
     Standalone,
     /// `--no-initial-controllers`: this controller joins an existing quorum.
@@ -218,26 +221,30 @@ pub enum FirstVoters {
 }
 
 /// Formats the directories of a node like `kafka-storage format`. Returns the text to print.
-pub fn format(properties: &Properties, cluster_id: &str, first: FirstVoters) -> Result<String, FormatError> {
+pub fn format(
+    properties: &Properties,
+    cluster_id: &str,
+    first: InitialVoters,
+) -> Result<String, FormatError> {
     let config = &properties.config;
     if Uuid::parse(cluster_id).is_none() {
         return Err(FormatError::InvalidClusterId(cluster_id.to_owned()));
     }
-    if config.roles.controller && config.quorum.voters.is_empty() && first == FirstVoters::Unsaid {
+    if config.roles.controller && config.quorum.voters.is_empty() && first == InitialVoters::Unspecified {
         return Err(FormatError::NoVoters);
     }
     let voters = match (first, config.controller_listener()) {
-        (FirstVoters::Standalone, Some(listener)) => Some(VoterSet::new(vec![VoterNode {
+        (InitialVoters::Standalone, Some(listener)) => Some(VoterSet::new(vec![VoterNode {
             key: ReplicaKey::new(config.node_id, random_uuid()),
             listeners: vec![(listener.name.as_str().into(), listener.endpoint.clone())],
             supported_kraft_versions: (0, 1),
         }])),
-        (FirstVoters::Standalone, None) => return Err(FormatError::StandaloneBroker),
+        (InitialVoters::Standalone, None) => return Err(FormatError::StandaloneBroker),
         _ => None,
     };
     crate::lock::check_distinct(Path::new("/"), config)?;
     let cluster = NewCluster { id: cluster_id.to_owned(), voters };
-    let disk = FileDisk::new("/", Lasts::ForEver, Arc::default(), Arc::new(|| {}));
+    let disk = FileDisk::new("/", SyncMode::Fsync, Arc::default(), Arc::new(|| {}));
     let mut disk = disk.map_err(StorageError::Io)?;
     let formatted = Node::format(config, &cluster, seed(), Clock::default().now(), &StdCodecs, &mut disk);
     let durable = match formatted {
@@ -273,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn kafka_s_own_file_is_taken_and_what_has_no_effect_is_told() {
+    fn kafka_server_properties_is_accepted_with_warnings() {
         let map = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL";
         let read = parse(
             "PLAINTEXT://:9092,CONTROLLER://:9093",
@@ -291,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_safe_or_not_there_yet_is_refused_before_any_socket_is_opened() {
+    fn insecure_or_unsupported_config_is_rejected_before_binding() {
         let open = parse("PLAINTEXT://192.0.2.1:9092,CONTROLLER://localhost:9093", &[]).unwrap();
         assert!(open.check_listeners().unwrap_err().to_string().contains("--insecure-listen"));
         let secret = parse(

@@ -10,15 +10,15 @@ use std::time::Duration;
 use broker_core::event::Event;
 use server::{Cluster, ClusterSpec};
 
-use super::{PATIENCE, TOPIC, acknowledged, finish, kafka, producer, read_all, run};
+use super::{TIMEOUT, TOPIC, acknowledged, finish, kafka, producer, read_all, run};
 
 /// Number of concurrent connections of each kind.
-const EACH: usize = 40;
+const CONNECTIONS_PER_KIND: usize = 40;
 /// Delay between the bytes of a client that sends them one at a time.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Bytes that each kind of client sends before it stalls, and the expected warning.
-const MANNERS: [(&[u8], &str); 7] = [
+const BAD_REQUESTS: [(&[u8], &str); 7] = [
     (&[0xff; 64], "(size = -1)"),
     (&[0x7f, 0xff, 0xff, 0xff], "2147483647"),
     (&[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03], "369295618"),
@@ -30,12 +30,12 @@ const MANNERS: [(&[u8], &str); 7] = [
 
 fn connect(port: u16) -> TcpStream {
     let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream
 }
 
 /// Waits until the server has closed a connection, ignoring any response before that.
-fn closed(mut stream: &TcpStream) {
+fn wait_until_closed(mut stream: &TcpStream) {
     if let Err(error) = stream.read_to_end(&mut Vec::new()) {
         assert_eq!(error.kind(), ErrorKind::ConnectionReset, "the server has not closed it: {error}");
     }
@@ -43,8 +43,8 @@ fn closed(mut stream: &TcpStream) {
 
 /// Sends a 100-byte request one byte at a time, until the server closes the connection.
 fn drip(port: u16) {
-    let all: Vec<TcpStream> = (0..EACH).map(|_| connect(port)).collect();
-    all.iter().for_each(|stream| stream.set_read_timeout(Some(PAUSE / EACH as u32)).unwrap());
+    let all: Vec<TcpStream> = (0..CONNECTIONS_PER_KIND).map(|_| connect(port)).collect();
+    all.iter().for_each(|stream| stream.set_read_timeout(Some(PAUSE / CONNECTIONS_PER_KIND as u32)).unwrap());
     let mut open: Vec<&TcpStream> = all.iter().collect();
     for byte in [0, 0, 0, 100].into_iter().chain([0; 96]) {
         open.retain_mut(|stream| {
@@ -59,16 +59,16 @@ fn drip(port: u16) {
 }
 
 #[test]
-fn clients_in_bad_faith_are_let_go_with_a_reason_and_a_healthy_one_goes_on() {
-    let (tell, told) = channel();
+fn misbehaving_clients_are_disconnected_and_a_healthy_one_continues() {
+    let (sender, warnings) = channel();
     let observer = move |_: &str, event: &Event| {
         let text = match event {
-            Event::ConnectionRefused { why, .. } => why.clone(),
+            Event::ConnectionRefused { reason: why, .. } => why.clone(),
             Event::Warning { text } => text.clone(),
             _ => return,
         };
         // The receiver is gone at the end of the test.
-        tell.send(text).ok();
+        sender.send(text).ok();
     };
     let spec = ClusterSpec {
         settings: [("connections.max.idle.ms".to_owned(), "3000".to_owned())].into(),
@@ -83,26 +83,30 @@ fn clients_in_bad_faith_are_let_go_with_a_reason_and_a_healthy_one_goes_on() {
     let port = cluster.status()[0].port;
     std::thread::scope(|scope| {
         scope.spawn(|| drip(port));
-        for (first, _) in MANNERS {
+        for (first, _) in BAD_REQUESTS {
             scope.spawn(move || {
-                let all: Vec<TcpStream> = (0..EACH).map(|_| connect(port)).collect();
+                let all: Vec<TcpStream> = (0..CONNECTIONS_PER_KIND).map(|_| connect(port)).collect();
                 // The write fails on a connection that was closed meanwhile.
                 all.iter().for_each(|mut stream| drop(stream.write_all(first)));
-                all.iter().for_each(closed);
+                all.iter().for_each(wait_until_closed);
             });
         }
         // These clients disconnect in the middle of a request.
-        (0..EACH).for_each(|_| connect(port).write_all(&[0, 0, 0, 9, 1]).unwrap());
+        (0..CONNECTIONS_PER_KIND).for_each(|_| connect(port).write_all(&[0, 0, 0, 9, 1]).unwrap());
         acknowledged(&healthy, 200, &mut sent);
     });
     let mut reasons = Vec::new();
-    while reasons.len() < (MANNERS.len() + 2) * EACH {
-        reasons
-            .push(told.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("some are missing: {reasons:#?}")));
+    while reasons.len() < (BAD_REQUESTS.len() + 2) * CONNECTIONS_PER_KIND {
+        reasons.push(
+            warnings.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("some are missing: {reasons:#?}")),
+        );
     }
     let gone = "the peer disconnected, after 5 bytes of a request";
-    for why in MANNERS.iter().map(|(_, why)| *why).chain([gone]) {
-        assert!(reasons.iter().filter(|reason| reason.contains(why)).count() >= EACH, "{why}: {reasons:#?}");
+    for why in BAD_REQUESTS.iter().map(|(_, why)| *why).chain([gone]) {
+        assert!(
+            reasons.iter().filter(|reason| reason.contains(why)).count() >= CONNECTIONS_PER_KIND,
+            "{why}: {reasons:#?}"
+        );
     }
     acknowledged(&healthy, 50, &mut sent);
     finish(healthy, &mut sent);

@@ -1,6 +1,6 @@
 //! Tests of a whole cluster on real sockets and files, with Highwater's own clients.
 
-mod answers;
+mod fetch_size;
 mod hostile;
 
 use std::io::{Read, Write};
@@ -14,14 +14,14 @@ use std::time::{Duration, Instant};
 use client::event::ClientEvent;
 use client::workload::{Names, ProducerClient, ProducerSpec, Rate, ReaderClient, ReaderSpec};
 use rand_core::SeedableRng;
-use server::client::{Input, Outside, Process, Stage, Told, command};
+use server::client::{ClientDriver, ClientHandle, ClientOutput, Input, Process, command};
 use server::metrics::Metrics;
 use server::{Cluster, ClusterSpec, UpError};
-use wire::drive::{Endpoint, Nanos};
+use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
 /// Longer than any operation takes, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns `more` plus short session timeouts, so that dead or unresponsive nodes are detected quickly.
 fn settings(more: &[(&str, &str)]) -> SortedMap<String, String> {
@@ -52,34 +52,34 @@ fn kafka(cluster: &Cluster, line: &str) -> String {
     let mut words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     words.extend(["--bootstrap-server".to_owned(), brokers(cluster)[0].to_string()]);
     let mut printed = String::new();
-    let mut tell = |told| match told {
-        Told::Stdout(text) | Told::Stderr(text) => printed.push_str(&text),
-        Told::Event(_) => {}
+    let mut sender = |output| match output {
+        ClientOutput::Stdout(text) | ClientOutput::Stderr(text) => printed.push_str(&text),
+        ClientOutput::Event(_) => {}
     };
-    let code = Stage::new().unwrap().run(command(words), false, &mut tell).unwrap();
+    let code = ClientDriver::new().unwrap().run(command(words), false, &mut sender).unwrap();
     assert_eq!(code, 0, "{line}: {printed}");
     printed
 }
 
 /// A client on its own thread, and its events.
 struct Running {
-    outside: Outside,
+    handle: ClientHandle,
     events: Receiver<ClientEvent>,
     thread: JoinHandle<i32>,
 }
 
 fn run(process: Process) -> Running {
-    let stage = Stage::new().unwrap();
-    let outside = stage.outside();
-    let (tell, events) = channel();
-    let mut tell = move |told| {
-        if let Told::Event(event) = told {
+    let driver = ClientDriver::new().unwrap();
+    let handle = driver.handle();
+    let (sender, events) = channel();
+    let mut sender = move |output| {
+        if let ClientOutput::Event(event) = output {
             // The test may have dropped the receiver.
-            tell.send(event).ok();
+            sender.send(event).ok();
         }
     };
-    let thread = std::thread::spawn(move || stage.run(process, true, &mut tell).unwrap());
-    Running { outside, events, thread }
+    let thread = std::thread::spawn(move || driver.run(process, true, &mut sender).unwrap());
+    Running { handle, events, thread }
 }
 
 fn producer(cluster: &Cluster, rate: u64) -> Process {
@@ -103,8 +103,10 @@ fn producer(cluster: &Cluster, rate: u64) -> Process {
 fn acknowledged(producer: &Running, more: usize, numbers: &mut SortedSet<u64>) {
     let enough = numbers.len() + more;
     while numbers.len() < enough {
-        match producer.events.recv_timeout(PATIENCE).expect("messages go on being acknowledged") {
-            ClientEvent::BatchAcked { records, .. } => numbers.extend(records.iter().map(|made| made.number)),
+        match producer.events.recv_timeout(TIMEOUT).expect("messages go on being acknowledged") {
+            ClientEvent::BatchAcked { records, .. } => {
+                numbers.extend(records.iter().map(|created| created.number))
+            }
             ClientEvent::BatchFailed { error, message, .. } => panic!("given up: {error} {message}"),
             _ => {}
         }
@@ -113,11 +115,11 @@ fn acknowledged(producer: &Running, more: usize, numbers: &mut SortedSet<u64>) {
 
 /// Stops a producer and collects its remaining acknowledgements.
 fn finish(producer: Running, numbers: &mut SortedSet<u64>) {
-    producer.outside.tell(Input::Stop);
+    producer.handle.send(Input::Stop);
     assert_eq!(producer.thread.join().unwrap(), 0);
     for event in producer.events.try_iter() {
         if let ClientEvent::BatchAcked { records, .. } = event {
-            numbers.extend(records.iter().map(|made| made.number));
+            numbers.extend(records.iter().map(|created| created.number));
         }
     }
 }
@@ -167,7 +169,7 @@ fn nothing_acknowledged_is_lost_when_brokers_are_killed() {
 }
 
 #[test]
-fn a_loss_of_power_takes_what_was_not_synced_and_no_more() {
+fn power_loss_discards_only_unsynced_data() {
     let dir = tempfile::tempdir().unwrap();
     let settings = settings(&[("log.flush.interval.messages", "1")]);
     let spec = ClusterSpec { dir: Some(dir.path().into()), settings, ..ClusterSpec::default() };
@@ -179,7 +181,7 @@ fn a_loss_of_power_takes_what_was_not_synced_and_no_more() {
     for _ in 0..3 {
         acknowledged(&shop, 100, &mut sent);
         all.iter().for_each(|node| cluster.power_off(node).unwrap());
-        all.iter().for_each(|node| cluster.begin(node).unwrap());
+        all.iter().for_each(|node| cluster.start_no_wait(node).unwrap());
         cluster.wait_ready().unwrap();
     }
     acknowledged(&shop, 100, &mut sent);
@@ -190,7 +192,7 @@ fn a_loss_of_power_takes_what_was_not_synced_and_no_more() {
 }
 
 #[test]
-fn a_cluster_comes_back_with_its_messages_after_an_orderly_end_and_after_a_kill() {
+fn messages_survive_graceful_shutdown_and_kill() {
     let dir = tempfile::tempdir().unwrap();
     let mut sent = SortedSet::new();
     let cluster = up(Some(dir.path()));
@@ -233,34 +235,35 @@ fn a_paused_broker_leaves_the_isr_and_comes_back() {
 fn get(port: u16, path: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
 /// Waits until a metric of brokers 1 and 2, which lead the topic by then, satisfies a condition.
-fn wait_for_metrics(port: u16, what: &str, are: fn(i64) -> bool) -> String {
-    let begun = Instant::now();
+fn wait_for_metrics(port: u16, metric: &str, condition: fn(i64) -> bool) -> String {
+    let started = Instant::now();
     loop {
         let page = get(port, "/metrics");
-        if ["broker-1", "broker-2"].iter().all(|node| are(value(&page, what, node))) {
+        if ["broker-1", "broker-2"].iter().all(|node| condition(value(&page, metric, node))) {
             return page;
         }
-        assert!(begun.elapsed() < PATIENCE, "{what} in {page}");
+        assert!(started.elapsed() < TIMEOUT, "{metric} in {page}");
     }
 }
 
 /// Returns a node's first value whose name and labels start with the given prefix.
-fn value(page: &str, what: &str, node: &str) -> i64 {
-    let line = page.lines().find(|line| line.starts_with(what) && line.contains(&format!("node=\"{node}\"")));
-    let line = line.unwrap_or_else(|| panic!("{what} of {node} is not in\n{page}"));
+fn value(page: &str, metric: &str, node: &str) -> i64 {
+    let line =
+        page.lines().find(|line| line.starts_with(metric) && line.contains(&format!("node=\"{node}\"")));
+    let line = line.unwrap_or_else(|| panic!("{metric} of {node} is not in\n{page}"));
     line.rsplit_once(' ').unwrap().1.parse().unwrap()
 }
 
 #[test]
-fn a_broker_that_is_cut_off_leaves_the_isr_and_metrics_tell_it() {
+fn partitioned_broker_leaves_the_isr_and_metrics_show_it() {
     let spec = ClusterSpec {
-        measured: true,
+        collects_metrics: true,
         // The session must not expire first, which would remove the broker from the ISR by a different
         // mechanism.
         settings: [("replica.lag.time.max.ms", "2000")].map(|(k, v)| (k.to_owned(), v.to_owned())).into(),
@@ -299,13 +302,13 @@ fn a_broker_that_is_cut_off_leaves_the_isr_and_metrics_tell_it() {
 }
 
 #[test]
-fn what_cannot_start_is_refused_in_a_sentence_and_writes_nothing() {
+fn invalid_cluster_spec_is_rejected_without_writing() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     let home = tempfile::tempdir().unwrap();
-    let refused = |spec: ClusterSpec| Cluster::up(spec).err().expect("the spec is rejected").to_string();
+    let rejection = |spec: ClusterSpec| Cluster::up(spec).err().expect("the spec is rejected").to_string();
     let new = Some(home.path().join("new"));
-    let text = refused(ClusterSpec { port, dir: new.clone(), ..Default::default() });
+    let text = rejection(ClusterSpec { port, dir: new.clone(), ..Default::default() });
     assert!(text.starts_with(&format!("port {port} is in use")), "{text}");
     let setting = |name: &str, value: &str| SortedMap::from([(name.to_owned(), value.to_owned())]);
     for (name, value, expected) in [
@@ -314,24 +317,24 @@ fn what_cannot_start_is_refused_in_a_sentence_and_writes_nothing() {
         ("listeners", "PLAINTEXT://localhost:9092", "listeners cannot be set"),
     ] {
         let text =
-            refused(ClusterSpec { dir: new.clone(), settings: setting(name, value), ..Default::default() });
+            rejection(ClusterSpec { dir: new.clone(), settings: setting(name, value), ..Default::default() });
         assert!(text.contains(expected), "{text}");
     }
     assert!(!home.path().join("new").exists());
     std::fs::write(home.path().join("letters.txt"), "dear").unwrap();
-    let text = refused(ClusterSpec { dir: Some(home.path().into()), ..Default::default() });
+    let text = rejection(ClusterSpec { dir: Some(home.path().into()), ..Default::default() });
     assert!(text.contains("holds no cluster but contains other files, such as letters.txt"), "{text}");
     for (node, id) in [("broker-1", "one"), ("broker-2", "two")] {
         std::fs::create_dir(home.path().join(node)).unwrap();
         std::fs::write(home.path().join(node).join("meta.properties"), format!("cluster.id={id}\n")).unwrap();
     }
-    let text = refused(ClusterSpec { dir: Some(home.path().into()), ..Default::default() });
+    let text = rejection(ClusterSpec { dir: Some(home.path().into()), ..Default::default() });
     assert!(text.contains("belongs to cluster one, but"), "{text}");
     assert_eq!(std::fs::read_dir(home.path()).unwrap().count(), 3);
 }
 
 #[test]
-fn a_directory_of_another_node_is_refused_and_left_as_it_is() {
+fn directory_of_another_node_is_rejected_and_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     up(Some(dir.path())).stop_all();
     let own = dir.path().join("broker-1");
@@ -346,10 +349,10 @@ fn a_directory_of_another_node_is_refused_and_left_as_it_is() {
     let before = names();
     assert!(before.contains(".kafka_cleanshutdown"), "{before:?}");
     let cluster = Cluster::up(ClusterSpec { dir: Some(dir.path().into()), ..Default::default() }).unwrap();
-    let why = cluster.wait_ready().unwrap_err().to_string();
+    let reason = cluster.wait_ready().unwrap_err().to_string();
     let expected =
         format!("Stored node id 7 doesn't match previous node id 1 in {}/meta.properties", own.display());
-    assert!(why.contains(&expected), "{why}");
+    assert!(reason.contains(&expected), "{reason}");
     drop(cluster);
     assert_eq!(names(), before);
 }

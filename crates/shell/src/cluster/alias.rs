@@ -28,8 +28,8 @@ impl Alias {
 
     /// True if clients reach the node at this address.
     pub(super) fn is_at(&self, host: &str, port: u16) -> bool {
-        self.addresses.iter().filter_map(|address| address.rsplit_once(':')).any(|(known, its)| {
-            its.parse() == Ok(port) && (known == host || (is_local(known) && is_local(host)))
+        self.addresses.iter().filter_map(|address| address.rsplit_once(':')).any(|(known, known_port)| {
+            known_port.parse() == Ok(port) && (known == host || (is_local(known) && is_local(host)))
         })
     }
 }

@@ -5,27 +5,27 @@ use sim::runner::session_log::{LoggedWarning, SessionLog};
 use sim::world::{ProcId, World};
 use wire::sorted::SortedMap;
 
-use crate::date::moment;
+use crate::date::format_time;
 
 /// Maximum number of times that the same warning is shown per typed command.
-const SHOWN: u32 = 3;
+const MAX_REPEATS: u32 = 3;
 
 /// Warnings that have not been printed yet, and how often each text has occurred.
 #[derive(Clone, Debug, Default)]
-pub struct Log {
-    waiting: SortedMap<ProcId, Vec<LoggedWarning>>,
-    seen: SortedMap<(ProcId, String), u32>,
+pub struct WarningLog {
+    pending: SortedMap<ProcId, Vec<LoggedWarning>>,
+    counts: SortedMap<(ProcId, String), u32>,
 }
 
-impl Log {
+impl WarningLog {
     /// Resets the repeat counts, so that every warning is shown again.
-    pub fn forget(&mut self) {
-        self.seen.clear();
+    pub fn reset_counts(&mut self) {
+        self.counts.clear();
     }
 
     pub fn add(&mut self, logged: Vec<LoggedWarning>) {
-        for one in logged {
-            self.waiting.entry(one.proc).or_default().push(one);
+        for warning in logged {
+            self.pending.entry(warning.proc).or_default().push(warning);
         }
     }
 
@@ -33,12 +33,12 @@ impl Log {
     pub fn lines(
         &mut self,
         world: &World,
-        witness: &mut SessionLog,
+        session_log: &mut SessionLog,
         tools: &SortedMap<ProcId, Vec<String>>,
         proc: Option<ProcId>,
         words: &[String],
     ) -> String {
-        self.add(witness.take_warnings());
+        self.add(session_log.take_warnings());
         let logged = match proc {
             Some(proc) => self.take(proc),
             None => self.take_others(tools),
@@ -48,26 +48,26 @@ impl Log {
             let known = world.host(host).map(|host| world.address(host));
             known.map_or(endpoint.to_owned(), |address| format!("{host}/{address}:{port}"))
         };
-        let given = words.iter().zip(words.iter().skip(1)).find(|(option, _)| *option == "--group");
+        let group_option = words.iter().zip(words.iter().skip(1)).find(|(option, _)| *option == "--group");
         let now = (world.now(), world.clocks(world.host(sim::scenario::LAB).unwrap_or(0)).wall_ms);
         let mut text = String::new();
-        let admin = client(&words[0], None).starts_with("Admin");
-        let lines = logged
-            .iter()
-            .flat_map(|one| worded(&one.text, admin, address).into_iter().map(move |line| (one, line)));
+        let admin = log_prefix(&words[0], None).starts_with("Admin");
+        let lines = logged.iter().flat_map(|warning| {
+            kafka_wording(&warning.text, admin, address).into_iter().map(move |line| (warning, line))
+        });
         for (LoggedWarning { at, proc, .. }, line) in lines {
-            let times = self.seen.entry((*proc, line.clone())).or_default();
+            let times = self.counts.entry((*proc, line.clone())).or_default();
             *times += 1;
-            if *times > SHOWN {
-                if *times == SHOWN + 1 {
+            if *times > MAX_REPEATS {
+                if *times == MAX_REPEATS + 1 {
                     text.push_str("  = note: this warning keeps repeating and is not shown again\n");
                 }
                 continue;
             }
-            let group = given.map(|(_, group)| group.as_str()).or(witness.group(*proc));
+            let group = group_option.map(|(_, group)| group.as_str()).or(session_log.group(*proc));
             let wall = now.1 - (now.0.since(*at).0 / 1_000_000) as i64;
-            let time = moment(wall, "%F %T");
-            let client = client(&words[0], group);
+            let time = format_time(wall, "%F %T");
+            let client = log_prefix(&words[0], group);
             let millis = wall.rem_euclid(1_000);
             text.push_str(&format!(
                 "[{time},{millis:03}] WARN [{client}] {line} (org.apache.kafka.clients.NetworkClient)\n"
@@ -77,20 +77,20 @@ impl Log {
     }
 
     fn take(&mut self, proc: ProcId) -> Vec<LoggedWarning> {
-        self.waiting.remove(&proc).unwrap_or_default()
+        self.pending.remove(&proc).unwrap_or_default()
     }
 
     /// Takes the warnings of all processes not in `known`, which belong to a foreground command that has
     /// exited.
     fn take_others(&mut self, known: &SortedMap<ProcId, Vec<String>>) -> Vec<LoggedWarning> {
         let others: Vec<ProcId> =
-            self.waiting.keys().filter(|proc| !known.contains_key(proc)).copied().collect();
+            self.pending.keys().filter(|proc| !known.contains_key(proc)).copied().collect();
         others.into_iter().flat_map(|proc| self.take(proc)).collect()
     }
 }
 
 /// Returns the log prefix of the client that a tool uses.
-fn client(tool: &str, group: Option<&str>) -> String {
+fn log_prefix(tool: &str, group: Option<&str>) -> String {
     match (tool, group) {
         ("kafka-console-consumer", Some(group)) => {
             format!("Consumer clientId=console-consumer, groupId={group}")
@@ -107,7 +107,7 @@ fn client(tool: &str, group: Option<&str>) -> String {
 ///
 /// While a client knows only its bootstrap addresses, Kafka logs two lines for each failure. The admin client
 /// logs only the first.
-fn worded(text: &str, is_admin: bool, address: impl Fn(&str) -> String) -> Vec<String> {
+fn kafka_wording(text: &str, is_admin: bool, address: impl Fn(&str) -> String) -> Vec<String> {
     let bootstrap = |endpoint: &str, id: &str| {
         format!("Bootstrap broker {endpoint} (id: {id} rack: null isFenced: false) disconnected")
     };
@@ -136,7 +136,7 @@ mod tests {
 
     /// The expected lines were logged by Kafka 4.3.1 after its only broker had stopped.
     #[test]
-    fn warnings_have_kafkas_words() {
+    fn warnings_match_kafka() {
         let address = |_: &str| "broker-1/10.0.0.2:9092".to_owned();
         let ours = |node: &str| {
             format!(
@@ -149,10 +149,13 @@ mod tests {
             )
         };
         let second = "Bootstrap broker broker-1:9092 (id: -1 rack: null isFenced: false) disconnected";
-        assert_eq!(worded(&ours("1"), false, address), [kafkas("1")]);
-        assert_eq!(worded(&ours("-1"), true, address), [kafkas("-1")]);
-        assert_eq!(worded(&ours("-1"), false, address), [kafkas("-1"), second.to_owned()]);
-        assert_eq!(worded("Bootstrap broker broker-1:9092 (id: -1) disconnected", false, address), [second]);
-        assert_eq!(worded("Rebootstrapping", false, address), ["Rebootstrapping"]);
+        assert_eq!(kafka_wording(&ours("1"), false, address), [kafkas("1")]);
+        assert_eq!(kafka_wording(&ours("-1"), true, address), [kafkas("-1")]);
+        assert_eq!(kafka_wording(&ours("-1"), false, address), [kafkas("-1"), second.to_owned()]);
+        assert_eq!(
+            kafka_wording("Bootstrap broker broker-1:9092 (id: -1) disconnected", false, address),
+            [second]
+        );
+        assert_eq!(kafka_wording("Rebootstrapping", false, address), ["Rebootstrapping"]);
     }
 }

@@ -9,18 +9,18 @@ use std::sync::Arc;
 use reports::{CommandOutput, TimelineEntry};
 use serde_json::{Value, json};
 use sim::runner::build;
-use sim::runner::view::Look;
+use sim::runner::view::SimView;
 use sim::runner::{RunFailure, ScenarioRunner};
 use sim::scenario::{self, NodeDef};
-use sim::world::{self, ProcId, ProcState, Runtime, Stage, World};
+use sim::world::{self, ProcId, ProcState, Runtime, Simulation, World};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::alias::Alias;
-use super::client_log::Log;
-use super::step::{Deed, Run};
+use super::client_log::WarningLog;
+use super::step::{CommandStep, SessionStep};
 
 /// Interval at which watched processes are checked, in nanoseconds.
-const GLANCE: u64 = 10_000_000;
+const POLL_INTERVAL: u64 = 10_000_000;
 
 /// Configuration from which a cluster is started.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,14 +45,14 @@ pub struct Watch {
 #[derive(Clone)]
 pub struct Lab {
     /// `None` while the simulation is running, and after the simulator has crashed.
-    pub(crate) place: Option<Box<(World, ScenarioRunner)>>,
+    pub(crate) sim: Option<Box<(World, ScenarioRunner)>>,
     pub(super) setup: Setup,
-    pub(super) deeds: Vec<Deed>,
+    pub(super) steps: Vec<SessionStep>,
     /// Expectations for what the user has seen, each with the number of steps that precede it.
-    pub(crate) seen: Vec<(usize, Value)>,
+    pub(crate) observed: Vec<(usize, Value)>,
     /// Arguments of the background commands.
     pub(crate) tools: SortedMap<ProcId, Vec<String>>,
-    pub(crate) log: Log,
+    pub(crate) log: WarningLog,
     /// Brokers that are provisioned but that the user has not started yet.
     pub spare: SortedSet<String>,
     /// Node name by lab host port, for brokers started with `kafka-server-start`.
@@ -60,7 +60,7 @@ pub struct Lab {
     /// Properties file by node name, for brokers started with `kafka-server-start`.
     pub files: SortedMap<String, String>,
     /// Node name by the container name given to `docker run`.
-    pub given: SortedMap<String, String>,
+    pub container_names: SortedMap<String, String>,
 }
 
 impl Lab {
@@ -68,136 +68,140 @@ impl Lab {
     pub fn start(setup: &Setup) -> Result<Lab, String> {
         let mut document = setup.document.clone();
         document["steps"] = json!([]);
-        let sheet =
+        let file =
             scenario::parse(Path::new("session.json"), document.to_string()).map_err(|e| e.to_string())?;
-        let scenario = sheet.variant(None).map_err(|e| e.to_string())?;
+        let scenario = file.variant(None).map_err(|e| e.to_string())?;
         let scenario = scenario.drawn(setup.seed).map_err(|problem| problem.to_string())?;
         let world = build::world(&scenario, setup.seed).map_err(|e| e.to_string())?;
-        let mut player = ScenarioRunner::new(Arc::new(scenario), setup.seed);
-        player.observer.session_log = Some(Box::default());
+        let mut runner = ScenarioRunner::new(Arc::new(scenario), setup.seed);
+        runner.observer.session_log = Some(Box::default());
         let mut lab = Lab {
-            place: Some(Box::new((world, player))),
+            sim: Some(Box::new((world, runner))),
             setup: Setup { document, ..setup.clone() },
-            deeds: Vec::new(),
-            seen: Vec::new(),
+            steps: Vec::new(),
+            observed: Vec::new(),
             tools: SortedMap::new(),
-            log: Log::default(),
+            log: WarningLog::default(),
             spare: SortedSet::new(),
             ports: SortedMap::new(),
             files: SortedMap::new(),
-            given: SortedMap::new(),
+            container_names: SortedMap::new(),
         };
-        let begun =
-            lab.tell(async |player: &mut ScenarioRunner, stage: &mut Stage| player.begin(stage).await)?;
-        begun.map_err(because)?;
+        let started = lab.run_in_sim(async |runner: &mut ScenarioRunner, stage: &mut Simulation| {
+            runner.begin(stage).await
+        })?;
+        started.map_err(failure_message)?;
         Ok(lab)
     }
 
     /// Runs a closure inside the simulation. If the simulator itself fails, the world is lost.
-    pub(super) fn tell<T, F>(&mut self, story: F) -> Result<T, String>
+    pub(super) fn run_in_sim<T, F>(&mut self, body: F) -> Result<T, String>
     where
         T: Send + 'static,
-        F: AsyncFnOnce(&mut ScenarioRunner, &mut Stage) -> T + Send + 'static,
+        F: AsyncFnOnce(&mut ScenarioRunner, &mut Simulation) -> T + Send + 'static,
     {
-        let Some(place) = self.place.take() else {
+        let Some(sim) = self.sim.take() else {
             return Err("the cluster was lost; use `back` to restore it".to_owned());
         };
-        let (world, player) = *place;
-        let told = world::run_in(Runtime::Plain, world, async move |stage| {
-            let mut player = player;
-            let told = story(&mut player, stage).await;
-            (player, told)
+        let (world, runner) = *sim;
+        let result = world::run_in(Runtime::Plain, world, async move |stage| {
+            let mut runner = runner;
+            let result = body(&mut runner, stage).await;
+            (runner, result)
         });
-        let (world, (player, told)) = told.map_err(|crash| crash.to_string())?;
-        self.place = Some(Box::new((world, player)));
-        Ok(told)
+        let (world, (runner, result)) = result.map_err(|crash| crash.to_string())?;
+        self.sim = Some(Box::new((world, runner)));
+        Ok(result)
     }
 
-    fn place(&self) -> Option<(&World, &ScenarioRunner)> {
-        self.place.as_deref().map(|(world, player)| (world, player))
+    fn sim(&self) -> Option<(&World, &ScenarioRunner)> {
+        self.sim.as_deref().map(|(world, runner)| (world, runner))
     }
 
     /// True if the simulator has failed and the world was lost.
-    pub fn is_gone(&self) -> bool {
-        self.place.is_none()
+    pub fn is_lost(&self) -> bool {
+        self.sim.is_none()
     }
 
     // --- executing steps
 
     /// Executes and records a step. Returns the output of a foreground command.
-    pub fn play(&mut self, mut deed: Deed) -> Result<Option<CommandOutput>, String> {
-        let step = deed.step(self.deeds.len());
+    pub fn play(&mut self, mut session_step: SessionStep) -> Result<Option<CommandOutput>, String> {
+        let step = session_step.to_step(self.steps.len());
         let (played, mut output) =
-            self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| {
-                player.add_step(step);
-                let played = player.step(stage).await;
-                (played, player.reports.last().and_then(|report| report.output.clone()))
+            self.run_in_sim(async move |runner: &mut ScenarioRunner, stage: &mut Simulation| {
+                runner.add_step(step);
+                let played = runner.step(stage).await;
+                (played, runner.reports.last().and_then(|report| report.output.clone()))
             })?;
-        if let (Deed::Run(run), Some(output)) = (&mut deed, &mut output) {
+        if let (SessionStep::Run(run), Some(output)) = (&mut session_step, &mut output) {
             // A session has no expectations: the saved file will expect the observed exit status.
             run.exit = output.exit.unwrap_or(0);
             // The client library logs while it retries, and the tool prints its own error last.
             output.stderr.insert_str(0, &self.log_of(None, &run.words));
         } else if let Err(stop) = played {
-            return Err(because(stop));
+            return Err(failure_message(stop));
         }
-        self.deeds.push(deed);
+        self.steps.push(session_step);
         Ok(output)
     }
 
     /// Starts a background command under a new process name.
-    pub fn launch(&mut self, mut run: Run) -> Result<ProcId, String> {
-        let what =
+    pub fn launch(&mut self, mut run: CommandStep) -> Result<ProcId, String> {
+        let base_name =
             run.words.first().map_or("command", |name| name.rsplit('-').next().unwrap_or(name)).to_owned();
-        let free = |name: &String| self.place().is_some_and(|(world, _)| world.proc(name).is_none());
+        let free = |name: &String| self.sim().is_some_and(|(world, _)| world.proc(name).is_none());
         let name =
-            (1..).map(|count: u32| format!("{what}-{count}")).find(|name| free(name) || self.is_gone());
+            (1..).map(|count: u32| format!("{base_name}-{count}")).find(|name| free(name) || self.is_lost());
         run.background = name.clone();
         let words = run.words.clone();
-        self.play(Deed::Run(run))?;
+        self.play(SessionStep::Run(run))?;
         let proc = name.and_then(|name| self.proc(&name)).ok_or("the command did not start")?;
         self.tools.insert(proc, words);
         Ok(proc)
     }
 
     /// Processes all events that are due at the current time.
-    pub(crate) fn settle(&mut self) -> Result<(), String> {
-        self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| player.run_for(stage, 0))?
-            .map_err(because)
+    pub(crate) fn run_due_events(&mut self) -> Result<(), String> {
+        self.run_in_sim(async move |runner: &mut ScenarioRunner, stage: &mut Simulation| {
+            runner.run_for(stage, 0)
+        })?
+        .map_err(failure_message)
     }
 
     /// Advances time by `span` nanoseconds, or less if a condition of `watch` is met.
-    pub fn pass(&mut self, span: u64, watch: Watch) -> Result<(), String> {
-        let (passed, ended) = self.tell(async move |player: &mut ScenarioRunner, stage: &mut Stage| {
-            let is_idle = watch.ends.is_empty() && watch.prints.is_empty();
-            let slice = if is_idle { span } else { GLANCE };
-            let mut passed = 0;
-            while passed < span {
-                let next = slice.min(span - passed);
-                if let Err(stop) = player.run_for(stage, next) {
-                    return (passed, Err(stop));
+    pub fn advance(&mut self, span: u64, watch: Watch) -> Result<(), String> {
+        let (passed, ended) =
+            self.run_in_sim(async move |runner: &mut ScenarioRunner, stage: &mut Simulation| {
+                let is_idle = watch.ends.is_empty() && watch.prints.is_empty();
+                let slice = if is_idle { span } else { POLL_INTERVAL };
+                let mut passed = 0;
+                while passed < span {
+                    let next = slice.min(span - passed);
+                    if let Err(stop) = runner.run_for(stage, next) {
+                        return (passed, Err(stop));
+                    }
+                    passed += next;
+                    let has_ended = |proc: &ProcId| is_down(stage.world().state(*proc));
+                    let has_printed = |proc: &ProcId| runner.observer.consoles.contains_key(proc);
+                    if watch.ends.iter().any(has_ended) || watch.prints.iter().any(has_printed) {
+                        break;
+                    }
                 }
-                passed += next;
-                let has_ended = |proc: &ProcId| is_down(stage.world().state(*proc));
-                let has_printed = |proc: &ProcId| player.observer.consoles.contains_key(proc);
-                if watch.ends.iter().any(has_ended) || watch.prints.iter().any(has_printed) {
-                    break;
-                }
-            }
-            (passed, Ok(()))
-        })?;
-        let was_seen = self.seen.last().is_some_and(|(at, _)| *at == self.deeds.len());
-        match self.deeds.last_mut() {
-            Some(Deed::Wait(before)) if !was_seen => *before += passed,
-            _ if passed > 0 => self.deeds.push(Deed::Wait(passed)),
+                (passed, Ok(()))
+            })?;
+        let was_seen = self.observed.last().is_some_and(|(index, _)| *index == self.steps.len());
+        match self.steps.last_mut() {
+            Some(SessionStep::Wait(before)) if !was_seen => *before += passed,
+            _ if passed > 0 => self.steps.push(SessionStep::Wait(passed)),
             _ => {}
         }
-        ended.map_err(because)
+        ended.map_err(failure_message)
     }
 
     /// Returns the standard output and standard error that a process has written since the last call.
-    pub fn printed(&mut self, proc: ProcId) -> (String, String) {
-        let consoles = self.place.as_mut().map(|place| &mut place.1.observer.consoles);
+    pub fn take_output(&mut self, proc: ProcId) -> (String, String) {
+        let consoles = self.sim.as_mut().map(|sim| &mut sim.1.observer.consoles);
         let console = consoles.and_then(|consoles| consoles.remove(&proc)).unwrap_or_default();
         let words = self.tools.get(&proc).cloned().unwrap_or_default();
         let logged = if words.is_empty() { String::new() } else { self.log_of(Some(proc), &words) };
@@ -206,8 +210,8 @@ impl Lab {
 
     /// Returns the new log lines of a tool's client library. Without a process, those of tools that have ended.
     fn log_of(&mut self, proc: Option<ProcId>, words: &[String]) -> String {
-        let Some((world, player)) = self.place.as_deref_mut() else { return String::new() };
-        let Some(witness) = &mut player.observer.session_log else { return String::new() };
+        let Some((world, runner)) = self.sim.as_deref_mut() else { return String::new() };
+        let Some(witness) = &mut runner.observer.session_log else { return String::new() };
         self.log.lines(world, witness, &self.tools, proc, words)
     }
 
@@ -218,20 +222,20 @@ impl Lab {
     }
 
     /// Returns the node's container name if it was imported with one, and its own name otherwise.
-    pub fn shown(&self, node: &str) -> String {
+    pub fn display_name(&self, node: &str) -> String {
         let alias = self.aliases().iter().find(|alias| alias.node == node);
         alias.and_then(Alias::container).unwrap_or(node).to_owned()
     }
 
     /// Returns each client of the scenario with the names of its processes.
     pub fn clients(&self) -> Vec<(String, Vec<String>)> {
-        let clients = self.place().map_or(&[][..], |(_, player)| &player.scenario.clients);
+        let clients = self.sim().map_or(&[][..], |(_, runner)| &runner.scenario.clients);
         clients.iter().map(|client| (client.name.clone(), client.processes())).collect()
     }
 
     /// Returns the virtual time in nanoseconds.
     pub fn now(&self) -> u64 {
-        self.place().map_or(0, |(world, _)| world.now().0)
+        self.sim().map_or(0, |(world, _)| world.now().0)
     }
 
     /// Returns the lab host's wall clock in Unix milliseconds.
@@ -239,26 +243,26 @@ impl Lab {
         let clock = |(world, _): (&World, &ScenarioRunner)| {
             Some(world.clocks(world.host(sim::scenario::LAB)?).wall_ms)
         };
-        self.place().and_then(clock).unwrap_or(0)
+        self.sim().and_then(clock).unwrap_or(0)
     }
 
     /// Returns the virtual seconds since the cluster became ready.
     pub fn seconds(&self) -> f64 {
-        self.place().map_or(0.0, |(world, player)| player.observer.seconds(world.now()))
+        self.sim().map_or(0.0, |(world, runner)| runner.observer.seconds(world.now()))
     }
 
-    pub fn steps(&self) -> usize {
-        self.deeds.len()
+    pub fn step_count(&self) -> usize {
+        self.steps.len()
     }
 
     /// True if all steps after the first `steps` are waits.
     pub fn only_waited_since(&self, steps: usize) -> bool {
-        self.deeds.iter().skip(steps).all(|deed| matches!(deed, Deed::Wait(_)))
+        self.steps.iter().skip(steps).all(|session_step| matches!(session_step, SessionStep::Wait(_)))
     }
 
     /// All nodes, in the order of their ids.
     pub fn nodes(&self) -> &[NodeDef] {
-        self.place().map_or(&[], |(_, player)| &player.scenario.cluster.nodes)
+        self.sim().map_or(&[], |(_, runner)| &runner.scenario.cluster.nodes)
     }
 
     /// Returns the names of the brokers, excluding spare ones.
@@ -268,15 +272,15 @@ impl Lab {
     }
 
     pub fn proc(&self, name: &str) -> Option<ProcId> {
-        self.place()?.0.proc(name)
+        self.sim()?.0.proc(name)
     }
 
     pub fn name(&self, proc: ProcId) -> String {
-        self.place().map_or_else(String::new, |(world, _)| world.name(proc).to_string())
+        self.sim().map_or_else(String::new, |(world, _)| world.name(proc).to_string())
     }
 
     pub fn state(&self, proc: ProcId) -> ProcState {
-        self.place().map_or(ProcState::Down, |(world, _)| world.state(proc))
+        self.sim().map_or(ProcState::Down, |(world, _)| world.state(proc))
     }
 
     pub fn has_ended(&self, proc: ProcId) -> bool {
@@ -300,21 +304,21 @@ impl Lab {
 
     /// Returns the exit code of a process, or `None` if it is running or was killed.
     pub fn exit_code(&self, proc: ProcId) -> Option<i32> {
-        self.place()?.0.exit_code(proc)
+        self.sim()?.0.exit_code(proc)
     }
 
     /// Returns the consumer groups named in commands or in the scenario.
     pub fn groups(&self) -> SortedSet<String> {
         let mut groups = SortedSet::new();
-        for deed in &self.deeds {
-            let Deed::Run(run) = deed else { continue };
-            let behind =
+        for session_step in &self.steps {
+            let SessionStep::Run(run) = session_step else { continue };
+            let group_options =
                 run.words.iter().zip(run.words.iter().skip(1)).filter(|(option, _)| *option == "--group");
-            groups.extend(behind.map(|(_, group)| group.clone()));
+            groups.extend(group_options.map(|(_, group)| group.clone()));
             groups
                 .extend(run.words.iter().filter_map(|word| word.strip_prefix("--group=")).map(str::to_owned));
         }
-        let scenario = self.place().map(|(_, player)| player.scenario.clone());
+        let scenario = self.sim().map(|(_, runner)| runner.scenario.clone());
         for client in scenario.iter().flat_map(|scenario| &scenario.clients) {
             if let scenario::ClientKind::Consumer { group: Some(group), .. } = &client.kind {
                 groups.insert(group.clone());
@@ -324,31 +328,31 @@ impl Lab {
     }
 
     pub fn timeline(&self) -> &[TimelineEntry] {
-        self.place().map_or(&[], |(_, player)| &player.observer.timeline.entries)
+        self.sim().map_or(&[], |(_, runner)| &runner.observer.timeline.entries)
     }
 
     /// Returns the read-only view of the cluster against which expectations are evaluated.
-    pub fn look(&self) -> Option<Look<'_>> {
-        self.place().map(|(world, player)| Look { player, world })
+    pub fn view(&self) -> Option<SimView<'_>> {
+        self.sim().map(|(world, runner)| SimView { runner, world })
     }
 
     /// Returns the paths of the files on a node's disk, without the leading slash.
-    pub fn files_of(&self, node: &str) -> Vec<String> {
+    pub fn list_files(&self, node: &str) -> Vec<String> {
         let files = |(world, _): (&World, &ScenarioRunner)| Some(world.files(world.host(node)?));
-        self.place().and_then(files).unwrap_or_default()
+        self.sim().and_then(files).unwrap_or_default()
     }
 
     /// Returns a node's configuration in the format of `server.properties`.
-    pub fn settings_of(&self, node: &str) -> Option<String> {
-        let (_, player) = self.place()?;
-        let def = player.scenario.cluster.nodes.iter().find(|def| def.name == node)?;
-        let config = sim::scenario::node_config(&player.scenario, def);
+    pub fn properties_text(&self, node: &str) -> Option<String> {
+        let (_, runner) = self.sim()?;
+        let def = runner.scenario.cluster.nodes.iter().find(|def| def.name == node)?;
+        let config = sim::scenario::node_config(&runner.scenario, def);
         Some(config.iter().map(|(key, value)| format!("{key}={value}\n")).collect())
     }
 
     /// Returns the port of a broker's client listener, if one is configured.
     pub fn port(&self, node: &str) -> Option<u16> {
-        let settings = self.settings_of(node)?;
+        let settings = self.properties_text(node)?;
         let listeners = settings.lines().find_map(|line| line.strip_prefix("listeners="))?;
         let clients = listeners.split(',').find(|listener| !listener.starts_with("CONTROLLER"))?;
         clients.rsplit(':').next()?.parse().ok()
@@ -359,10 +363,10 @@ fn is_down(state: ProcState) -> bool {
     matches!(state, ProcState::Down | ProcState::Halted)
 }
 
-fn because(stop: RunFailure) -> String {
+fn failure_message(stop: RunFailure) -> String {
     match stop {
-        RunFailure::Crash(why) => {
-            format!("a node stopped on an assertion, which is a bug of Highwater: {why}")
+        RunFailure::Crash(reason) => {
+            format!("a node stopped on an assertion, which is a bug of Highwater: {reason}")
         }
         other => other.to_string(),
     }

@@ -6,21 +6,21 @@ use super::alias::{Alias, is_local};
 use super::lab::Lab;
 
 /// Default ports of brokers and controllers inside the lab's network.
-const BROKER: u16 = 9092;
-const CONTROLLER: u16 = 9093;
+const BROKER_PORT: u16 = 9092;
+const CONTROLLER_PORT: u16 = 9093;
 
 /// Words that precede a node number in a container name, and whether they denote a broker.
 const ROLES: [(&str, bool); 4] = [("broker", true), ("kafka", true), ("controller", false), ("kraft", false)];
 
 /// Name fragments of auxiliary containers that compose files run alongside Kafka.
-const OTHERS: [&str; 10] =
+const AUXILIARY_NAMES: [&str; 10] =
     ["ui", "connect", "schema", "zookeeper", "zoo", "rest", "ksql", "akhq", "kafdrop", "conduktor"];
 
 /// Resolves a container name such as `broker-1`, `kafka1`, `course-kafka-2-1` or `controller-1` to a node.
 pub fn node(lab: &Lab, name: &str) -> Option<String> {
     let nodes = lab.nodes();
     let name = name.to_lowercase().replace('_', "-");
-    if let Some(node) = lab.given.get(&name) {
+    if let Some(node) = lab.container_names.get(&name) {
         return Some(node.clone());
     }
     if let Some(alias) = lab.aliases().iter().find(|alias| alias.is_called(&name)) {
@@ -32,35 +32,38 @@ pub fn node(lab: &Lab, name: &str) -> Option<String> {
     if let Some((client, _)) = lab.clients().into_iter().find(|(client, _)| *client == name) {
         return Some(client);
     }
-    if is_other(&name) {
+    if is_auxiliary(&name) {
         return None;
     }
     let (broker, number) = role_and_number(&name)?;
-    let of_role: Vec<&NodeDef> =
+    let candidates: Vec<&NodeDef> =
         nodes.iter().filter(|n| if broker { n.broker } else { n.controller }).collect();
     let found = match number {
-        None => of_role.first(),
+        None => candidates.first(),
         Some(number) => {
-            let by_id = of_role.iter().find(|node| node.id == number);
-            by_id.or_else(|| of_role.get(usize::try_from(number).ok()?.checked_sub(1)?))
+            let by_id = candidates.iter().find(|node| node.id == number);
+            by_id.or_else(|| candidates.get(usize::try_from(number).ok()?.checked_sub(1)?))
         }
     };
     found.map(|node| node.name.clone())
 }
 
 /// True if `name` is an auxiliary container, such as a UI or Schema Registry.
-pub fn is_other(name: &str) -> bool {
-    name.to_lowercase().split(['-', '_']).any(|part| OTHERS.iter().any(|other| part.starts_with(other)))
+pub fn is_auxiliary(name: &str) -> bool {
+    name.to_lowercase()
+        .split(['-', '_'])
+        .any(|part| AUXILIARY_NAMES.iter().any(|other| part.starts_with(other)))
 }
 
 /// True if `name` is a container that is only used to run Kafka's tools.
 pub fn has_tools(name: &str) -> bool {
     let name = name.to_lowercase();
-    is_other(&name) || ["tool", "cli", "client", "kcat", "kafkacat"].iter().any(|part| name.contains(part))
+    is_auxiliary(&name)
+        || ["tool", "cli", "client", "kcat", "kafkacat"].iter().any(|part| name.contains(part))
 }
 
 /// Log directories used by common Kafka images and properties files.
-const DISKS: [&str; 8] = [
+const LOG_DIRS: [&str; 8] = [
     "/var/lib/kafka/data",
     "/tmp/kafka-logs",
     "/tmp/kraft-combined-logs",
@@ -74,18 +77,18 @@ const DISKS: [&str; 8] = [
 /// Maps a path on the lab host to a node and a path on that node's disk. `/tmp/kafka-logs-1` belongs to
 /// broker 1; without a number, the first broker that has the file is used.
 pub fn on_disk(lab: &Lab, path: &str) -> Option<(String, String)> {
-    let rest = DISKS.iter().find_map(|disk| path.strip_prefix(disk))?;
+    let rest = LOG_DIRS.iter().find_map(|disk| path.strip_prefix(disk))?;
     let (number, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let there = format!("/var/lib/kafka/data{}", rest.trim_end_matches('/'));
-    let known = there.trim_start_matches('/');
-    let has = |node: &&str| lab.files_of(node).iter().any(|file| file.starts_with(known));
+    let node_path = format!("/var/lib/kafka/data{}", rest.trim_end_matches('/'));
+    let known = node_path.trim_start_matches('/');
+    let has = |node: &&str| lab.list_files(node).iter().any(|file| file.starts_with(known));
     let brokers = lab.brokers();
     let node = match number.trim_start_matches(['-', '_']).parse::<i32>() {
         Ok(number) => brokers.into_iter().find(|node| *node == format!("broker-{number}"))?,
         Err(_) if number.is_empty() => brokers.iter().find(|node| has(node)).or(brokers.first()).copied()?,
         Err(_) => return None,
     };
-    Some((node.to_owned(), there))
+    Some((node.to_owned(), node_path))
 }
 
 /// Parses a container name into whether it denotes a broker, and its number.
@@ -107,12 +110,12 @@ fn role_and_number(name: &str) -> Option<(bool, Option<i32>)> {
 
 /// Translates a comma-separated address list to addresses of the lab's network. Unknown addresses are kept,
 /// so that the tool reports them as Kafka would.
-pub fn addresses(lab: &Lab, on: Option<&str>, list: &str) -> String {
-    let known = |one: &str| address(lab, on, one.trim()).unwrap_or_else(|| one.to_owned());
+pub fn addresses(lab: &Lab, container: Option<&str>, list: &str) -> String {
+    let known = |one: &str| address(lab, container, one.trim()).unwrap_or_else(|| one.to_owned());
     list.split(',').map(known).collect::<Vec<_>>().join(",")
 }
 
-fn address(lab: &Lab, on: Option<&str>, text: &str) -> Option<String> {
+fn address(lab: &Lab, container: Option<&str>, text: &str) -> Option<String> {
     let text = text.split_once("://").map_or(text, |(_, rest)| rest);
     let (host, port) = match text.rsplit_once(':') {
         Some(("", port)) => ("localhost", Some(port.parse::<u16>().ok()?)),
@@ -120,19 +123,19 @@ fn address(lab: &Lab, on: Option<&str>, text: &str) -> Option<String> {
         None => (text, None),
     };
     let exact = port.and_then(|port| lab.aliases().iter().find(|alias| alias.is_at(host, port)));
-    let name = match (is_local(host), on) {
+    let name = match (is_local(host), container) {
         (false, _) if exact.is_some() => exact?.node.clone(),
         (true, Some(node)) => node.to_owned(),
-        (true, None) => at_port(lab, port?)?,
+        (true, None) => node_at_port(lab, port?)?,
         (false, _) => node(lab, host)?,
     };
     let broker = lab.nodes().iter().any(|node| node.name == name && node.broker);
-    Some(format!("{name}:{}", if broker { lab.port(&name).unwrap_or(BROKER) } else { CONTROLLER }))
+    Some(format!("{name}:{}", if broker { lab.port(&name).unwrap_or(BROKER_PORT) } else { CONTROLLER_PORT }))
 }
 
 /// Returns the node that listens on a port of the lab host, following the numbering conventions of compose
 /// files and courses.
-fn at_port(lab: &Lab, port: u16) -> Option<String> {
+fn node_at_port(lab: &Lab, port: u16) -> Option<String> {
     if let Some(name) = lab.ports.get(&port) {
         return Some(name.clone());
     }
@@ -141,18 +144,19 @@ fn at_port(lab: &Lab, port: u16) -> Option<String> {
         return Some(alias.node.clone());
     }
     // If the imported file publishes any host ports, no other ports exist.
-    let says = |alias: &Alias| alias.addresses.iter().any(|address| address.starts_with("localhost:"));
-    if aliases.iter().any(says) {
+    let publishes_port =
+        |alias: &Alias| alias.addresses.iter().any(|address| address.starts_with("localhost:"));
+    if aliases.iter().any(publishes_port) {
         return None;
     }
-    let place = match port {
+    let index = match port {
         39092 | 49092 => port / 10_000 - 2,
         _ if matches!(port / 1_000, 9 | 19 | 29) => {
-            (port % 1_000).checked_sub(92).filter(|place| *place < 8)?
+            (port % 1_000).checked_sub(92).filter(|index| *index < 8)?
         }
         _ => return None,
     };
-    lab.brokers().get(usize::from(place)).map(|name| (*name).to_owned())
+    lab.brokers().get(usize::from(index)).map(|name| (*name).to_owned())
 }
 
 #[cfg(test)]
@@ -160,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_say_a_role_and_a_number() {
+    fn container_names_parse_to_role_and_number() {
         for (name, expected) in [
             ("kafka1", Some((true, Some(1)))),
             ("tp-docker-kafka-kafka1-1", Some((true, Some(1)))),

@@ -11,21 +11,23 @@ const WIDTH: usize = 80;
 pub fn rate(lab: &Lab, words: &[String]) -> Result<String, String> {
     let is_number = |word: &&String| word.parse::<u64>().is_ok();
     let alert = words.iter().find(is_number).and_then(|word| word.parse().ok());
-    let asked = words.iter().find(|word| !is_number(word));
-    let look = lab.look().ok_or("the cluster was lost; use `back` to restore it")?;
-    let Some(witness) = &look.player.observer.session_log else {
+    let requested = words.iter().find(|word| !is_number(word));
+    let view = lab.view().ok_or("the cluster was lost; use `back` to restore it")?;
+    let Some(session_log) = &view.runner.observer.session_log else {
         return Err("message rates are not being recorded".to_owned());
     };
-    let (begin, now) = (look.player.observer.origin, look.world.now());
-    let of = |topic: &str| witness.acked(topic, begin, now);
-    let busiest = witness.topics().max_by_key(|topic| of(topic).iter().sum::<u64>());
-    let topic = match (asked, busiest) {
-        (Some(asked), _) if witness.topics().any(|topic| topic == asked) => asked.as_str(),
-        (Some(asked), _) => return Err(format!("no message has been acknowledged in topic {asked} yet")),
+    let (start, now) = (view.runner.observer.origin, view.world.now());
+    let acked_per_second = |topic: &str| session_log.acked(topic, start, now);
+    let busiest = session_log.topics().max_by_key(|topic| acked_per_second(topic).iter().sum::<u64>());
+    let topic = match (requested, busiest) {
+        (Some(requested), _) if session_log.topics().any(|topic| topic == requested) => requested.as_str(),
+        (Some(requested), _) => {
+            return Err(format!("no message has been acknowledged in topic {requested} yet"));
+        }
         (None, Some(topic)) => topic,
         (None, None) => return Err("no message has been acknowledged yet".to_owned()),
     };
-    let values = of(topic);
+    let values = acked_per_second(topic);
     if values.is_empty() {
         return Err("less than a second has passed; try `wait 10s`".to_owned());
     }

@@ -21,14 +21,14 @@ fn ids(ids: &[i32]) -> String {
 pub fn status(lab: &Lab) -> String {
     let mut text = format!("{:.1}s", lab.seconds());
     for node in lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)) {
-        let shown = lab.shown(&node.name);
+        let shown = lab.display_name(&node.name);
         let other = if shown == node.name { String::new() } else { format!(" ({shown})") };
-        let _ = write!(text, "  {}{other} {}", node.name, word(lab.node_state(&node.name)));
+        let _ = write!(text, "  {}{other} {}", node.name, state_name(lab.node_state(&node.name)));
     }
     text.push('\n');
-    let Some(look) = lab.look() else { return text };
+    let Some(view) = lab.view() else { return text };
     let partitions: Vec<_> =
-        look.player.observer.cluster.partitions.iter().filter(|((t, _), _)| !t.starts_with("__")).collect();
+        view.runner.observer.cluster.partitions.iter().filter(|((t, _), _)| !t.starts_with("__")).collect();
     if partitions.is_empty() {
         text.push_str("no topics yet\n");
         return text;
@@ -51,17 +51,17 @@ pub fn status(lab: &Lab) -> String {
     );
     for ((topic, partition), state) in selection.shown {
         let leader = if state.leader < 0 { "none".to_owned() } else { state.leader.to_string() };
-        let end = look.leader_log(topic, *partition).map_or("?".to_owned(), |(end, _)| end.to_string());
+        let end = view.leader_log(topic, *partition).map_or("?".to_owned(), |(end, _)| end.to_string());
         let name = format!("{topic}-{partition}");
-        let short = if state.isr.len() < state.replicas.len() { "  <- not all in sync" } else { "" };
+        let warning = if state.isr.len() < state.replicas.len() { "  <- not all in sync" } else { "" };
         let (replicas, isr) = (ids(&state.replicas), ids(&state.isr));
-        let _ = writeln!(text, "{name:<width$} {leader:<7} {replicas:<12} {isr:<12} {end}{short}");
+        let _ = writeln!(text, "{name:<width$} {leader:<7} {replicas:<12} {isr:<12} {end}{warning}");
     }
     if let Some(omitted) = selection.omitted {
         let _ = writeln!(text, "... {omitted} (kafka-topics --describe lists them)");
     }
     for group in lab.groups() {
-        if let Ok(known) = look.group(&group) {
+        if let Ok(known) = view.group(&group) {
             let lag = known.lag.map_or("?".to_owned(), |lag| lag.to_string());
             let _ = writeln!(text, "group {group}: {}, {} members, lag {lag}", known.state, known.members);
         }
@@ -69,7 +69,7 @@ pub fn status(lab: &Lab) -> String {
     text
 }
 
-fn word(state: ProcState) -> &'static str {
+fn state_name(state: ProcState) -> &'static str {
     match state {
         ProcState::Down | ProcState::Halted => "down",
         ProcState::Paused => "paused",
@@ -80,11 +80,13 @@ fn word(state: ProcState) -> &'static str {
 }
 
 /// Describes the nodes that are not running, for the prompt.
-pub fn missing(lab: &Lab) -> Vec<String> {
+pub fn unavailable_nodes(lab: &Lab) -> Vec<String> {
     let nodes = lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name));
     let state = nodes.map(|node| (node, lab.node_state(&node.name)));
-    let away = state.filter(|(_, state)| !matches!(state, ProcState::Running | ProcState::Starting));
-    away.map(|(node, state)| format!("{} {}", lab.shown(&node.name), word(state))).collect()
+    let unavailable = state.filter(|(_, state)| !matches!(state, ProcState::Running | ProcState::Starting));
+    unavailable
+        .map(|(node, state)| format!("{} {}", lab.display_name(&node.name), state_name(state)))
+        .collect()
 }
 
 /// True if the entry reports a change of a partition's leader or ISR.
@@ -111,30 +113,30 @@ pub fn why(lab: &Lab) -> String {
                 .iter()
                 .any(|w| entry.text.starts_with(w))
     };
-    let begin = all[..first].iter().rposition(cause).unwrap_or(first);
+    let start = all[..first].iter().rposition(cause).unwrap_or(first);
     // The controller logs the fencing after the partition changes that result from it.
     let last = all.iter().rposition(|entry| entry.at_seconds <= at + 0.001).unwrap_or(last);
-    let mut told = SortedSet::new();
+    let mut printed = SortedSet::new();
     let mut text = String::new();
-    let changes = all[begin..=last].iter().filter(|entry| is_change(entry)).count();
+    let changes = all[start..=last].iter().filter(|entry| is_change(entry)).count();
     let mut omitted = if changes > MAX_PARTITIONS { changes - SHOWN_CHANGES } else { 0 };
     if omitted > 0 {
         let _ = writeln!(text, "the last {SHOWN_CHANGES} of {changes} changes of leaders and ISRs:");
     }
-    for entry in &all[begin..=last] {
+    for entry in &all[start..=last] {
         if omitted > 0 && is_change(entry) {
             omitted -= 1;
             continue;
         }
         let is_step = entry.tone == Tone::Step;
-        let matters = cause(entry)
+        let is_relevant = cause(entry)
             || is_change(entry)
             || ["fenced", "unfenced", "shutdown"].iter().any(|w| entry.text.contains(w));
-        if !matters || !told.insert((entry.at_seconds.to_bits(), entry.text.clone())) {
+        if !is_relevant || !printed.insert((entry.at_seconds.to_bits(), entry.text.clone())) {
             continue;
         }
-        let who = if is_step { "you" } else { entry.who.as_str() };
-        let _ = writeln!(text, "{:8.3}s  {who:<15} {}", entry.at_seconds, entry.text);
+        let actor = if is_step { "you" } else { entry.actor.as_str() };
+        let _ = writeln!(text, "{:8.3}s  {actor:<15} {}", entry.at_seconds, entry.text);
     }
     text
 }

@@ -1,20 +1,20 @@
 //! Records what a session does to its cluster as scenario steps, for execution and for saving to a file.
 
 use serde_json::{Map, Value, json};
-use sim::scenario::{Command, Duration, DurationRange, Step, Typed, Verb, Who};
-use sim::text::word;
+use sim::scenario::{Command, Duration, DurationRange, Step, Target, TypedInput, Verb};
+use sim::text::shell_quote;
 use wire::sorted::SortedMap;
 
 /// Timeout for a command that runs in the foreground.
-const LONGEST: Duration = Duration(3_600_000_000_000);
+const COMMAND_TIMEOUT: Duration = Duration(3_600_000_000_000);
 
 /// A recorded step of a session.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Deed {
+pub enum SessionStep {
     /// Advances time by this many nanoseconds.
     Wait(u64),
     /// Runs a `kafka-*` command.
-    Run(Run),
+    Run(CommandStep),
     /// Writes to the standard input of a running command.
     Type {
         /// Process name of the command.
@@ -37,7 +37,7 @@ pub enum Deed {
 
 /// A `kafka-*` command.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Run {
+pub struct CommandStep {
     /// The arguments; the first is the tool's name without directory and `.sh`.
     pub words: Vec<String>,
     /// The node on whose host the command runs; `None` for the lab host.
@@ -53,14 +53,14 @@ pub struct Run {
     pub exit: i32,
 }
 
-impl Run {
+impl CommandStep {
     fn line(&self) -> String {
-        let words = self.words.iter().map(|text| word(text).into_owned());
+        let words = self.words.iter().map(|text| shell_quote(text).into_owned());
         let on = self.on.iter().map(|node| format!("docker compose exec {node}"));
         on.chain(words).collect::<Vec<_>>().join(" ")
     }
 
-    fn verb(&self) -> Verb {
+    fn to_verb(&self) -> Verb {
         Verb::Command(Box::new(Command {
             line: self.line(),
             words: self.words.clone(),
@@ -72,12 +72,12 @@ impl Run {
             stdin: self.stdin.clone(),
             stdin_open: self.stdin_open,
             files: self.files.clone(),
-            timeout: LONGEST,
+            timeout: COMMAND_TIMEOUT,
             background: self.background.clone(),
         }))
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         let mut step = Map::new();
         step.insert("command".into(), self.line().into());
         if let Some(text) = &self.stdin {
@@ -93,7 +93,7 @@ impl Run {
         if self.exit != 0 {
             step.insert("exit".into(), self.exit.into());
         }
-        step.insert("timeout".into(), LONGEST.to_string().into());
+        step.insert("timeout".into(), COMMAND_TIMEOUT.to_string().into());
         if let Some(name) = &self.background {
             step.insert("background".into(), name.as_str().into());
         }
@@ -101,42 +101,46 @@ impl Run {
     }
 }
 
-impl Deed {
+impl SessionStep {
     /// Converts this to a step for the scenario runner.
-    pub fn step(&self, index: usize) -> Step {
-        let whom = |name: &String| vec![Who::Name(name.clone())];
+    pub fn to_step(&self, index: usize) -> Step {
+        let targets = |name: &String| vec![Target::Name(name.clone())];
         let verb = match self {
-            Deed::Wait(span) => Verb::Wait(DurationRange { low: Duration(*span), high: Duration(*span) }),
-            Deed::Run(run) => run.verb(),
-            Deed::Type { into, text, ends } => {
-                Verb::Type(Typed { into: into.clone(), text: text.clone(), ends: *ends })
+            SessionStep::Wait(span) => {
+                Verb::Wait(DurationRange { low: Duration(*span), high: Duration(*span) })
             }
-            Deed::Kill(name) => Verb::Kill(whom(name)),
-            Deed::Stop(name, wait) => Verb::Stop(whom(name), *wait),
-            Deed::Pause(name) => Verb::Pause(whom(name)),
-            Deed::Resume(name) => Verb::Resume(whom(name)),
-            Deed::Start(name) => Verb::Start(whom(name)),
+            SessionStep::Run(run) => run.to_verb(),
+            SessionStep::Type { into, text, ends } => {
+                Verb::Type(TypedInput { into: into.clone(), text: text.clone(), end_of_input: *ends })
+            }
+            SessionStep::Kill(name) => Verb::Kill(targets(name)),
+            SessionStep::Stop(name, wait) => Verb::Stop(targets(name), *wait),
+            SessionStep::Pause(name) => Verb::Pause(targets(name)),
+            SessionStep::Resume(name) => Verb::Resume(targets(name)),
+            SessionStep::Start(name) => Verb::Start(targets(name)),
         };
         let (line, covered) = (0, false);
-        Step { index, line, verb, note: None, section: None, label: None, keep_as: None, covered }
+        Step { index, line, verb, note: None, section: None, label: None, alias: None, covered }
     }
 
     /// Converts this to a step of a scenario file.
-    pub fn json(&self) -> Value {
+    pub fn to_json(&self) -> Value {
         match self {
-            Deed::Wait(span) if span % 1_000_000 == 0 => json!({ "wait": Duration(*span).to_string() }),
-            Deed::Wait(span) => json!({ "wait": format!("{span}ns") }),
-            Deed::Run(run) => run.json(),
-            Deed::Type { into, text, ends: false } => json!({ "type": lines(text), "into": into }),
-            Deed::Type { into, text, ends: true } => {
+            SessionStep::Wait(span) if span % 1_000_000 == 0 => {
+                json!({ "wait": Duration(*span).to_string() })
+            }
+            SessionStep::Wait(span) => json!({ "wait": format!("{span}ns") }),
+            SessionStep::Run(run) => run.to_json(),
+            SessionStep::Type { into, text, ends: false } => json!({ "type": lines(text), "into": into }),
+            SessionStep::Type { into, text, ends: true } => {
                 json!({ "type": lines(text), "into": into, "end_of_input": true })
             }
-            Deed::Kill(name) => json!({ "kill": name }),
-            Deed::Stop(name, true) => json!({ "stop": name }),
-            Deed::Stop(name, false) => json!({ "stop": name, "wait": false }),
-            Deed::Pause(name) => json!({ "pause": name }),
-            Deed::Resume(name) => json!({ "resume": name }),
-            Deed::Start(name) => json!({ "start": name }),
+            SessionStep::Kill(name) => json!({ "kill": name }),
+            SessionStep::Stop(name, true) => json!({ "stop": name }),
+            SessionStep::Stop(name, false) => json!({ "stop": name, "wait": false }),
+            SessionStep::Pause(name) => json!({ "pause": name }),
+            SessionStep::Resume(name) => json!({ "resume": name }),
+            SessionStep::Start(name) => json!({ "start": name }),
         }
     }
 }
@@ -144,7 +148,7 @@ impl Deed {
 /// Returns `text` as a JSON array of lines if that is lossless, and as a string otherwise.
 fn lines(text: &str) -> Value {
     match text.strip_suffix('\n') {
-        Some(whole) if !whole.contains('\r') => whole.split('\n').collect::<Vec<_>>().into(),
+        Some(body) if !body.contains('\r') => body.split('\n').collect::<Vec<_>>().into(),
         _ => text.into(),
     }
 }
@@ -156,40 +160,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_says_what_the_player_did() {
-        let run =
-            |words: &[&str]| Run { words: words.iter().map(|w| w.to_string()).collect(), ..Run::default() };
-        let deeds = [
-            Deed::Run(Run {
+    fn saved_steps_parse_to_the_executed_steps() {
+        let run = |words: &[&str]| CommandStep {
+            words: words.iter().map(|w| w.to_string()).collect(),
+            ..CommandStep::default()
+        };
+        let session_steps = [
+            SessionStep::Run(CommandStep {
                 stdin_open: true,
                 background: Some("producer-1".into()),
                 on: Some("broker-1".into()),
                 ..run(&["kafka-console-producer", "--topic", "a b", "--property", "key.separator=|"])
             }),
-            Deed::Type { into: "producer-1".into(), text: "it's\n\n".into(), ends: false },
-            Deed::Type { into: "producer-1".into(), text: String::new(), ends: true },
-            Deed::Run(Run {
+            SessionStep::Type { into: "producer-1".into(), text: "it's\n\n".into(), ends: false },
+            SessionStep::Type { into: "producer-1".into(), text: String::new(), ends: true },
+            SessionStep::Run(CommandStep {
                 stdin: Some("a\nb".into()),
                 exit: 1,
                 files: [("x.json".to_owned(), "{\"a\": 1}".to_owned())].into(),
                 ..run(&["kafka-topics", "--list"])
             }),
-            Deed::Wait(10_000_000),
-            Deed::Wait(1_234_560_000_000),
-            Deed::Wait(1),
-            Deed::Kill("broker-1".into()),
-            Deed::Start("broker-1".into()),
-            Deed::Stop("broker-2".into(), false),
-            Deed::Stop("producer-1".into(), true),
-            Deed::Pause("broker-3".into()),
-            Deed::Resume("broker-3".into()),
+            SessionStep::Wait(10_000_000),
+            SessionStep::Wait(1_234_560_000_000),
+            SessionStep::Wait(1),
+            SessionStep::Kill("broker-1".into()),
+            SessionStep::Start("broker-1".into()),
+            SessionStep::Stop("broker-2".into(), false),
+            SessionStep::Stop("producer-1".into(), true),
+            SessionStep::Pause("broker-3".into()),
+            SessionStep::Resume("broker-3".into()),
         ];
-        let steps: Vec<Value> = deeds.iter().map(Deed::json).collect();
+        let steps: Vec<Value> = session_steps.iter().map(SessionStep::to_json).collect();
         let text = json!({ "title": "t", "cluster": { "brokers": 3 }, "steps": steps }).to_string();
-        let sheet = sim::scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{e}"));
-        let read = sheet.variant(None).unwrap().steps;
-        for (at, deed) in deeds.iter().enumerate() {
-            assert_eq!(read[at].verb, deed.step(at).verb);
+        let file = sim::scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{e}"));
+        let parsed = file.variant(None).unwrap().steps;
+        for (at, session_step) in session_steps.iter().enumerate() {
+            assert_eq!(parsed[at].verb, session_step.to_step(at).verb);
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use crate::host::Host;
 use crate::host::task::Body;
-use crate::lang::parse::{Unread, parse};
+use crate::lang::parse::{ParseError, parse};
 use crate::lang::script;
-use crate::lang::state::{Io, Place, Script};
+use crate::lang::state::{Io, Script, ShellEnv};
 
 /// The result of starting a command on the lab host.
 pub type Outcome = script::Outcome<Body>;
@@ -49,10 +49,10 @@ pub fn fail(host: &mut Host, io: &Io, why: &str) -> Outcome {
 }
 
 /// Parses `text` into a subshell with the given environment.
-pub fn inner(text: &str, place: Place) -> Result<Body, String> {
+pub fn subshell(text: &str, env: ShellEnv) -> Result<Body, String> {
     match parse(text) {
-        Ok(list) => Ok(Body::Script(Box::new(Script::new(list, place, 0)))),
-        Err(Unread::Wrong(why)) => Err(why),
-        Err(Unread::More) => Err("unexpected end of file".to_owned()),
+        Ok(list) => Ok(Body::Script(Box::new(Script::new(list, env, 0)))),
+        Err(ParseError::Syntax(why)) => Err(why),
+        Err(ParseError::Incomplete) => Err("unexpected end of file".to_owned()),
     }
 }

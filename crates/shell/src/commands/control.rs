@@ -4,24 +4,24 @@ use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
-use super::call::{Call, Outcome, fail, inner};
+use super::call::{Call, Outcome, fail, subshell};
 use crate::files::absolute;
-use crate::filter::text_of;
+use crate::filter::read_files;
 use crate::host::Host;
 use crate::host::task::Body;
 use crate::lang::arithmetic;
-use crate::lang::parse::{Unread, parse};
-use crate::lang::state::{Frame, Io, Place, Script, Source};
-use crate::words::span;
+use crate::lang::parse::{ParseError, parse};
+use crate::lang::state::{Frame, Io, Script, ShellEnv, Source};
+use crate::words::parse_duration;
 
 /// `exit [STATUS]` and `logout`.
 pub fn exit(call: Call<'_>) -> Outcome {
     let status = call.argument().parse();
     let Call { host, script, .. } = call;
     script.frames.clear();
-    if !script.typed || !script.place.leave() {
+    if !script.interactive || !script.env.leave() {
         script.status = status.unwrap_or(script.status);
-        host.left |= script.typed;
+        host.exited |= script.interactive;
     }
     Outcome::Ended(script.status)
 }
@@ -30,8 +30,8 @@ pub fn exit(call: Call<'_>) -> Outcome {
 pub fn leave_loop(Call { host, script, io, name, .. }: Call<'_>) -> Outcome {
     let is_loop = |frame: &Frame| matches!(frame, Frame::Loop { .. } | Frame::For(..));
     let Some(at) = script.frames.iter().rposition(is_loop) else {
-        let why = "only meaningful in a `for', `while', or `until' loop";
-        return fail(host, io, &format!("bash: {name}: {why}"));
+        let error = "only meaningful in a `for', `while', or `until' loop";
+        return fail(host, io, &format!("bash: {name}: {error}"));
     };
     script.frames.truncate(if name == "break" { at } else { at + 1 });
     Outcome::Ended(0)
@@ -40,8 +40,8 @@ pub fn leave_loop(Call { host, script, io, name, .. }: Call<'_>) -> Outcome {
 /// `sleep TIME` and `wait TIME`.
 pub fn sleep(call: Call<'_>) -> Outcome {
     let (name, time) = (call.name, call.argument());
-    match span(time) {
-        Some(span) => Outcome::Sleeps(span),
+    match parse_duration(time) {
+        Some(span) => Outcome::Sleeps(parse_duration),
         None => {
             fail(call.host, call.io, &format!("{name}: {time}: expected a time such as 10s, 500ms or 2m"))
         }
@@ -50,8 +50,8 @@ pub fn sleep(call: Call<'_>) -> Outcome {
 
 /// Handles `su`, `sudo -i` and `ssh`: opens a nested shell on the same host.
 pub fn another_shell(script: &mut Script, io: &Io) -> Outcome {
-    if script.typed && io.input == Source::Terminal {
-        script.place.enter(script.place.on.clone());
+    if script.interactive && io.input == Source::Terminal {
+        script.env.enter(script.env.container.clone());
     }
     Outcome::Ended(0)
 }
@@ -59,38 +59,38 @@ pub fn another_shell(script: &mut Script, io: &Io) -> Outcome {
 /// `xargs [-I{}] [-n 1] COMMAND`: lines become arguments.
 pub fn xargs(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
     let mut rest = &words[1..];
-    let (mut mark, mut single) = (None, false);
+    let (mut placeholder, mut single) = (None, false);
     while let Some(option) = rest.first().and_then(|word| word.strip_prefix('-')) {
         rest = &rest[1..];
-        let (letter, glued) = option.split_at(option.chars().next().map_or(0, char::len_utf8));
+        let (letter, attached) = option.split_at(option.chars().next().map_or(0, char::len_utf8));
         if !["I", "n", "L", "P", "d"].contains(&letter) {
             continue;
         }
-        let value = if glued.is_empty() { rest.first().cloned() } else { Some(glued.to_owned()) };
-        rest = if glued.is_empty() { rest.get(1..).unwrap_or_default() } else { rest };
+        let value = if attached.is_empty() { rest.first().cloned() } else { Some(attached.to_owned()) };
+        rest = if attached.is_empty() { rest.get(1..).unwrap_or_default() } else { rest };
         match letter {
-            "I" => mark = value.filter(|value| !value.is_empty()),
+            "I" => placeholder = value.filter(|value| !value.is_empty()),
             _ => single |= matches!(letter, "n" | "L") && value.as_deref() == Some("1"),
         }
     }
     let quoted =
-        |text: &str| if text.is_empty() { String::new() } else { sim::text::word(text).into_owned() };
-    let of_word = |word: &String| match &mark {
-        Some(mark) if word.contains(mark.as_str()) => {
-            word.split(mark.as_str()).map(quoted).collect::<Vec<_>>().join("\"$line\"")
+        |text: &str| if text.is_empty() { String::new() } else { sim::text::shell_quote(text).into_owned() };
+    let quote_word = |word: &String| match &placeholder {
+        Some(placeholder) if word.contains(placeholder.as_str()) => {
+            word.split(placeholder.as_str()).map(quoted).collect::<Vec<_>>().join("\"$line\"")
         }
-        _ => sim::text::word(word).into_owned(),
+        _ => sim::text::shell_quote(word).into_owned(),
     };
     let command = match rest {
         [] => "echo".to_owned(),
-        rest => rest.iter().map(of_word).collect::<Vec<_>>().join(" "),
+        rest => rest.iter().map(quote_word).collect::<Vec<_>>().join(" "),
     };
-    let text = match mark {
+    let text = match placeholder {
         Some(_) => format!("while read -r line; do {command}; done; true"),
         None if single => format!("for word in $(cat); do {command} \"$word\"; done"),
         None => format!("{command} $(cat)"),
     };
-    inner(&text, script.place.clone())
+    subshell(&text, script.env.clone())
         .map_or_else(|why| fail(host, io, &format!("xargs: {why}")), Outcome::Runs)
 }
 
@@ -102,20 +102,24 @@ pub fn timeout(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> O
         rest = rest.get(width..).unwrap_or_default();
     }
     let Some((time, command)) = rest.split_first().filter(|(_, command)| !command.is_empty()) else {
-        return fail(host, io, "timeout: expected a duration and a command: timeout 10 kafka-console-consumer …");
+        return fail(
+            host,
+            io,
+            "timeout: expected a duration and a command: timeout 10 kafka-console-consumer …",
+        );
     };
-    let Some(time) = span(time) else {
+    let Some(time) = parse_duration(time) else {
         return fail(host, io, &format!("timeout: invalid time interval '{time}'"));
     };
-    let text: Vec<_> = command.iter().map(|word| sim::text::word(word)).collect();
-    match inner(&text.join(" "), script.place.clone()) {
+    let text: Vec<_> = command.iter().map(|word| sim::text::shell_quote(word)).collect();
+    match subshell(&text.join(" "), script.env.clone()) {
         Ok(body) => {
             let io = Io {
-                input: if io.input == Source::Terminal { Source::Nothing } else { io.input },
+                input: if io.input == Source::Terminal { Source::Null } else { io.input },
                 ..io.clone()
             };
             let task = host.spawn(None, body, io, false);
-            Outcome::Runs(Body::Limit(task, host.now() + time))
+            Outcome::Runs(Body::Timeout(task, host.now() + time))
         }
         Err(why) => fail(host, io, &format!("timeout: {why}")),
     }
@@ -126,33 +130,33 @@ pub fn in_function(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
     let call = script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
     match (words[0].as_str(), call) {
         ("let", _) => {
-            let variables = &script.place.variables;
+            let variables = &script.env.variables;
             let variable = |name: &str| variables.get(name).cloned().unwrap_or_default();
-            let mut given = SortedMap::new();
-            let value = arithmetic::value(&words[1..].join(","), &variable, &mut given);
-            script.place.variables.extend(given);
+            let mut assigned = SortedMap::new();
+            let value = arithmetic::evaluate(&words[1..].join(","), &variable, &mut assigned);
+            script.env.variables.extend(assigned);
             Outcome::Ended(i32::from(value == 0))
         }
         ("shift", _) => {
             let count = words.get(1).and_then(|count| count.parse().ok()).unwrap_or(1);
-            let left = &mut script.place.arguments;
-            let can = count <= left.len();
-            left.drain(..if can { count } else { 0 });
-            Outcome::Ended(i32::from(!can))
+            let remaining = &mut script.env.arguments;
+            let enough = count <= remaining.len();
+            remaining.drain(..if enough { count } else { 0 });
+            Outcome::Ended(i32::from(!enough))
         }
-        ("return", Some(at)) => {
-            script.frames.truncate(at + 1);
+        ("return", Some(index)) => {
+            script.frames.truncate(index + 1);
             Outcome::Ended(words.get(1).and_then(|status| status.parse().ok()).unwrap_or(script.status))
         }
         ("local", None) => fail(host, io, "bash: local: can only be used in a function"),
         ("return", None) => {
             fail(host, io, "bash: return: can only `return' from a function or sourced script")
         }
-        (_, at) => {
+        (_, index) => {
             for word in words[1..].iter().filter(|word| !word.starts_with('-')) {
                 let (name, value) = word.split_once('=').unwrap_or((word, ""));
-                let before = script.place.variables.insert(name.to_owned(), value.to_owned());
-                if let Some(Frame::Call(_, locals)) = at.and_then(|at| script.frames.get_mut(at))
+                let before = script.env.variables.insert(name.to_owned(), value.to_owned());
+                if let Some(Frame::Call(_, locals)) = index.and_then(|index| script.frames.get_mut(index))
                     && locals.iter().all(|(known, _)| known != name)
                 {
                     locals.push((name.to_owned(), before));
@@ -166,10 +170,10 @@ pub fn in_function(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
 /// `watch [-n SECONDS] COMMAND`, implemented as a loop.
 pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
     let mut rest = &words[1..];
-    let mut every = "2".to_owned();
+    let mut interval = "2".to_owned();
     while let Some(option) = rest.first().filter(|word| word.starts_with('-')) {
         if option == "-n" {
-            every = rest.get(1).cloned().unwrap_or(every);
+            interval = rest.get(1).cloned().unwrap_or(interval);
             rest = &rest[1..];
         }
         rest = rest.get(1..).unwrap_or_default();
@@ -178,25 +182,25 @@ pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Out
         [] => return fail(host, io, "watch: expected a command"),
         [one] => one.clone(),
         several => {
-            several.iter().map(|word| sim::text::word(word).into_owned()).collect::<Vec<_>>().join(" ")
+            several.iter().map(|word| sim::text::shell_quote(word).into_owned()).collect::<Vec<_>>().join(" ")
         }
     };
-    let text = format!("while true; do {command}\nsleep {}; done", sim::text::word(&every));
-    inner(&text, script.place.clone())
+    let text = format!("while true; do {command}\nsleep {}; done", sim::text::shell_quote(&interval));
+    subshell(&text, script.env.clone())
         .map_or_else(|why| fail(host, io, &format!("watch: {why}")), Outcome::Runs)
 }
 
 /// Returns the contents of a script on the lab host.
 pub fn script_at(host: &Host, script: &Script, path: &str) -> Option<String> {
-    let at = absolute(&script.place.cwd, path);
+    let at = absolute(&script.env.cwd, path);
     host.files.text(&at).filter(|_| !path.is_empty()).map(ToString::to_string)
 }
 
 pub fn read_script(host: &mut Host, io: &Io, text: &str, arguments: Option<Vec<String>>) -> Outcome {
     match parse(text) {
         Ok(list) => Outcome::Calls(Arc::new(list), arguments),
-        Err(Unread::Wrong(why)) => fail(host, io, &format!("bash: {why}")),
-        Err(Unread::More) => fail(host, io, "bash: syntax error: unexpected end of file"),
+        Err(ParseError::Syntax(why)) => fail(host, io, &format!("bash: {why}")),
+        Err(ParseError::Incomplete) => fail(host, io, "bash: syntax error: unexpected end of file"),
     }
 }
 
@@ -206,7 +210,7 @@ pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
         [option, text, rest @ ..] if option.starts_with('-') && option.ends_with('c') => {
             (text.clone(), rest.get(1..).unwrap_or_default())
         }
-        [path, rest @ ..] => match text_of(&host.files, &script.place.cwd, std::slice::from_ref(path)) {
+        [path, rest @ ..] => match read_files(&host.files, &script.env.cwd, std::slice::from_ref(path)) {
             Ok(text) => (text, rest),
             Err(why) => return fail(host, io, &format!("bash: {why}")),
         },
@@ -214,26 +218,26 @@ pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
             Source::Pipe(pipe) => {
                 (host.pipes.get_mut(&pipe).map(|p| std::mem::take(&mut p.text)).unwrap_or_default(), &[][..])
             }
-            _ if script.typed => {
-                script.place.enter(script.place.on.clone());
+            _ if script.interactive => {
+                script.env.enter(script.env.container.clone());
                 return Outcome::Ended(0);
             }
             _ => return Outcome::Ended(0),
         },
     };
-    let mut place = Place { arguments: arguments.to_vec(), ..script.place.clone() };
+    let mut env = ShellEnv { arguments: arguments.to_vec(), ..script.env.clone() };
     if let Some(path) = words.get(1).filter(|path| !path.starts_with('-')) {
-        place.variables.insert("0".to_owned(), path.clone());
+        env.variables.insert("0".to_owned(), path.clone());
     }
-    inner(&text, place).map_or_else(|why| fail(host, io, &format!("bash: {why}")), Outcome::Runs)
+    subshell(&text, env).map_or_else(|why| fail(host, io, &format!("bash: {why}")), Outcome::Runs)
 }
 
 pub fn edit(host: &mut Host, script: &Script, io: &Io, path: &str) -> Outcome {
-    let file = absolute(&script.place.cwd, path);
+    let file = absolute(&script.env.cwd, path);
     if path.is_empty() {
         return fail(host, io, "edit: expected a file name");
     }
-    host.draft = Some(file.clone());
-    host.edits = Some(file);
+    host.draft_config = Some(file.clone());
+    host.edit_request = Some(file);
     Outcome::Ended(0)
 }

@@ -2,7 +2,7 @@
 
 use super::call::{Outcome, fail};
 use crate::files::{HOME, absolute};
-use crate::filter::{Filter, text_of};
+use crate::filter::{Filter, read_files};
 use crate::host::Host;
 use crate::host::task::Body;
 use crate::lang::state::{Io, Script, Source, State};
@@ -16,21 +16,21 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
     };
     if paths.is_empty() {
         return match io.input {
-            Source::Nothing => Outcome::Ended(0),
+            Source::Null => Outcome::Ended(0),
             _ => Outcome::Runs(Body::Filter(filter)),
         };
     }
-    let text = match text_of(&host.files, &script.place.cwd, &paths) {
+    let text = match read_files(&host.files, &script.env.cwd, &paths) {
         Ok(text) => text,
         Err(why) => match settings_in_container(host, script, &paths) {
             Some(text) => text,
             None => return fail(host, io, &format!("{}: {why}", words[0])),
         },
     };
-    let (out, status) = filter.take(&text, true);
+    let (out, status) = filter.process(&text, true);
     if !in_place {
         host.write(&io.out, &out);
-    } else if let Err(why) = host.files.write(&absolute(&script.place.cwd, &paths[0]), &out, false) {
+    } else if let Err(why) = host.files.write(&absolute(&script.env.cwd, &paths[0]), &out, false) {
         return fail(host, io, &format!("sed: {}: {why}", paths[0]));
     }
     Outcome::Ended(status.unwrap_or(0))
@@ -39,10 +39,10 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
 /// Inside a node's container, any path that ends in `server.properties` reads as the node's startup
 /// configuration.
 fn settings_in_container(host: &Host, script: &Script, paths: &[String]) -> Option<String> {
-    let node = script.place.on.as_ref()?;
+    let node = script.env.container.as_ref()?;
     let asked =
         paths.iter().any(|path| path.ends_with("server.properties") || path.ends_with("kafka.properties"));
-    host.lab.as_ref()?.settings_of(node).filter(|_| asked)
+    host.lab.as_ref()?.properties_text(node).filter(|_| asked)
 }
 
 /// Feeds the available standard input to a filter.
@@ -53,14 +53,14 @@ pub fn run_filter(host: &mut Host, filter: &mut Filter, io: &Io) -> State {
             None => (String::new(), true),
         },
         Source::Terminal => (String::new(), false),
-        Source::Nothing => (String::new(), true),
+        Source::Null => (String::new(), true),
     };
     feed(host, filter, io, &text, ended)
 }
 
 /// Feeds `text` to a filter and writes its output.
 pub fn feed(host: &mut Host, filter: &mut Filter, io: &Io, text: &str, ended: bool) -> State {
-    let (out, mut status) = filter.take(text, ended);
+    let (out, mut status) = filter.process(text, ended);
     for path in filter.tee_paths() {
         if let Err(why) = host.files.write(&absolute(HOME, path), &out, true) {
             host.write(&io.err, &format!("tee: {path}: {why}\n"));
@@ -69,5 +69,5 @@ pub fn feed(host: &mut Host, filter: &mut Filter, io: &Io, text: &str, ended: bo
     if !host.write(&io.out, &out) {
         status = Some(141);
     }
-    status.map_or(State::Runs, State::Ended)
+    status.map_or(State::Running, State::Ended)
 }

@@ -12,7 +12,7 @@ pub fn look(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
         return Outcome::Ended(0);
     };
     let shown = match name {
-        "status" => lab.see(expectations::everything).map(|()| status::status(lab)),
+        "status" => lab.record_expectations(expectations::for_status).map(|()| status::status(lab)),
         "why" => Ok(status::why(lab)),
         _ => rate::rate(lab, words),
     };

@@ -3,7 +3,7 @@
 use super::call::{Call, Outcome, fail};
 use super::servers::{self, stop_node};
 use super::tool::end_tool;
-use crate::cluster::step::Deed;
+use crate::cluster::step::SessionStep;
 use crate::host::task::Body;
 use crate::host::{Host, Job};
 use crate::lang::state::{Io, TaskId};
@@ -17,7 +17,7 @@ pub fn list(call: Call<'_>) -> Outcome {
 
 /// `kill [-9] %JOB` for jobs, and `kill [-9] PID` for the servers that `jps` lists.
 pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
-    let hard = words.iter().any(|word| word == "-9" || word == "-KILL" || word == "-SIGKILL");
+    let sigkill = words.iter().any(|word| word == "-9" || word == "-KILL" || word == "-SIGKILL");
     let Some(target) = words[1..].iter().find(|word| !word.starts_with('-')) else {
         return fail(host, io, "kill: usage: kill [-9] %JOB or PID; `jobs` and `jps` list them");
     };
@@ -35,17 +35,16 @@ pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
     let server = servers.iter().find(|(pid, _)| Some(*pid) == number && !is_job);
     // A PID in a lab sheet comes from the author's machine. Use the server that `ps … | grep …` has just
     // printed instead.
-    let was_shown = |pid: u32| host.shown.split_whitespace().any(|word| word.parse() == Ok(pid));
-    let mut meant = servers.iter().filter(|(pid, _)| number.is_some() && !is_job && was_shown(*pid));
-    let server = server.or_else(|| meant.next().filter(|_| meant.next().is_none()));
+    let was_shown = |pid: u32| host.recent_output.split_whitespace().any(|word| word.parse() == Ok(pid));
+    let mut candidates = servers.iter().filter(|(pid, _)| number.is_some() && !is_job && was_shown(*pid));
+    let server = server.or_else(|| candidates.next().filter(|_| candidates.next().is_none()));
     if let Some((pid, node)) = server.filter(|(pid, _)| Some(*pid) != number) {
-        let text =
-            format!("  = note: PID {target} comes from the lab sheet; using {pid} ({node}) instead\n");
+        let text = format!("  = note: PID {target} comes from the lab sheet; using {pid} ({node}) instead\n");
         host.write(&io.err, &text);
     }
     match server {
-        Some((_, node)) if hard => {
-            let killed = host.deed(Deed::Kill(node.clone()));
+        Some((_, node)) if sigkill => {
+            let killed = host.play_step(SessionStep::Kill(node.clone()));
             killed.map_or_else(|why| fail(host, io, &why), |()| Outcome::Ended(0))
         }
         Some((_, node)) => {
@@ -55,7 +54,9 @@ pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
         None => fail(
             host,
             io,
-            &format!("bash: kill: {target}: no such job\n  = help: `jobs` and `jps` list the running processes"),
+            &format!(
+                "bash: kill: {target}: no such job\n  = help: `jobs` and `jps` list the running processes"
+            ),
         ),
     }
 }
@@ -66,7 +67,7 @@ pub fn interrupt(host: &mut Host, job: TaskId) {
     for id in ids {
         let Some(task) = host.tasks.remove(&id) else { continue };
         match &task.body {
-            Body::Limit(other, _) => interrupt(host, *other),
+            Body::Timeout(other, _) => interrupt(host, *other),
             Body::Tool(tool) => end_tool(host, tool, &task.io),
             Body::Server(node) => stop_node(host, node),
             _ => {}
@@ -74,6 +75,6 @@ pub fn interrupt(host: &mut Host, job: TaskId) {
     }
     host.jobs.retain(|known| known.task != job);
     for tab in &mut host.tabs {
-        tab.front = tab.front.filter(|front| *front != job);
+        tab.foreground = tab.foreground.filter(|foreground| *foreground != job);
     }
 }

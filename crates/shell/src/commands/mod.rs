@@ -16,19 +16,19 @@ pub mod tool;
 use crate::files::absolute;
 use crate::filter;
 use crate::host::Host;
-use crate::lang::state::{Io, Place, Script, Source};
+use crate::lang::state::{Io, Script, ShellEnv, Source};
 use crate::tutorial::unsupported;
-use crate::words::{kafka_tool, plain_name};
+use crate::words::{command_name, kafka_tool};
 pub use call::Outcome;
-use call::{Call, fail, inner};
+use call::{Call, fail, subshell};
 
 type Command = fn(Call<'_>) -> Outcome;
 
 /// Every command by its names, except Kafka's tools.
 const COMMANDS: &[(&[&str], Command)] = &[
     (&["docker", "docker-compose", "podman"], |c| docker::docker(c.host, c.script, c.io, c.words, dispatch)),
-    (&["kafka-server-start"], |c| servers::start_server(c.host, &c.script.place, c.io, c.words)),
-    (&["kafka-server-stop"], |c| servers::stop_servers(c.host, &c.script.place, c.io)),
+    (&["kafka-server-start"], |c| servers::start_server(c.host, &c.script.env, c.io, c.words)),
+    (&["kafka-server-stop"], |c| servers::stop_servers(c.host, &c.script.env, c.io)),
     (&["kafka-storage"], |c| servers::storage(c.host, c.io, c.words)),
     (&["jps", "ps"], processes),
     (&["kcat", "kafkacat"], kcat),
@@ -58,23 +58,23 @@ const COMMANDS: &[(&[&str], Command)] = &[
 const HANDLED_ELSEWHERE: [&str; 7] = ["read", "back", "history", "pace", "tab", "save", "fg"];
 
 /// Wrapper commands that have no effect in this shell and are skipped.
-const BEFORE: [&str; 7] = ["sudo", "nohup", "time", "winpty", "exec", "command", "env"];
+const WRAPPERS: [&str; 7] = ["sudo", "nohup", "time", "winpty", "exec", "command", "env"];
 
 /// Reserved words of the shell language.
 const RESERVED: [&str; 12] =
     ["while", "until", "for", "if", "case", "function", "{", "!", "[[", "do", "then", "time"];
 
 /// True if the shell recognizes `word` as a command, including unsupported commands for which it has a hint.
-pub fn knows(host: &Host, place: &Place, word: &str) -> bool {
-    let name = plain_name(word);
+pub fn knows(host: &Host, env: &ShellEnv, word: &str) -> bool {
+    let name = command_name(word);
     word.contains(['=', '$', '(', '`', ';'])
-        || [&RESERVED[..], &BEFORE, &HANDLED_ELSEWHERE].iter().any(|names| names.contains(&name))
+        || [&RESERVED[..], &WRAPPERS, &HANDLED_ELSEWHERE].iter().any(|names| names.contains(&name))
         || kafka_tool(name).is_some()
         || find(name).is_some()
-        || unsupported::instead(name).is_some()
-        || place.functions.contains_key(name)
-        || place.variables.contains_key(&builtins::alias(name))
-        || host.files.text(&absolute(&place.cwd, word)).is_some()
+        || unsupported::hint(name).is_some()
+        || env.functions.contains_key(name)
+        || env.variables.contains_key(&builtins::alias_key(name))
+        || host.files.text(&absolute(&env.cwd, word)).is_some()
 }
 
 /// Whether a name is that of a builtin or a filter.
@@ -84,7 +84,7 @@ pub fn is_utility(name: &str) -> bool {
 
 /// Runs a simple command, or returns how the script must continue it.
 pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<String>) -> Outcome {
-    while words.len() > 1 && BEFORE.contains(&words[0].as_str()) {
+    while words.len() > 1 && WRAPPERS.contains(&words[0].as_str()) {
         words.remove(0);
         while words.len() > 1 && (words[0].starts_with('-') || words[0].contains('=')) {
             words.remove(0);
@@ -94,23 +94,24 @@ pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<St
     if words[0].starts_with('-') || words[0] == "su" && words.iter().all(|word| word != "-c") {
         return control::another_shell(script, io);
     }
-    let key = builtins::alias(&words[0]);
-    if let Some(text) = script.place.variables.get(&key) {
+    let key = builtins::alias_key(&words[0]);
+    if let Some(text) = script.env.variables.get(&key) {
         // An alias is not expanded recursively.
-        let mut place = script.place.clone();
-        place.variables.remove(&key);
-        let rest: String = words[1..].iter().map(|word| format!(" {}", sim::text::word(word))).collect();
-        return inner(&format!("{text}{rest}"), place)
+        let mut env = script.env.clone();
+        env.variables.remove(&key);
+        let rest: String =
+            words[1..].iter().map(|word| format!(" {}", sim::text::shell_quote(word))).collect();
+        return subshell(&format!("{text}{rest}"), env)
             .map_or_else(|why| fail(host, io, &format!("bash: {why}")), Outcome::Runs);
     }
-    if let Some(body) = script.place.functions.get(&words[0]) {
+    if let Some(body) = script.env.functions.get(&words[0]) {
         return Outcome::Calls(body.clone(), Some(words.split_off(1)));
     }
-    unsupported::of_today(&mut words);
-    let name = plain_name(&words[0]).to_owned();
+    unsupported::translate_legacy_command(&mut words);
+    let name = command_name(&words[0]).to_owned();
     if kafka_tool(&name).is_some() {
         words[0] = name;
-        return tool::kafka(host, &script.place, io, words);
+        return tool::kafka(host, &script.env, io, words);
     }
     let command = find(&name).unwrap_or(external);
     command(Call { host, script, io, name: &name, words: &words })
@@ -126,11 +127,11 @@ fn processes(call: Call<'_>) -> Outcome {
 }
 
 fn kcat(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
-    match kcat::of_today(words, matches!(io.input, Source::Pipe(_))) {
-        Ok(today) => {
-            let shown: Vec<_> = today.iter().map(|word| sim::text::word(word)).collect();
+    match kcat::translate(words, matches!(io.input, Source::Pipe(_))) {
+        Ok(translated) => {
+            let shown: Vec<_> = translated.iter().map(|word| sim::text::shell_quote(word)).collect();
             host.write(&io.err, &format!("  = note: running {name} as {}\n", shown.join(" ")));
-            tool::kafka(host, &script.place, io, today)
+            tool::kafka(host, &script.env, io, translated)
         }
         Err(why) => fail(host, io, &why),
     }
@@ -138,10 +139,10 @@ fn kcat(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
 
 fn builtin(call: Call<'_>) -> Outcome {
     let words = call.plain_words();
-    let done = builtins::builtin(call.host, &mut call.script.place, &words);
-    call.host.write(&call.io.err, &done.err);
-    let is_read = call.host.write(&call.io.out, &done.out);
-    Outcome::Ended(if is_read { done.status } else { 141 })
+    let output = builtins::builtin(call.host, &mut call.script.env, &words);
+    call.host.write(&call.io.err, &output.err);
+    let has_reader = call.host.write(&call.io.out, &output.out);
+    Outcome::Ended(if has_reader { output.status } else { 141 })
 }
 
 /// Waits for a time, or without an argument for all background jobs.
@@ -177,16 +178,16 @@ fn external(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
 
 fn unknown(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
     let word = &words[0];
-    if let Some(text) = unsupported::at_address(name, words) {
+    if let Some(text) = unsupported::http_hint(name, words) {
         host.write(&io.err, &format!("  = note: {name}: {text}\n"));
         return Outcome::Ended(1);
     }
-    if let Some((text, status)) = unsupported::instead(name) {
+    if let Some((text, status)) = unsupported::hint(name) {
         host.write(&io.err, &format!("  = note: {name}: {text}\n"));
         return Outcome::Ended(status);
     }
-    let near =
+    let suggestion =
         unsupported::nearest(name).map_or(String::new(), |near| format!("\n  = help: did you mean {near}?"));
-    host.write(&io.err, &format!("bash: {word}: command not found{near}\n"));
+    host.write(&io.err, &format!("bash: {word}: command not found{suggestion}\n"));
     Outcome::Ended(127)
 }

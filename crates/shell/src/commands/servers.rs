@@ -10,19 +10,19 @@ use wire::sorted::SortedMap;
 
 use super::call::{Outcome, fail};
 use crate::cluster::lab::Lab;
-use crate::cluster::step::{Deed, Run};
-use crate::date::moment;
+use crate::cluster::step::{CommandStep, SessionStep};
+use crate::date::format_time;
 use crate::files::absolute;
 use crate::host::Host;
 use crate::host::task::Body;
-use crate::lang::state::{Io, Place};
+use crate::lang::state::{Io, ShellEnv};
 
 /// Broker IDs below this are provisioned as spares, so that more servers can be started later.
-const ROOM: i32 = 5;
+const SPARE_BROKERS: i32 = 5;
 
 /// Settings that the lab overrides because they depend on its network, disks and controller. A trailing dot
 /// marks a prefix.
-const OWN: [&str; 12] = [
+const MANAGED_SETTINGS: [&str; 12] = [
     "node.id",
     "broker.id",
     "process.roles",
@@ -56,7 +56,7 @@ fn port(settings: &SortedMap<String, String>) -> Option<u16> {
 }
 
 /// `kafka-server-start.sh [-daemon] FILE [--override KEY=VALUE]…`
-pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -> Outcome {
+pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) -> Outcome {
     let refuse = |host: &mut Host, why: &str| {
         host.write(&io.err, &format!("{why}\n"));
         Outcome::Ended(1)
@@ -66,7 +66,7 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
         return refuse(host, usage);
     };
     // Older Kafka releases kept the KRaft files in `config/kraft`.
-    let at = absolute(&place.cwd, path);
+    let at = absolute(&env.cwd, path);
     let text = host.files.text(&at).or_else(|| host.files.text(&at.replace("/kraft/", "/"))).cloned();
     let file = path.rsplit('/').next().unwrap_or(path).to_owned();
     if let Some(node) = of_file(host, &file) {
@@ -75,20 +75,21 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
     let Some(text) = text.or_else(|| file_of_the_sheet(host, io, &at, &file)) else {
         return refuse(host, &format!("java.nio.file.NoSuchFileException: {path}\n  = help: ls config"));
     };
-    let mut given = match settings(&text) {
+    let mut properties = match settings(&text) {
         Ok(given) => given,
         Err(error) => return refuse(host, &format!("{path}: {error}")),
     };
     let overrides = words.iter().zip(&words[1..]).filter(|(option, _)| *option == "--override");
-    given.extend(overrides.filter_map(|(_, pair)| pair.split_once('=')).map(|(k, v)| (k.into(), v.into())));
-    if given.get("process.roles").is_some_and(|roles| roles == "controller") {
+    properties
+        .extend(overrides.filter_map(|(_, pair)| pair.split_once('=')).map(|(k, v)| (k.into(), v.into())));
+    if properties.get("process.roles").is_some_and(|roles| roles == "controller") {
         host.write(&io.out, "  = note: the lab's controller is already running\n");
         return Outcome::Ended(0);
     }
     // Users who copy the file for another server add `broker.id` and leave `node.id` unchanged.
-    let id = given.get("broker.id").or_else(|| given.get("node.id")).and_then(|id| id.parse().ok());
+    let id = properties.get("broker.id").or_else(|| properties.get("node.id")).and_then(|id| id.parse().ok());
     let is_first = host.lab.is_none();
-    if is_first && let Err(why) = first_server(host, id.unwrap_or(0), &given) {
+    if is_first && let Err(why) = first_server(host, id.unwrap_or(0), &properties) {
         return refuse(host, &why);
     }
     let node = match is_first {
@@ -99,10 +100,10 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
         Ok(node) => node,
         Err(why) => return refuse(host, &why),
     };
-    if !is_first && let Err(why) = host.deed(Deed::Start(node.clone())) {
+    if !is_first && let Err(why) = host.play_step(SessionStep::Start(node.clone())) {
         return refuse(host, &why);
     }
-    serve(host, io, &node, port(&given));
+    serve(host, io, &node, port(&properties));
     if let Some(lab) = &mut host.lab {
         lab.files.insert(node.clone(), path.clone());
     }
@@ -114,20 +115,20 @@ pub fn start_server(host: &mut Host, place: &Place, io: &Io, words: &[String]) -
 
 /// Returns the node that was imported from this properties file, if any.
 fn of_file(host: &Host, file: &str) -> Option<String> {
-    let is_it = |name: &String| name.rsplit('/').next() == Some(file);
+    let has_file_name = |name: &String| name.rsplit('/').next() == Some(file);
     let aliases = host.setup.aliases.iter();
-    aliases.filter(|alias| alias.names.iter().any(is_it)).map(|alias| alias.node.clone()).next()
+    aliases.filter(|alias| alias.names.iter().any(has_file_name)).map(|alias| alias.node.clone()).next()
 }
 
 /// Attaches to an imported node, which starts with its cluster. Restarts the node if it is down.
 fn attach(host: &mut Host, io: &Io, words: &[String], node: &str) -> Outcome {
     let is_down = |lab: &Lab| matches!(lab.node_state(node), ProcState::Down | ProcState::Halted);
     let started = host.lab().map(|lab| is_down(lab)).and_then(|down| match down {
-        true => host.deed(Deed::Start(node.to_owned())),
+        true => host.play_step(SessionStep::Start(node.to_owned())),
         false => Ok(()),
     });
-    if let Err(why) = started {
-        host.write(&io.err, &format!("{why}\n"));
+    if let Err(error) = started {
+        host.write(&io.err, &format!("{error}\n"));
         return Outcome::Ended(1);
     }
     serve(host, io, node, None);
@@ -144,21 +145,24 @@ fn file_of_the_sheet(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<A
     let text = host.files.text("/opt/kafka/config/server.properties")?.to_string();
     let text = format!("{text}broker.id={id}\n");
     let folder = at.rsplit_once('/').map_or("/", |(folder, _)| folder);
-    host.files.make_folder(folder);
+    host.files.create_dir_all(folder);
     host.files.write(at, &text, false).ok()?;
-    let note =
-        format!("{file} comes with the lab sheet; created it as a copy of server.properties with broker.id={id}");
+    let note = format!(
+        "{file} comes with the lab sheet; created it as a copy of server.properties with broker.id={id}"
+    );
     host.write(&io.err, &format!("  = note: {note}\n"));
     Some(text.into())
 }
 
 /// Starts a cluster with one running broker and several spares.
-fn first_server(host: &mut Host, id: i32, given: &SortedMap<String, String>) -> Result<(), String> {
-    let own = |key: &str| OWN.iter().any(|own| key == *own || (own.ends_with('.') && key.starts_with(own)));
-    let config = given.iter().filter(|(key, _)| !own(key));
+fn first_server(host: &mut Host, id: i32, properties: &SortedMap<String, String>) -> Result<(), String> {
+    let is_managed = |key: &str| {
+        MANAGED_SETTINGS.iter().any(|own| key == *own || (own.ends_with('.') && key.starts_with(own)))
+    };
+    let config = properties.iter().filter(|(key, _)| !is_managed(key));
     let config: serde_json::Map<_, _> =
         config.map(|(key, value)| (key.clone(), value.as_str().into())).collect();
-    let mut ids: Vec<i32> = (0..ROOM).collect();
+    let mut ids: Vec<i32> = (0..SPARE_BROKERS).collect();
     if !ids.contains(&id) {
         ids.push(id);
     }
@@ -182,13 +186,13 @@ fn first_server(host: &mut Host, id: i32, given: &SortedMap<String, String>) -> 
         .map(|node| node.name.clone())
         .collect();
     for node in spare {
-        lab.play(Deed::Stop(node.clone(), true))?;
+        lab.play(SessionStep::Stop(node.clone(), true))?;
         // Unregister the spare, so that the controller does not assign replicas to a broker that has not been
         // started.
         let id = node.rsplit('-').next().unwrap_or_default();
         let line = format!("kafka-cluster unregister --bootstrap-server {first}:9092 --id {id}");
         let words = line.split(' ').map(str::to_owned).collect();
-        lab.play(Deed::Run(Run { words, ..Run::default() }))?;
+        lab.play(SessionStep::Run(CommandStep { words, ..CommandStep::default() }))?;
         lab.spare.insert(node);
     }
     host.lab = Some(lab);
@@ -210,14 +214,16 @@ fn server(host: &mut Host, io: &Io, path: &str, id: i32) -> Result<String, Strin
     if lab.spare.is_empty() && lab.ports.is_empty() {
         // The cluster was started by docker, with all of its brokers.
         let help = "remove this cluster with `docker compose down`, then start a new one from the file";
-        return Err(format!("{path}: broker {id} is already running, or is not part of this cluster\n  = help: {help}"));
+        return Err(format!(
+            "{path}: broker {id} is already running, or is not part of this cluster\n  = help: {help}"
+        ));
     }
     let other = number_in(path).filter(|other| is_free(*other));
     let Some(other) = other else {
         let known = lab.nodes().iter().any(|n| n.name == name(id));
-        let why = if known { "is already running" } else { "is not available on this host" };
+        let problem = if known { "is already running" } else { "is not available on this host" };
         return Err(format!(
-            "{path}: broker {id} {why}\n  = help: give the file another id: echo broker.id=2 >> {path}"
+            "{path}: broker {id} {problem}\n  = help: give the file another id: echo broker.id=2 >> {path}"
         ));
     };
     let text = format!(
@@ -238,13 +244,13 @@ fn serve(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
     }
     // Kafka logs "started" only after the controller has unfenced the broker.
     for _ in 0..200 {
-        let serves = lab.look().is_some_and(|look| look.node_state(node) == "running");
-        if serves || lab.pass(50_000_000, Default::default()).is_err() {
+        let is_ready = lab.view().is_some_and(|view| view.node_state(node) == "running");
+        if is_ready || lab.advance(50_000_000, Default::default()).is_err() {
             break;
         }
     }
     let id = node.rsplit('-').next().unwrap_or_default().to_owned();
-    let at = moment(lab.wall_ms(), "%F %T");
+    let at = format_time(lab.wall_ms(), "%F %T");
     let text = format!(
         "[{at},000] INFO [KafkaRaftServer nodeId={id}] Kafka Server started (kafka.server.KafkaRaftServer)\n"
     );
@@ -252,28 +258,28 @@ fn serve(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
 }
 
 /// `kafka-server-stop.sh`: stops all servers on the lab host, or only the one in the current container.
-pub fn stop_servers(host: &mut Host, place: &Place, io: &Io) -> Outcome {
+pub fn stop_servers(host: &mut Host, env: &ShellEnv, io: &Io) -> Outcome {
     let Some(lab) = &host.lab else {
         host.write(&io.out, "No kafka server to stop\n");
         return Outcome::Ended(1);
     };
     let all = lab.brokers().into_iter().map(str::to_owned);
-    let nodes: Vec<String> = all.filter(|node| place.on.as_ref().is_none_or(|on| on == node)).collect();
-    let runs =
+    let nodes: Vec<String> = all.filter(|node| env.container.as_ref().is_none_or(|on| on == node)).collect();
+    let is_running =
         |node: &String| host.lab.as_ref().is_some_and(|lab| lab.node_state(node) == ProcState::Running);
-    let nodes: Vec<String> = nodes.into_iter().filter(runs).collect();
+    let nodes: Vec<String> = nodes.into_iter().filter(is_running).collect();
     for node in &nodes {
-        if let Err(why) = host.deed(Deed::Stop(node.clone(), false)) {
+        if let Err(why) = host.play_step(SessionStep::Stop(node.clone(), false)) {
             host.note(&why);
         }
     }
-    Outcome::Runs(Body::Leaving(nodes, host.now() + 600_000_000_000, false))
+    Outcome::Runs(Body::Stopping(nodes, host.now() + 600_000_000_000, false))
 }
 
 /// ^C for a server.
 pub fn stop_node(host: &mut Host, node: &str) {
     let runs = host.lab.as_ref().is_some_and(|lab| lab.node_state(node) == ProcState::Running);
-    if runs && let Err(why) = host.deed(Deed::Stop(node.to_owned(), true)) {
+    if runs && let Err(why) = host.play_step(SessionStep::Stop(node.to_owned(), true)) {
         host.note(&why);
     }
 }
@@ -297,8 +303,8 @@ pub fn processes(host: &Host, words: &[String]) -> String {
 /// Returns the PID and name of each running server.
 pub fn servers(host: &Host) -> Vec<(u32, String)> {
     let Some(lab) = &host.lab else { return Vec::new() };
-    let runs = lab.nodes().iter().filter(|node| lab.node_state(&node.name) == ProcState::Running);
-    runs.map(|node| (1_000 + node.id.unsigned_abs(), node.name.clone())).collect()
+    let is_running = lab.nodes().iter().filter(|node| lab.node_state(&node.name) == ProcState::Running);
+    is_running.map(|node| (1_000 + node.id.unsigned_abs(), node.name.clone())).collect()
 }
 
 /// `kafka-storage random-uuid` and `format`. The lab's disks are already formatted.
@@ -306,7 +312,7 @@ pub fn storage(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
     let text = match words.get(1).map(String::as_str) {
         Some("random-uuid") => {
             // Derived from the seed, and different on each call.
-            let from = host.setup.seed.wrapping_add(u64::from(host.number()) << 32 | 1);
+            let from = host.setup.seed.wrapping_add(u64::from(host.next_id()) << 32 | 1);
             let draw = (from ^ from >> 29).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             let letters = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
             let letter = |i: u32| char::from(letters[(draw.rotate_left(i * 11) % 62) as usize]);
@@ -324,14 +330,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_say_who_a_server_is() {
-        let given = settings(
+    fn properties_files_give_id_and_port() {
+        let properties = settings(
             "# x=1\nnode.id=0\nbroker.id = 2\nlisteners=CONTROLLER://:9093,PLAINTEXT://localhost:9094\n",
         )
         .unwrap();
-        assert_eq!(given["broker.id"], "2");
-        assert!(!given.contains_key("x"));
-        assert_eq!(port(&given), Some(9094));
+        assert_eq!(properties["broker.id"], "2");
+        assert!(!properties.contains_key("x"));
+        assert_eq!(port(&properties), Some(9094));
         assert_eq!(number_in("config/server-2.properties"), Some(2));
         assert_eq!(number_in("config/server.properties"), None);
     }

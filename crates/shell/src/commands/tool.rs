@@ -5,16 +5,16 @@ use serde_json::Value;
 
 use super::call::Outcome;
 use crate::cluster::lab::Lab;
-use crate::cluster::step::{Deed, Run};
+use crate::cluster::step::{CommandStep, SessionStep};
 use crate::cluster::{expectations, names};
 use crate::files::absolute;
 use crate::host::Host;
 use crate::host::task::{Body, Tool};
-use crate::lang::state::{Io, Place, Sink, Source, State, TaskId};
+use crate::lang::state::{Io, ShellEnv, Sink, Source, State, TaskId};
 use crate::tutorial::unsupported;
 
 /// Options whose value is a list of addresses.
-const ADDRESSES: [&str; 4] =
+const ADDRESS_OPTIONS: [&str; 4] =
     ["--bootstrap-server", "--bootstrap-controller", "--broker-list", "--bootstrap-servers"];
 
 /// Whether a tool reads its standard input.
@@ -22,60 +22,60 @@ pub fn reads_input(words: &[String]) -> bool {
     words.first().is_some_and(|name| name == "kafka-console-producer")
 }
 
-fn has(words: &[String], option: &str) -> bool {
+fn has_option(words: &[String], option: &str) -> bool {
     words.iter().any(|word| word == option || word.split_once('=').is_some_and(|(name, _)| name == option))
 }
 
 /// True if the tool keeps running until it is interrupted.
-pub fn runs_on(tool: &Tool, io: &Io) -> bool {
+pub fn runs_forever(tool: &Tool, io: &Io) -> bool {
     let words = &tool.words;
     match words.first().map_or("", String::as_str) {
-        "kafka-console-consumer" => !has(words, "--timeout-ms"),
+        "kafka-console-consumer" => !has_option(words, "--timeout-ms"),
         "kafka-verifiable-consumer" | "kafka-replica-verification" => true,
-        "kafka-verifiable-producer" => !has(words, "--max-messages"),
+        "kafka-verifiable-producer" => !has_option(words, "--max-messages"),
         "kafka-console-producer" => io.input == Source::Terminal,
         _ => false,
     }
 }
 
 /// Prepares a `kafka-*` command that was typed in the given environment.
-pub fn kafka(host: &mut Host, place: &Place, io: &Io, mut words: Vec<String>) -> Outcome {
+pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -> Outcome {
     let lab = match host.lab() {
         Ok(lab) => &*lab,
-        Err(why) => {
-            host.write(&io.err, &format!("error: {why}\n"));
+        Err(error) => {
+            host.write(&io.err, &format!("error: {error}\n"));
             return Outcome::Ended(1);
         }
     };
-    let on = place.on.as_deref();
-    let notes = unsupported::renamed(&mut words);
-    let mut behind = false;
+    let on = env.container.as_deref();
+    let notes = unsupported::translate_legacy_options(&mut words);
+    let mut is_address_value = false;
     for word in &mut words {
         if let Some((name, list)) = word.split_once('=').filter(|(n, _)| is_address_option(n)) {
             *word = format!("{name}={}", names::addresses(lab, on, list));
-        } else if behind {
+        } else if is_address_value {
             *word = names::addresses(lab, on, word);
         }
-        behind = ADDRESSES.contains(&word.as_str());
+        is_address_value = ADDRESS_OPTIONS.contains(&word.as_str());
     }
     if words[0] == "kafka-dump-log" {
         // The tool addresses files as `NODE:PATH`. The node is the current container, or the server whose log
         // directory contains the path.
-        let there = |path: &str| match (on, names::on_disk(lab, path)) {
-            (Some(node), Some((_, there))) => format!("{node}:{there}"),
+        let node_path = |path: &str| match (on, names::on_disk(lab, path)) {
+            (Some(node), Some((_, node_path))) => format!("{node}:{node_path}"),
             (Some(node), None) => format!("{node}:{path}"),
-            (None, Some((node, there))) => format!("{node}:{there}"),
+            (None, Some((node, node_path))) => format!("{node}:{node_path}"),
             (None, None) => path.to_owned(),
         };
         for word in words.iter_mut().filter(|word| word.starts_with('/')) {
-            *word = word.split(',').map(there).collect::<Vec<_>>().join(",");
+            *word = word.split(',').map(node_path).collect::<Vec<_>>().join(",");
         }
     }
     let mut files = wire::sorted::SortedMap::new();
     for path in
         words.iter().skip(1).flat_map(|word| [word.as_str(), word.split_once('=').map_or("", |(_, v)| v)])
     {
-        if let Some(text) = host.files.text(&absolute(&place.cwd, path)).filter(|_| !path.is_empty()) {
+        if let Some(text) = host.files.text(&absolute(&env.cwd, path)).filter(|_| !path.is_empty()) {
             let Some(lab) = &host.lab else { continue };
             files.insert(path.to_owned(), with_addresses(text, |list| names::addresses(lab, on, list)));
         }
@@ -83,7 +83,13 @@ pub fn kafka(host: &mut Host, place: &Place, io: &Io, mut words: Vec<String>) ->
     for note in notes {
         host.write(&io.err, &format!("  = note: {note}\n"));
     }
-    Outcome::Runs(Body::Tool(Tool { words, on: place.on.clone(), files, proc: None, input_ended: false }))
+    Outcome::Runs(Body::Tool(Tool {
+        words,
+        on: env.container.clone(),
+        files,
+        proc: None,
+        input_ended: false,
+    }))
 }
 
 /// Starts a tool, or forwards new input to it and checks whether it has exited.
@@ -98,16 +104,16 @@ fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State 
     let stdin = match io.input {
         _ if !reads_input(&tool.words) => None,
         Source::Terminal => None,
-        Source::Nothing => Some(String::new()),
+        Source::Null => Some(String::new()),
         Source::Pipe(pipe) => {
-            let whole = host.pipes.get_mut(&pipe).filter(|pipe| pipe.closed);
-            whole.map(|pipe| std::mem::take(&mut pipe.text))
+            let closed = host.pipes.get_mut(&pipe).filter(|pipe| pipe.closed);
+            closed.map(|pipe| std::mem::take(&mut pipe.text))
         }
     };
     let stdin_open = reads_input(&tool.words) && stdin.is_none();
     tool.input_ended = !stdin_open;
-    let can_wait = !stdin_open && !behind && !runs_on(tool, io) && !is_busy(host);
-    let run = Run {
+    let can_wait = !stdin_open && !behind && !runs_forever(tool, io) && !is_busy(host);
+    let run = CommandStep {
         words: tool.words.clone(),
         on: tool.on.clone(),
         stdin: stdin.filter(|text| !text.is_empty()),
@@ -117,33 +123,33 @@ fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State 
         exit: 0,
     };
     let Some(lab) = &mut host.lab else { return State::Ended(1) };
-    let refused = if can_wait && tool.words[0] != "kafka-console-consumer" {
-        match lab.play(Deed::Run(run)) {
+    let failure = if can_wait && tool.words[0] != "kafka-console-consumer" {
+        match lab.play(SessionStep::Run(run)) {
             Ok(output) => {
                 let output = output.unwrap_or_default();
                 let status = output.exit.unwrap_or(0);
-                see(host, |lab| expectations::by_command(lab, &tool.words));
+                see(host, |lab| expectations::for_command(lab, &tool.words));
                 tell(host, tool, io, &output.stdout, &output.stderr, status);
                 return State::Ended(status);
             }
-            Err(why) => why,
+            Err(error) => error,
         }
     } else {
         match lab.launch(run) {
             Ok(proc) => {
                 tool.proc = Some(proc);
-                return State::Runs;
+                return State::Running;
             }
-            Err(why) => why,
+            Err(error) => error,
         }
     };
-    host.write(&io.err, &format!("error: {refused}\n"));
+    host.write(&io.err, &format!("error: {failure}\n"));
     State::Ended(1)
 }
 
 /// Records what the user has seen as expectations for the saved scenario.
 fn see(host: &mut Host, what: impl Fn(&Lab) -> Vec<Value>) {
-    let seen = host.lab.as_mut().map_or(Ok(()), |lab| lab.see(what));
+    let seen = host.lab.as_mut().map_or(Ok(()), |lab| lab.record_expectations(what));
     if let Err(why) = seen {
         host.note(&why);
     }
@@ -152,7 +158,7 @@ fn see(host: &mut Host, what: impl Fn(&Lab) -> Vec<Value>) {
 /// Records the message count that a console consumer printed on exit.
 fn see_end(host: &mut Host, proc: sim::world::ProcId, said: &str) {
     let name = host.lab.as_ref().map_or_else(String::new, |lab| lab.name(proc));
-    if let Some(expect) = expectations::by_consumer(&name, said) {
+    if let Some(expect) = expectations::for_consumer(&name, said) {
         see(host, |_| vec![expect.clone()]);
     }
 }
@@ -160,8 +166,8 @@ fn see_end(host: &mut Host, proc: sim::world::ProcId, said: &str) {
 /// True if another task on this host must make progress while a tool runs.
 fn is_busy(host: &Host) -> bool {
     host.tasks.values().any(|task| match (&task.state, &task.body) {
-        (State::Asleep(_), _) => true,
-        (State::Runs, Body::Tool(tool)) => {
+        (State::Sleeping(_), _) => true,
+        (State::Running, Body::Tool(tool)) => {
             matches!(task.io.out, Sink::Pipe(_)) || (!tool.input_ended && task.io.input != Source::Terminal)
         }
         _ => false,
@@ -171,7 +177,7 @@ fn is_busy(host: &Host) -> bool {
 fn go_on_with(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
     let (Some(lab), Some(proc)) = (&mut host.lab, tool.proc) else { return State::Ended(143) };
     if lab.has_ended(proc) {
-        let (out, err) = lab.printed(proc);
+        let (out, err) = lab.take_output(proc);
         let status = lab.exit_code(proc).unwrap_or(137);
         see_end(host, proc, &err);
         tell(host, tool, io, &out, &err, status);
@@ -183,11 +189,11 @@ fn go_on_with(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
         let (text, ends) = (std::mem::take(&mut pipe.text), pipe.closed);
         tool.input_ended = ends;
         let into = lab.name(proc);
-        if let Err(why) = lab.play(Deed::Type { into, text, ends }) {
-            host.write(&io.err, &format!("error: {why}\n"));
+        if let Err(error) = lab.play(SessionStep::Type { into, text, ends }) {
+            host.write(&io.err, &format!("error: {error}\n"));
         }
     }
-    State::Runs
+    State::Running
 }
 
 fn tell(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32) {
@@ -202,27 +208,30 @@ fn tell(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32
     if status == 0 {
         return;
     }
-    if let Some(help) = unsupported::of_options(&tool.words).or_else(|| of_addresses(host, &tool.words)) {
+    if let Some(help) = unsupported::option_hint(&tool.words).or_else(|| of_addresses(host, &tool.words)) {
         host.write(&io.err, &format!("  = help: {help}\n"));
     }
 }
 
 /// Prints the terminals that run consumers of a group that must be empty for the command.
 fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
-    let behind = |words: &[String]| {
+    let group_of = |words: &[String]| {
         words.iter().zip(&words[1..]).find(|(option, _)| *option == "--group").map(|(_, group)| group.clone())
     };
-    let group = behind(&tool.words);
+    let group = group_of(&tool.words);
     let is_member = |job: TaskId| {
         host.tasks.values().any(|task| match &task.body {
-            Body::Tool(other) => task.job == job && group.is_some() && behind(&other.words) == group,
+            Body::Tool(other) => task.job == job && group.is_some() && group_of(&other.words) == group,
             _ => false,
         })
     };
-    let tabs = host.tabs.iter().filter(|tab| tab.front.is_some_and(is_member));
+    let tabs = host.tabs.iter().filter(|tab| tab.foreground.is_some_and(is_member));
     let names: Vec<String> = tabs.map(|tab| format!("`tab {}`", tab.name)).collect();
     if !names.is_empty() {
-        let text = format!("  = help: first stop the group's consumers with ^C in these terminals: {}\n", names.join(", "));
+        let text = format!(
+            "  = help: first stop the group's consumers with ^C in these terminals: {}\n",
+            names.join(", ")
+        );
         host.write(&io.err, &text);
     }
 }
@@ -230,17 +239,19 @@ fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
 /// Returns a hint if a bootstrap address is unknown, or if all of them are down.
 fn of_addresses(host: &Host, words: &[String]) -> Option<String> {
     let lab = host.lab.as_ref()?;
-    let lists =
-        words.iter().zip(words.iter().skip(1)).filter(|(option, _)| ADDRESSES.contains(&option.as_str()));
-    let given: Vec<(&str, &str)> =
+    let lists = words
+        .iter()
+        .zip(words.iter().skip(1))
+        .filter(|(option, _)| ADDRESS_OPTIONS.contains(&option.as_str()));
+    let bootstrap: Vec<(&str, &str)> =
         lists.flat_map(|(_, list)| list.split(',')).filter_map(|address| address.rsplit_once(':')).collect();
-    if let Some((name, port)) = given.iter().find(|(host, _)| lab.proc(host).is_none()) {
+    if let Some((name, port)) = bootstrap.iter().find(|(host, _)| lab.proc(host).is_none()) {
         let known = host.addresses().join(", ");
         return Some(format!("nobody listens at {name}:{port}; the brokers are at {known}"));
     }
     let is_down = |name: &str| lab.proc(name).is_some_and(|proc| lab.has_ended(proc));
     let other = lab.brokers().into_iter().find(|name| !is_down(name))?;
-    let hosts: Vec<&str> = given.into_iter().map(|(host, _)| host).collect();
+    let hosts: Vec<&str> = bootstrap.into_iter().map(|(host, _)| host).collect();
     (!hosts.is_empty() && hosts.iter().all(|host| is_down(host)))
         .then(|| format!("{} is down; try another broker: --bootstrap-server {other}:9092", hosts.join(", ")))
 }
@@ -250,7 +261,7 @@ pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
     let Some(proc) = tool.proc else { return };
     end_process(host, proc);
     if let Some(lab) = &mut host.lab {
-        let (out, err) = lab.printed(proc);
+        let (out, err) = lab.take_output(proc);
         see_end(host, proc, &err);
         host.write(&io.err, &err);
         host.write(&io.out, &out);
@@ -261,14 +272,14 @@ pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
 pub fn end_process(host: &mut Host, proc: sim::world::ProcId) {
     if let Some(lab) = host.lab.as_mut().filter(|lab| !lab.has_ended(proc)) {
         let name = lab.name(proc);
-        if let Err(why) = lab.play(Deed::Stop(name, true)) {
-            host.note(&why);
+        if let Err(error) = lab.play(SessionStep::Stop(name, true)) {
+            host.note(&error);
         }
     }
 }
 
 fn is_address_option(name: &str) -> bool {
-    name == "bootstrap.servers" || ADDRESSES.contains(&name)
+    name == "bootstrap.servers" || ADDRESS_OPTIONS.contains(&name)
 }
 
 /// Translates the value of `bootstrap.servers` in a properties file to the lab's addresses.

@@ -4,16 +4,16 @@ use regex::Regex;
 
 /// Selects the lines that an `awk` program applies to.
 #[derive(Clone, Debug)]
-enum Lines {
+enum LineSelector {
     All,
-    Like(Regex),
+    Matching(Regex),
     /// Compares `NR` with a number, using the first character of the operator.
     Numbered(char, usize),
 }
 
 /// An operand of `print`.
 #[derive(Clone, Debug)]
-enum Part {
+enum Operand {
     Text(String),
     /// One-based; 0 is the whole line.
     Column(usize),
@@ -25,29 +25,29 @@ enum Part {
 /// An `awk` program: `/broker/ {print $1, $3}`, or `{sum += $6} END {print sum}`.
 #[derive(Clone, Debug)]
 pub struct Awk {
-    lines: Lines,
-    between: Option<char>,
-    parts: Vec<Part>,
+    lines: LineSelector,
+    separator: Option<char>,
+    parts: Vec<Operand>,
     /// The running sum and the operands of the `print` in the `END` block.
-    sum: Option<(i64, Vec<Part>)>,
+    sum: Option<(i64, Vec<Operand>)>,
 }
 
 impl Awk {
     /// Parses a program. The error lists the supported forms.
-    pub fn new(text: &str, between: Option<char>) -> Result<Awk, String> {
-        let known = "unsupported program; this shell supports {print $1, $2}, optionally after /TEXT/ or NR>1, and {sum += $6} END {print sum}";
-        let read = || {
+    pub fn new(text: &str, separator: Option<char>) -> Result<Awk, String> {
+        let hint = "unsupported program; this shell supports {print $1, $2}, optionally after /TEXT/ or NR>1, and {sum += $6} END {print sum}";
+        let parse = || {
             let (before, rest) = text.split_once('{')?;
             let (body, end) = rest.split_once('}')?;
             let lines = match before.trim() {
-                "" => Lines::All,
+                "" => LineSelector::All,
                 like if like.starts_with('/') && like.ends_with('/') && like.len() > 2 => {
-                    Lines::Like(Regex::new(&like[1..like.len() - 1]).ok()?)
+                    LineSelector::Matching(Regex::new(&like[1..like.len() - 1]).ok()?)
                 }
                 number => {
                     let rest = number.strip_prefix("NR")?.trim_start();
                     let operator = rest.chars().next().filter(|c| "><=!".contains(*c))?;
-                    Lines::Numbered(
+                    LineSelector::Numbered(
                         operator,
                         rest.trim_start_matches(['>', '<', '=', '!', ' ']).parse().ok()?,
                     )
@@ -58,38 +58,38 @@ impl Awk {
             if let Some((name, column)) = body.split_once("+=") {
                 let last =
                     end.strip_prefix("END")?.trim().trim_matches(['{', '}', ' ']).strip_prefix("print")?;
-                let sum = Some((0, parts(last, name.trim())?));
-                return Some(Awk { lines, between, parts: vec![part(column.trim(), "")?], sum });
+                let sum = Some((0, parse_operands(last, name.trim())?));
+                return Some(Awk { lines, separator, parts: vec![parse_operand(column.trim(), "")?], sum });
             }
             let printed = body.strip_prefix("print").filter(|_| end.is_empty())?;
-            Some(Awk { lines, between, parts: parts(printed, "")?, sum: None })
+            Some(Awk { lines, separator, parts: parse_operands(printed, "")?, sum: None })
         };
-        read().ok_or_else(|| format!("awk: {text}: {known}"))
+        parse().ok_or_else(|| format!("awk: {text}: {hint}"))
     }
 
     /// Processes one input line and returns its output, if any.
     pub fn line(&mut self, line: &str, number: usize) -> Option<String> {
         let wanted = match &self.lines {
-            Lines::All => true,
-            Lines::Like(pattern) => pattern.is_match(line),
-            Lines::Numbered('>', limit) => number > *limit,
-            Lines::Numbered('<', limit) => number < *limit,
-            Lines::Numbered('=', limit) => number == *limit,
-            Lines::Numbered(_, limit) => number != *limit,
+            LineSelector::All => true,
+            LineSelector::Matching(pattern) => pattern.is_match(line),
+            LineSelector::Numbered('>', limit) => number > *limit,
+            LineSelector::Numbered('<', limit) => number < *limit,
+            LineSelector::Numbered('=', limit) => number == *limit,
+            LineSelector::Numbered(_, limit) => number != *limit,
         };
         if !wanted {
             return None;
         }
-        let columns: Vec<&str> = match self.between {
-            Some(between) => line.split(between).collect(),
+        let columns: Vec<&str> = match self.separator {
+            Some(separator) => line.split(separator).collect(),
             None => line.split_whitespace().collect(),
         };
-        let text = |part: &Part| match part {
-            Part::Text(text) => text.clone(),
-            Part::Column(0) => line.to_owned(),
-            Part::Column(at) => columns.get(at - 1).copied().unwrap_or_default().to_owned(),
-            Part::Last => columns.last().copied().unwrap_or_default().to_owned(),
-            Part::Sum => String::new(),
+        let text = |part: &Operand| match part {
+            Operand::Text(text) => text.clone(),
+            Operand::Column(0) => line.to_owned(),
+            Operand::Column(index) => columns.get(index - 1).copied().unwrap_or_default().to_owned(),
+            Operand::Last => columns.last().copied().unwrap_or_default().to_owned(),
+            Operand::Sum => String::new(),
         };
         let printed: String = self.parts.iter().map(text).collect();
         match &mut self.sum {
@@ -104,50 +104,50 @@ impl Awk {
     /// Returns the output of the `END` block.
     pub fn end(&self) -> Option<String> {
         let (sum, parts) = self.sum.as_ref()?;
-        let text = |part: &Part| match part {
-            Part::Text(text) => text.clone(),
-            Part::Sum => sum.to_string(),
-            Part::Column(_) | Part::Last => String::new(),
+        let text = |part: &Operand| match part {
+            Operand::Text(text) => text.clone(),
+            Operand::Sum => sum.to_string(),
+            Operand::Column(_) | Operand::Last => String::new(),
         };
         Some(parts.iter().map(text).collect())
     }
 }
 
-fn part(text: &str, sum: &str) -> Option<Part> {
+fn parse_operand(text: &str, sum: &str) -> Option<Operand> {
     if !sum.is_empty() && text == sum {
-        return Some(Part::Sum);
+        return Some(Operand::Sum);
     }
     match text.strip_prefix('$')? {
-        "NF" => Some(Part::Last),
-        number => number.parse().ok().map(Part::Column),
+        "NF" => Some(Operand::Last),
+        number => number.parse().ok().map(Operand::Column),
     }
 }
 
 /// Parses the operands of `print`: `$1, $2` are separated by a space, `$1 ":" $2` are not.
-fn parts(text: &str, sum: &str) -> Option<Vec<Part>> {
+fn parse_operands(text: &str, sum: &str) -> Option<Vec<Operand>> {
     let mut all = Vec::new();
     let mut rest = text.trim();
     while let Some(first) = rest.chars().next() {
         match first {
             ',' => {
-                all.push(Part::Text(" ".to_owned()));
+                all.push(Operand::Text(" ".to_owned()));
                 rest = &rest[1..];
             }
             '"' => {
-                let (text, behind) = rest[1..].split_once('"')?;
-                all.push(Part::Text(crate::lang::escape::escapes(text)));
-                rest = behind;
+                let (text, after) = rest[1..].split_once('"')?;
+                all.push(Operand::Text(crate::lang::escape::unescape(text)));
+                rest = after;
             }
             _ => {
                 let from = first.len_utf8();
                 let end = rest[from..].find([',', ' ', '"', '$']).map_or(rest.len(), |end| end + from);
-                all.push(part(&rest[..end], sum)?);
+                all.push(parse_operand(&rest[..end], sum)?);
                 rest = &rest[end..];
             }
         }
         rest = rest.trim_start();
     }
-    Some(if all.is_empty() { vec![Part::Column(0)] } else { all })
+    Some(if all.is_empty() { vec![Operand::Column(0)] } else { all })
 }
 
 /// `tr FROM TO`, `tr -d CHARACTERS` and `tr -s CHARACTERS`.
@@ -162,15 +162,15 @@ impl Tr {
     /// Without `to`, the characters of `from` are deleted. With `squeezes`, repeated characters collapse into
     /// one.
     pub fn new(from: &str, to: Option<&str>, squeezes: bool) -> Tr {
-        let from = characters(from);
-        let to = to.map_or_else(|| if squeezes { from.clone() } else { Vec::new() }, characters);
+        let from = expand_set(from);
+        let to = to.map_or_else(|| if squeezes { from.clone() } else { Vec::new() }, expand_set);
         Tr { from, to, squeezes }
     }
 
     /// Returns `text` with its characters translated.
     pub fn text(&self, text: &str) -> String {
         let changed = |c: char| match self.from.iter().position(|known| *known == c) {
-            Some(at) => self.to.get(at).or(self.to.last()).copied(),
+            Some(index) => self.to.get(index).or(self.to.last()).copied(),
             None => Some(c),
         };
         let mut all: Vec<char> = text.chars().filter_map(changed).collect();
@@ -181,21 +181,21 @@ impl Tr {
     }
 }
 
-fn characters(text: &str) -> Vec<char> {
+fn expand_set(text: &str) -> Vec<char> {
     let text = text.replace("[:lower:]", "a-z").replace("[:upper:]", "A-Z").replace("[:digit:]", "0-9");
-    let text = crate::lang::escape::escapes(&text.replace("[:space:]", " \t\n"));
-    let letters: Vec<char> = text.chars().collect();
+    let text = crate::lang::escape::unescape(&text.replace("[:space:]", " \t\n"));
+    let chars: Vec<char> = text.chars().collect();
     let mut all = Vec::new();
-    let mut at = 0;
-    while let Some(first) = letters.get(at) {
-        match (letters.get(at + 1), letters.get(at + 2)) {
+    let mut index = 0;
+    while let Some(first) = chars.get(index) {
+        match (chars.get(index + 1), chars.get(index + 2)) {
             (Some('-'), Some(last)) if first <= last && last.is_ascii() => {
                 all.extend(*first..=*last);
-                at += 3;
+                index += 3;
             }
             _ => {
                 all.push(*first);
-                at += 1;
+                index += 1;
             }
         }
     }
@@ -207,10 +207,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_printed_and_added() {
+    fn awk_prints_and_sums_columns() {
         let text = "GROUP TOPIC LAG\ng a 3\ng b 4";
-        let told = |program: &str| {
-            let mut awk = Awk::new(program, None).unwrap_or_else(|why| panic!("{why}"));
+        let output = |program: &str| {
+            let mut awk = Awk::new(program, None).unwrap_or_else(|error| panic!("{error}"));
             let lines = text.lines().zip(1..).filter_map(|(line, number)| awk.line(line, number));
             let lines: Vec<String> = lines.collect();
             awk.end().unwrap_or_else(|| lines.join("|"))
@@ -223,14 +223,14 @@ mod tests {
             ("{sum += $3} END {print sum}", "7"),
             ("NR>1 {s+=$3} END {print \"lag:\", s}", "lag: 7"),
         ] {
-            assert_eq!(told(program), expected, "{program}");
+            assert_eq!(output(program), expected, "{program}");
         }
         assert!(Awk::new("BEGIN { while (1) {} }", None).is_err());
         assert_eq!(Awk::new("{print $2}", Some(':')).unwrap().line("a:b c:d", 1).unwrap(), "b c");
     }
 
     #[test]
-    fn characters_are_changed_and_taken_out() {
+    fn tr_translates_and_deletes_characters() {
         assert_eq!(Tr::new("a-z", Some("A-Z"), false).text("abc x1"), "ABC X1");
         assert_eq!(Tr::new("[:upper:]", Some("[:lower:]"), false).text("ABc"), "abc");
         assert_eq!(Tr::new("\"\\n", None, false).text("a\"b\"\n"), "ab");

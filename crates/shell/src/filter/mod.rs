@@ -18,12 +18,12 @@ pub const NAMES: [&str; 15] = [
 pub struct Filter {
     kind: Kind,
     /// An incomplete line, or all input for filters that need it before they can print.
-    held: String,
+    buffer: String,
     /// Number of lines processed so far.
     lines: usize,
     hits: usize,
     /// Remaining lines of trailing context (`grep -A`).
-    left: usize,
+    context_left: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -52,15 +52,15 @@ enum Kind {
         numeric: bool,
         unique: bool,
         column: usize,
-        between: Option<char>,
+        separator: Option<char>,
     },
     Uniq,
     /// `uniq -c`
-    Uniqs,
+    UniqCount,
     Tee(Vec<String>),
     Sed {
         pattern: Regex,
-        by: String,
+        replacement: String,
         all: bool,
     },
     /// Selects fields, or characters if there is no delimiter.
@@ -73,7 +73,11 @@ enum Kind {
 }
 
 /// Parses the options of `cut`, which selects either characters or delimited fields.
-fn columns(characters: Option<&str>, fields: Option<&str>, delimiter: Option<&str>) -> Result<Kind, String> {
+fn parse_cut(
+    characters: Option<&str>,
+    fields: Option<&str>,
+    delimiter: Option<&str>,
+) -> Result<Kind, String> {
     let (list, delimiter) = match characters {
         Some(list) => (Some(list), None),
         None => (fields, Some(delimiter.and_then(|d| d.chars().next()).unwrap_or('\t'))),
@@ -94,15 +98,15 @@ impl Filter {
     /// Parses a filter's arguments. Also returns the files to read instead of standard input.
     pub fn new(words: &[String]) -> Result<(Filter, Vec<String>), String> {
         let name = words[0].as_str();
-        let (options, mut rest): (Vec<&String>, Vec<String>) = split(name, &words[1..]);
-        if let Some(option) = options.iter().find(|option| !is_known(name, option)) {
+        let (options, mut rest): (Vec<&String>, Vec<String>) = split_options(name, &words[1..]);
+        if let Some(option) = options.iter().find(|option| !is_supported(name, option)) {
             return Err(format!("{name}: {option}: this shell does not support this option"));
         }
         let value_of = |letter: &str| {
-            let at = options.iter().position(|option| option.starts_with(letter))?;
-            match options[at].strip_prefix(letter) {
-                Some("") => options.get(at + 1).map(|next| next.as_str()),
-                glued => glued,
+            let index = options.iter().position(|option| option.starts_with(letter))?;
+            match options[index].strip_prefix(letter) {
+                Some("") => options.get(index + 1).map(|next| next.as_str()),
+                attached => attached,
             }
         };
         let has = |letter: char| options.iter().any(|o| !o.starts_with("--") && o.contains(letter));
@@ -110,8 +114,8 @@ impl Filter {
             let digits = |o: &&String| o.trim_start_matches(|c: char| !c.is_ascii_digit()).parse().ok();
             options.iter().find_map(digits).unwrap_or(default)
         };
-        let mut first = |what: &str| match rest.is_empty() {
-            true => Err(format!("{name}: expected {what}")),
+        let mut first = |expected: &str| match rest.is_empty() {
+            true => Err(format!("{name}: expected {expected}")),
             false => Ok(rest.remove(0)),
         };
         let kind = match name {
@@ -136,66 +140,66 @@ impl Filter {
                 let key = value_of("-k")
                     .map(|key| key.chars().take_while(char::is_ascii_digit).collect::<String>());
                 let column = key.and_then(|key| key.parse().ok()).unwrap_or(0);
-                let between = value_of("-t").and_then(|between| between.chars().next());
-                Kind::Sort { reversed: has('r'), numeric: has('n'), unique: has('u'), column, between }
+                let separator = value_of("-t").and_then(|separator| separator.chars().next());
+                Kind::Sort { reversed: has('r'), numeric: has('n'), unique: has('u'), column, separator }
             }
-            "uniq" if has('c') => Kind::Uniqs,
+            "uniq" if has('c') => Kind::UniqCount,
             "uniq" => Kind::Uniq,
             "tee" => Kind::Tee(std::mem::take(&mut rest)),
             "awk" => {
-                let between = value_of("-F").and_then(|between| between.chars().next());
-                Kind::Awk(Awk::new(&first("a program such as '{print $1}'")?, between)?)
+                let separator = value_of("-F").and_then(|separator| separator.chars().next());
+                Kind::Awk(Awk::new(&first("a program such as '{print $1}'")?, separator)?)
             }
             "tr" => {
                 let from = first("the characters to translate")?;
                 let to = if has('d') || rest.is_empty() { None } else { Some(rest.remove(0)) };
                 Kind::Tr(Tr::new(&from, to.as_deref(), has('s')))
             }
-            "sed" => substitution(&first("s/…/…/")?)?,
-            _ => columns(value_of("-c"), value_of("-f"), value_of("-d"))?,
+            "sed" => parse_sed(&first("s/…/…/")?)?,
+            _ => parse_cut(value_of("-c"), value_of("-f"), value_of("-d"))?,
         };
-        Ok((Filter { kind, held: String::new(), lines: 0, hits: 0, left: 0 }, rest))
+        Ok((Filter { kind, buffer: String::new(), lines: 0, hits: 0, context_left: 0 }, rest))
     }
 
     /// True for `tail -f`, which never exits by itself.
-    pub fn runs_on(&self) -> bool {
+    pub fn runs_forever(&self) -> bool {
         matches!(self.kind, Kind::Tail(_, true))
     }
 
     /// Processes a chunk of input. Returns the output and, once the filter has finished, its exit status.
-    pub fn take(&mut self, text: &str, ended: bool) -> (String, Option<i32>) {
+    pub fn process(&mut self, text: &str, ended: bool) -> (String, Option<i32>) {
         let mut out = String::new();
-        let mut held = std::mem::take(&mut self.held);
-        held.push_str(text);
+        let mut buffer = std::mem::take(&mut self.buffer);
+        buffer.push_str(text);
         if let Kind::Tr(tr) = &self.kind {
             // `tr` treats newlines like any other character, and a run to squeeze may span chunks, so all
             // input is buffered.
             if ended {
-                return (tr.text(&held), Some(0));
+                return (tr.text(&buffer), Some(0));
             }
-            self.held = held;
+            self.buffer = buffer;
             return (String::new(), None);
         }
-        if !self.waits_for_all() {
-            let whole = if ended { held.len() } else { held.rfind('\n').map_or(0, |end| end + 1) };
-            for line in held[..whole].lines() {
+        if !self.needs_all_input() {
+            let complete = if ended { buffer.len() } else { buffer.rfind('\n').map_or(0, |end| end + 1) };
+            for line in buffer[..complete].lines() {
                 if self.line(line, &mut out) {
                     return (out, Some(0));
                 }
             }
-            held = held.split_off(whole);
+            buffer = buffer.split_off(complete);
         }
         if !ended {
-            self.held = held;
+            self.buffer = buffer;
             return (out, None);
         }
-        out.push_str(&self.last_words(&held));
+        out.push_str(&self.final_output(&buffer));
         let is_grep = matches!(self.kind, Kind::Grep { .. });
         (out, Some(i32::from(is_grep && self.hits == 0)))
     }
 
-    fn waits_for_all(&self) -> bool {
-        matches!(self.kind, Kind::Tail(..) | Kind::Count { .. } | Kind::Sort { .. } | Kind::Uniqs)
+    fn needs_all_input(&self) -> bool {
+        matches!(self.kind, Kind::Tail(..) | Kind::Count { .. } | Kind::Sort { .. } | Kind::UniqCount)
     }
 
     /// Processes one line. Returns true if the filter needs no more input.
@@ -215,7 +219,7 @@ impl Filter {
                 let number = if *numbers { format!("{}:", self.lines) } else { String::new() };
                 if pattern.is_match(line) != *inverted {
                     self.hits += 1;
-                    self.left = *after;
+                    self.context_left = *after;
                     if *count || *quiet {
                         return *quiet;
                     }
@@ -225,29 +229,29 @@ impl Filter {
                         }
                         false => print(&(number + line)),
                     }
-                } else if self.left > 0 && !*count {
-                    self.left -= 1;
+                } else if self.context_left > 0 && !*count {
+                    self.context_left -= 1;
                     print(line);
                 }
             }
-            Kind::Head(most) => {
-                if self.lines <= *most {
+            Kind::Head(limit) => {
+                if self.lines <= *limit {
                     print(line);
                 }
-                return self.lines >= *most;
+                return self.lines >= *limit;
             }
             Kind::Uniq => {
                 // Only a hash of the previous line is kept, since lines may be long.
-                let mark =
-                    line.bytes().fold(7usize, |mark, b| mark.wrapping_mul(31).wrapping_add(usize::from(b)));
-                if self.hits != mark || self.lines == 1 {
+                let hash =
+                    line.bytes().fold(7usize, |hash, b| hash.wrapping_mul(31).wrapping_add(usize::from(b)));
+                if self.hits != hash || self.lines == 1 {
                     print(line);
                 }
-                self.hits = mark;
+                self.hits = hash;
             }
-            Kind::Sed { pattern, by, all } => match all {
-                true => print(&pattern.replace_all(line, by.as_str())),
-                false => print(&pattern.replace(line, by.as_str())),
+            Kind::Sed { pattern, replacement, all } => match all {
+                true => print(&pattern.replace_all(line, replacement.as_str())),
+                false => print(&pattern.replace(line, replacement.as_str())),
             },
             Kind::From(first) if self.lines < *first => {}
             Kind::Cut { delimiter, fields } => print(&cut(line, *delimiter, fields)),
@@ -256,27 +260,27 @@ impl Filter {
         false
     }
 
-    fn last_words(&self, held: &str) -> String {
+    fn final_output(&self, buffer: &str) -> String {
         let lines = |all: Vec<&str>| all.iter().map(|line| format!("{line}\n")).collect::<String>();
         match &self.kind {
             Kind::Grep { count: true, .. } => format!("{}\n", self.hits),
             Kind::Awk(awk) => awk.end().map_or_else(String::new, |sum| format!("{sum}\n")),
-            Kind::Tail(most, _) => {
-                let all: Vec<&str> = held.lines().collect();
-                lines(all[all.len().saturating_sub(*most)..].to_vec())
+            Kind::Tail(limit, _) => {
+                let all: Vec<&str> = buffer.lines().collect();
+                lines(all[all.len().saturating_sub(*limit)..].to_vec())
             }
             Kind::Count { lines, words, bytes } => {
                 let counts = [
-                    lines.then(|| held.matches('\n').count()),
-                    words.then(|| held.split_whitespace().count()),
-                    bytes.then_some(held.len()),
+                    lines.then(|| buffer.matches('\n').count()),
+                    words.then(|| buffer.split_whitespace().count()),
+                    bytes.then_some(buffer.len()),
                 ];
                 let counts: Vec<String> = counts.into_iter().flatten().map(|n| n.to_string()).collect();
                 format!("{}\n", counts.join(" "))
             }
-            Kind::Uniqs => {
+            Kind::UniqCount => {
                 let mut all: Vec<(usize, &str)> = Vec::new();
-                for line in held.lines() {
+                for line in buffer.lines() {
                     match all.last_mut().filter(|(_, known)| *known == line) {
                         Some((count, _)) => *count += 1,
                         None => all.push((1, line)),
@@ -284,10 +288,10 @@ impl Filter {
                 }
                 all.iter().map(|(count, line)| format!("{count:7} {line}\n")).collect()
             }
-            Kind::Sort { reversed, numeric, unique, column, between } => {
+            Kind::Sort { reversed, numeric, unique, column, separator } => {
                 let key = |line: &'_ str| -> String {
-                    let parts: Vec<&str> = match between {
-                        Some(between) => line.split(*between).collect(),
+                    let parts: Vec<&str> = match separator {
+                        Some(separator) => line.split(*separator).collect(),
                         None => line.split_whitespace().collect(),
                     };
                     match column {
@@ -295,7 +299,7 @@ impl Filter {
                         column => parts[(column - 1).min(parts.len())..].join(" "),
                     }
                 };
-                let mut all: Vec<&str> = held.lines().collect();
+                let mut all: Vec<&str> = buffer.lines().collect();
                 let value = |line: &str| {
                     let digits = line.trim_start();
                     let end = digits.find(|c: char| !c.is_ascii_digit() && c != '-').unwrap_or(digits.len());
@@ -321,7 +325,7 @@ impl Filter {
 }
 
 /// Separates options from operands. The values of `-n 5`, `-d :` and `-f 2` stay with the options.
-fn split<'a>(name: &str, words: &'a [String]) -> (Vec<&'a String>, Vec<String>) {
+fn split_options<'a>(name: &str, words: &'a [String]) -> (Vec<&'a String>, Vec<String>) {
     let (mut options, mut rest) = (Vec::new(), Vec::new());
     let mut words = words.iter();
     while let Some(word) = words.next() {
@@ -356,7 +360,7 @@ fn pattern(name: &str, text: &str, ignores_case: bool) -> Result<Regex, String> 
 
 /// True if the filter supports `option`, or if it is an option's value. Long options only affect display and
 /// are ignored.
-fn is_known(name: &str, option: &str) -> bool {
+fn is_supported(name: &str, option: &str) -> bool {
     let letters = match name {
         "grep" | "egrep" => "ivcqFwEePonAasI",
         "sort" => "rnukthV",
@@ -369,11 +373,11 @@ fn is_known(name: &str, option: &str) -> bool {
         "cut" => "dfc",
         _ => return true,
     };
-    let glued =
+    let attached =
         ["-A", "-k", "-t", "-F", "-d", "-f", "-c", "-i"].iter().any(|start| option.starts_with(start));
     !option.starts_with('-')
         || option.starts_with("--")
-        || (glued && letters.contains(&option[1..2]))
+        || (attached && letters.contains(&option[1..2]))
         || option[1..].chars().all(|letter| letters.contains(letter))
 }
 
@@ -390,38 +394,44 @@ fn ranges(text: &str) -> Option<Vec<(usize, usize)>> {
 }
 
 fn cut(line: &str, delimiter: Option<char>, fields: &[(usize, usize)]) -> String {
-    let is_wanted = |place: usize| fields.iter().any(|(from, to)| (*from..=*to).contains(&place));
+    let is_wanted = |position: usize| fields.iter().any(|(from, to)| (*from..=*to).contains(&position));
     let Some(delimiter) = delimiter else {
-        return line.chars().zip(1..).filter(|(_, place)| is_wanted(*place)).map(|(c, _)| c).collect();
+        return line.chars().zip(1..).filter(|(_, position)| is_wanted(*position)).map(|(c, _)| c).collect();
     };
     // A line without the delimiter is printed unchanged.
     if !line.contains(delimiter) {
         return line.to_owned();
     }
-    let parts = line.split(delimiter).zip(1..).filter(|(_, place)| is_wanted(*place)).map(|(part, _)| part);
+    let parts =
+        line.split(delimiter).zip(1..).filter(|(_, position)| is_wanted(*position)).map(|(part, _)| part);
     parts.collect::<Vec<_>>().join(&delimiter.to_string())
 }
 
 /// Parses `s/FROM/TO/g`, with any delimiter in place of the slash.
-fn substitution(text: &str) -> Result<Kind, String> {
-    let wrong = || format!("sed: {text}: expected s/FROM/TO/ or s/FROM/TO/g");
-    let rest = text.strip_prefix('s').ok_or_else(wrong)?;
-    let separator = rest.chars().next().ok_or_else(wrong)?;
+fn parse_sed(text: &str) -> Result<Kind, String> {
+    let invalid = || format!("sed: {text}: expected s/FROM/TO/ or s/FROM/TO/g");
+    let rest = text.strip_prefix('s').ok_or_else(invalid)?;
+    let separator = rest.chars().next().ok_or_else(invalid)?;
     let parts: Vec<&str> = rest.split(separator).collect();
-    let [_, from, to, flags] = parts[..] else { return Err(wrong()) };
-    let by = to.replace('$', "$$").replace("\\1", "${1}").replace("\\2", "${2}").replace('&', "${0}");
+    let [_, from, to, flags] = parts[..] else { return Err(invalid()) };
+    let replacement =
+        to.replace('$', "$$").replace("\\1", "${1}").replace("\\2", "${2}").replace('&', "${0}");
     let from = from.replace(r"\(", "(").replace(r"\)", ")");
-    Ok(Kind::Sed { pattern: pattern("sed", &from, flags.contains('i'))?, by, all: flags.contains('g') })
+    Ok(Kind::Sed {
+        pattern: pattern("sed", &from, flags.contains('i'))?,
+        replacement,
+        all: flags.contains('g'),
+    })
 }
 
 /// Concatenates files, or returns the error for the first one that cannot be read.
-pub fn text_of(files: &Files, cwd: &str, paths: &[String]) -> Result<String, String> {
+pub fn read_files(files: &Files, cwd: &str, paths: &[String]) -> Result<String, String> {
     let mut all = String::new();
     for path in paths {
         let absolute = absolute(cwd, path);
         match files.text(&absolute) {
             Some(text) => all.push_str(text),
-            None if files.is_folder(&absolute) => return Err(format!("{path}: Is a directory")),
+            None if files.is_dir(&absolute) => return Err(format!("{path}: Is a directory")),
             None => return Err(format!("{path}: No such file or directory")),
         }
     }
@@ -434,11 +444,11 @@ mod tests {
 
     fn filtered(line: &str, text: &str) -> (String, Option<i32>) {
         let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        Filter::new(&words).unwrap().0.take(text, true)
+        Filter::new(&words).unwrap().0.process(text, true)
     }
 
     #[test]
-    fn filters_print_what_they_should() {
+    fn filters_print_the_expected_output() {
         let text = "b 1\na 2\na 2\nc";
         for (line, out, status) in [
             ("cat", "b 1\na 2\na 2\nc\n", 0),
@@ -470,10 +480,10 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_takes_text_however_it_is_cut() {
+    fn output_does_not_depend_on_chunk_boundaries() {
         let (mut filter, _) = Filter::new(&["grep".into(), "ab".into()]).unwrap();
-        assert_eq!(filter.take("xa", false), (String::new(), None));
-        assert_eq!(filter.take("b\ny", false), ("xab\n".to_owned(), None));
-        assert_eq!(filter.take("", true), (String::new(), Some(0)));
+        assert_eq!(filter.process("xa", false), (String::new(), None));
+        assert_eq!(filter.process("b\ny", false), ("xab\n".to_owned(), None));
+        assert_eq!(filter.process("", true), (String::new(), Some(0)));
     }
 }

@@ -7,13 +7,13 @@ pub mod task;
 use wire::sorted::SortedMap;
 
 use crate::cluster::lab::{Lab, Setup};
-use crate::cluster::step::Deed;
+use crate::cluster::step::SessionStep;
 use crate::files::{Files, HOME};
-use crate::lang::state::{Io, Pipe, Place, Script, Sink, Source, State, TaskId};
+use crate::lang::state::{Io, Pipe, Script, ShellEnv, Sink, Source, State, TaskId};
 use task::{Body, Task};
 
 /// Maximum size of the output that is buffered for the next reply, in bytes.
-const SCREEN: usize = 8 << 20;
+const MAX_SCREEN_BYTES: usize = 8 << 20;
 /// A terminal.
 #[derive(Clone, Debug, Default)]
 pub struct Tab {
@@ -22,8 +22,8 @@ pub struct Tab {
     /// True if the user chose the name.
     pub named: bool,
     /// The foreground job.
-    pub front: Option<TaskId>,
-    pub place: Place,
+    pub foreground: Option<TaskId>,
+    pub env: ShellEnv,
     /// Output after the last newline, held back until the line is complete.
     pub partial: String,
 }
@@ -48,7 +48,7 @@ pub struct Host {
     pub files: Files,
     pub tabs: Vec<Tab>,
     /// Index of the active terminal.
-    pub here: usize,
+    pub active_tab: usize,
     pub tasks: SortedMap<TaskId, Task>,
     pub jobs: Vec<Job>,
     pub pipes: SortedMap<u32, Pipe>,
@@ -57,16 +57,16 @@ pub struct Host {
     /// Output that has not been returned in a reply yet.
     pub screen: String,
     /// The start of the most recent output, used to recognize sample output in a lab sheet.
-    pub shown: String,
+    pub recent_output: String,
     /// Files for the front end to write: name and contents.
-    pub given: Vec<(String, String)>,
+    pub saved_files: Vec<(String, String)>,
     /// Path of a file for the front end to open in an editor.
-    pub edits: Option<String>,
+    pub edit_request: Option<String>,
     /// The properties file that was last copied or edited; pasted settings are appended to it.
-    pub draft: Option<String>,
+    pub draft_config: Option<String>,
     /// True once the user has exited the shell.
-    pub left: bool,
-    numbers: u32,
+    pub exited: bool,
+    last_id: u32,
 }
 
 impl Host {
@@ -74,31 +74,31 @@ impl Host {
     pub fn new(setup: Setup) -> Host {
         // `$RANDOM` is derived from the seed too.
         let variables = [("RANDOM".to_owned(), setup.seed.to_string())].into();
-        let place = Place { cwd: HOME.to_owned(), variables, ..Place::default() };
+        let place = ShellEnv { cwd: HOME.to_owned(), variables, ..ShellEnv::default() };
         Host {
             setup,
             lab: None,
             files: Files::default(),
-            tabs: vec![Tab { name: "1".to_owned(), place, ..Tab::default() }],
-            here: 0,
+            tabs: vec![Tab { name: "1".to_owned(), env, ..Tab::default() }],
+            active_tab: 0,
             tasks: SortedMap::new(),
             jobs: Vec::new(),
             pipes: SortedMap::new(),
             status: 0,
             screen: String::new(),
-            shown: String::new(),
-            given: Vec::new(),
-            edits: None,
-            draft: None,
-            left: false,
-            numbers: 0,
+            recent_output: String::new(),
+            saved_files: Vec::new(),
+            edit_request: None,
+            draft_config: None,
+            exited: false,
+            last_id: 0,
         }
     }
 
     /// Returns a new ID for a task or pipe.
-    pub fn number(&mut self) -> u32 {
-        self.numbers += 1;
-        self.numbers
+    pub fn next_id(&mut self) -> u32 {
+        self.last_id += 1;
+        self.last_id
     }
 
     /// Returns the cluster, starting it if necessary.
@@ -107,7 +107,7 @@ impl Host {
             let lab = Lab::start(&self.setup)?;
             let (brokers, controllers) =
                 (lab.brokers().len(), lab.nodes().iter().filter(|n| n.controller).count());
-            let count = |n: usize, what: &str| format!("{n} {what}{}", if n == 1 { "" } else { "s" });
+            let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
             let text =
                 format!("{} and {} are up", count(brokers, "broker"), count(controllers, "controller"));
             self.lab = Some(lab);
@@ -125,23 +125,23 @@ impl Host {
 
     /// Prints on a terminal. Lines from an inactive terminal are prefixed with its name.
     pub fn show(&mut self, tab: usize, text: &str) {
-        if self.screen.len() > SCREEN {
+        if self.screen.len() > MAX_SCREEN_BYTES {
             return;
         }
-        let Some(there) = self.tabs.get_mut(tab) else { return };
-        if tab == self.here {
-            self.screen.push_str(&std::mem::take(&mut there.partial));
+        let Some(terminal) = self.tabs.get_mut(tab) else { return };
+        if tab == self.active_tab {
+            self.screen.push_str(&std::mem::take(&mut terminal.partial));
             self.screen.push_str(text);
         } else {
-            let mut all = std::mem::take(&mut there.partial);
+            let mut all = std::mem::take(&mut terminal.partial);
             all.push_str(text);
-            let whole = all.rfind('\n').map_or(0, |end| end + 1);
-            for line in all[..whole].lines() {
-                self.screen.extend([there.name.as_str(), " | ", line, "\n"]);
+            let complete = all.rfind('\n').map_or(0, |end| end + 1);
+            for line in all[..complete].lines() {
+                self.screen.extend([terminal.name.as_str(), " | ", line, "\n"]);
             }
-            there.partial = all.split_off(whole);
+            terminal.partial = all.split_off(complete);
         }
-        if self.screen.len() > SCREEN {
+        if self.screen.len() > MAX_SCREEN_BYTES {
             self.screen.push_str("\n  = note: too much output; the rest is omitted\n");
         }
     }
@@ -149,7 +149,7 @@ impl Host {
     /// Prints a note that a real shell would not, such as a difference between this lab and the lab sheet's
     /// setup.
     pub fn note(&mut self, text: &str) {
-        self.show(self.here, &format!("  = note: {text}\n"));
+        self.show(self.active_tab, &format!("  = note: {text}\n"));
     }
 
     /// Writes to a task's output. Returns false if a pipe has no reader or a file cannot be written.
@@ -158,16 +158,18 @@ impl Host {
             _ if text.is_empty() => {}
             Sink::Terminal(tab) => self.show(*tab, text),
             Sink::Pipe(pipe) => {
-                let Some(pipe) = self.pipes.get_mut(pipe).filter(|pipe| !pipe.unread) else { return false };
+                let Some(pipe) = self.pipes.get_mut(pipe).filter(|pipe| !pipe.reader_closed) else {
+                    return false;
+                };
                 pipe.text.push_str(text);
             }
             Sink::File(path) => {
-                if let Err(why) = self.files.write(path, text, true) {
-                    self.show(self.here, &format!("{path}: {why}\n"));
+                if let Err(error) = self.files.write(path, text, true) {
+                    self.show(self.active_tab, &format!("{path}: {error}\n"));
                     return false;
                 }
             }
-            Sink::Nothing => {}
+            Sink::Null => {}
         }
         true
     }
@@ -176,7 +178,7 @@ impl Host {
 
     /// Starts a task in `job`, or as the root of a new job.
     pub fn spawn(&mut self, job: Option<TaskId>, body: Body, io: Io, owns_pipes: bool) -> TaskId {
-        let id = self.number();
+        let id = self.next_id();
         let task = Task { job: job.unwrap_or(id), io, owns_pipes, body, state: State::Ready };
         self.tasks.insert(id, task);
         id
@@ -212,7 +214,7 @@ impl Host {
     }
 
     /// Executes and records a step, starting the cluster if necessary.
-    pub fn deed(&mut self, deed: Deed) -> Result<(), String> {
-        self.lab()?.play(deed).map(|_| ())
+    pub fn play_step(&mut self, play_step: SessionStep) -> Result<(), String> {
+        self.lab()?.play(play_step).map(|_| ())
     }
 }

@@ -32,9 +32,9 @@ pub enum Body {
     /// A foreground `kafka-server-start`, which lasts as long as the named node runs.
     Server(String),
     /// `timeout`: the supervised task and its deadline.
-    Limit(TaskId, u64),
+    Timeout(TaskId, u64),
     /// Nodes that are shutting down, their deadline, and whether they are restarted afterwards.
-    Leaving(Vec<String>, u64, bool),
+    Stopping(Vec<String>, u64, bool),
 }
 
 impl From<Script> for Body {

@@ -3,37 +3,41 @@
 use wire::sorted::SortedMap;
 
 /// Maximum nesting depth of an expression.
-const DEPTH: u32 = 60;
+const MAX_DEPTH: u32 = 60;
 
 /// Binary operators by increasing precedence. Within a level, an operator precedes any that is its prefix.
-const BETWEEN: [&[&str]; 7] =
+const BINARY_OPERATORS: [&[&str]; 7] =
     [&["||"], &["&&"], &["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"], &["**"]];
 
 /// Evaluates an expression such as `i+1` and adds its assignments to `assigned`. As in bash, anything that is
 /// not a number counts as 0.
-pub fn value(text: &str, variable: &dyn Fn(&str) -> String, given: &mut SortedMap<String, String>) -> i64 {
+pub fn evaluate(
+    text: &str,
+    variable: &dyn Fn(&str) -> String,
+    assigned: &mut SortedMap<String, String>,
+) -> i64 {
     let chars: Vec<char> = text.chars().filter(|c| !"$\"'".contains(*c)).collect();
-    let mut sum = Sum { chars, at: 0, depth: 0, variable, given };
-    let mut value = sum.choice();
-    while sum.take(",") {
-        value = sum.choice();
+    let mut evaluator = Evaluator { chars, pos: 0, depth: 0, variable, assigned };
+    let mut value = evaluator.conditional();
+    while evaluator.eat(",") {
+        evaluate = evaluator.conditional();
     }
-    value
+    evaluate
 }
 
-struct Sum<'a> {
+struct Evaluator<'a> {
     chars: Vec<char>,
-    at: usize,
+    pos: usize,
     depth: u32,
     variable: &'a dyn Fn(&str) -> String,
-    given: &'a mut SortedMap<String, String>,
+    assigned: &'a mut SortedMap<String, String>,
 }
 
-impl Sum<'_> {
+impl Evaluator<'_> {
     /// Returns the position of the next token. Whitespace matters only within a token: `a - -1` is not
     /// `a--1`.
     fn next(&self) -> usize {
-        self.at + self.chars[self.at..].iter().take_while(|c| c.is_whitespace()).count()
+        self.pos + self.chars[self.pos..].iter().take_while(|c| c.is_whitespace()).count()
     }
 
     fn next_is(&self, text: &str) -> bool {
@@ -41,128 +45,128 @@ impl Sum<'_> {
         text.chars().enumerate().all(|(i, c)| self.chars.get(at + i) == Some(&c))
     }
 
-    fn take(&mut self, text: &str) -> bool {
+    fn eat(&mut self, text: &str) -> bool {
         let found = self.next_is(text);
         if found {
-            self.at = self.next() + text.len();
+            self.pos = self.next() + text.len();
         }
         found
     }
 
     /// Consumes `operator` only if a variable name follows; `--5` is 5.
-    fn is_before_name(&mut self, operator: &str) -> bool {
-        let from = self.at;
-        let found = self.take(operator)
+    fn eat_prefix_operator(&mut self, operator: &str) -> bool {
+        let from = self.pos;
+        let found = self.eat(operator)
             && self.chars.get(self.next()).is_some_and(|c| c.is_ascii_alphabetic() || *c == '_');
         if !found {
-            self.at = from;
+            self.pos = from;
         }
         found
     }
 
     fn get(&self, name: &str) -> i64 {
-        let text = self.given.get(name).cloned().unwrap_or_else(|| (self.variable)(name));
+        let text = self.assigned.get(name).cloned().unwrap_or_else(|| (self.variable)(name));
         text.trim().parse().unwrap_or(0)
     }
 
-    fn give(&mut self, name: &str, value: i64) -> i64 {
-        self.given.insert(name.to_owned(), value.to_string());
-        value
+    fn assign(&mut self, name: &str, value: i64) -> i64 {
+        self.assigned.insert(name.to_owned(), evaluate.to_string());
+        evaluate
     }
 
     /// `TEST ? A : B`
-    fn choice(&mut self) -> i64 {
+    fn conditional(&mut self) -> i64 {
         self.depth += 1;
-        let test = if self.depth > DEPTH { 0 } else { self.level(0) };
-        let value = if self.take("?") {
-            let (yes, _, no) = (self.choice(), self.take(":"), self.choice());
+        let test = if self.depth > MAX_DEPTH { 0 } else { self.level(0) };
+        let value = if self.eat("?") {
+            let (yes, _, no) = (self.conditional(), self.eat(":"), self.conditional());
             if test != 0 { yes } else { no }
         } else {
             test
         };
         self.depth -= 1;
-        value
+        evaluate
     }
 
     fn level(&mut self, level: usize) -> i64 {
-        let Some(operators) = BETWEEN.get(level) else { return self.factor() };
+        let Some(operators) = BINARY_OPERATORS.get(level) else { return self.factor() };
         let mut value = self.level(level + 1);
         while let Some(operator) = operators.iter().find(|operator| self.next_is(operator)) {
             if *operator == "*" && self.next_is("**") {
                 break;
             }
-            self.take(operator);
+            self.eat(operator);
             let next = self.level(level + 1);
-            value = between(operator, value, next);
+            evaluate = apply_operator(operator, evaluate, next);
         }
-        value
+        evaluate
     }
 
     fn factor(&mut self) -> i64 {
         self.depth += 1;
         let value = match () {
-            () if self.depth > DEPTH => 0,
-            () if self.is_before_name("++") => self.changed(1).1,
-            () if self.is_before_name("--") => self.changed(-1).1,
-            () if self.take("-") => self.factor().wrapping_neg(),
-            () if self.take("+") => self.factor(),
-            () if self.take("!") => i64::from(self.factor() == 0),
-            () if self.take("(") => {
-                let value = self.choice();
-                self.take(")");
-                value
+            () if self.depth > MAX_DEPTH => 0,
+            () if self.eat_prefix_operator("++") => self.increment(1).1,
+            () if self.eat_prefix_operator("--") => self.increment(-1).1,
+            () if self.eat("-") => self.factor().wrapping_neg(),
+            () if self.eat("+") => self.factor(),
+            () if self.eat("!") => i64::from(self.factor() == 0),
+            () if self.eat("(") => {
+                let value = self.conditional();
+                self.eat(")");
+                evaluate
             }
             () => self.name_or_number(),
         };
         self.depth -= 1;
-        value
+        evaluate
     }
 
     fn word(&mut self) -> String {
-        self.at = self.next();
-        let rest = self.chars[self.at..].iter();
+        self.pos = self.next();
+        let rest = self.chars[self.pos..].iter();
         let word: String = rest.take_while(|c| c.is_ascii_alphanumeric() || "_{}".contains(**c)).collect();
-        self.at += word.len();
+        self.pos += word.len();
         word.trim_matches(['{', '}']).to_owned()
     }
 
     /// Increments or decrements the next variable. Returns its old and new value.
-    fn changed(&mut self, by: i64) -> (i64, i64) {
+    fn increment(&mut self, by: i64) -> (i64, i64) {
         let name = self.word();
         let before = self.get(&name);
-        (before, self.give(&name, before.wrapping_add(by)))
+        (before, self.assign(&name, before.wrapping_add(by)))
     }
 
     fn name_or_number(&mut self) -> i64 {
-        let from = self.at;
+        let from = self.pos;
         let word = self.word();
         if let Ok(number) = word.parse() {
             return number;
         }
         for (operator, by) in [("++", 1), ("--", -1)] {
-            if self.take(operator) {
-                let to = self.at;
-                self.at = from;
-                let (before, _) = self.changed(by);
-                self.at = to;
+            if self.eat(operator) {
+                let to = self.pos;
+                self.pos = from;
+                let (before, _) = self.increment(by);
+                self.pos = to;
                 return before;
             }
         }
         let operator = ["+=", "-=", "*=", "/=", "%="].into_iter().find(|operator| self.next_is(operator));
         if let Some(operator) = operator {
-            self.take(operator);
-            let value = between(&operator[..1], self.get(&word), self.choice());
-            return self.give(&word, value);
+            self.eat(operator);
+            let value = apply_operator(&operator[..1], self.get(&word), self.conditional());
+            return self.assign(&word, evaluate);
         }
-        if !self.next_is("==") && self.take("=") {
-            let value = self.choice();
-            return self.give(&word, value);
+        if !self.next_is("==") && self.eat("=") {
+            let value = self.conditional();
+            return self.assign(&word, evaluate);
         }
         self.get(&word)
     }
 }
 
-fn between(operator: &str, a: i64, b: i64) -> i64 {
+fn apply_operator(operator: &str, a: i64, b: i64) -> i64 {
     match operator {
         "||" => i64::from(a != 0 || b != 0),
         "&&" => i64::from(a != 0 && b != 0),
@@ -185,16 +189,19 @@ fn between(operator: &str, a: i64, b: i64) -> i64 {
 mod tests {
     use super::*;
 
-    fn told(text: &str) -> (i64, String) {
+    fn eval(text: &str) -> (i64, String) {
         let variable = |name: &str| if name == "i" { "4".to_owned() } else { String::new() };
-        let mut given = SortedMap::new();
-        let value = value(text, &variable, &mut given);
-        (value, given.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "))
+        let mut assigned = SortedMap::new();
+        let value = evaluate(text, &variable, &mut assigned);
+        (
+            evaluate,
+            assigned.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "),
+        )
     }
 
     #[test]
-    fn sums_have_the_values_that_bash_gives_them() {
-        for (text, value, given) in [
+    fn arithmetic_matches_bash() {
+        for (text, value, assigned) in [
             ("i+1", 5, ""),
             ("(2 + $i) * 3", 18, ""),
             ("1/0", 0, ""),
@@ -211,9 +218,9 @@ mod tests {
             ("--5 + --i", 8, "i=3"),
             ("", 0, ""),
         ] {
-            assert_eq!(told(text), (value, given.to_owned()), "{text}");
+            assert_eq!(eval(text), (value, assigned.to_owned()), "{text}");
         }
-        assert_eq!(told(&"(".repeat(100_000)).0, 0);
-        assert_eq!(told(&"-".repeat(100_000)).0, 0);
+        assert_eq!(eval(&"(".repeat(100_000)).0, 0);
+        assert_eq!(eval(&"-".repeat(100_000)).0, 0);
     }
 }

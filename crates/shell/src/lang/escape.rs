@@ -2,11 +2,11 @@
 
 /// Replaces escape sequences such as `
 /// ` and `\t` with the characters they denote.
-pub fn escapes(text: &str) -> String {
+pub fn unescape(text: &str) -> String {
     let mut out = String::new();
-    let mut letters = text.chars();
-    while let Some(c) = letters.next() {
-        match if c == '\\' { letters.next() } else { None } {
+    let mut chars = text.chars();
+    while let Some(c) = chars.next() {
+        match if c == '\\' { chars.next() } else { None } {
             None => out.push(c),
             Some('n') => out.push('\n'),
             Some('t') => out.push('\t'),

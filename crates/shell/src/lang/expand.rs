@@ -7,38 +7,46 @@ use std::sync::Arc;
 use wire::sorted::SortedMap;
 
 use super::arithmetic;
-use crate::files::{Files, matches};
-use crate::lang::syntax::{Command, List, Piece, Redirect, Shape, Target, What, Word};
+use crate::files::{Files, glob_matches};
+use crate::lang::syntax::{Command, CommandKind, Expansion, List, Piece, Redirect, RedirectTarget, Word};
 
 /// Maximum number of words that one brace range expands to.
-const MOST: i64 = 100_000;
+const MAX_BRACE_WORDS: i64 = 100_000;
 
 /// Returns the command substitutions in a command's words, in execution order.
-pub fn inner_commands(command: &Command) -> Vec<Arc<List>> {
+pub fn command_substitutions(command: &Command) -> Vec<Arc<List>> {
     let mut found = Vec::new();
-    let mut look = |word: &Word| inside(word, &mut found);
-    match &command.what {
-        What::Simple { sets, words } => {
-            sets.iter().for_each(|(_, word)| look(word));
-            words.iter().for_each(&mut look);
+    let mut visit = |word: &Word| collect_substitutions(word, &mut found);
+    match &command.kind {
+        CommandKind::Simple { assignments, words } => {
+            assignments.iter().for_each(|(_, word)| visit(word));
+            words.iter().for_each(&mut visit);
         }
-        What::For { values, .. } | What::Array { values, .. } => values.iter().for_each(&mut look),
-        What::Case { word, .. } => look(word),
+        CommandKind::For { values, .. } | CommandKind::Array { values, .. } => {
+            values.iter().for_each(&mut visit)
+        }
+        CommandKind::Case { word, .. } => visit(word),
         _ => {}
     }
     for Redirect { to, .. } in &command.redirects {
-        if let Target::Read(word) | Target::Write(word) | Target::Append(word) | Target::Here(word) = to {
-            look(word);
+        if let RedirectTarget::Read(word)
+        | RedirectTarget::Write(word)
+        | RedirectTarget::Append(word)
+        | RedirectTarget::HereDocument(word) = to
+        {
+            visit(word);
         }
     }
     found
 }
 
-fn inside(word: &Word, found: &mut Vec<Arc<List>>) {
+fn collect_substitutions(word: &Word, found: &mut Vec<Arc<List>>) {
     for part in &word.0 {
         match &part.piece {
-            Piece::Output(list) => found.push(list.clone()),
-            Piece::Variable(_, Shape::Or(word) | Shape::Without { pattern: word, .. }) => inside(word, found),
+            Piece::CommandSubstitution(list) => found.push(list.clone()),
+            Piece::Variable(_, Expansion::OrDefault(word) | Expansion::Trim { pattern: word, .. }) => {
+                collect_substitutions(word, found)
+            }
             _ => {}
         }
     }
@@ -50,7 +58,7 @@ pub struct Scope<'a> {
     /// Positional parameters, from `$1`.
     pub arguments: &'a [String],
     /// Variables assigned by arithmetic expansions.
-    pub given: SortedMap<String, String>,
+    pub assigned: SortedMap<String, String>,
     /// State of the `$RANDOM` generator, if it was used.
     pub random: Cell<Option<u64>>,
     /// The exit status of the last command.
@@ -67,8 +75,8 @@ impl Scope<'_> {
     pub fn arguments(&mut self, words: &[Word]) -> Vec<String> {
         let mut all = Vec::new();
         for word in words {
-            match word.plain().map(braces) {
-                Some(several) if several.len() > 1 => all.extend(several),
+            match word.plain().map(expand_braces) {
+                Some(expanded) if expanded.len() > 1 => all.extend(expanded),
                 _ => self.fields(word, &mut all),
             }
         }
@@ -83,45 +91,45 @@ impl Scope<'_> {
     fn piece(&mut self, piece: &Piece) -> String {
         match piece {
             Piece::Text(text) => text.clone(),
-            Piece::Variable(name, shape) => self.shaped(name, shape),
-            Piece::Output(_) => self.outputs.pop_front().unwrap_or_default(),
-            Piece::Sum(text) => self.sum(text).to_string(),
+            Piece::Variable(name, expansion) => self.expand_variable(name, expansion),
+            Piece::CommandSubstitution(_) => self.outputs.pop_front().unwrap_or_default(),
+            Piece::Arithmetic(text) => self.arithmetic(text).to_string(),
         }
     }
 
     /// Evaluates an arithmetic expression.
-    pub fn sum(&mut self, text: &str) -> i64 {
-        let mut given = std::mem::take(&mut self.given);
-        let value = arithmetic::value(text, &|name| self.variable(name), &mut given);
-        self.given = given;
+    pub fn arithmetic(&mut self, text: &str) -> i64 {
+        let mut assigned = std::mem::take(&mut self.assigned);
+        let value = arithmetic::evaluate(text, &|name| self.variable(name), &mut assigned);
+        self.assigned = assigned;
         value
     }
 
-    fn shaped(&mut self, name: &str, shape: &Shape) -> String {
-        let value = match self.several(name) {
-            Some(values) if *shape == Shape::Length => return values.len().to_string(),
+    fn expand_variable(&mut self, name: &str, expansion: &Expansion) -> String {
+        let value = match self.list_values(name) {
+            Some(values) if *expansion == Expansion::Length => return values.len().to_string(),
             Some(values) => values.join(" "),
             None => self.variable(name),
         };
-        match shape {
-            Shape::Whole => value,
-            Shape::Length => value.chars().count().to_string(),
-            Shape::Or(word) => {
+        match expansion {
+            Expansion::Plain => value,
+            Expansion::Length => value.chars().count().to_string(),
+            Expansion::OrDefault(word) => {
                 // Command substitutions in the default have already run, so their output must be consumed
                 // even if it is not used.
                 let other = self.text(word);
                 if value.is_empty() { other } else { value }
             }
-            Shape::Without { end, longest, pattern } => {
+            Expansion::Trim { end, longest, pattern } => {
                 let pattern = self.text(pattern);
-                without(&value, &pattern, *end, *longest).to_owned()
+                trim_pattern(&value, &pattern, *end, *longest).to_owned()
             }
         }
     }
 
     /// Returns all elements for `NAME[@]`, or all positional parameters for `@`.
-    fn several(&self, name: &str) -> Option<Vec<String>> {
-        if matches!(name, "@" | "*") {
+    fn list_values(&self, name: &str) -> Option<Vec<String>> {
+        if glob_matches!(name, "@" | "*") {
             return Some(self.arguments.to_vec());
         }
         let name = name.strip_suffix("[@]").or_else(|| name.strip_suffix("[*]"))?;
@@ -144,13 +152,14 @@ impl Scope<'_> {
                 (next >> 49).to_string()
             }
             _ if name.starts_with(|c: char| c.is_ascii_digit()) => {
-                let place = name.parse::<usize>().ok().and_then(|place| place.checked_sub(1));
-                place.and_then(|place| self.arguments.get(place)).cloned().unwrap_or_default()
+                let index = name.parse::<usize>().ok().and_then(|index| index.checked_sub(1));
+                index.and_then(|index| self.arguments.get(index)).cloned().unwrap_or_default()
             }
             _ => match name.strip_suffix(']').and_then(|name| name.split_once('[')) {
-                Some((array, place)) => {
-                    let place = arithmetic::value(place, &|name| self.variable(name), &mut SortedMap::new());
-                    self.variables.get(&format!("{array}[{place}]")).cloned().unwrap_or_default()
+                Some((array, index)) => {
+                    let index =
+                        arithmetic::evaluate(index, &|name| self.variable(name), &mut SortedMap::new());
+                    self.variables.get(&format!("{array}[{index}]")).cloned().unwrap_or_default()
                 }
                 None => self.variables.get(name).cloned().unwrap_or_default(),
             },
@@ -162,9 +171,9 @@ impl Scope<'_> {
         let mut pattern = false;
         for part in &word.0 {
             // `"$@"` and `"${NAME[@]}"` expand to one argument per value.
-            if let Piece::Variable(name, Shape::Whole) = &part.piece
+            if let Piece::Variable(name, Expansion::Plain) = &part.piece
                 && (name == "@" || name.ends_with("[@]"))
-                && let Some(mut values) = self.several(name)
+                && let Some(mut values) = self.list_values(name)
             {
                 let Some(last) = values.pop() else { continue };
                 for value in values {
@@ -175,7 +184,7 @@ impl Scope<'_> {
                 continue;
             }
             let text = self.piece(&part.piece);
-            if part.quoted || matches!(part.piece, Piece::Text(_)) {
+            if part.quoted || glob_matches!(part.piece, Piece::Text(_)) {
                 pattern |= !part.quoted && text.contains(['*', '?']);
                 field.get_or_insert_default().push_str(&text);
                 continue;
@@ -192,48 +201,48 @@ impl Scope<'_> {
             }
         }
         let Some(field) = field else { return };
-        let found = if pattern { self.files.matching(self.cwd, &field) } else { Vec::new() };
+        let found = if pattern { self.files.glob(self.cwd, &field) } else { Vec::new() };
         if found.is_empty() { all.push(field) } else { all.extend(found) }
     }
 }
 
 /// Returns the elements of an array, which are stored as the variables `NAME[0]`, `NAME[1]` and so on.
 pub fn elements(variables: &SortedMap<String, String>, name: &str) -> Vec<String> {
-    (0..).map_while(|place: usize| variables.get(&format!("{name}[{place}]")).cloned()).collect()
+    (0..).map_while(|index: usize| variables.get(&format!("{name}[{index}]")).cloned()).collect()
 }
 
 /// Removes the prefix or suffix of `text` that matches `pattern`.
-fn without<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &'a str {
-    let mut cuts: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
+fn trim_pattern<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &'a str {
+    let mut boundaries: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
     if end != longest {
-        cuts.reverse();
+        boundaries.reverse();
     }
-    let fits = |cut: &usize| {
-        let (front, back) = text.split_at(*cut);
-        matches(pattern.as_bytes(), if end { back } else { front }.as_bytes())
+    let is_match = |boundary: &usize| {
+        let (front, back) = text.split_at(*boundary);
+        glob_matches(pattern.as_bytes(), if end { back } else { front }.as_bytes())
     };
-    match cuts.into_iter().find(fits) {
-        Some(cut) if end => &text[..cut],
-        Some(cut) => &text[cut..],
+    match boundaries.into_iter().find(is_match) {
+        Some(boundary) if end => &text[..boundary],
+        Some(boundary) => &text[boundary..],
         None => text,
     }
 }
 
 /// Expands `{1..10}` and `{a,b}`, keeping any prefix and suffix.
-fn braces(text: &str) -> Vec<String> {
-    let whole = || vec![text.to_owned()];
-    let Some((before, rest)) = text.split_once('{') else { return whole() };
-    let Some((inner, after)) = rest.split_once('}') else { return whole() };
+fn expand_braces(text: &str) -> Vec<String> {
+    let unchanged = || vec![text.to_owned()];
+    let Some((before, rest)) = text.split_once('{') else { return unchanged() };
+    let Some((inner, after)) = rest.split_once('}') else { return unchanged() };
     let inner: Vec<String> = match inner.split_once("..") {
         Some((from, to)) => match (from.parse::<i64>(), to.parse::<i64>()) {
-            (Ok(from), Ok(to)) if from.abs_diff(to) < MOST as u64 => match from <= to {
+            (Ok(from), Ok(to)) if from.abs_diff(to) < MAX_BRACE_WORDS as u64 => match from <= to {
                 true => (from..=to).map(|n| n.to_string()).collect(),
                 false => (to..=from).rev().map(|n| n.to_string()).collect(),
             },
-            _ => return whole(),
+            _ => return unchanged(),
         },
         None if inner.contains(',') => inner.split(',').map(str::to_owned).collect(),
-        None => return whole(),
+        None => return unchanged(),
     };
     inner.iter().map(|one| format!("{before}{one}{after}")).collect()
 }
@@ -245,17 +254,17 @@ mod tests {
 
     fn arguments(line: &str) -> Vec<String> {
         let list = parse(line).unwrap();
-        let What::Simple { words, .. } = &list.0[0].first.commands[0].what else { panic!("{list:?}") };
+        let CommandKind::Simple { words, .. } = &list.0[0].first.commands[0].kind else { panic!("{list:?}") };
         let variables = [("i", "4"), ("two", "a b"), ("l[0]", "x y"), ("l[1]", "z"), ("f", "a.b.c")];
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let outputs = VecDeque::from(["1\n2\n3".to_owned()]);
         let files = Files::default();
         let arguments = ["one".to_owned(), "t w o".to_owned()];
-        let given = SortedMap::new();
+        let assigned = SortedMap::new();
         let mut scope = Scope {
             variables: &variables,
             arguments: &arguments,
-            given,
+            assigned,
             random: Cell::default(),
             status: 3,
             outputs,
@@ -266,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_braces_and_sums() {
+    fn expands_variables_braces_and_arithmetic() {
         assert_eq!(arguments("$two \"$two\" x$two"), ["a", "b", "a b", "xa", "b"]);
         assert_eq!(
             arguments("{1..3} f-{a,b}.txt '{1..3}' {x}"),
@@ -278,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_arrays_and_parts_of_values() {
+    fn expands_parameters_arrays_and_trimmed_values() {
         assert_eq!(arguments("$# $1 \"$2\" $3 \"a$@b\""), ["2", "one", "t w o", "aone", "t w ob"]);
         assert_eq!(
             arguments("\"${l[@]}\" ${#l[@]} ${l[1]} ${l[i-3]} \"${l[*]}\""),

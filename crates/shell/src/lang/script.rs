@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
-use super::expand::{Scope, elements, inner_commands};
+use super::expand::{Scope, command_substitutions, elements};
 use super::state::{Frame, Io, Pipe, Script, Sink, Source, State, TaskId};
-use super::syntax::{BOTH, Command, Item, List, Pipeline, Target, What, Word};
-use crate::files::{Files, absolute, matches};
+use super::syntax::{Command, CommandKind, Item, List, Pipeline, RedirectTarget, STDOUT_AND_STDERR, Word};
+use crate::files::{Files, absolute, glob_matches};
 
 /// Number of interpreter steps that run without time passing. A script that never blocks then sleeps for one
 /// loop delay.
-const AT_ONCE: u32 = 20_000;
+const MAX_STEPS_PER_TICK: u32 = 20_000;
 /// Minimum duration of a loop iteration, in nanoseconds.
-const ROUND: u64 = 1_000_000;
+const LOOP_DELAY: u64 = 1_000_000;
 
 /// The result of dispatching a command.
 pub enum Outcome<Body> {
@@ -58,14 +58,14 @@ pub trait Context {
 
 /// A command's words and redirections, expanded.
 struct Expanded {
-    sets: Vec<(String, String)>,
+    assignments: Vec<(String, String)>,
     words: Vec<String>,
     /// Variables assigned by arithmetic expansions.
-    given: SortedMap<String, String>,
-    redirects: Vec<(u8, To)>,
+    assigned: SortedMap<String, String>,
+    redirects: Vec<(u8, Redirection)>,
 }
 
-enum To {
+enum Redirection {
     Read(String),
     Write(String, bool),
     Here(String),
@@ -73,24 +73,24 @@ enum To {
 }
 
 /// Stores an array as the variables `NAME[0]`, `NAME[1]` and so on. `NAME` itself holds the first element.
-fn set_array(variables: &mut SortedMap<String, String>, name: &str, adds: bool, values: Vec<String>) {
-    let mut all = if adds { elements(variables, name) } else { Vec::new() };
-    let inside = format!("{name}[");
-    variables.retain(|known, _| !known.starts_with(&inside));
+fn set_array(variables: &mut SortedMap<String, String>, name: &str, append: bool, values: Vec<String>) {
+    let mut all = if append { elements(variables, name) } else { Vec::new() };
+    let prefix = format!("{name}[");
+    variables.retain(|known, _| !known.starts_with(&prefix));
     all.extend(values);
     variables.insert(name.to_owned(), all.first().cloned().unwrap_or_default());
-    variables.extend(all.into_iter().enumerate().map(|(place, value)| (format!("{name}[{place}]"), value)));
+    variables.extend(all.into_iter().enumerate().map(|(index, value)| (format!("{name}[{index}]"), value)));
 }
 
 /// True if the script is in an infinite loop.
-pub fn runs_on(script: &Script) -> bool {
+pub fn runs_forever(script: &Script) -> bool {
     let always = |test: &List| match test.0.as_slice() {
         [Item { first: Pipeline { negated: false, commands }, rest, .. }] if rest.is_empty() => {
             match &commands[..] {
-                [Command { what: What::Sum(text), .. }] => text.trim() == "1",
-                [Command { what: What::Simple { words, .. }, .. }] => {
+                [Command { kind: CommandKind::Arithmetic(text), .. }] => text.trim() == "1",
+                [Command { kind: CommandKind::Simple { words, .. }, .. }] => {
                     let words: Vec<&str> = words.iter().filter_map(|word| word.plain()).collect();
-                    matches!(words[..], ["true" | ":" | "sleep", ..] | ["[", "1" | "true", "]"])
+                    glob_matches!(words[..], ["true" | ":" | "sleep", ..] | ["[", "1" | "true", "]"])
                 }
                 _ => false,
             }
@@ -99,7 +99,10 @@ pub fn runs_on(script: &Script) -> bool {
         [_, Item { text, .. }] => text == "((1))",
         _ => false,
     };
-    script.frames.iter().any(|frame| matches!(frame, Frame::Loop { until: false, test, .. } if always(test)))
+    script
+        .frames
+        .iter()
+        .any(|frame| glob_matches!(frame, Frame::Loop { until: false, test, .. } if always(test)))
 }
 
 fn one_command(command: Command, text: String) -> List {
@@ -115,7 +118,7 @@ pub struct Interpreter<'a, C> {
 impl<C: Context> Interpreter<'_, C> {
     /// Runs a script until it blocks or exits.
     pub fn run_script(&mut self, job: TaskId, script: &mut Script, io: &Io) -> State {
-        for _ in 0..AT_ONCE {
+        for _ in 0..MAX_STEPS_PER_TICK {
             if self.context.has_exited() {
                 return State::Ended(script.status);
             }
@@ -123,23 +126,23 @@ impl<C: Context> Interpreter<'_, C> {
                 return state;
             }
         }
-        State::Asleep(self.context.now().unwrap_or(0) + ROUND)
+        State::Sleeping(self.context.now().unwrap_or(0) + LOOP_DELAY)
     }
 
     /// Executes one frame. Returns the task's new state if the script blocks or exits.
     fn step(&mut self, job: TaskId, script: &mut Script, io: &Io) -> Option<State> {
         let Some(frame) = script.frames.pop() else { return Some(State::Ended(script.status)) };
         match frame {
-            Frame::List(list, at) => {
-                let item = list.0.get(at).cloned()?;
-                script.frames.push(Frame::List(list, at + 1));
+            Frame::List(list, index) => {
+                let item = list.0.get(index).cloned()?;
+                script.frames.push(Frame::List(list, index + 1));
                 self.item(job, script, io, item)
             }
             Frame::Chain(mut rest) => {
-                let (joint, pipeline) = rest.pop()?;
+                let (connector, pipeline) = rest.pop()?;
                 script.frames.push(Frame::Chain(rest));
-                let wanted = (joint == super::syntax::Joint::And) == (script.status == 0);
-                if wanted { self.pipeline(job, script, io, pipeline) } else { None }
+                let should_run = (connector == super::syntax::Connector::And) == (script.status == 0);
+                if should_run { self.pipeline(job, script, io, pipeline) } else { None }
             }
             Frame::Command(command, outputs, pipe) => self.command(job, script, io, *command, outputs, pipe),
             Frame::Join(tasks) => {
@@ -149,9 +152,9 @@ impl<C: Context> Interpreter<'_, C> {
                         script.status = status;
                     }
                     if let Some(inner) = inner
-                        && inner.shares
+                        && inner.shares_env
                     {
-                        script.place = inner.place;
+                        script.env = inner.env;
                     }
                 }
                 None
@@ -161,17 +164,17 @@ impl<C: Context> Interpreter<'_, C> {
                 None
             }
             Frame::Call(arguments, locals) => {
-                script.place.arguments = arguments;
+                script.env.arguments = arguments;
                 for (name, before) in locals {
                     match before {
-                        Some(value) => script.place.variables.insert(name, value),
-                        None => script.place.variables.remove(&name),
+                        Some(value) => script.env.variables.insert(name, value),
+                        None => script.env.variables.remove(&name),
                     };
                 }
                 None
             }
-            Frame::Read(names, between, input) => self.read_line(script, names, between, input),
-            frame => self.repeat(script, frame),
+            Frame::Read(names, separators, input) => self.read_line(script, names, separators, input),
+            frame => self.resume_control_flow(script, frame),
         }
     }
 
@@ -180,7 +183,7 @@ impl<C: Context> Interpreter<'_, C> {
         &mut self,
         script: &mut Script,
         names: Vec<String>,
-        between: String,
+        separators: String,
         input: Source,
     ) -> Option<State> {
         let pipe = match input {
@@ -192,26 +195,27 @@ impl<C: Context> Interpreter<'_, C> {
             return None;
         };
         let Some(end) = pipe.text.find('\n').or_else(|| pipe.closed.then_some(pipe.text.len())) else {
-            script.frames.push(Frame::Read(names, between, input));
-            return Some(State::Runs);
+            script.frames.push(Frame::Read(names, separators, input));
+            return Some(State::Running);
         };
         let rest = pipe.text.split_off((end + 1).min(pipe.text.len()));
         let line = std::mem::replace(&mut pipe.text, rest);
-        let is_between = |c: char| between.contains(c);
-        let mut left = line.trim_end_matches('\n').trim_matches(|c: char| c.is_whitespace() && is_between(c));
+        let is_separator = |c: char| separators.contains(c);
+        let mut remaining =
+            line.trim_end_matches('\n').trim_matches(|c: char| c.is_whitespace() && is_separator(c));
         let (last, others) = names.split_last()?;
         for name in others {
-            let (value, rest) = left.split_once(is_between).unwrap_or((left, ""));
-            script.place.variables.insert(name.clone(), value.to_owned());
-            left = rest.trim_start_matches(|c: char| c.is_whitespace() && is_between(c));
+            let (value, rest) = remaining.split_once(is_separator).unwrap_or((remaining, ""));
+            script.env.variables.insert(name.clone(), value.to_owned());
+            remaining = rest.trim_start_matches(|c: char| c.is_whitespace() && is_separator(c));
         }
-        script.place.variables.insert(last.clone(), left.to_owned());
+        script.env.variables.insert(last.clone(), remaining.to_owned());
         script.status = 0;
         None
     }
 
     /// Continues a loop or an `if` after its condition or body has finished.
-    fn repeat(&mut self, script: &mut Script, frame: Frame) -> Option<State> {
+    fn resume_control_flow(&mut self, script: &mut Script, frame: Frame) -> Option<State> {
         match frame {
             Frame::Loop { until, test, body, testing: true } => {
                 if (script.status == 0) == until {
@@ -225,11 +229,11 @@ impl<C: Context> Interpreter<'_, C> {
                 script.frames.push(Frame::Loop { until, test: test.clone(), body, testing: true });
                 script.frames.push(Frame::List(test, 0));
                 // Without a cluster there is no clock; `run_script` catches infinite loops.
-                return self.context.now().map(|now| State::Asleep(now + ROUND));
+                return self.context.now().map(|now| State::Sleeping(now + LOOP_DELAY));
             }
             Frame::For(name, mut values, body) => {
                 let value = values.pop()?;
-                script.place.variables.insert(name.clone(), value);
+                script.env.variables.insert(name.clone(), value);
                 script.frames.push(Frame::For(name, values, body.clone()));
                 script.frames.push(Frame::List(body, 0));
             }
@@ -260,11 +264,11 @@ impl<C: Context> Interpreter<'_, C> {
         }
         item.background = false;
         let text = item.text.clone();
-        let behind = Script::new(List(vec![item]), script.place.clone(), 0);
-        let io = Io { input: Source::Nothing, ..io.clone() };
-        let (number, task) = self.context.spawn_job(behind, io.clone(), text);
+        let background = Script::new(List(vec![item]), script.env.clone(), 0);
+        let io = Io { input: Source::Null, ..io.clone() };
+        let (number, task) = self.context.spawn_job(background, io.clone(), text);
         self.context.write(&io.err, &format!("[{number}] {task}\n"));
-        script.place.variables.insert("!".to_owned(), task.to_string());
+        script.env.variables.insert("!".to_owned(), task.to_string());
         script.status = 0;
         None
     }
@@ -287,18 +291,18 @@ impl<C: Context> Interpreter<'_, C> {
         let last = pipeline.commands.len() - 1;
         let mut input = io.input;
         let mut tasks = Vec::new();
-        for (at, command) in pipeline.commands.into_iter().enumerate() {
-            let mut own = Io { input, ..io.clone() };
-            if at < last {
+        for (index, command) in pipeline.commands.into_iter().enumerate() {
+            let mut task_io = Io { input, ..io.clone() };
+            if index < last {
                 let pipe = self.context.add_pipe(Pipe::default());
-                own.out = Sink::Pipe(pipe);
+                task_io.out = Sink::Pipe(pipe);
                 input = Source::Pipe(pipe);
             }
-            let part = Script::new(one_command(command, String::new()), script.place.clone(), script.status);
-            tasks.push(self.context.spawn(job, part.into(), own, true));
+            let part = Script::new(one_command(command, String::new()), script.env.clone(), script.status);
+            tasks.push(self.context.spawn(job, part.into(), task_io, true));
         }
         script.frames.push(Frame::Join(tasks.clone()));
-        Some(State::Waits(tasks))
+        Some(State::Waiting(tasks))
     }
 
     fn command(
@@ -313,59 +317,61 @@ impl<C: Context> Interpreter<'_, C> {
         if let Some(pipe) = pipe.and_then(|pipe| self.context.pipes().remove(&pipe)) {
             outputs.push(pipe.text.trim_end_matches('\n').to_owned());
         }
-        if let Some(list) = inner_commands(&command).get(outputs.len()) {
+        if let Some(list) = command_substitutions(&command).get(outputs.len()) {
             let pipe = self.context.add_pipe(Pipe::default());
             let inner = Script {
                 frames: vec![Frame::List(list.clone(), 0)],
-                place: script.place.clone(),
+                env: script.env.clone(),
                 ..Script::default()
             };
-            let input = if matches!(io.input, Source::Pipe(_)) { io.input } else { Source::Nothing };
-            let own = Io { input, out: Sink::Pipe(pipe), err: io.err.clone() };
-            let task = self.context.spawn(job, inner.into(), own, false);
+            let input = if glob_matches!(io.input, Source::Pipe(_)) { io.input } else { Source::Null };
+            let task_io = Io { input, out: Sink::Pipe(pipe), err: io.err.clone() };
+            let task = self.context.spawn(job, inner.into(), task_io, false);
             script.frames.push(Frame::Command(Box::new(command), outputs, Some(pipe)));
             script.frames.push(Frame::Join(vec![task]));
-            return Some(State::Waits(vec![task]));
+            return Some(State::Waiting(vec![task]));
         }
         let mut expanded = self.expanded(script, &command, outputs.into());
-        script.place.variables.extend(std::mem::take(&mut expanded.given));
-        let io = match self.redirected(&script.place.cwd, &expanded.redirects, io) {
+        script.env.variables.extend(std::mem::take(&mut expanded.assigned));
+        let io = match self.apply_redirects(&script.env.cwd, &expanded.redirects, io) {
             Ok(io) => io,
-            Err(why) => {
-                self.context.write(&io.err, &format!("bash: {why}\n"));
+            Err(error) => {
+                self.context.write(&io.err, &format!("bash: {error}\n"));
                 script.status = 1;
                 return None;
             }
         };
-        match command.what {
-            What::Simple { .. } => self.simple(job, script, &io, expanded, !command.redirects.is_empty()),
-            What::Sum(_) => {
+        match command.kind {
+            CommandKind::Simple { .. } => {
+                self.simple(job, script, &io, expanded, !command.redirects.is_empty())
+            }
+            CommandKind::Arithmetic(_) => {
                 script.status = i32::from(expanded.words[0] == "0");
                 None
             }
-            What::Function { name, body } => {
-                script.place.functions.insert(name, body);
+            CommandKind::Function { name, body } => {
+                script.env.functions.insert(name, body);
                 script.status = 0;
                 None
             }
-            What::Array { name, adds, .. } => {
-                set_array(&mut script.place.variables, &name, adds, expanded.words);
+            CommandKind::Array { name, append, .. } => {
+                set_array(&mut script.env.variables, &name, append, expanded.words);
                 script.status = 0;
                 None
             }
-            What::Apart(list) => {
+            CommandKind::Subshell(list) => {
                 let frames = vec![Frame::List(list, 0)];
-                let inner = Script { frames, place: script.place.clone(), ..Script::default() };
+                let inner = Script { frames, env: script.env.clone(), ..Script::default() };
                 Some(self.join(job, script, inner.into(), io))
             }
-            what if !command.redirects.is_empty() => {
-                let inner = one_command(Command { what, redirects: Vec::new() }, String::new());
+            kind if !command.redirects.is_empty() => {
+                let inner = one_command(Command { kind, redirects: Vec::new() }, String::new());
                 let inner =
-                    Script { shares: true, ..Script::new(inner, script.place.clone(), script.status) };
+                    Script { shares_env: true, ..Script::new(inner, script.env.clone(), script.status) };
                 Some(self.join(job, script, inner.into(), io))
             }
-            what => {
-                let frame = entered(script, what, expanded.words);
+            kind => {
+                let frame = compound_frame(script, kind, expanded.words);
                 script.frames.push(frame);
                 None
             }
@@ -373,63 +379,69 @@ impl<C: Context> Interpreter<'_, C> {
     }
 
     fn expanded(&mut self, script: &Script, command: &Command, outputs: VecDeque<String>) -> Expanded {
-        let place = &script.place;
+        let env = &script.env;
         let mut scope = Scope {
-            variables: &place.variables,
-            arguments: &place.arguments,
-            given: SortedMap::new(),
+            variables: &env.variables,
+            arguments: &env.arguments,
+            assigned: SortedMap::new(),
             random: Cell::default(),
             status: script.status,
             outputs,
             files: self.context.files(),
-            cwd: &place.cwd,
+            cwd: &env.cwd,
         };
-        let (mut sets, mut words) = (Vec::new(), Vec::new());
-        match &command.what {
-            What::Simple { sets: given, words: all } => {
-                sets = given.iter().map(|(name, word)| (name.clone(), scope.text(word))).collect();
+        let (mut assignments, mut words) = (Vec::new(), Vec::new());
+        match &command.kind {
+            CommandKind::Simple { assignments: unexpanded, words: all } => {
+                assignments =
+                    unexpanded.iter().map(|(name, word)| (name.clone(), scope.text(word))).collect();
                 words = scope.arguments(all);
             }
-            What::For { values, .. } | What::Array { values, .. } => words = scope.arguments(values),
-            What::Sum(text) => words.push(scope.sum(text).to_string()),
+            CommandKind::For { values, .. } | CommandKind::Array { values, .. } => {
+                words = scope.arguments(values)
+            }
+            CommandKind::Arithmetic(text) => words.push(scope.arithmetic(text).to_string()),
             // The index of the first branch whose pattern matches.
-            What::Case { word, arms } => {
+            CommandKind::Case { word, arms } => {
                 let text = scope.text(word);
-                let mut fits = |pattern: &Word| matches(scope.text(pattern).as_bytes(), text.as_bytes());
-                let arm = arms.iter().position(|(patterns, _)| patterns.iter().any(&mut fits));
+                let mut is_match =
+                    |pattern: &Word| glob_matches(scope.text(pattern).as_bytes(), text.as_bytes());
+                let arm = arms.iter().position(|(patterns, _)| patterns.iter().any(&mut is_match));
                 words.push(arm.map_or_else(String::new, |arm| arm.to_string()));
             }
             _ => {}
         }
         let redirects = command.redirects.iter().map(|redirect| {
             let to = match &redirect.to {
-                Target::Read(word) => To::Read(scope.text(word)),
-                Target::Write(word) => To::Write(scope.text(word), false),
-                Target::Append(word) => To::Write(scope.text(word), true),
+                RedirectTarget::Read(word) => Redirection::Read(scope.text(word)),
+                RedirectTarget::Write(word) => Redirection::Write(scope.text(word), false),
+                RedirectTarget::Append(word) => Redirection::Write(scope.text(word), true),
                 // Command substitution has stripped the trailing newline.
-                Target::Here(word) if word.0.iter().all(|part| !part.quoted) => match scope.text(word) {
-                    text if text.is_empty() => To::Here(text),
-                    text => To::Here(text + "\n"),
-                },
-                Target::Here(word) => To::Here(scope.text(word)),
-                Target::Same(fd) => To::Same(*fd),
+                RedirectTarget::HereDocument(word) if word.0.iter().all(|part| !part.quoted) => {
+                    match scope.text(word) {
+                        text if text.is_empty() => Redirection::Here(text),
+                        text => Redirection::Here(text + "\n"),
+                    }
+                }
+                RedirectTarget::HereDocument(word) => Redirection::Here(scope.text(word)),
+                RedirectTarget::Duplicate(fd) => Redirection::Same(*fd),
             };
             (redirect.fd, to)
         });
         let redirects = redirects.collect();
-        scope.given.extend(scope.random.get().map(|state| ("RANDOM".to_owned(), state.to_string())));
-        Expanded { sets, words, given: scope.given, redirects }
+        scope.assigned.extend(scope.random.get().map(|state| ("RANDOM".to_owned(), state.to_string())));
+        Expanded { assignments, words, assigned: scope.assigned, redirects }
     }
 
-    fn redirected(&mut self, cwd: &str, redirects: &[(u8, To)], io: &Io) -> Result<Io, String> {
+    fn apply_redirects(&mut self, cwd: &str, redirects: &[(u8, Redirection)], io: &Io) -> Result<Io, String> {
         let mut io = io.clone();
         for (fd, to) in redirects {
             let sink = match to {
-                To::Here(text) => {
+                Redirection::Here(text) => {
                     io.input = Source::Pipe(self.context.add_pipe(Pipe::full(text.clone())));
                     continue;
                 }
-                To::Read(path) => {
+                Redirection::Read(path) => {
                     let text = match path.as_str() {
                         "/dev/null" => "".into(),
                         _ => self
@@ -442,22 +454,22 @@ impl<C: Context> Interpreter<'_, C> {
                     io.input = Source::Pipe(self.context.add_pipe(Pipe::full(text.to_string())));
                     continue;
                 }
-                To::Write(path, _) if path == "/dev/null" => Sink::Nothing,
-                To::Write(path, append) => {
+                Redirection::Write(path, _) if path == "/dev/null" => Sink::Null,
+                Redirection::Write(path, append) => {
                     let absolute = absolute(cwd, path);
                     self.context
                         .files()
                         .write(&absolute, "", *append)
-                        .map_err(|why| format!("{path}: {why}"))?;
+                        .map_err(|error| format!("{path}: {error}"))?;
                     Sink::File(absolute)
                 }
-                To::Same(2) => io.err.clone(),
-                To::Same(_) => io.out.clone(),
+                Redirection::Same(2) => io.err.clone(),
+                Redirection::Same(_) => io.out.clone(),
             };
-            if *fd == 1 || *fd == BOTH {
+            if *fd == 1 || *fd == STDOUT_AND_STDERR {
                 io.out = sink.clone();
             }
-            if *fd == 2 || *fd == BOTH {
+            if *fd == 2 || *fd == STDOUT_AND_STDERR {
                 io.err = sink;
             }
         }
@@ -471,18 +483,18 @@ impl<C: Context> Interpreter<'_, C> {
         script: &mut Script,
         io: &Io,
         expanded: Expanded,
-        apart: bool,
+        redirected: bool,
     ) -> Option<State> {
         if expanded.words.is_empty() {
-            script.place.variables.extend(expanded.sets);
+            script.env.variables.extend(expanded.assignments);
             script.status = 0;
             return None;
         }
         if expanded.words[0] == "read" {
             let names = expanded.words[1..].iter().filter(|word| !word.starts_with('-')).cloned().collect();
-            let split = expanded.sets.into_iter().find(|(name, _)| name == "IFS");
-            let between = split.map_or_else(|| " \t".to_owned(), |(_, between)| between);
-            script.frames.push(Frame::Read(names, between, io.input));
+            let split = expanded.assignments.into_iter().find(|(name, _)| name == "IFS");
+            let separators = split.map_or_else(|| " \t".to_owned(), |(_, separators)| separators);
+            script.frames.push(Frame::Read(names, separators, io.input));
             return None;
         }
         match self.context.run(script, io, expanded.words) {
@@ -493,21 +505,21 @@ impl<C: Context> Interpreter<'_, C> {
             Outcome::Runs(body) => Some(self.join(job, script, body, io.clone())),
             Outcome::Sleeps(span) => {
                 script.status = 0;
-                Some(State::Asleep(self.context.now().unwrap_or(0) + span))
+                Some(State::Sleeping(self.context.now().unwrap_or(0) + span))
             }
-            Outcome::Waits(tasks) => Some(State::Waits(tasks)),
+            Outcome::Waits(tasks) => Some(State::Waiting(tasks)),
             Outcome::Calls(list, arguments) => {
                 let mut frames = Vec::new();
                 if let Some(arguments) = arguments {
-                    let before = std::mem::replace(&mut script.place.arguments, arguments);
+                    let before = std::mem::replace(&mut script.env.arguments, arguments);
                     frames.push(Frame::Call(before, Vec::new()));
                 }
                 frames.push(Frame::List(list, 0));
-                if !apart {
+                if !redirected {
                     script.frames.append(&mut frames);
                     return None;
                 }
-                let inner = Script { frames, place: script.place.clone(), shares: true, ..Script::default() };
+                let inner = Script { frames, env: script.env.clone(), shares_env: true, ..Script::default() };
                 Some(self.join(job, script, inner.into(), io.clone()))
             }
         }
@@ -516,25 +528,25 @@ impl<C: Context> Interpreter<'_, C> {
     fn join(&mut self, job: TaskId, script: &mut Script, body: C::Body, io: Io) -> State {
         let task = self.context.spawn(job, body, io, false);
         script.frames.push(Frame::Join(vec![task]));
-        State::Waits(vec![task])
+        State::Waiting(vec![task])
     }
 }
 
 /// Returns the frame that executes a compound command whose words have been expanded.
-fn entered(script: &mut Script, what: What, words: Vec<String>) -> Frame {
-    match what {
-        What::Loop { until, first, test, body } => {
+fn compound_frame(script: &mut Script, kind: CommandKind, words: Vec<String>) -> Frame {
+    match kind {
+        CommandKind::Loop { until, first, test, body } => {
             script.frames.push(Frame::Loop { until, test: test.clone(), body, testing: true });
             Frame::List(first.unwrap_or(test), 0)
         }
-        What::Case { arms, .. } => {
+        CommandKind::Case { arms, .. } => {
             script.status = 0;
             let chosen = words[0].parse().ok().and_then(|arm: usize| arms.get(arm));
             Frame::List(chosen.map_or_else(Arc::default, |(_, list)| list.clone()), 0)
         }
-        What::For { name, body, .. } => Frame::For(name, words.into_iter().rev().collect(), body),
-        What::If { arms, other } => Frame::If(arms.into_iter().rev().collect(), other, false),
-        What::Group(list) => Frame::List(list, 0),
+        CommandKind::For { name, body, .. } => Frame::For(name, words.into_iter().rev().collect(), body),
+        CommandKind::If { arms, otherwise } => Frame::If(arms.into_iter().rev().collect(), otherwise, false),
+        CommandKind::Group(list) => Frame::List(list, 0),
         _ => Frame::List(Arc::default(), 0),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
-use super::syntax::{Command, Joint, List, Pipeline};
+use super::syntax::{Command, Connector, List, Pipeline};
 
 pub type TaskId = u32;
 
@@ -14,11 +14,11 @@ pub enum State {
     /// Runnable.
     Ready,
     /// Sleeping until this virtual time, in nanoseconds.
-    Asleep(u64),
+    Sleeping(u64),
     /// Waiting for these tasks to exit.
-    Waits(Vec<TaskId>),
+    Waiting(Vec<TaskId>),
     /// Waiting for input or for its simulated process.
-    Runs,
+    Running,
     /// Exited with this status.
     Ended(i32),
 }
@@ -39,7 +39,7 @@ pub enum Source {
     /// A pipe. Input from a file is a closed pipe that holds its contents.
     Pipe(u32),
     /// `/dev/null`
-    Nothing,
+    Null,
 }
 
 /// Where output goes.
@@ -52,7 +52,7 @@ pub enum Sink {
     /// Appended to the file at this path.
     File(String),
     /// `/dev/null`
-    Nothing,
+    Null,
 }
 
 /// A pipe between two tasks.
@@ -63,13 +63,13 @@ pub struct Pipe {
     /// True once the writer has exited.
     pub closed: bool,
     /// True once the reader has exited.
-    pub unread: bool,
+    pub reader_closed: bool,
 }
 
 impl Pipe {
     /// Returns a closed pipe that holds a text.
     pub fn full(text: String) -> Pipe {
-        Pipe { text, closed: true, unread: false }
+        Pipe { text, closed: true, reader_closed: false }
     }
 }
 
@@ -78,41 +78,41 @@ impl Pipe {
 pub struct Script {
     /// The interpreter's stack, innermost frame last.
     pub frames: Vec<Frame>,
-    pub place: Place,
+    pub env: ShellEnv,
     /// The exit status of the last command.
     pub status: i32,
     /// True if the script was typed on a terminal, so that `exit` leaves that terminal's shell.
-    pub typed: bool,
+    pub interactive: bool,
     /// True if the script exists only to redirect input or output, so that changes to its environment apply
     /// to its parent.
-    pub shares: bool,
+    pub shares_env: bool,
 }
 
 /// The environment of a shell: working directory, container, variables and functions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct ShellEnv {
     pub cwd: String,
     /// The node in whose container the shell runs; `None` for the lab host.
-    pub on: Option<String>,
+    pub container: Option<String>,
     pub variables: SortedMap<String, String>,
     pub functions: SortedMap<String, Arc<List>>,
     /// Positional parameters, from `$1`.
     pub arguments: Vec<String>,
     /// The container of each enclosing shell, to which `exit` returns.
-    pub outside: Vec<Option<String>>,
+    pub enclosing: Vec<Option<String>>,
 }
 
-impl Place {
+impl ShellEnv {
     /// Opens a nested shell in the given node's container, or on the lab host.
-    pub fn enter(&mut self, on: Option<String>) {
-        self.outside.push(std::mem::replace(&mut self.on, on));
+    pub fn enter(&mut self, container: Option<String>) {
+        self.enclosing.push(std::mem::replace(&mut self.container, container));
     }
 
     /// Leaves the innermost nested shell. Returns false if there is none.
     pub fn leave(&mut self) -> bool {
-        let outside = self.outside.pop();
-        let is_inner = outside.is_some();
-        self.on = outside.flatten();
+        let enclosing = self.enclosing.pop();
+        let is_inner = enclosing.is_some();
+        self.container = enclosing.flatten();
         is_inner
     }
 }
@@ -123,7 +123,7 @@ pub enum Frame {
     /// A list and the index of its next command.
     List(Arc<List>, usize),
     /// The remaining pipelines of an `&&` and `||` chain, in reverse order.
-    Chain(Vec<(Joint, Pipeline)>),
+    Chain(Vec<(Connector, Pipeline)>),
     /// A command, the output of its finished command substitutions, and the pipe of the one that is running.
     Command(Box<Command>, Vec<String>, Option<u32>),
     /// Collects the exit status of these tasks.
@@ -152,7 +152,7 @@ pub enum Frame {
 
 impl Script {
     /// Creates a script that runs `list`.
-    pub fn new(list: List, place: Place, status: i32) -> Script {
-        Script { frames: vec![Frame::List(Arc::new(list), 0)], place, status, ..Script::default() }
+    pub fn new(list: List, env: ShellEnv, status: i32) -> Script {
+        Script { frames: vec![Frame::List(Arc::new(list), 0)], env, status, ..Script::default() }
     }
 }

@@ -11,7 +11,7 @@ pub struct List(pub Vec<Item>);
 pub struct Item {
     pub first: Pipeline,
     /// The remaining pipelines, each with the operator before it.
-    pub rest: Vec<(Joint, Pipeline)>,
+    pub rest: Vec<(Connector, Pipeline)>,
     /// True if followed by `&`.
     pub background: bool,
     /// The source text.
@@ -20,7 +20,7 @@ pub struct Item {
 
 /// The operator between two pipelines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Joint {
+pub enum Connector {
     /// `&&`
     And,
     /// `||`
@@ -39,17 +39,17 @@ pub struct Pipeline {
 /// A command and its redirections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
-    pub what: What,
+    pub kind: CommandKind,
     /// Applied in order.
     pub redirects: Vec<Redirect>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum CommandKind {
     /// Variable assignments, followed by a command name and arguments.
     Simple {
         /// `NAME=value`
-        sets: Vec<(String, Word)>,
+        assignments: Vec<(String, Word)>,
         /// Empty if the command only assigns variables.
         words: Vec<Word>,
     },
@@ -63,17 +63,13 @@ pub enum What {
         body: Arc<List>,
     },
     /// `for NAME in …`
-    For {
-        name: String,
-        values: Vec<Word>,
-        body: Arc<List>,
-    },
+    For { name: String, values: Vec<Word>, body: Arc<List> },
     /// `if`
     If {
         /// Pairs of condition and body.
         arms: Vec<(Arc<List>, Arc<List>)>,
         /// `else`
-        other: Option<Arc<List>>,
+        otherwise: Option<Arc<List>>,
     },
     /// `case WORD in PATTERN) …;; esac`
     Case {
@@ -82,23 +78,20 @@ pub enum What {
         arms: Vec<(Vec<Word>, Arc<List>)>,
     },
     /// `NAME() { …; }`
-    Function {
-        name: String,
-        body: Arc<List>,
-    },
+    Function { name: String, body: Arc<List> },
     /// `NAME=( … )`
     Array {
         name: String,
         /// True for `+=`.
-        adds: bool,
+        append: bool,
         values: Vec<Word>,
     },
     /// `(( … ))`
-    Sum(String),
+    Arithmetic(String),
     /// `{ …; }`
     Group(Arc<List>),
     /// `( … )`: changes to variables and the working directory do not outlive it.
-    Apart(Arc<List>),
+    Subshell(Arc<List>),
 }
 
 /// A redirection of input or output.
@@ -106,15 +99,15 @@ pub enum What {
 pub struct Redirect {
     /// 0, 1 or 2; [`BOTH`] for standard output and standard error.
     pub fd: u8,
-    pub to: Target,
+    pub to: RedirectTarget,
 }
 
 /// Standard output and standard error together.
-pub const BOTH: u8 = 3;
+pub const STDOUT_AND_STDERR: u8 = 3;
 
 /// The other end of a redirection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum RedirectTarget {
     /// `< FILE`
     Read(Word),
     /// `> FILE`
@@ -122,9 +115,9 @@ pub enum Target {
     /// `>> FILE`
     Append(Word),
     /// The text of a here-document.
-    Here(Word),
+    HereDocument(Word),
     /// `>&1`
-    Same(u8),
+    Duplicate(u8),
 }
 
 /// A word, made of adjacent parts.
@@ -144,24 +137,24 @@ pub enum Piece {
     /// Literal text.
     Text(String),
     /// `$NAME`, and `${NAME…}`
-    Variable(String, Shape),
+    Variable(String, Expansion),
     /// `$( … )`
-    Output(Arc<List>),
+    CommandSubstitution(Arc<List>),
     /// `$(( … ))`
-    Sum(String),
+    Arithmetic(String),
 }
 
 /// The form of a parameter expansion.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum Expansion {
     /// `$NAME` or `${NAME}`
-    Whole,
+    Plain,
     /// `${NAME:-…}`: a default for an empty value.
-    Or(Word),
+    OrDefault(Word),
     /// `${#NAME}`: the length of the value, or the number of elements of an array.
     Length,
     /// `${NAME#…}`, `${NAME%…}`: removes a prefix or suffix that matches a pattern.
-    Without {
+    Trim {
         /// True for a suffix (`%`).
         end: bool,
         /// True for the longest match (`##` and `%%`).

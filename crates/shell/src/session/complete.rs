@@ -9,7 +9,7 @@ const COMMANDS: [&str; 25] = [
     "kill", "ls", "pace", "rate", "save", "sleep", "status", "tab", "wait", "watch", "while", "why",
 ];
 
-const VERBS: [&str; 12] =
+const DOCKER_COMMANDS: [&str; 12] =
     ["compose", "down", "exec", "kill", "logs", "pause", "ps", "restart", "start", "stop", "unpause", "up"];
 
 impl Host {
@@ -29,13 +29,14 @@ impl Host {
             (Some(tool), _) if last.starts_with('-') || (last.is_empty() && !before.starts_with('-')) => {
                 options(tool)
             }
-            (None, "docker") => VERBS.map(str::to_owned).to_vec(),
+            (None, "docker") => DOCKER_COMMANDS.map(str::to_owned).to_vec(),
             (None, _) if words.first().is_some_and(|word| word.starts_with("docker")) => {
                 let lab = self.lab.as_ref();
-                let nodes =
-                    lab.iter().flat_map(|lab| lab.nodes().iter().map(move |node| lab.shown(&node.name)));
+                let nodes = lab
+                    .iter()
+                    .flat_map(|lab| lab.nodes().iter().map(move |node| lab.display_name(&node.name)));
                 let tools = sim::scenario::tools().into_iter().map(str::to_owned);
-                nodes.chain(VERBS.map(str::to_owned)).chain(tools).collect()
+                nodes.chain(DOCKER_COMMANDS.map(str::to_owned)).chain(tools).collect()
             }
             (None, "") if !last.contains('/') => {
                 let tools = sim::scenario::tools().into_iter();
@@ -50,18 +51,18 @@ impl Host {
     }
 
     fn topics(&self) -> Vec<String> {
-        let look = self.lab.as_ref().and_then(|lab| lab.look());
-        let partitions = look.iter().flat_map(|look| look.player.observer.cluster.partitions.keys());
+        let view = self.lab.as_ref().and_then(|lab| lab.view());
+        let partitions = view.iter().flat_map(|view| view.runner.observer.cluster.partitions.keys());
         partitions.map(|(topic, _)| topic.clone()).collect()
     }
 
-    fn paths(&self, begun: &str) -> Vec<String> {
-        let folder = begun.rsplit_once('/').map_or("", |(folder, _)| folder);
-        let cwd = self.tabs.get(self.here).map_or("/", |tab| tab.place.cwd.as_str());
-        let before = if begun.contains('/') { format!("{folder}/") } else { String::new() };
+    fn paths(&self, prefix: &str) -> Vec<String> {
+        let folder = prefix.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let cwd = self.tabs.get(self.active_tab).map_or("/", |tab| tab.env.cwd.as_str());
+        let before = if prefix.contains('/') { format!("{folder}/") } else { String::new() };
         let names = self
             .files
-            .names(&absolute(cwd, if begun.starts_with('/') && folder.is_empty() { "/" } else { folder }));
+            .list(&absolute(cwd, if prefix.starts_with('/') && folder.is_empty() { "/" } else { folder }));
         names.into_iter().map(|name| format!("{before}{name}")).collect()
     }
 }

@@ -5,141 +5,147 @@ use std::fmt::Write;
 use crate::host::Host;
 
 /// Maximum number of commands that can be undone.
-const MOST: usize = 60;
+const MAX_UNDO: usize = 60;
 /// Maximum number of snapshots within waits. They keep `back` from having to repeat a long wait.
-const WAYS: usize = 24;
+const MAX_WAIT_SNAPSHOTS: usize = 24;
 /// Interval between snapshots within a wait, in nanoseconds.
-pub const STOP: u64 = 15_000_000_000;
+pub const SNAPSHOT_INTERVAL: u64 = 15_000_000_000;
 /// Maximum number of characters of a command that `history` shows.
-const SHOWN: usize = 200;
+const MAX_SHOWN_CHARS: usize = 200;
 
 /// The state of the host before a command or a stretch of time.
 #[derive(Clone)]
-pub struct Moment {
+pub struct Snapshot {
     /// The command's number in the history.
     pub number: u32,
     /// The command line as typed.
     pub line: String,
     pub host: Box<Host>,
-    pub then: Then,
+    pub kind: SnapshotKind,
 }
 
 /// The activity that followed a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Then {
+pub enum SnapshotKind {
     /// A command that changed something.
     Command,
     /// A command that only advanced time.
     Wait,
     /// The remainder of a wait.
-    Rest,
+    MidWait,
     /// Time that passed at the prompt because of `pace`.
     Pace,
 }
 
 /// An entry of the command history.
 #[derive(Clone, Debug)]
-struct Typed {
+struct HistoryEntry {
     at: f64,
     line: String,
 }
 
 /// The typed commands, and snapshots for undoing the most recent ones.
 #[derive(Clone, Default)]
-pub struct Past {
+pub struct History {
     /// Commands are numbered from 1.
-    typed: Vec<Typed>,
-    moments: Vec<Moment>,
+    entries: Vec<HistoryEntry>,
+    snapshots: Vec<Snapshot>,
     /// Number of the last command whose snapshot was discarded.
-    lost: u32,
+    last_discarded: u32,
 }
 
-impl Past {
+impl History {
     /// Appends a command that was typed at `at` virtual seconds.
-    pub fn type_line(&mut self, line: &str, at: f64) {
-        self.typed.push(Typed { at, line: line.trim().to_owned() });
+    pub fn push_line(&mut self, line: &str, at: f64) {
+        self.entries.push(HistoryEntry { at, line: line.trim().to_owned() });
     }
 
     /// Returns the number of the last command.
-    fn number(&self) -> u32 {
-        self.typed.len() as u32
+    fn last_number(&self) -> u32 {
+        self.entries.len() as u32
     }
 
     /// Stores a snapshot of the host from before the last command, or from before time advanced after it.
-    pub fn keep(&mut self, mut host: Host, then: Then) {
+    pub fn push_snapshot(&mut self, mut host: Host, kind: SnapshotKind) {
         host.screen.clear();
-        let is_way = |moment: &Moment| moment.then == Then::Rest;
-        while self.moments.iter().filter(|moment| !is_way(moment)).count() >= MOST {
-            self.lost = self.moments.remove(0).number;
+        let is_mid_wait = |snapshot: &Snapshot| snapshot.kind == SnapshotKind::MidWait;
+        while self.snapshots.iter().filter(|snapshot| !is_mid_wait(snapshot)).count() >= MAX_UNDO {
+            self.last_discarded = self.snapshots.remove(0).number;
         }
-        if self.moments.iter().filter(|moment| is_way(moment)).count() == WAYS {
+        if self.snapshots.iter().filter(|snapshot| is_mid_wait(snapshot)).count() == MAX_WAIT_SNAPSHOTS {
             // Drop every other one, so that older snapshots are further apart.
             let mut number = 0;
-            self.moments.retain(|moment| {
-                number += u32::from(is_way(moment));
-                !is_way(moment) || number % 2 == 0
+            self.snapshots.retain(|snapshot| {
+                number += u32::from(is_mid_wait(snapshot));
+                !is_mid_wait(snapshot) || number % 2 == 0
             });
         }
-        let line = self.typed.last().map_or(String::new(), |typed| typed.line.clone());
-        self.moments.push(Moment { number: self.number(), line, host: Box::new(host), then });
+        let line = self.entries.last().map_or(String::new(), |typed| typed.line.clone());
+        self.snapshots.push(Snapshot { number: self.last_number(), line, host: Box::new(host), kind });
     }
 
     /// Returns the kind of snapshot to take when time passes at the prompt, or `None` if the last snapshot is
     /// recent enough.
-    pub fn stop(&self, now: u64) -> Option<Then> {
-        match self.moments.last() {
-            Some(moment) if matches!(moment.then, Then::Pace | Then::Rest) => {
-                (now >= moment.host.now() + STOP).then_some(Then::Rest)
+    pub fn due_snapshot(&self, now: u64) -> Option<SnapshotKind> {
+        match self.snapshots.last() {
+            Some(snapshot) if matches!(snapshot.kind, SnapshotKind::Pace | SnapshotKind::MidWait) => {
+                (now >= snapshot.host.now() + SNAPSHOT_INTERVAL).then_some(SnapshotKind::MidWait)
             }
-            _ => Some(Then::Pace),
+            _ => Some(SnapshotKind::Pace),
         }
     }
 
     /// Removes the last command and returns the snapshot from before it.
-    pub fn last(&mut self) -> Option<Moment> {
-        while self.moments.last().is_some_and(|moment| matches!(moment.then, Then::Pace | Then::Rest)) {
-            self.moments.pop();
+    pub fn undo_last(&mut self) -> Option<Snapshot> {
+        while self
+            .snapshots
+            .last()
+            .is_some_and(|snapshot| matches!(snapshot.kind, SnapshotKind::Pace | SnapshotKind::MidWait))
+        {
+            self.snapshots.pop();
         }
-        let moment = self.moments.pop()?;
-        self.typed.truncate(moment.number as usize - 1);
-        Some(moment)
+        let snapshot = self.snapshots.pop()?;
+        self.entries.truncate(snapshot.number as usize - 1);
+        Some(snapshot)
     }
 
     /// Removes the commands from `number` on and returns the snapshot from before them, or `None` if they
     /// changed nothing.
-    pub fn before(&mut self, number: u32) -> Result<Option<Moment>, String> {
-        if number == 0 || number > self.number() {
+    pub fn rewind_to_command(&mut self, number: u32) -> Result<Option<Snapshot>, String> {
+        if number == 0 || number > self.last_number() {
             return Err(format!("there is no command {number}: `history` lists them"));
         }
-        if number <= self.lost {
-            let first = self.lost + 1;
+        if number <= self.last_discarded {
+            let first = self.last_discarded + 1;
             return Err(format!(
                 "command {number} is too old; the earliest command you can go back to is {first}"
             ));
         }
-        let at = self.moments.iter().position(|moment| moment.number >= number);
-        let moment = at.map(|at| self.moments.drain(at..).next().expect("`position` returned a valid index"));
-        self.typed.truncate(number as usize - 1);
-        Ok(moment)
+        let index = self.snapshots.iter().position(|snapshot| snapshot.number >= number);
+        let snapshot =
+            index.map(|at| self.snapshots.drain(at..).next().expect("`position` returned a valid index"));
+        self.entries.truncate(number as usize - 1);
+        Ok(snapshot)
     }
 
     /// Rewinds to the last snapshot taken at or before `time`, in nanoseconds, and returns it.
-    pub fn at(&mut self, time: u64) -> Option<Moment> {
-        let was = |moment: &Moment| moment.host.lab.is_some() && moment.host.now() <= time;
-        let at = self.moments.iter().rposition(was)?;
-        let moment = self.moments.drain(at..).next()?;
+    pub fn rewind_to_time(&mut self, time: u64) -> Option<Snapshot> {
+        let is_earlier = |snapshot: &Snapshot| snapshot.host.lab.is_some() && snapshot.host.now() <= time;
+        let rewind_to_time = self.snapshots.iter().rposition(is_earlier)?;
+        let snapshot = self.snapshots.drain(rewind_to_time..).next()?;
         // A wait stays in the history when going back into the middle of it.
-        let typed = if moment.then == Then::Command { moment.number - 1 } else { moment.number };
-        self.typed.truncate(typed as usize);
-        Some(moment)
+        let typed =
+            if snapshot.kind == SnapshotKind::Command { snapshot.number - 1 } else { snapshot.number };
+        self.entries.truncate(typed as usize);
+        Some(snapshot)
     }
 
     /// Renders the output of the `history` command.
-    pub fn history(&self) -> String {
+    pub fn render(&self) -> String {
         let mut text = String::new();
-        for (number, Typed { at, line }) in (1..).zip(&self.typed) {
+        for (number, HistoryEntry { at, line }) in (1..).zip(&self.entries) {
             let first = line.lines().next().unwrap_or_default();
-            let mut shown: String = first.chars().take(SHOWN).collect();
+            let mut shown: String = first.chars().take(MAX_SHOWN_CHARS).collect();
             if shown.len() < line.len() {
                 shown.push_str(" …");
             }

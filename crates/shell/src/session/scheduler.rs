@@ -11,19 +11,19 @@ use crate::lang::script::{self, Context, Interpreter};
 use crate::lang::state::{Io, Pipe, Script, Sink, Source, State, TaskId};
 
 /// The prompt returns once a command that runs forever has printed this many bytes.
-const ENOUGH: usize = 16 << 10;
+const MAX_FOLLOW_BYTES: usize = 16 << 10;
 
 /// Maximum time to wait for a command that exits by itself, in nanoseconds.
-const PATIENCE: u64 = 600_000_000_000;
+const COMMAND_TIMEOUT: u64 = 600_000_000_000;
 
 /// Maximum time to follow a command that runs forever, in nanoseconds.
-const WATCHED: u64 = 10_000_000_000;
+const MAX_FOLLOW_TIME: u64 = 10_000_000_000;
 
 /// The prompt returns earlier if such a command has printed something and then been quiet for this long.
-const SILENT: u64 = 500_000_000;
+const QUIET_PERIOD: u64 = 500_000_000;
 
 /// Simulated time that it takes to think of a line and type it into a command, in nanoseconds.
-pub const TYPING: u64 = 1_200_000_000;
+pub const TYPING_DELAY: u64 = 1_200_000_000;
 
 /// True for lines that precede a tool's real output: connection warnings, notes and deprecation notices.
 fn is_warning(line: &str) -> bool {
@@ -32,35 +32,35 @@ fn is_warning(line: &str) -> bool {
 
 impl Host {
     /// Runs all tasks until each is blocked.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn run_until_blocked(&mut self) {
         loop {
             let ids: Vec<TaskId> = self.tasks.keys().copied().collect();
-            let mut moved = false;
+            let mut progressed = false;
             for id in ids {
-                if self.can_go_on(id) {
-                    self.go_on(id);
-                    moved = true;
+                if self.is_runnable(id) {
+                    self.run_task(id);
+                    progressed = true;
                 }
             }
-            if !moved {
+            if !progressed {
                 return;
             }
         }
     }
 
-    fn can_go_on(&self, id: TaskId) -> bool {
+    fn is_runnable(&self, id: TaskId) -> bool {
         let Some(task) = self.tasks.get(&id) else { return false };
         match &task.state {
             State::Ready => true,
-            State::Asleep(until) => self.now() >= *until,
-            State::Waits(others) => others.iter().all(|other| self.has_ended(*other)),
-            State::Runs => self.has_news(task),
+            State::Sleeping(until) => self.now() >= *until,
+            State::Waiting(others) => others.iter().all(|other| self.has_ended(*other)),
+            State::Running => self.has_pending_event(task),
             State::Ended(_) => false,
         }
     }
 
     /// True if a running task has new input or its process has exited.
-    fn has_news(&self, task: &Task) -> bool {
+    fn has_pending_event(&self, task: &Task) -> bool {
         let input = match task.io.input {
             Source::Pipe(pipe) => self.pipes.get(&pipe),
             _ => None,
@@ -77,7 +77,7 @@ impl Host {
                 input.is_some_and(|pipe| !pipe.text.is_empty() || pipe.closed)
             }
             Body::Server(node) => self.node_has_ended(node),
-            Body::Leaving(..) | Body::Limit(..) => false,
+            Body::Stopping(..) | Body::Timeout(..) => false,
         }
     }
 
@@ -85,20 +85,20 @@ impl Host {
         self.lab.as_ref().is_none_or(|lab| lab.proc(node).is_none_or(|proc| lab.has_ended(proc)))
     }
 
-    fn go_on(&mut self, id: TaskId) {
+    fn run_task(&mut self, id: TaskId) {
         let Some(mut task) = self.tasks.remove(&id) else { return };
         let state = match &mut task.body {
             Body::Script(script) => Interpreter { context: self }.run_script(task.job, script, &task.io),
             Body::Filter(filter) => filters::run_filter(self, filter, &task.io),
             Body::Tool(tool) => {
                 // A background job must not block the prompt.
-                let behind = self.jobs.iter().any(|job| job.task == task.job);
-                tool::run_tool(self, tool, &task.io, behind)
+                let in_background = self.jobs.iter().any(|job| job.task == task.job);
+                tool::run_tool(self, tool, &task.io, in_background)
             }
             Body::Server(node) if self.node_has_ended(node) => State::Ended(143),
-            Body::Server(_) => State::Runs,
-            Body::Leaving(nodes, until, again) => docker::run_leaving(self, nodes, *until, *again),
-            Body::Limit(other, until) => self.run_limit(*other, *until),
+            Body::Server(_) => State::Running,
+            Body::Stopping(nodes, until, restart) => docker::run_leaving(self, nodes, *until, *restart),
+            Body::Timeout(other, until) => self.poll_timeout(*other, *until),
         };
         if matches!(state, State::Ended(_)) && task.owns_pipes {
             self.close_pipes(&task.io);
@@ -118,12 +118,12 @@ impl Host {
         if let Source::Pipe(pipe) = io.input
             && let Some(pipe) = self.pipes.get_mut(&pipe)
         {
-            pipe.unread = true;
+            pipe.reader_closed = true;
         }
     }
 
     /// Implements `timeout`: interrupts the job `other` at the deadline.
-    fn run_limit(&mut self, other: TaskId, until: u64) -> State {
+    fn poll_timeout(&mut self, other: TaskId, until: u64) -> State {
         let now = self.now();
         if let Some(State::Ended(status)) = self.tasks.get(&other).map(|task| task.state.clone()) {
             self.tasks.retain(|_, task| task.job != other);
@@ -133,73 +133,75 @@ impl Host {
             jobs::interrupt(self, other);
             return State::Ended(124);
         }
-        State::Asleep((now + 50_000_000).min(until))
+        State::Sleeping((now + 50_000_000).min(until))
     }
 
     // --- time
 
     /// Advances time until `job` exits or waits for input. A job that runs forever is left running once its
     /// output pauses.
-    pub(super) fn attend(&mut self, job: TaskId) {
-        let (mut began, mut spoke, mut heard) = (None, None, self.screen.len());
-        let enough = heard + ENOUGH;
+    pub(super) fn wait_for_job(&mut self, job: TaskId) {
+        let (mut started, mut last_output_at, mut seen_len) = (None, None, self.screen.len());
+        let output_limit = seen_len + MAX_FOLLOW_BYTES;
         loop {
-            self.settle();
-            self.collect();
-            if self.has_ended(job) || self.left {
+            self.run_until_blocked();
+            self.collect_output();
+            if self.has_ended(job) || self.exited {
                 return;
             }
-            if let Err(why) = self.lab() {
-                return self.give_up(job, &why);
+            if let Err(error) = self.lab() {
+                return self.abort_job(job, &error);
             }
             let now = self.now();
-            let began = *began.get_or_insert(now);
-            if self.screen.len() != heard {
-                let only_warns = self.screen[heard..].lines().all(is_warning);
-                spoke = if only_warns { spoke } else { Some(now) };
-                heard = self.screen.len();
+            let started = *started.get_or_insert(now);
+            if self.screen.len() != seen_len {
+                let only_warnings = self.screen[seen_len..].lines().all(is_warning);
+                last_output_at = if only_warnings { last_output_at } else { Some(now) };
+                seen_len = self.screen.len();
             }
-            if self.listener(job).is_some() && now >= began + TYPING / 4 {
+            if self.terminal_reader(job).is_some() && now >= started + TYPING_DELAY / 4 {
                 return;
             }
-            let runs_on = self.runs_on(job);
-            let is_silent = spoke.is_some_and(|at| now >= at + SILENT);
-            let is_told = is_silent || heard > enough;
-            if runs_on && (is_told || now >= began + WATCHED) || now >= began + PATIENCE {
+            let runs_forever = self.runs_forever(job);
+            let is_quiet = last_output_at.is_some_and(|at| now >= at + QUIET_PERIOD);
+            let has_shown_output = is_quiet || seen_len > output_limit;
+            if runs_forever && (has_shown_output || now >= started + MAX_FOLLOW_TIME)
+                || now >= started + COMMAND_TIMEOUT
+            {
                 return;
             }
-            let most = if runs_on { SILENT / 5 } else { 1_000_000_000 };
-            if let Err(why) = self.live(most) {
-                return self.give_up(job, &why);
+            let max = if runs_forever { QUIET_PERIOD / 5 } else { 1_000_000_000 };
+            if let Err(error) = self.advance_to_next_wakeup(max) {
+                return self.abort_job(job, &error);
             }
         }
     }
 
     /// Advances time by `span` nanoseconds while running all tasks.
-    pub(super) fn pass(&mut self, span: u64) {
-        self.settle();
-        if let Err(why) = self.lab() {
-            return self.note(&why);
+    pub(super) fn advance(&mut self, span: u64) {
+        self.run_until_blocked();
+        if let Err(error) = self.lab() {
+            return self.note(&error);
         }
         let until = self.now() + span;
         while self.now() < until {
-            if let Err(why) = self.live(until - self.now()) {
-                return self.note(&why);
+            if let Err(error) = self.advance_to_next_wakeup(until - self.now()) {
+                return self.note(&error);
             }
-            self.settle();
+            self.run_until_blocked();
         }
-        self.collect();
+        self.collect_output();
     }
 
     /// Advances time until a task on this host may be runnable, by at most `max` nanoseconds.
-    fn live(&mut self, most: u64) -> Result<(), String> {
+    fn advance_to_next_wakeup(&mut self, max: u64) -> Result<(), String> {
         let now = self.now();
-        let mut until = now + most;
+        let mut until = now + max;
         let mut watch = Watch::default();
         for task in self.tasks.values() {
             match (&task.state, &task.body) {
-                (State::Asleep(at), _) => until = until.min(*at),
-                (State::Runs, Body::Tool(tool)) => {
+                (State::Sleeping(at), _) => until = until.min(*at),
+                (State::Running, Body::Tool(tool)) => {
                     watch.ends.extend(tool.proc);
                     if matches!(task.io.out, Sink::Pipe(_)) {
                         watch.prints.extend(tool.proc);
@@ -209,26 +211,26 @@ impl Host {
             }
         }
         let lab = self.lab()?;
-        lab.pass(until.saturating_sub(now).max(1_000_000), watch)?;
-        self.collect();
+        lab.advance(until.saturating_sub(now).max(1_000_000), watch)?;
+        self.collect_output();
         Ok(())
     }
 
-    fn give_up(&mut self, job: TaskId, why: &str) {
-        self.show(self.here, &format!("error: {why}\n"));
+    fn abort_job(&mut self, job: TaskId, error: &str) {
+        self.show(self.active_tab, &format!("error: {error}\n"));
         self.tasks.retain(|_, task| task.job != job);
         self.status = 1;
     }
 
     /// Forwards new output of the running Kafka tools to their sinks.
-    pub(super) fn collect(&mut self) {
+    pub(super) fn collect_output(&mut self) {
         let tools = self.tasks.iter().filter_map(|(id, task)| match &task.body {
-            Body::Tool(tool) if task.state == State::Runs => Some((*id, tool.proc?, task.io.clone())),
+            Body::Tool(tool) if task.state == State::Running => Some((*id, tool.proc?, task.io.clone())),
             _ => None,
         });
         for (id, proc, io) in tools.collect::<Vec<_>>() {
             let Some(lab) = &mut self.lab else { return };
-            let (out, err) = lab.printed(proc);
+            let (out, err) = lab.take_output(proc);
             self.write(&io.err, &err);
             if !self.write(&io.out, &out) {
                 // Emulates SIGPIPE.
@@ -241,27 +243,27 @@ impl Host {
     }
 
     /// True if a task of the job keeps running until it is interrupted.
-    pub(super) fn runs_on(&self, job: TaskId) -> bool {
+    pub(super) fn runs_forever(&self, job: TaskId) -> bool {
         self.tasks.values().filter(|task| task.job == job).any(|task| match &task.body {
             Body::Server(_) => true,
-            Body::Tool(tool) => !matches!(task.state, State::Ended(_)) && tool::runs_on(tool, &task.io),
-            Body::Filter(filter) => task.io.input == Source::Terminal || filter.runs_on(),
-            Body::Script(script) => script::runs_on(script),
-            Body::Leaving(..) | Body::Limit(..) => false,
+            Body::Tool(tool) => !matches!(task.state, State::Ended(_)) && tool::runs_forever(tool, &task.io),
+            Body::Filter(filter) => task.io.input == Source::Terminal || filter.runs_forever(),
+            Body::Script(script) => script::runs_forever(script),
+            Body::Stopping(..) | Body::Timeout(..) => false,
         })
     }
 
     /// Returns the task of `job` that is reading from the terminal.
-    pub(super) fn listener(&self, job: TaskId) -> Option<TaskId> {
-        let listens = |task: &Task| {
+    pub(super) fn terminal_reader(&self, job: TaskId) -> Option<TaskId> {
+        let reads_terminal = |task: &Task| {
             let reads = match &task.body {
                 Body::Tool(tool) => !tool.input_ended && tool::reads_input(&tool.words),
                 Body::Filter(_) => true,
                 _ => false,
             };
-            task.job == job && task.io.input == Source::Terminal && task.state == State::Runs && reads
+            task.job == job && task.io.input == Source::Terminal && task.state == State::Running && reads
         };
-        self.tasks.iter().find(|(_, task)| listens(task)).map(|(id, _)| *id)
+        self.tasks.iter().find(|(_, task)| reads_terminal(task)).map(|(id, _)| *id)
     }
 }
 
@@ -292,7 +294,7 @@ impl Context for Host {
     }
 
     fn add_pipe(&mut self, pipe: Pipe) -> u32 {
-        let id = self.number();
+        let id = self.next_id();
         self.pipes.insert(id, pipe);
         id
     }
@@ -314,6 +316,6 @@ impl Context for Host {
     }
 
     fn has_exited(&self) -> bool {
-        self.left
+        self.exited
     }
 }

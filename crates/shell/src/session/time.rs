@@ -1,11 +1,11 @@
 //! Time control in a session: `wait`, `pace` and `back`.
 
-use super::history::{Moment, STOP, Then};
+use super::history::{SNAPSHOT_INTERVAL, Snapshot, SnapshotKind};
 use super::{Reply, Shell};
 
 /// Granularity at which time advances at the prompt, in nanoseconds.
 const TICK: u64 = 10_000_000;
-const FASTEST: f64 = 1_000.0;
+const MAX_PACE: f64 = 1_000.0;
 
 impl Shell {
     /// Returns the virtual seconds that pass per real second at the prompt, or `None` if time is stopped
@@ -16,18 +16,18 @@ impl Shell {
 
     /// Advances virtual time at the session's pace for `real` nanoseconds spent at the prompt.
     pub fn tick(&mut self, real: u64) -> Reply {
-        let Some(pace) = self.pace.filter(|_| self.host.lab.is_some() && !self.host.left) else {
+        let Some(pace) = self.pace.filter(|_| self.host.lab.is_some() && !self.host.exited) else {
             return Reply::default();
         };
-        self.owed += (real as f64 * pace) as u64;
-        let due = self.owed / TICK * TICK;
+        self.pending_time += (real as f64 * pace) as u64;
+        let due = self.pending_time / TICK * TICK;
         if due > 0 {
-            self.owed -= due;
-            if let Some(then) = self.past.stop(self.host.now()) {
-                self.past.keep(self.host.clone(), then);
+            self.pending_time -= due;
+            if let Some(kind) = self.history.due_snapshot(self.host.now()) {
+                self.history.push_snapshot(self.host.clone(), kind);
             }
-            self.host.pass(due);
-            self.sweep();
+            self.host.advance(due);
+            self.reap_jobs();
         }
         self.reply()
     }
@@ -35,73 +35,73 @@ impl Shell {
     /// Runs `wait DURATION`.
     pub(super) fn wait(&mut self, span: u64, words: &[&str]) {
         // Start the cluster before taking the snapshot: there is no earlier time to go back to.
-        if let Err(why) = self.host.lab().map(|_| ()) {
-            return self.host.note(&why);
+        if let Err(error) = self.host.lab().map(|_| ()) {
+            return self.host.note(&error);
         }
         let before = self.host.clone();
-        self.type_line(&words.join(" "));
+        self.add_to_history(&words.join(" "));
         if let Some(lab) = &mut self.host.lab {
-            lab.log.forget();
+            lab.log.reset_counts();
         }
-        if self.host.tabs[self.host.here].front.is_some() {
-            self.another_terminal();
+        if self.host.tabs[self.host.active_tab].foreground.is_some() {
+            self.switch_terminal();
         }
-        self.past.keep(before.clone(), Then::Wait);
-        let mut left = span;
+        self.history.push_snapshot(before.clone(), SnapshotKind::Wait);
+        let mut remaining = span;
         loop {
-            let (next, began) = (left.min(STOP), self.host.now());
-            self.host.pass(next);
-            self.sweep();
-            if self.is_broken(&before) {
+            let (next, started) = (remaining.min(SNAPSHOT_INTERVAL), self.host.now());
+            self.host.advance(next);
+            self.reap_jobs();
+            if self.recover_from_crash(&before) {
                 return;
             }
-            left -= next;
-            if left == 0 || self.host.now() == began {
+            remaining -= next;
+            if remaining == 0 || self.host.now() == started {
                 break;
             }
-            self.past.keep(self.host.clone(), Then::Rest);
+            self.history.push_snapshot(self.host.clone(), SnapshotKind::MidWait);
         }
         self.host.status = 0;
     }
 
     pub(super) fn back(&mut self, by: Option<u64>) {
         let Some(by) = by else {
-            return match self.past.last() {
-                Some(moment) => self.return_to(moment),
+            return match self.history.undo_last() {
+                Some(snapshot) => self.restore(snapshot),
                 None => self.host.note("there is nothing to undo"),
             };
         };
         let target = self.host.now().saturating_sub(by);
-        let Some(moment) = self.past.at(target) else {
+        let Some(snapshot) = self.history.rewind_to_time(target) else {
             return self
                 .host
                 .note("the history does not reach back that far; `back` undoes one command at a time");
         };
-        let (then, line) = (moment.then, moment.line.clone());
-        self.host = *moment.host;
+        let (kind, line) = (snapshot.kind, snapshot.line.clone());
+        self.host = *snapshot.host;
         // A command cannot be resumed in the middle, but a wait can end at any time.
-        if then != Then::Command && self.host.now() < target {
-            self.past.keep(self.host.clone(), then);
-            self.host.pass(target - self.host.now());
+        if kind != SnapshotKind::Command && self.host.now() < target {
+            self.history.push_snapshot(self.host.clone(), kind);
+            self.host.advance(target - self.host.now());
         }
-        self.tell_where(&line);
+        self.note_position(&line);
     }
 
     /// Undoes all commands from `number` on.
     pub(super) fn back_to(&mut self, number: u32) {
-        match self.past.before(number) {
-            Ok(Some(moment)) => self.return_to(moment),
+        match self.history.rewind_to_command(number) {
+            Ok(Some(snapshot)) => self.restore(snapshot),
             Ok(None) => self.host.note("nothing has changed since then"),
-            Err(why) => self.host.note(&why),
+            Err(error) => self.host.note(&error),
         }
     }
 
-    fn return_to(&mut self, moment: Moment) {
-        self.host = *moment.host;
-        self.tell_where(&moment.line);
+    fn restore(&mut self, snapshot: Snapshot) {
+        self.host = *snapshot.host;
+        self.note_position(&snapshot.line);
     }
 
-    fn tell_where(&mut self, before: &str) {
+    fn note_position(&mut self, before: &str) {
         let now = self.host.lab.as_ref().map_or(0.0, |lab| lab.seconds());
         self.host.note(&format!("back at {now:.1}s, before: {before}"));
     }
@@ -112,16 +112,16 @@ impl Shell {
         match words {
             [] => {}
             ["off" | "0" | "0x"] => self.pace = None,
-            [word] if speed(word).is_some_and(|speed| speed > 0.0 && speed <= FASTEST) => {
+            [word] if speed(word).is_some_and(|speed| speed > 0.0 && speed <= MAX_PACE) => {
                 self.pace = speed(word)
             }
             _ => return self.host.note("pace expects a speed from 0.01x to 1000x, or off: pace 1x"),
         }
-        self.owed = 0;
+        self.pending_time = 0;
         match self.pace {
-            Some(pace) => self.host.note(&format!(
-                "while you type, time passes at {pace}x; this has no effect in a script"
-            )),
+            Some(pace) => self
+                .host
+                .note(&format!("while you type, time passes at {pace}x; this has no effect in a script")),
             None => self.host.note("time passes only while commands run, and with `wait 10s`"),
         }
     }

@@ -1,10 +1,10 @@
 //! Recognizes the text around the commands of a pasted lab sheet: prompts, sample output, typographic
 //! characters and file contents.
 
-use crate::words::{kafka_tool, plain_name, span};
+use crate::words::{command_name, kafka_tool, parse_duration};
 
 /// Strips a leading prompt. Also returns whether there was one.
-pub fn without_prompt(line: &str) -> (&str, bool) {
+pub fn strip_prompt(line: &str) -> (&str, bool) {
     let text = line.trim_start();
     for prompt in ["$ ", "% ", "> ", "❯ ", "λ "] {
         if let Some(rest) = text.strip_prefix(prompt) {
@@ -47,7 +47,7 @@ pub fn without_prompt(line: &str) -> (&str, bool) {
 }
 
 /// Strips the secondary prompt (`>` or `>>`) from a continuation line.
-pub fn continued(line: &str) -> &str {
+pub fn strip_continuation_prompt(line: &str) -> &str {
     let rest = line.strip_prefix(">>").or_else(|| line.strip_prefix('>')).unwrap_or(line);
     if rest.is_empty() || rest.starts_with(' ') { rest } else { line }
 }
@@ -64,7 +64,7 @@ pub fn heading(line: &str) -> Option<&str> {
 }
 
 /// Undoes the character substitutions of word processors and web pages.
-pub fn tidy(line: &str) -> String {
+pub fn normalize(line: &str) -> String {
     let line = line.trim_end_matches('\r');
     // `^` is the line continuation of Windows' `cmd`.
     let line = line.strip_suffix(" ^").map_or(line.to_owned(), |rest| format!("{rest} \\"));
@@ -122,9 +122,10 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
         first.strip_suffix(['.', ')', '-']).is_some_and(|n| !n.is_empty() && n.parse::<u32>().is_ok());
     let is_rule = first.len() > 2 && first.chars().all(|c| "=-~_*+|".contains(c));
     let is_tag = first.starts_with('<') && text.ends_with('>');
-    let is_mark = ["*", "-", "•", "|"].contains(first) || first.starts_with("```") || first.starts_with("**");
-    let is_mark = is_mark || is_rule || is_tag;
-    let is_address = ["http://", "https://"].iter().any(|start| first.starts_with(start));
+    let is_markup =
+        ["*", "-", "•", "|"].contains(first) || first.starts_with("```") || first.starts_with("**");
+    let is_markup = is_markup || is_rule || is_tag;
+    let is_url = ["http://", "https://"].iter().any(|start| first.starts_with(start));
     let letters = |word: &str| word.chars().all(|c| c.is_alphabetic() || ",.:;!?'’()/".contains(c));
     // Word processors also capitalize the first letter of a command.
     let name = first.to_lowercase();
@@ -132,42 +133,42 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
         || (rest.iter().any(|word| word.starts_with("--") || *word == "|") && is_utility(&name));
     let is_sentence =
         first.starts_with(char::is_uppercase) && !is_command && !rest.is_empty() && letters(first);
-    let is_drawn = first.chars().next().is_some_and(|c| ('\u{2190}'..'\u{2bff}').contains(&c));
-    is_number || is_mark || is_address || is_sentence || is_drawn
+    let is_diagram = first.chars().next().is_some_and(|c| ('\u{2190}'..'\u{2bff}').contains(&c));
+    is_number || is_markup || is_url || is_sentence || is_diagram
 }
 
 /// True if the line is a `key=value` setting of a properties file.
 pub fn is_setting(line: &str) -> bool {
     let Some((key, _)) = line.trim().split_once('=') else { return false };
-    let letters = key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.');
-    letters && (key.contains('.') || key == "listeners") && !key.starts_with('.')
+    let letters = control_key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.');
+    letters && (control_key.contains('.') || control_key == "listeners") && !control_key.starts_with('.')
 }
 
 /// A kind of file whose contents are pasted into the shell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileText {
+pub enum PastedFile {
     /// Pkl, from which compose files are generated.
     Pkl,
     /// A compose file.
     Compose,
 }
 
-impl FileText {
+impl PastedFile {
     /// Returns the kind of file that starts with this line, if any.
-    pub fn begins(line: &str) -> Option<FileText> {
+    pub fn detect(line: &str) -> Option<PastedFile> {
         match line.trim_end() {
-            line if line.starts_with("amends \"") => Some(FileText::Pkl),
-            line if line == "services:" || line.starts_with("version: ") => Some(FileText::Compose),
+            line if line.starts_with("amends \"") => Some(PastedFile::Pkl),
+            line if line == "services:" || line.starts_with("version: ") => Some(PastedFile::Compose),
             _ => None,
         }
     }
 
     /// Returns whether the line belongs to the file, and whether more lines may follow.
-    pub fn takes(self, line: &str) -> (bool, bool) {
+    pub fn accepts(self, line: &str) -> (bool, bool) {
         let line = line.trim_end();
         match self {
-            FileText::Pkl => (true, line != "}"),
-            FileText::Compose => {
+            PastedFile::Pkl => (true, line != "}"),
+            PastedFile::Compose => {
                 let inside = line.is_empty()
                     || line.starts_with([' ', '#', '-'])
                     || line.ends_with(':')
@@ -180,36 +181,36 @@ impl FileText {
 
 /// Classification of a line while a command is reading from the terminal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Typed {
+pub enum LineKind {
     /// Input for that command.
     Input(String),
     /// A new command, which runs in another terminal.
     Command,
     /// A blank line or a comment.
-    Nothing,
+    Ignored,
 }
 
 /// Classifies a line while a console producer is reading messages. Lab sheets continue with the next command
 /// without ending the producer.
-pub fn typed(line: &str) -> Typed {
+pub fn classify_line(line: &str) -> LineKind {
     let line = line.trim_end_matches('\r');
     if let Some(message) = line.trim_start().strip_prefix('>') {
-        return Typed::Input(message.strip_prefix(' ').unwrap_or(message).to_owned());
+        return LineKind::Input(message.strip_prefix(' ').unwrap_or(message).to_owned());
     }
     if line.trim().is_empty() || line.starts_with('#') {
-        return Typed::Nothing;
+        return LineKind::Ignored;
     }
-    if is_command(line) { Typed::Command } else { Typed::Input(line.to_owned()) }
+    if is_command(line) { LineKind::Command } else { LineKind::Input(line.to_owned()) }
 }
 
 fn is_command(line: &str) -> bool {
-    let (text, prompted) = without_prompt(line);
+    let (text, prompted) = strip_prompt(line);
     let words: Vec<&str> = text.split_whitespace().collect();
     let [first, rest @ ..] = words.as_slice() else { return false };
-    let name = plain_name(first);
+    let name = command_name(first);
     let second = rest.first().copied().unwrap_or_default();
     prompted
-        || is_own(&words)
+        || is_session_command(&words)
         || matches!(name, "docker-compose")
         || (name == "docker" && second.chars().all(|c| c.is_ascii_lowercase()) && !rest.is_empty())
         || kafka_tool(first).is_some()
@@ -222,7 +223,7 @@ fn is_command(line: &str) -> bool {
 }
 
 /// Returns `C` or `D` if the line spells out ^C or ^D, optionally followed by a remark.
-pub fn key(line: &str) -> Option<char> {
+pub fn control_key(line: &str) -> Option<char> {
     match line.split_whitespace().next()? {
         "^C" | "^c" | "Ctrl-C" | "CTRL-C" | "Ctrl+C" | "CTRL+C" => Some('C'),
         "^D" | "^d" | "Ctrl-D" | "CTRL-D" | "Ctrl+D" | "CTRL+D" => Some('D'),
@@ -231,11 +232,11 @@ pub fn key(line: &str) -> Option<char> {
 }
 
 /// True for the session commands that are specific to this shell.
-pub fn is_own(words: &[&str]) -> bool {
+pub fn is_session_command(words: &[&str]) -> bool {
     match words {
         ["status" | "why" | "back" | "tab" | "fg" | "jobs"] => true,
         ["tab" | "save" | "fg", _] => true,
-        ["wait" | "back" | "sleep", time] => span(time).is_some(),
+        ["wait" | "back" | "sleep", time] => parse_duration(time).is_some(),
         _ => false,
     }
 }
@@ -245,7 +246,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prompts_are_no_part_of_a_command() {
+    fn prompts_are_stripped() {
         for (line, command) in [
             ("$ ls", "ls"),
             ("> pwd", "pwd"),
@@ -262,7 +263,7 @@ mod tests {
             ("$docker ps", "docker ps"),
             ("$bin/kafka-topics.sh --list", "bin/kafka-topics.sh --list"),
         ] {
-            assert_eq!(without_prompt(line), (command, true), "{line}");
+            assert_eq!(strip_prompt(line), (command, true), "{line}");
         }
         for line in [
             "echo a > b",
@@ -272,20 +273,20 @@ mod tests {
             "# a comment",
             "$HOME/x.sh",
         ] {
-            assert_eq!(without_prompt(line), (line, false));
+            assert_eq!(strip_prompt(line), (line, false));
         }
     }
 
     #[test]
-    fn what_word_processors_did_is_undone() {
-        assert_eq!(tidy("kafka-topics\u{a0}–list —topic “a b”"), "kafka-topics --list --topic \"a b\"");
-        assert_eq!(tidy("docker compose \\  \r"), "docker compose \\");
-        assert_eq!(tidy("echo it’s – fine"), "echo it’s – fine");
-        assert_eq!(tidy("kafka-topics.bat --create ^"), "kafka-topics.bat --create \\");
+    fn typographic_characters_are_normalized() {
+        assert_eq!(normalize("kafka-topics\u{a0}–list —topic “a b”"), "kafka-topics --list --topic \"a b\"");
+        assert_eq!(normalize("docker compose \\  \r"), "docker compose \\");
+        assert_eq!(normalize("echo it’s – fine"), "echo it’s – fine");
+        assert_eq!(normalize("kafka-topics.bat --create ^"), "kafka-topics.bat --create \\");
     }
 
     #[test]
-    fn sentences_are_no_commands() {
+    fn prose_is_not_a_command() {
         for line in [
             "START KAFKA BROKER",
             "Then create a topic:",
@@ -335,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn output_and_settings_are_known() {
+    fn output_and_settings_are_recognized() {
         for line in [
             "Topic: atu\tTopicId: x",
             "\tTopic: atu\tPartition: 0",
@@ -355,15 +356,15 @@ mod tests {
     }
 
     #[test]
-    fn a_producer_gets_messages_and_not_commands() {
-        let input = |text: &str| Typed::Input(text.to_owned());
-        assert_eq!(typed("> key1:Melding 1"), input("key1:Melding 1"));
-        assert_eq!(typed(">docker ps"), input("docker ps"));
-        assert_eq!(typed("hello world"), input("hello world"));
-        assert_eq!(typed("wait for me"), input("wait for me"));
-        assert_eq!(typed("docker is nice"), Typed::Command);
-        assert_eq!(typed("wait 10s"), Typed::Command);
-        assert_eq!(typed("./bin/kafka-console-consumer.sh --topic a"), Typed::Command);
-        assert_eq!(typed(""), Typed::Nothing);
+    fn producer_input_is_distinguished_from_commands() {
+        let input = |text: &str| LineKind::Input(text.to_owned());
+        assert_eq!(classify_line("> key1:Melding 1"), input("key1:Melding 1"));
+        assert_eq!(classify_line(">docker ps"), input("docker ps"));
+        assert_eq!(classify_line("hello world"), input("hello world"));
+        assert_eq!(classify_line("wait for me"), input("wait for me"));
+        assert_eq!(classify_line("docker is nice"), LineKind::Command);
+        assert_eq!(classify_line("wait 10s"), LineKind::Command);
+        assert_eq!(classify_line("./bin/kafka-console-consumer.sh --topic a"), LineKind::Command);
+        assert_eq!(classify_line(""), LineKind::Ignored);
     }
 }

@@ -124,7 +124,11 @@ const PROGRAMS: [(&[&str], &str, i32); 12] = [
         "you are already on the lab host: no cloud or other machine is needed",
         0,
     ),
-    (&["kubectl", "minikube", "helm", "kind"], "the nodes of this lab are containers; list them with docker ps", 1),
+    (
+        &["kubectl", "minikube", "helm", "kind"],
+        "the nodes of this lab are containers; list them with docker ps",
+        1,
+    ),
     (
         &["curl", "http", "open", "xdg-open", "start", "firefox"],
         "there are no web pages in this lab: `status` shows topics, leaders, replicas and groups",
@@ -160,7 +164,7 @@ pub const EDITORS: [&str; 14] = [
 ];
 
 /// Returns the hint and exit status for an unsupported command.
-pub fn instead(name: &str) -> Option<(&'static str, i32)> {
+pub fn hint(name: &str) -> Option<(&'static str, i32)> {
     let tool = TOOLS.iter().find(|(known, ..)| *known == name).map(|(_, text, status)| (*text, *status));
     let program =
         PROGRAMS.iter().find(|(names, ..)| names.contains(&name)).map(|(_, text, status)| (*text, *status));
@@ -169,13 +173,13 @@ pub fn instead(name: &str) -> Option<(&'static str, i32)> {
 
 /// Returns a hint for an HTTP request to Schema Registry or Kafka Connect, which are recognized by port or
 /// host name.
-pub fn at_address(name: &str, words: &[String]) -> Option<&'static str> {
-    let asks = |ports: &[&str]| words.iter().any(|word| ports.iter().any(|port| word.contains(port)));
+pub fn http_hint(name: &str, words: &[String]) -> Option<&'static str> {
+    let mentions = |ports: &[&str]| words.iter().any(|word| ports.iter().any(|port| word.contains(port)));
     match name {
-        "curl" | "http" if asks(&[":8081", "schema-registry"]) => {
+        "curl" | "http" if mentions(&[":8081", "schema-registry"]) => {
             Some("there is no schema registry in this lab: messages are plain text")
         }
-        "curl" | "http" if asks(&[":8083", "connect:"]) => Some(
+        "curl" | "http" if mentions(&[":8083", "connect:"]) => Some(
             "Kafka Connect is not part of this lab: use kafka-console-producer as a source and kafka-console-consumer as a sink",
         ),
         _ => None,
@@ -195,16 +199,16 @@ const CLASSES: [(&str, &str); 8] = [
 ];
 
 /// Rewrites `kafka-run-class CLASS` and the Schema Registry console tools to the equivalent Kafka tool.
-pub fn of_today(words: &mut Vec<String>) {
+pub fn translate_legacy_command(words: &mut Vec<String>) {
     // Without a schema registry, messages are plain text.
-    let name = crate::words::plain_name(&words[0]);
+    let name = crate::words::command_name(&words[0]);
     for kind in ["avro", "protobuf", "json-schema"] {
         if let Some(role) = name.strip_prefix(&format!("kafka-{kind}-console-")) {
             words[0] = format!("kafka-console-{role}");
             break;
         }
     }
-    if words.len() < 2 || crate::words::plain_name(&words[0]) != "kafka-run-class" {
+    if words.len() < 2 || crate::words::command_name(&words[0]) != "kafka-run-class" {
         return;
     }
     let class = words[1].rsplit('.').next().unwrap_or_default().to_owned();
@@ -214,40 +218,42 @@ pub fn of_today(words: &mut Vec<String>) {
 }
 
 /// Rewrites or drops options that Kafka 4 or this lab does not have. Returns a note for each change.
-pub fn renamed(words: &mut Vec<String>) -> Vec<String> {
+pub fn translate_legacy_options(words: &mut Vec<String>) -> Vec<String> {
     // For other tools, `--broker-list` is a list of broker IDs.
     const WITH_ADDRESSES: [&str; 4] =
         ["kafka-console-producer", "kafka-console-consumer", "kafka-get-offsets", "kafka-consumer-perf-test"];
     let tool = words[0].clone();
     let has_server = words.iter().any(|word| word.starts_with("--bootstrap-server"));
     let mut notes = Vec::new();
-    let mut at = 1;
-    while at < words.len() {
-        let (option, value) = match words[at].split_once('=') {
+    let mut index = 1;
+    while index < words.len() {
+        let (option, value) = match words[index].split_once('=') {
             Some((option, value)) => (option.to_owned(), Some(value.to_owned())),
-            None => (words[at].clone(), None),
+            None => (words[index].clone(), None),
         };
         let width = if value.is_some() { 1 } else { 2 };
         match option.as_str() {
             "--broker-list" if WITH_ADDRESSES.contains(&tool.as_str()) && !has_server => {
-                words[at] = words[at].replacen("--broker-list", "--bootstrap-server", 1);
+                words[index] = words[index].replacen("--broker-list", "--bootstrap-server", 1);
                 notes.push("--broker-list was renamed; using --bootstrap-server instead".to_owned());
             }
             "--zookeeper" if has_server => {
-                words.drain(at..(at + width).min(words.len()));
+                words.drain(index..(index + width).min(words.len()));
                 notes.push("Kafka 4 has no ZooKeeper: ignoring --zookeeper".to_owned());
                 continue;
             }
             "--zookeeper" => {
                 let address = ["--bootstrap-server".to_owned(), "localhost:9092".to_owned()];
-                words.splice(at..(at + width).min(words.len()), address);
+                words.splice(index..(index + width).min(words.len()), address);
                 notes.push(
                     "Kafka 4 has no ZooKeeper: using --bootstrap-server localhost:9092 instead of --zookeeper"
                         .to_owned(),
                 );
             }
-            "--property" | "--reader-property" | "--formatter-property" if is_of_registry(&words[at..]) => {
-                words.drain(at..(at + width).min(words.len()));
+            "--property" | "--reader-property" | "--formatter-property"
+                if is_registry_option(&words[index..]) =>
+            {
+                words.drain(index..(index + width).min(words.len()));
                 let note = "there is no schema registry in this lab: messages are plain text";
                 if notes.iter().all(|known| known != note) {
                     notes.push(note.to_owned());
@@ -255,31 +261,32 @@ pub fn renamed(words: &mut Vec<String>) -> Vec<String> {
                 continue;
             }
             "--new-consumer" => {
-                words.remove(at);
+                words.remove(index);
                 notes.push("ignoring --new-consumer: the old consumer no longer exists".to_owned());
                 continue;
             }
             _ => {}
         }
-        at += 1;
+        index += 1;
     }
     notes
 }
 
 /// True if the option at the start of `words` configures a schema registry.
-fn is_of_registry(words: &[String]) -> bool {
+fn is_registry_option(words: &[String]) -> bool {
     let known = ["schema.registry.", "value.schema", "key.schema", "basic.auth.", "auto.register"];
     let value = words[0].split_once('=').map(|(_, value)| value).or(words.get(1).map(String::as_str));
     value.is_some_and(|value| known.iter().any(|known| value.starts_with(known)))
 }
 
 /// Returns a hint for an obsolete, mistyped or missing option of a Kafka tool.
-pub fn of_options(words: &[String]) -> Option<String> {
-    let is =
+pub fn option_hint(words: &[String]) -> Option<String> {
+    let has_option =
         |option: &str| words.iter().any(|word| word == option || word.starts_with(&format!("{option}=")));
     if words.iter().any(|word| word.ends_with("MessageFormatter") && word.contains("ffset")) {
         return Some(
-            "kafka-consumer-groups --describe --group GROUP shows the committed offsets of a group".to_owned(),
+            "kafka-consumer-groups --describe --group GROUP shows the committed offsets of a group"
+                .to_owned(),
         );
     }
     let joined = |word: &&String| ["--topic-", "--group-"].iter().any(|option| word.starts_with(option));
@@ -287,17 +294,21 @@ pub fn of_options(words: &[String]) -> Option<String> {
     if let Some(word) = words.iter().find(joined).filter(|word| !known.iter().any(|k| word.starts_with(k))) {
         return Some(format!("did you mean {} {}?", &word[..7], &word[8..]));
     }
-    let needs =
+    let needs_server =
         !matches!(words[0].as_str(), "kafka-dump-log" | "kafka-producer-perf-test" | "kafka-e2e-latency");
-    let has = is("--bootstrap-server") || is("--bootstrap-controller") || is("--help") || is("--version");
-    (needs && !has).then(|| format!("specify the cluster: {} --bootstrap-server localhost:9092 …", words[0]))
+    let has_server = has_option("--bootstrap-server")
+        || has_option("--bootstrap-controller")
+        || has_option("--help")
+        || has_option("--version");
+    (needs_server && !has_server)
+        .then(|| format!("specify the cluster: {} --bootstrap-server localhost:9092 …", words[0]))
 }
 
 /// Suggests the command most similar to an unknown name.
 pub fn nearest(name: &str) -> Option<String> {
     let tools = sim::scenario::tools().into_iter();
-    let own = ["docker", "status", "wait", "back", "why", "save", "tab", "grep", "sleep", "echo"];
-    let found = sim::scenario::nearest::nearest(name, tools.chain(own))?;
+    let other_commands = ["docker", "status", "wait", "back", "why", "save", "tab", "grep", "sleep", "echo"];
+    let found = sim::scenario::nearest::nearest(name, tools.chain(other_commands))?;
     (found != name && kafka_tool(name).is_none()).then(|| found.to_owned())
 }
 
@@ -306,27 +317,27 @@ mod tests {
     use super::*;
 
     fn help(line: &str) -> Option<String> {
-        of_options(&line.split(' ').map(str::to_owned).collect::<Vec<_>>())
+        option_hint(&line.split(' ').map(str::to_owned).collect::<Vec<_>>())
     }
 
     #[test]
-    fn old_options_have_their_new_names() {
-        let today = |line: &str| {
+    fn legacy_options_are_translated() {
+        let translated = |line: &str| {
             let mut words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            of_today(&mut words);
-            let notes = renamed(&mut words).len();
+            translate_legacy_command(&mut words);
+            let notes = translate_legacy_options(&mut words).len();
             (words.join(" "), notes)
         };
         let list = "kafka-topics --bootstrap-server localhost:9092 --list";
-        assert_eq!(today("kafka-topics --zookeeper localhost:2181 --list"), (list.to_owned(), 1));
+        assert_eq!(translated("kafka-topics --zookeeper localhost:2181 --list"), (list.to_owned(), 1));
         assert_eq!(
-            today("kafka-topics --bootstrap-server localhost:9092 --zookeeper=a --list"),
+            translated("kafka-topics --bootstrap-server localhost:9092 --zookeeper=a --list"),
             (list.to_owned(), 1)
         );
         let ids = "kafka-log-dirs --bootstrap-server a --broker-list 1,2";
-        assert_eq!(today(ids), (ids.to_owned(), 0));
+        assert_eq!(translated(ids), (ids.to_owned(), 0));
         assert_eq!(
-            today("kafka-run-class.sh kafka.tools.GetOffsetShell --broker-list a:1 --topic t"),
+            translated("kafka-run-class.sh kafka.tools.GetOffsetShell --broker-list a:1 --topic t"),
             ("kafka-get-offsets --bootstrap-server a:1 --topic t".to_owned(), 1)
         );
         let mistyped = "kafka-console-producer --bootstrap-server a --topic-lecture";
@@ -336,18 +347,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_here_has_an_answer() {
-        assert_eq!(instead("zookeeper-server-start").unwrap().1, 0);
-        assert!(instead("curl").is_some() && instead("ls").is_none());
+    fn unsupported_commands_have_hints() {
+        assert_eq!(hint("zookeeper-server-start").unwrap().1, 0);
+        assert!(hint("curl").is_some() && hint("ls").is_none());
         let words = ["curl".to_owned(), "localhost:8083/connectors".to_owned()];
-        assert!(at_address("curl", &words).unwrap().contains("Kafka Connect"));
+        assert!(http_hint("curl", &words).unwrap().contains("Kafka Connect"));
         let mut words: Vec<String> =
             "kafka-avro-console-producer --bootstrap-server a --property value.schema={}"
                 .split(' ')
                 .map(str::to_owned)
                 .collect();
-        of_today(&mut words);
-        assert_eq!(renamed(&mut words).len(), 1);
+        translate_legacy_command(&mut words);
+        assert_eq!(translate_legacy_options(&mut words).len(), 1);
         assert_eq!(words.join(" "), "kafka-console-producer --bootstrap-server a");
     }
 }

@@ -23,7 +23,7 @@ const COMMANDS: [(&str, &str); 18] = [
 ];
 
 /// True if the line is a Windows command, judging by its prompt, a `.bat` file or backslashes in paths.
-pub fn is_one(line: &str, prompt: &str) -> bool {
+pub fn is_windows_command(line: &str, prompt: &str) -> bool {
     let prompt = prompt.trim_start();
     let first = line.split_whitespace().next().unwrap_or_default();
     let word = first.to_lowercase();
@@ -37,9 +37,9 @@ pub fn is_one(line: &str, prompt: &str) -> bool {
 }
 
 /// Translates a line to this shell's syntax, preserving a line continuation.
-pub fn of_today(line: &str) -> String {
+pub fn translate(line: &str) -> String {
     let end = line.trim_end();
-    let (line, goes_on) = match end.strip_suffix(['\\', '^', '`']) {
+    let (line, continuation) = match end.strip_suffix(['\\', '^', '`']) {
         Some(rest) if rest.is_empty() || rest.ends_with(' ') => (rest, "\\"),
         _ => (end, ""),
     };
@@ -52,20 +52,20 @@ pub fn of_today(line: &str) -> String {
     // Escaped quotes keep their backslash.
     let marked = line.replace("\\\"", "\u{0}").replace('\\', "/").replace('\u{0}', "\\\"");
     let parts: Vec<String> = marked.split('|').map(command).collect();
-    parts.join("|") + goes_on
+    parts.join("|") + continuation
 }
 
 fn command(part: &str) -> String {
     let text = part.trim_start();
     let (name, rest) = text.split_once(' ').unwrap_or((text, ""));
-    let Some((_, own)) = COMMANDS.iter().find(|(known, _)| *known == name.to_lowercase()) else {
+    let Some((_, equivalent)) = COMMANDS.iter().find(|(known, _)| *known == name.to_lowercase()) else {
         return part.to_owned();
     };
     // `/s`, `/q` and `/i` are options.
     let is_option = |word: &&str| word.len() == 2 && word.starts_with('/');
     let rest: Vec<&str> = rest.split(' ').filter(|word| !is_option(word)).collect();
     let space = &part[..part.len() - text.len()];
-    format!("{space}{own} {}", rest.join(" ")).trim_end().to_owned()
+    format!("{space}{equivalent} {}", rest.join(" ")).trim_end().to_owned()
         + if part.ends_with(' ') { " " } else { "" }
 }
 
@@ -74,8 +74,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_of_windows_are_known() {
-        for (line, own) in [
+    fn windows_commands_are_translated() {
+        for (line, equivalent) in [
             (
                 "type config\\server.properties | findstr /i log.dirs",
                 "cat config/server.properties | grep log.dirs",
@@ -89,9 +89,17 @@ mod tests {
             ("$env:A", "echo $A"),
             ("echo \"{\\\"a\\\": 1}\"", "echo \"{\\\"a\\\": 1}\""),
         ] {
-            assert_eq!(of_today(line), own, "{line}");
+            assert_eq!(translate(line), equivalent, "{line}");
         }
-        assert!(is_one("dir", "C:\\kafka") && is_one("dir", "PS C:\\kafka") && is_one("notes.bat", ""));
-        assert!(is_one("copy a\\b c", "") && !is_one("set -e", "$") && !is_one("type ls", ""));
+        assert!(
+            is_windows_command("dir", "C:\\kafka")
+                && is_windows_command("dir", "PS C:\\kafka")
+                && is_windows_command("notes.bat", "")
+        );
+        assert!(
+            is_windows_command("copy a\\b c", "")
+                && !is_windows_command("set -e", "$")
+                && !is_windows_command("type ls", "")
+        );
     }
 }

@@ -44,7 +44,10 @@ pub fn messages(files: &mut Files, messages: &[Message], apis: &[Api]) {
         writeln!(uses, "pub use {module}::{};", message.name).unwrap();
         let mut text = structs::file(message, Style::Borrowed);
         if let Some(api) = message.name.strip_suffix("Request") {
-            let response = messages.iter().find(|m| m.name == format!("{api}Response")).expect("every request has a response");
+            let response = messages
+                .iter()
+                .find(|m| m.name == format!("{api}Response"))
+                .expect("every request has a response");
             text = text.replace(structs::RESPONSE, &ty(response, "'r"));
         }
         files.insert(format!("messages/{module}.rs"), text);
@@ -69,14 +72,15 @@ fn any(messages: &[Message], apis: &[Api]) -> String {
     out += "use crate::api::ApiKey;\nuse crate::codec::{DecodeError, EncodeError, Message, Reader, Writer};\nuse super::*;\n\n";
     for (kind, name, article) in [("Request", "AnyRequest", "a"), ("Response", "AnyResponse", "a")] {
         let lower = kind.to_lowercase();
-        let of = |api: &Api| {
+        let message_for = |api: &Api| {
             let name = format!("{}{kind}", api.name);
             messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no {name}"))
         };
         writeln!(out, "/// Any {lower}.\n#[derive(Clone, Debug, PartialEq)]").unwrap();
         writeln!(out, "pub enum {name}<'a> {{").unwrap();
         for api in apis {
-            writeln!(out, "/// {article} `{0}{kind}`.\n{0}({1}),", api.name, ty(of(api), "'a")).unwrap();
+            writeln!(out, "/// {article} `{0}{kind}`.\n{0}({1}),", api.name, ty(message_for(api), "'a"))
+                .unwrap();
         }
         writeln!(out, "}}\n\nimpl<'a> {name}<'a> {{").unwrap();
         writeln!(out, "/// Decodes the {lower} of an API at `version`.\npub fn decode(key: ApiKey, version: i16, r: &mut Reader<'a>) -> Result<Self, DecodeError> {{ Ok(match key {{").unwrap();
@@ -118,8 +122,10 @@ pub fn api_table(files: &mut Files, apis: &[Api], messages: &[Message]) {
     for api in apis {
         let name = format!("{}Request", api.name);
         let message = messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no {name}"));
-        let response =
-            messages.iter().find(|m| m.name == format!("{}Response", api.name)).expect("every request has a response");
+        let response = messages
+            .iter()
+            .find(|m| m.name == format!("{}Response", api.name))
+            .expect("every request has a response");
         assert_eq!(
             (message.key, message.versions, message.flexible_from),
             (Some(api.key), response.versions, response.flexible_from),
@@ -170,15 +176,17 @@ pub fn records(files: &mut Files, family: &Family, messages: &[Message]) {
         index += "use crate::codec::{DecodeError, DecodeReason, EncodeError, Reader, Record, Writer};\n\n";
     }
     for e in family.enums {
-        let of: Vec<&Message> = messages.iter().filter(|m| m.name.ends_with(e.suffix)).collect();
-        family_enum(&mut index, e, &of);
+        let members: Vec<&Message> = messages.iter().filter(|m| m.name.ends_with(e.suffix)).collect();
+        family_enum(&mut index, e, &members);
     }
     files.insert(format!("records/{}/mod.rs", family.dir), index);
 }
 
 fn family_enum(out: &mut String, e: &FamilyEnum, messages: &[&Message]) {
     let name = e.name;
-    let variant = |m: &Message| m.name.strip_suffix(e.suffix).expect("the records were selected by this suffix").to_owned();
+    let variant = |m: &Message| {
+        m.name.strip_suffix(e.suffix).expect("the records were selected by this suffix").to_owned()
+    };
     writeln!(out, "/// {}\n#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{", e.doc).unwrap();
     for m in messages {
         writeln!(out, "/// `{}`.\n{}({}),", m.name, variant(m), m.name).unwrap();

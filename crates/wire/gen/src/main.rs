@@ -105,7 +105,8 @@ fn write(files: &Files, root: &Path) {
     }
     for (name, text) in files {
         let path = root.join(name);
-        fs::create_dir_all(path.parent().expect("a file path has a parent")).expect("cannot create the output directory");
+        fs::create_dir_all(path.parent().expect("a file path has a parent"))
+            .expect("cannot create the output directory");
         fs::write(&path, text).expect("cannot write a generated file");
     }
     let status = Command::new("rustfmt")

@@ -8,9 +8,9 @@ pub fn snake(name: &str) -> String {
     let mut out = String::new();
     for (i, &c) in chars.iter().enumerate() {
         if c.is_ascii_uppercase() {
-            let after_small = i > 0 && !chars[i - 1].is_ascii_uppercase();
-            let begins_word = i > 0 && chars.get(i + 1).is_some_and(char::is_ascii_lowercase);
-            if after_small || begins_word {
+            let after_lowercase = i > 0 && !chars[i - 1].is_ascii_uppercase();
+            let starts_word = i > 0 && chars.get(i + 1).is_some_and(char::is_ascii_lowercase);
+            if after_lowercase || starts_word {
                 out.push('_');
             }
             out.push(c.to_ascii_lowercase());

@@ -158,7 +158,7 @@ pub fn parse(table: &str) -> Vec<Message> {
         }
         let message = messages.last_mut().expect("a field must follow a message header");
         let indent = line.len() - line.trim_start().len();
-        while open.last().is_some_and(|(of, _)| *of > indent) {
+        while open.last().is_some_and(|(field_indent, _)| *field_indent > indent) {
             open.pop();
         }
         if open.last().expect("a field is indented by at least two spaces").0 < indent {
@@ -173,7 +173,7 @@ pub fn parse(table: &str) -> Vec<Message> {
         message.structs[within].fields.push(field);
     }
     for message in &mut messages {
-        settle_versions(message);
+        narrow_versions(message);
     }
     messages
 }
@@ -181,10 +181,12 @@ pub fn parse(table: &str) -> Vec<Message> {
 /// Parses a message header: `NAME (key K) versions FROM-TO, flexible FROM+`.
 fn parse_head(head: &str) -> Message {
     let (name, rest) = head.split_once(' ').expect("a message header starts with a name");
-    let key =
-        rest.split_once("(key ").map(|(_, k)| k.split_once(')').expect("the key ends with `)`").0.parse().expect("the key is a number"));
+    let key = rest.split_once("(key ").map(|(_, k)| {
+        k.split_once(')').expect("the key ends with `)`").0.parse().expect("the key is a number")
+    });
     let versions = rest.split_once("versions ").expect("a message header lists its versions").1;
-    let (versions, flexible) = versions.split_once(", flexible ").expect("a message header lists its flexible versions");
+    let (versions, flexible) =
+        versions.split_once(", flexible ").expect("a message header lists its flexible versions");
     let flexible = flexible.split(' ').next().expect("split yields at least one part");
     let flexible_from = if flexible == "none" { OPEN } else { Versions::parse(flexible).from };
     let versions = Versions::parse(versions);
@@ -215,7 +217,8 @@ fn parse_field(line: &str) -> Field {
         } else if let Some(tag) = flag.strip_prefix("tag ") {
             let (number, versions) = tag.split_once(" (v").expect("a tag is followed by its versions");
             field.tag = Some(number.parse().expect("a tag is a number"));
-            field.versions = Versions::parse(versions.strip_suffix(')').expect("a tag's versions end with `)`"));
+            field.versions =
+                Versions::parse(versions.strip_suffix(')').expect("a tag's versions end with `)`"));
         } else if flag == "def" || flag.starts_with("def ") {
             field.default = Some(flag[3..].trim().to_owned());
         } else if flag == "ign" {
@@ -234,7 +237,7 @@ fn parse_field(line: &str) -> Field {
 }
 
 /// Narrows each struct's versions to those in which it occurs, and each field's versions to its struct's.
-fn settle_versions(message: &mut Message) {
+fn narrow_versions(message: &mut Message) {
     let mut seen = BTreeSet::from([message.name.clone()]);
     for i in 0..message.structs.len() {
         let own = message.structs[i].versions;
@@ -300,7 +303,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_is_understood() {
+    fn parses_a_table() {
         let table = "\
 # A comment.
 ### FooRequest (key 7) versions 2-5, flexible 4+ (latest unstable)

@@ -19,26 +19,26 @@ pub enum Style {
 
 /// Generates the source file of one message.
 pub fn file(message: &Message, style: Style) -> String {
-    let unit = Unit { message, style };
+    let generator = Generator { message, style };
     let mut body = String::new();
     for structure in &message.structs {
-        unit.structure(&mut body, structure);
+        generator.structure(&mut body, structure);
     }
-    unit.implementation(&mut body);
-    unit.head(&body) + &body
+    generator.implementation(&mut body);
+    generator.head(&body) + &body
 }
 
 /// Whether a message borrows from the frame.
 pub fn has_lifetime(message: &Message, style: Style) -> bool {
-    Unit { message, style }.borrows(&message.name)
+    Generator { message, style }.borrows(&message.name)
 }
 
-struct Unit<'m> {
+struct Generator<'m> {
     message: &'m Message,
     style: Style,
 }
 
-impl Unit<'_> {
+impl Generator<'_> {
     fn head(&self, body: &str) -> String {
         let Message { name, key, versions, flexible_from, .. } = self.message;
         let mut out = String::from("//! ");
@@ -76,7 +76,11 @@ impl Unit<'_> {
     }
 
     fn find(&self, name: &str) -> &Struct {
-        self.message.structs.iter().find(|s| s.name == name).expect("the parser checked that every struct is defined")
+        self.message
+            .structs
+            .iter()
+            .find(|s| s.name == name)
+            .expect("the parser checked that every struct is defined")
     }
 
     fn borrows(&self, name: &str) -> bool {
@@ -349,7 +353,7 @@ impl Unit<'_> {
                 format!("if r.present()? {{ Some({name}::read(r, version)?) }} else {{ None }}")
             }
             Ty::Array(element) => {
-                let smallest = self.smallest(element);
+                let min_size = self.min_size(element);
                 let read = match &**element {
                     Ty::Struct(name) => format!("|r| {name}::read(r, version)"),
                     Ty::String | Ty::Bytes => {
@@ -358,14 +362,14 @@ impl Unit<'_> {
                     Ty::Array(_) | Ty::Records => panic!("an array of {element:?}"),
                     fixed => format!("Reader::{}", method(fixed)),
                 };
-                format!("r.array{opt}({flex}, {smallest}, {read})?")
+                format!("r.array{opt}({flex}, {min_size}, {read})?")
             }
             fixed => format!("r.{}()?", method(fixed)),
         }
     }
 
     /// Returns the minimum encoded size of a value over all versions.
-    fn smallest(&self, ty: &Ty) -> usize {
+    fn min_size(&self, ty: &Ty) -> usize {
         let any_flexible = self.message.flexible_from <= self.message.versions.to;
         match ty {
             Ty::Bool | Ty::Int8 => 1,
@@ -376,11 +380,11 @@ impl Unit<'_> {
             Ty::String | Ty::Bytes | Ty::Records | Ty::Array(_) if any_flexible => 1,
             Ty::String => 2,
             Ty::Bytes | Ty::Records | Ty::Array(_) => 4,
-            Ty::Struct(name) => self.smallest_struct(self.find(name)),
+            Ty::Struct(name) => self.min_struct_size(self.find(name)),
         }
     }
 
-    fn smallest_struct(&self, structure: &Struct) -> usize {
+    fn min_struct_size(&self, structure: &Struct) -> usize {
         let tags = usize::from(self.flex(structure.versions) == "true");
         let always = |f: &&Field| f.tag.is_none() && f.versions.covers(structure.versions);
         let fields: usize =
@@ -392,7 +396,7 @@ impl Unit<'_> {
                     if f.nullable.is_some() && matches!(f.ty, Ty::Struct(_)) {
                         1
                     } else {
-                        self.smallest(&f.ty)
+                        self.min_size(&f.ty)
                     }
                 })
                 .sum();

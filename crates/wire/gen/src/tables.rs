@@ -78,8 +78,8 @@ fn field(out: &mut String, message: &Message, field: &Field) {
     .unwrap();
 }
 
-fn ty(message: &Message, of: &Ty) -> String {
-    match of {
+fn ty(message: &Message, field_ty: &Ty) -> String {
+    match field_ty {
         Ty::Struct(name) => format!("Struct(&{})", constant(&message.name, name)),
         Ty::Array(element) => format!("Array(&{})", ty(message, element)),
         other => format!("{other:?}"),

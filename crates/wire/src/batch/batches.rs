@@ -77,7 +77,7 @@ impl<'a> HeaderIter<'a> {
         if self.failed || self.reader.remaining() == 0 {
             return None;
         }
-        let parsed = match self.reader.here().first_chunk::<HEADER_LEN>() {
+        let parsed = match self.reader.current_piece().first_chunk::<HEADER_LEN>() {
             Some(bytes) => BatchHeader::parse(bytes),
             None => self.parse_across(),
         };
@@ -98,7 +98,10 @@ impl HeaderIter<'_> {
     fn parse_across(&self) -> Result<BatchHeader, BatchError> {
         let mut bytes = [0; HEADER_LEN];
         let len = HEADER_LEN.min(self.reader.remaining());
-        self.reader.clone().copy_exact(&mut bytes[..len]).expect("len is at most the number of remaining bytes");
+        self.reader
+            .clone()
+            .copy_exact(&mut bytes[..len])
+            .expect("len is at most the number of remaining bytes");
         BatchHeader::parse(&bytes[..len])
     }
 }
@@ -143,7 +146,8 @@ impl Iterator for Batches<'_> {
             Ok(header) => header,
             Err(error) => return Some(Err(error)),
         };
-        let bytes = self.0.reader.take_rope(header.size_in_bytes()).expect("peek checked that the batch is complete");
+        let bytes =
+            self.0.reader.take_rope(header.size_in_bytes()).expect("peek checked that the batch is complete");
         Some(Ok(Batch { header, bytes }))
     }
 }

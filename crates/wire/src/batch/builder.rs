@@ -127,12 +127,12 @@ impl BatchBuilder {
         value: Option<&[u8]>,
         headers: &[(&str, Option<&[u8]>)],
     ) -> usize {
-        size_with_length(self.body_of(self.last_offset_delta + 1, timestamp, key, value, headers))
+        size_with_length(self.record_body_size(self.last_offset_delta + 1, timestamp, key, value, headers))
     }
 
     /// Returns the size of a record without its length prefix.
     #[inline(always)]
-    fn body_of(
+    fn record_body_size(
         &self,
         offset_delta: i32,
         timestamp: i64,
@@ -155,7 +155,7 @@ impl BatchBuilder {
         fits: impl FnOnce(&BatchBuilder, usize) -> bool,
     ) -> bool {
         let offset_delta = self.last_offset_delta + 1;
-        let body = self.body_of(offset_delta, timestamp, key, value, headers);
+        let body = self.record_body_size(offset_delta, timestamp, key, value, headers);
         if !fits(self, size_with_length(body)) {
             return false;
         }
@@ -195,16 +195,22 @@ impl BatchBuilder {
         if !self.has_base() {
             self.base_timestamp = timestamp;
         }
-        let (later, offset_delta) = (timestamp.wrapping_sub(self.base_timestamp), self.last_offset_delta + 1);
+        let (timestamp_delta, offset_delta) =
+            (timestamp.wrapping_sub(self.base_timestamp), self.last_offset_delta + 1);
         let key_len = key.map_or(0, <[u8]>::len);
-        let most = key_len + value.len() + BatchBuilder::RECORD_OVERHEAD;
-        if key_len >= 0x40 || (later as u64 | offset_delta as u64 | most as u64) >= varint::SMALL as u64 {
+        let max_size = key_len + value.len() + BatchBuilder::RECORD_OVERHEAD;
+        if key_len >= 0x40
+            || (timestamp_delta as u64 | offset_delta as u64 | max_size as u64) >= varint::SMALL as u64
+        {
             return self.append(timestamp, key, Some(value), &[]);
         }
-        let head = Packed::default().behind_byte(key.map_or(varint::NULL, |_| key_len as u8 * 2));
-        let head = head.behind(offset_delta as usize).behind(later as usize).behind_byte(0);
-        let value_len = Packed::default().behind(value.len());
-        head.behind(head.len + key_len + value_len.len + value.len() + 1).push_to(&mut self.buf);
+        let head = Packed::default().prepend_byte(key.map_or(varint::NULL, |_| key_len as u8 * 2));
+        let head = head
+            .prepend_varint(offset_delta as usize)
+            .prepend_varint(timestamp_delta as usize)
+            .prepend_byte(0);
+        let value_len = Packed::default().prepend_varint(value.len());
+        head.prepend_varint(head.len + key_len + value_len.len + value.len() + 1).push_to(&mut self.buf);
         if let Some(key) = key {
             self.buf.extend_from_slice(key);
         }
@@ -228,7 +234,7 @@ impl BatchBuilder {
         headers: &[(&str, Option<&[u8]>)],
     ) {
         assert!(offset_delta > self.last_offset_delta, "offset deltas must be strictly increasing");
-        let body = self.body_of(offset_delta, timestamp, key, value, headers);
+        let body = self.record_body_size(offset_delta, timestamp, key, value, headers);
         self.write(offset_delta, body, timestamp, key, value, headers);
     }
 
@@ -372,7 +378,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn plain_records_are_written_alike(
+        fn append_plain_matches_append(
             records in prop::collection::vec((number(), prop::option::of(number()), number()), 0..80),
         ) {
             let (mut plain, mut general, bytes) = (BatchBuilder::new(), BatchBuilder::new(), [7; 8_200]);

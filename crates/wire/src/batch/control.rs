@@ -117,7 +117,7 @@ impl ControlRecord {
     }
 
     /// Decodes a record of a control batch.
-    pub fn of(record: &Record<'_>) -> Result<ControlRecord, BatchError> {
+    pub fn from_record(record: &Record<'_>) -> Result<ControlRecord, BatchError> {
         let (Some(key), Some(value)) = (record.key, record.value) else {
             return Err(BatchError::Record("a control record lacks its key or value"));
         };
@@ -128,13 +128,13 @@ impl ControlRecord {
     /// they are read as the latest known version and the rest is ignored.
     pub fn decode(key: &[u8], value: &[u8]) -> Result<ControlRecord, BatchError> {
         Ok(match ControlRecordType::parse_key(key)? {
-            ControlRecordType::Abort => ControlRecord::Abort(after_version(value)?),
-            ControlRecordType::Commit => ControlRecord::Commit(after_version(value)?),
-            ControlRecordType::LeaderChange => ControlRecord::LeaderChange(with_version(value)?),
-            ControlRecordType::SnapshotHeader => ControlRecord::SnapshotHeader(with_version(value)?),
-            ControlRecordType::SnapshotFooter => ControlRecord::SnapshotFooter(with_version(value)?),
-            ControlRecordType::KRaftVersion => ControlRecord::KRaftVersion(with_version(value)?),
-            ControlRecordType::KRaftVoters => ControlRecord::KRaftVoters(with_version(value)?),
+            ControlRecordType::Abort => ControlRecord::Abort(decode_after_version(value)?),
+            ControlRecordType::Commit => ControlRecord::Commit(decode_after_version(value)?),
+            ControlRecordType::LeaderChange => ControlRecord::LeaderChange(decode_with_version(value)?),
+            ControlRecordType::SnapshotHeader => ControlRecord::SnapshotHeader(decode_with_version(value)?),
+            ControlRecordType::SnapshotFooter => ControlRecord::SnapshotFooter(decode_with_version(value)?),
+            ControlRecordType::KRaftVersion => ControlRecord::KRaftVersion(decode_with_version(value)?),
+            ControlRecordType::KRaftVoters => ControlRecord::KRaftVoters(decode_with_version(value)?),
             ControlRecordType::Unknown(id) => ControlRecord::Unknown(id),
         })
     }
@@ -143,22 +143,22 @@ impl ControlRecord {
     pub fn encode_value(&self) -> Result<Vec<u8>, BatchError> {
         let mut w = Writer::with_capacity(64);
         match self {
-            ControlRecord::Abort(it) | ControlRecord::Commit(it) => {
+            ControlRecord::Abort(record) | ControlRecord::Commit(record) => {
                 w.i16(EndTxnMarker::MAX_VERSION);
-                it.encode(&mut w, EndTxnMarker::MAX_VERSION)?;
+                record.encode(&mut w, EndTxnMarker::MAX_VERSION)?;
             }
-            ControlRecord::LeaderChange(it) => it.encode(&mut w, it.version)?,
-            ControlRecord::SnapshotHeader(it) => it.encode(&mut w, it.version)?,
-            ControlRecord::SnapshotFooter(it) => it.encode(&mut w, it.version)?,
-            ControlRecord::KRaftVersion(it) => it.encode(&mut w, it.version)?,
-            ControlRecord::KRaftVoters(it) => it.encode(&mut w, it.version)?,
+            ControlRecord::LeaderChange(record) => record.encode(&mut w, record.version)?,
+            ControlRecord::SnapshotHeader(record) => record.encode(&mut w, record.version)?,
+            ControlRecord::SnapshotFooter(record) => record.encode(&mut w, record.version)?,
+            ControlRecord::KRaftVersion(record) => record.encode(&mut w, record.version)?,
+            ControlRecord::KRaftVoters(record) => record.encode(&mut w, record.version)?,
             ControlRecord::Unknown(_) => {}
         }
         Ok(w.into_bytes()?)
     }
 }
 
-fn version_of<T: crate::codec::Record>(r: &mut Reader<'_>) -> Result<i16, BatchError> {
+fn read_version<T: crate::codec::Record>(r: &mut Reader<'_>) -> Result<i16, BatchError> {
     r.begin(T::NAME);
     let version = r.i16()?;
     if version < T::MIN_VERSION {
@@ -168,16 +168,16 @@ fn version_of<T: crate::codec::Record>(r: &mut Reader<'_>) -> Result<i16, BatchE
 }
 
 /// Decodes a record that is preceded by its version.
-fn after_version<T: crate::codec::Record>(value: &[u8]) -> Result<T, BatchError> {
+fn decode_after_version<T: crate::codec::Record>(value: &[u8]) -> Result<T, BatchError> {
     let mut r = Reader::from_slice(value);
-    let version = version_of::<T>(&mut r)?;
+    let version = read_version::<T>(&mut r)?;
     Ok(T::decode(&mut r, version)?)
 }
 
 /// Decodes a record whose first field is its version.
-fn with_version<T: crate::codec::Record>(value: &[u8]) -> Result<T, BatchError> {
+fn decode_with_version<T: crate::codec::Record>(value: &[u8]) -> Result<T, BatchError> {
     let mut r = Reader::from_slice(value);
-    let version = version_of::<T>(&mut r.clone())?;
+    let version = read_version::<T>(&mut r.clone())?;
     Ok(T::decode(&mut r, version)?)
 }
 

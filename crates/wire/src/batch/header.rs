@@ -154,7 +154,7 @@ impl BatchHeader {
     /// Fast path for a rope that holds exactly one batch, as most do. On `None`, use
     /// [`Batches`](super::Batches).
     #[inline(always)]
-    pub fn of_only(records: &Rope) -> Option<BatchHeader> {
+    pub fn parse_single(records: &Rope) -> Option<BatchHeader> {
         let header = BatchHeader::parse(records.head().first_chunk::<HEADER_LEN>()?).ok()?;
         (header.size_in_bytes() == records.len()).then_some(header)
     }

@@ -19,7 +19,7 @@ pub use control::{ControlRecord, ControlRecordType, control_batch, end_txn_marke
 pub use header::{
     Attributes, BatchHeader, TimestampType, patch_first_16, restamp_log_append_time, restamp_producer, stamp,
 };
-pub use record::{Header, Headers, Record, RecordIter, Records, Unread};
+pub use record::{Header, Headers, Record, RecordIter, RecordPosition, Records};
 
 use crate::codec::{DecodeError, EncodeError};
 use crate::codecs::CodecError;
@@ -44,10 +44,7 @@ pub const NO_TIMESTAMP: i64 = -1;
 pub enum BatchError {
     /// The bytes end before the batch does.
     #[error("the batch needs {wanted} bytes and {left} are left")]
-    Truncated {
-        wanted: usize,
-        left: usize,
-    },
+    Truncated { wanted: usize, left: usize },
     /// Format 0 or 1, from before Kafka 0.11: no longer written or read by Kafka 4 clients.
     #[error("message format v{0} is not supported")]
     OldMagic(i8),
@@ -59,10 +56,7 @@ pub enum BatchError {
     TooSmall(i32),
     /// The stored CRC does not match the content.
     #[error("the CRC is {stored:08x} and should be {computed:08x}")]
-    Crc {
-        stored: u32,
-        computed: u32,
-    },
+    Crc { stored: u32, computed: u32 },
     /// An unknown compression id.
     #[error("unknown compression {0}")]
     Compression(u8),

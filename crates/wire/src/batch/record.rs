@@ -6,7 +6,7 @@ use alloc::string::String;
 use bytes::{Buf, Bytes};
 
 use super::header::{BatchHeader, TimestampType};
-use super::varint::{self, Cursor, Flaw};
+use super::varint::{self, Cursor, RecordError};
 use super::{BatchError, CRC_FROM, HEADER_LEN, NO_SEQUENCE, increment_sequence};
 use crate::codecs::{Codecs, Compression};
 use crate::rope::Rope;
@@ -44,9 +44,9 @@ impl Records {
 
     /// Resumes iteration where an earlier iterator stopped.
     #[inline]
-    pub fn iter_from(&self, unread: Unread) -> RecordIter<'_> {
-        let rest = &self.bytes[self.bytes.len() - unread.bytes..];
-        RecordIter { left: unread.records, ..RecordIter::new(&self.header, rest) }
+    pub fn iter_from(&self, position: RecordPosition) -> RecordIter<'_> {
+        let rest = &self.bytes[self.bytes.len() - position.bytes..];
+        RecordIter { left: position.records, ..RecordIter::new(&self.header, rest) }
     }
 
     pub fn header(&self) -> &BatchHeader {
@@ -114,10 +114,10 @@ impl<'a> Iterator for Headers<'a> {
 
     fn next(&mut self) -> Option<Header<'a>> {
         self.count = self.count.checked_sub(1)?;
-        let mut cursor = Cursor { left: self.bytes };
+        let mut cursor = Cursor { remaining: self.bytes };
         let key = cursor.bytes_opt().expect("headers were validated").expect("header keys are not null");
         let value = cursor.bytes_opt().expect("headers were validated");
-        self.bytes = cursor.left;
+        self.bytes = cursor.remaining;
         Some(Header { key: String::from_utf8_lossy(key), value })
     }
 }
@@ -130,26 +130,26 @@ struct Fields<'a> {
     key: Option<&'a [u8]>,
     value: Option<&'a [u8]>,
     headers: Headers<'a>,
-    behind: &'a [u8],
+    following: &'a [u8],
 }
 
 impl<'a> Fields<'a> {
     /// Fast path for a record with a value and no headers, whose varints are all small and non-negative.
     #[inline(always)]
-    fn usual(bytes: &'a [u8]) -> Option<Fields<'a>> {
+    fn parse_fast(bytes: &'a [u8]) -> Option<Fields<'a>> {
         let head: &[u8; 9] = bytes.first_chunk()?;
-        let (len, at) = varint::small(head, 0)?;
+        let (len, at) = varint::read_small(head, 0)?;
         let end = at + len;
-        let (timestamp_delta, at) = varint::small(head, at + 1)?;
-        let (offset_delta, at) = varint::small(head, at)?;
+        let (timestamp_delta, at) = varint::read_small(head, at + 1)?;
+        let (offset_delta, at) = varint::read_small(head, at)?;
         let (key, at) = if head[at] == varint::NULL {
             (None, at + 1)
         } else {
-            let (len, at) = varint::small(head, at)?;
+            let (len, at) = varint::read_small(head, at)?;
             (Some(bytes.get(at..at + len)?), at + len)
         };
-        let (len, at) = varint::small(bytes, at)?;
-        let (record, behind) = bytes.split_at_checked(end)?;
+        let (len, at) = varint::read_small(bytes, at)?;
+        let (record, following) = bytes.split_at_checked(end)?;
         let [value @ .., 0] = record.get(at..)? else { return None };
         (value.len() == len).then_some(Fields {
             timestamp_delta: timestamp_delta as i64,
@@ -157,17 +157,17 @@ impl<'a> Fields<'a> {
             key,
             value: Some(value),
             headers: Headers::default(),
-            behind,
+            following,
         })
     }
 
     #[cold]
-    fn any(bytes: &'a [u8]) -> Result<Fields<'a>, Flaw> {
-        let mut cursor = Cursor { left: bytes };
+    fn parse_general(bytes: &'a [u8]) -> Result<Fields<'a>, RecordError> {
+        let mut cursor = Cursor { remaining: bytes };
         let Ok(len) = usize::try_from(cursor.varint()?) else {
-            return Err(Flaw::NegativeSize);
+            return Err(RecordError::NegativeSize);
         };
-        let mut body = Cursor { left: cursor.take(len)? };
+        let mut body = Cursor { remaining: cursor.take(len)? };
         // Skip the record's attributes: none are defined.
         body.byte()?;
         Ok(Fields {
@@ -176,17 +176,17 @@ impl<'a> Fields<'a> {
             key: body.bytes_opt()?,
             value: body.bytes_opt()?,
             headers: match body.varint()? {
-                0 if body.left.is_empty() => Headers::default(),
-                count => headers(body.left, count)?,
+                0 if body.remaining.is_empty() => Headers::default(),
+                count => parse_headers(body.remaining, count)?,
             },
-            behind: cursor.left,
+            following: cursor.remaining,
         })
     }
 }
 
 /// The position of a [`RecordIter`], from which iteration can resume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unread {
+pub struct RecordPosition {
     bytes: usize,
     records: i64,
 }
@@ -218,7 +218,7 @@ impl<'a> RecordIter<'a> {
             TimestampType::CreateTime => None,
         };
         RecordIter {
-            cursor: Cursor { left: bytes },
+            cursor: Cursor { remaining: bytes },
             left: header.record_count as i64,
             base_offset: header.base_offset,
             base_timestamp: header.base_timestamp,
@@ -229,20 +229,20 @@ impl<'a> RecordIter<'a> {
 
     /// Returns the current position, for [`Records::iter_from`].
     #[inline]
-    pub fn unread(&self) -> Unread {
-        Unread { bytes: self.cursor.left.len(), records: self.left }
+    pub fn position(&self) -> RecordPosition {
+        RecordPosition { bytes: self.cursor.remaining.len(), records: self.left }
     }
 
     #[inline(always)]
-    fn read(&mut self) -> Result<Record<'a>, Flaw> {
-        let left = self.cursor.left;
-        let Fields { timestamp_delta, offset_delta, key, value, headers, behind } = match Fields::usual(left)
-        {
-            Some(fields) => fields,
-            None => Fields::any(left)?,
-        };
-        let size_in_bytes = left.len() - behind.len();
-        self.cursor.left = behind;
+    fn read(&mut self) -> Result<Record<'a>, RecordError> {
+        let left = self.cursor.remaining;
+        let Fields { timestamp_delta, offset_delta, key, value, headers, following } =
+            match Fields::parse_fast(left) {
+                Some(fields) => fields,
+                None => Fields::parse_general(left)?,
+            };
+        let size_in_bytes = left.len() - following.len();
+        self.cursor.remaining = following;
         let sequence = match self.base_sequence {
             base if base >= 0 => increment_sequence(base, offset_delta),
             _ => NO_SEQUENCE,
@@ -274,23 +274,23 @@ impl<'a> Iterator for RecordIter<'a> {
             self.left -= 1;
             return Some(match self.read() {
                 Ok(record) => Ok(record),
-                Err(flaw) => {
+                Err(error) => {
                     self.left = ENDED;
-                    Err(flaw.into())
+                    Err(error.into())
                 }
             });
         }
         let left = core::mem::replace(&mut self.left, ENDED);
-        if left == 0 && self.cursor.left.is_empty() {
+        if left == 0 && self.cursor.remaining.is_empty() {
             return None;
         }
-        ended(left).map(Err)
+        end_error(left).map(Err)
     }
 }
 
 /// Returns the error for an iteration that did not end cleanly, unless it was returned already.
 #[cold]
-fn ended(left: i64) -> Option<BatchError> {
+fn end_error(left: i64) -> Option<BatchError> {
     match left {
         ENDED => None,
         0 => Some(BatchError::Record("bytes are left after the last one")),
@@ -301,19 +301,19 @@ fn ended(left: i64) -> Option<BatchError> {
 /// Validates the rest of a record as `count` headers, so that iterating over them cannot fail.
 #[cold]
 #[inline(never)]
-fn headers(bytes: &[u8], count: i32) -> Result<Headers<'_>, Flaw> {
+fn parse_headers(bytes: &[u8], count: i32) -> Result<Headers<'_>, RecordError> {
     let Ok(count) = usize::try_from(count) else {
-        return Err(Flaw::NegativeHeaders);
+        return Err(RecordError::NegativeHeaders);
     };
-    let mut body = Cursor { left: bytes };
+    let mut body = Cursor { remaining: bytes };
     for _ in 0..count {
         if body.bytes_opt()?.is_none() {
-            return Err(Flaw::NullHeaderKey);
+            return Err(RecordError::NullHeaderKey);
         }
         body.bytes_opt()?;
     }
-    if !body.left.is_empty() {
-        return Err(Flaw::Size);
+    if !body.remaining.is_empty() {
+        return Err(RecordError::Size);
     }
     Ok(Headers { count, bytes })
 }
@@ -346,15 +346,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn usual_records_are_read_alike(numbers in prop::array::uniform4(number()), damage: u8) {
+        fn fast_path_matches_general_path(numbers in prop::array::uniform4(number()), damage: u8) {
             let whole = record(numbers);
-            prop_assert!(Fields::usual(&whole).is_some() || numbers.iter().any(|n| !(0..100).contains(n)));
-            for place in (0..12).chain(whole.len() - 8..whole.len()) {
+            prop_assert!(Fields::parse_fast(&whole).is_some() || numbers.iter().any(|n| !(0..100).contains(n)));
+            for index in (0..12).chain(whole.len() - 8..whole.len()) {
                 let mut damaged = whole.clone();
-                damaged[place] = damage;
-                for bytes in [&whole[..], &whole[..place], &damaged] {
-                    if let Some(usual) = Fields::usual(bytes) {
-                        prop_assert_eq!(Ok(usual), Fields::any(bytes));
+                damaged[index] = damage;
+                for bytes in [&whole[..], &whole[..index], &damaged] {
+                    if let Some(usual) = Fields::parse_fast(bytes) {
+                        prop_assert_eq!(Ok(usual), Fields::parse_general(bytes));
                     }
                 }
             }

@@ -7,7 +7,7 @@ use super::BatchError;
 /// A defect in a record. One byte in size, so that the results of small reads stay in registers: reading a
 /// record takes only a few nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flaw {
+pub(super) enum RecordError {
     Short,
     Varint,
     NegativeSize,
@@ -16,16 +16,16 @@ pub(super) enum Flaw {
     NullHeaderKey,
 }
 
-impl From<Flaw> for BatchError {
+impl From<RecordError> for BatchError {
     #[cold]
-    fn from(flaw: Flaw) -> BatchError {
-        BatchError::Record(match flaw {
-            Flaw::Short => "it ends too early",
-            Flaw::Varint => "a variable-length integer is too long",
-            Flaw::NegativeSize => "its size is negative",
-            Flaw::Size => "its size is larger than its content",
-            Flaw::NegativeHeaders => "its number of headers is negative",
-            Flaw::NullHeaderKey => "the key of a header is null",
+    fn from(error: RecordError) -> BatchError {
+        BatchError::Record(match error {
+            RecordError::Short => "it ends too early",
+            RecordError::Varint => "a variable-length integer is too long",
+            RecordError::NegativeSize => "its size is negative",
+            RecordError::Size => "its size is larger than its content",
+            RecordError::NegativeHeaders => "its number of headers is negative",
+            RecordError::NullHeaderKey => "the key of a header is null",
         })
     }
 }
@@ -33,48 +33,48 @@ impl From<Flaw> for BatchError {
 /// A read position in record bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cursor<'a> {
-    pub(super) left: &'a [u8],
+    pub(super) remaining: &'a [u8],
 }
 
 impl<'a> Cursor<'a> {
     #[inline(always)]
-    pub(super) fn byte(&mut self) -> Result<u8, Flaw> {
-        match self.left.split_first() {
+    pub(super) fn byte(&mut self) -> Result<u8, RecordError> {
+        match self.remaining.split_first() {
             Some((&byte, rest)) => {
-                self.left = rest;
+                self.remaining = rest;
                 Ok(byte)
             }
-            None => Err(Flaw::Short),
+            None => Err(RecordError::Short),
         }
     }
 
     #[inline(always)]
-    pub(super) fn take(&mut self, len: usize) -> Result<&'a [u8], Flaw> {
-        match self.left.split_at_checked(len) {
+    pub(super) fn take(&mut self, len: usize) -> Result<&'a [u8], RecordError> {
+        match self.remaining.split_at_checked(len) {
             Some((head, rest)) => {
-                self.left = rest;
+                self.remaining = rest;
                 Ok(head)
             }
-            None => Err(Flaw::Short),
+            None => Err(RecordError::Short),
         }
     }
 
     /// Reads a varint of at most 32 bits.
     #[inline(always)]
-    pub(super) fn varint(&mut self) -> Result<i32, Flaw> {
+    pub(super) fn varint(&mut self) -> Result<i32, RecordError> {
         // Most varints have one or two bytes.
-        let raw = match *self.left {
+        let raw = match *self.remaining {
             [first, ref rest @ ..] if first < 0x80 => {
-                self.left = rest;
+                self.remaining = rest;
                 first as u32
             }
             [first, second, ref rest @ ..] if second < 0x80 => {
-                self.left = rest;
+                self.remaining = rest;
                 (first & 0x7f) as u32 | (second as u32) << 7
             }
             _ => {
-                let (raw, rest) = long_varint(self.left)?;
-                self.left = rest;
+                let (raw, rest) = long_varint(self.remaining)?;
+                self.remaining = rest;
                 raw
             }
         };
@@ -83,19 +83,19 @@ impl<'a> Cursor<'a> {
 
     /// Reads a varint of at most 64 bits.
     #[inline(always)]
-    pub(super) fn varlong(&mut self) -> Result<i64, Flaw> {
-        let raw = match *self.left {
+    pub(super) fn varlong(&mut self) -> Result<i64, RecordError> {
+        let raw = match *self.remaining {
             [first, ref rest @ ..] if first < 0x80 => {
-                self.left = rest;
+                self.remaining = rest;
                 first as u64
             }
             [first, second, ref rest @ ..] if second < 0x80 => {
-                self.left = rest;
+                self.remaining = rest;
                 (first & 0x7f) as u64 | (second as u64) << 7
             }
             _ => {
-                let (raw, rest) = long_varlong(self.left)?;
-                self.left = rest;
+                let (raw, rest) = long_varlong(self.remaining)?;
+                self.remaining = rest;
                 raw
             }
         };
@@ -104,7 +104,7 @@ impl<'a> Cursor<'a> {
 
     /// Reads length-prefixed bytes; `None` if the length is negative.
     #[inline(always)]
-    pub(super) fn bytes_opt(&mut self) -> Result<Option<&'a [u8]>, Flaw> {
+    pub(super) fn bytes_opt(&mut self) -> Result<Option<&'a [u8]>, RecordError> {
         match usize::try_from(self.varint()?) {
             Ok(len) => Ok(Some(self.take(len)?)),
             Err(_) => Ok(None),
@@ -117,34 +117,34 @@ impl<'a> Cursor<'a> {
 
 #[cold]
 #[inline(never)]
-fn long_varint(bytes: &[u8]) -> Result<(u32, &[u8]), Flaw> {
+fn long_varint(bytes: &[u8]) -> Result<(u32, &[u8]), RecordError> {
     let mut raw = 0;
     for (i, &byte) in bytes.iter().take(5).enumerate() {
         if i == 4 && byte > 0x0f {
-            return Err(Flaw::Varint);
+            return Err(RecordError::Varint);
         }
         raw |= ((byte & 0x7f) as u32) << (7 * i);
         if byte < 0x80 {
             return Ok((raw, &bytes[i + 1..]));
         }
     }
-    Err(Flaw::Short)
+    Err(RecordError::Short)
 }
 
 #[cold]
 #[inline(never)]
-fn long_varlong(bytes: &[u8]) -> Result<(u64, &[u8]), Flaw> {
+fn long_varlong(bytes: &[u8]) -> Result<(u64, &[u8]), RecordError> {
     let mut raw = 0;
     for (i, &byte) in bytes.iter().take(10).enumerate() {
         if i == 9 && byte > 0x01 {
-            return Err(Flaw::Varint);
+            return Err(RecordError::Varint);
         }
         raw |= ((byte & 0x7f) as u64) << (7 * i);
         if byte < 0x80 {
             return Ok((raw, &bytes[i + 1..]));
         }
     }
-    Err(Flaw::Short)
+    Err(RecordError::Short)
 }
 
 /// The encoding of length -1, which means null.
@@ -155,7 +155,7 @@ pub(super) const SMALL: usize = 0x2000;
 
 /// Reads the varint at `at` if it is non-negative and below [`SMALL`]. Returns it and the position after it.
 #[inline(always)]
-pub(super) fn small(bytes: &[u8], at: usize) -> Option<(usize, usize)> {
+pub(super) fn read_small(bytes: &[u8], at: usize) -> Option<(usize, usize)> {
     let first = usize::from(*bytes.get(at)?);
     if first & 0x81 == 0 {
         return Some((first >> 1, at + 1));
@@ -174,16 +174,16 @@ pub(super) struct Packed {
 impl Packed {
     /// Prepends a byte.
     #[inline(always)]
-    pub fn behind_byte(self, byte: u8) -> Packed {
+    pub fn prepend_byte(self, byte: u8) -> Packed {
         Packed { bytes: self.bytes << 8 | u64::from(byte), len: self.len + 1 }
     }
 
     /// Prepends the varint of a number below [`SMALL`].
     #[inline(always)]
-    pub fn behind(self, small: usize) -> Packed {
+    pub fn prepend_varint(self, small: usize) -> Packed {
         match small {
-            ..0x40 => self.behind_byte((small << 1) as u8),
-            _ => self.behind_byte((small >> 6) as u8).behind_byte((small << 1) as u8 | 0x80),
+            ..0x40 => self.prepend_byte((small << 1) as u8),
+            _ => self.prepend_byte((small >> 6) as u8).prepend_byte((small << 1) as u8 | 0x80),
         }
     }
 
@@ -240,18 +240,18 @@ mod tests {
             let mut out = Vec::new();
             push(&mut out, value);
             assert_eq!(out.len(), size(value), "{value}");
-            assert_eq!(Cursor { left: &out }.varlong(), Ok(value));
+            assert_eq!(Cursor { remaining: &out }.varlong(), Ok(value));
             if let Ok(small) = i32::try_from(value) {
-                assert_eq!(Cursor { left: &out }.varint(), Ok(small));
+                assert_eq!(Cursor { remaining: &out }.varint(), Ok(small));
             }
         }
     }
 
     #[test]
-    fn too_long_integers_are_refused() {
-        assert_eq!(Cursor { left: &[0xff; 11] }.varlong(), Err(Flaw::Varint));
-        assert_eq!(Cursor { left: &[0xff, 0xff, 0xff, 0xff, 0x1f] }.varint(), Err(Flaw::Varint));
-        assert_eq!(Cursor { left: &[0xff, 0xff] }.varint(), Err(Flaw::Short));
-        assert_eq!(Cursor { left: &[] }.varint(), Err(Flaw::Short));
+    fn overlong_integers_are_rejected() {
+        assert_eq!(Cursor { remaining: &[0xff; 11] }.varlong(), Err(RecordError::Varint));
+        assert_eq!(Cursor { remaining: &[0xff, 0xff, 0xff, 0xff, 0x1f] }.varint(), Err(RecordError::Varint));
+        assert_eq!(Cursor { remaining: &[0xff, 0xff] }.varint(), Err(RecordError::Short));
+        assert_eq!(Cursor { remaining: &[] }.varint(), Err(RecordError::Short));
     }
 }

@@ -14,10 +14,10 @@ pub struct DecodeError(Box<DecodeDetail>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodeDetail {
     /// Name of the message that was being decoded.
-    pub what: &'static str,
+    pub context: &'static str,
     /// Byte position in the input.
-    pub at: usize,
-    pub why: DecodeReason,
+    pub position: usize,
+    pub reason: DecodeReason,
 }
 
 /// The cause of a [`DecodeError`].
@@ -25,10 +25,7 @@ pub struct DecodeDetail {
 pub enum DecodeReason {
     /// The input ends too early.
     #[error("{wanted} bytes are needed and {left} are left")]
-    Truncated {
-        wanted: usize,
-        left: usize,
-    },
+    Truncated { wanted: usize, left: usize },
     /// The message does not have this version.
     #[error("version {0} is not supported")]
     Version(i16),
@@ -43,10 +40,7 @@ pub enum DecodeReason {
     Null,
     /// An array declares more elements than the remaining bytes can hold.
     #[error("an array announces {announced} elements, more than the {left} bytes left can hold")]
-    TooMany {
-        announced: usize,
-        left: usize,
-    },
+    TooMany { announced: usize, left: usize },
     /// A string is not UTF-8.
     #[error("a string is not UTF-8")]
     Utf8,
@@ -67,8 +61,8 @@ pub enum DecodeReason {
 impl DecodeError {
     #[cold]
     #[inline(never)]
-    pub fn new(what: &'static str, at: usize, why: DecodeReason) -> DecodeError {
-        DecodeError(Box::new(DecodeDetail { what, at, why }))
+    pub fn new(context: &'static str, position: usize, reason: DecodeReason) -> DecodeError {
+        DecodeError(Box::new(DecodeDetail { context, position, reason }))
     }
 }
 
@@ -81,7 +75,7 @@ impl Deref for DecodeError {
 
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at byte {}: {}", self.what, self.at, self.why)
+        write!(f, "{} at byte {}: {}", self.context, self.position, self.reason)
     }
 }
 
@@ -92,10 +86,7 @@ impl core::error::Error for DecodeError {}
 pub enum EncodeError {
     /// The message does not have this version.
     #[error("{message} has no version {version}")]
-    Version {
-        message: &'static str,
-        version: i16,
-    },
+    Version { message: &'static str, version: i16 },
     /// A non-ignorable field is set, but the version lacks it.
     #[error("{field} is set and version {version} does not have it")]
     Field {
@@ -112,7 +103,5 @@ pub enum EncodeError {
     },
     /// A string, array or frame is too long for its length field.
     #[error("{len} is more than the length field can say")]
-    TooLong {
-        len: usize,
-    },
+    TooLong { len: usize },
 }

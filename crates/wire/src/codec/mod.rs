@@ -12,7 +12,7 @@ mod writer;
 
 pub use error::{DecodeDetail, DecodeError, DecodeReason, EncodeError};
 pub use reader::Reader;
-pub(crate) use writer::SHARE_FROM;
+pub(crate) use writer::SHARE_THRESHOLD;
 pub use writer::Writer;
 
 use crate::api::ApiKey;

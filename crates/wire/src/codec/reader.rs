@@ -24,7 +24,7 @@ pub struct Reader<'a> {
     /// The length of the input.
     len: usize,
     /// Name of the message being decoded, for errors.
-    what: &'static str,
+    context: &'static str,
 }
 
 impl<'a> Reader<'a> {
@@ -38,7 +38,7 @@ impl<'a> Reader<'a> {
                 next,
                 cur_end: first.len(),
                 len: rope.len(),
-                what: "frame",
+                context: "frame",
             },
             None => Reader::from_slice(&[]),
         }
@@ -47,7 +47,14 @@ impl<'a> Reader<'a> {
     /// Creates a reader over a slice. Records read from it are copied, since a slice cannot be shared.
     #[inline]
     pub fn from_slice(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { cur: bytes, piece: None, next: &[], cur_end: bytes.len(), len: bytes.len(), what: "bytes" }
+        Reader {
+            cur: bytes,
+            piece: None,
+            next: &[],
+            cur_end: bytes.len(),
+            len: bytes.len(),
+            context: "bytes",
+        }
     }
 
     /// The position in the input, in bytes.
@@ -63,15 +70,15 @@ impl<'a> Reader<'a> {
 
     /// Sets the name that subsequent errors report as being decoded.
     #[inline]
-    pub fn begin(&mut self, what: &'static str) {
-        self.what = what;
+    pub fn begin(&mut self, context: &'static str) {
+        self.context = context;
     }
 
     /// Builds an error at the current position.
     #[cold]
     #[inline(never)]
-    pub fn error(&self, why: DecodeReason) -> DecodeError {
-        DecodeError::new(self.what, self.position(), why)
+    pub fn error(&self, reason: DecodeReason) -> DecodeError {
+        DecodeError::new(self.context, self.position(), reason)
     }
 
     /// Fails if any bytes remain.
@@ -112,13 +119,13 @@ impl<'a> Reader<'a> {
 
     /// Returns all remaining bytes if they are contiguous.
     #[inline]
-    pub fn in_one_piece(&self) -> Option<&'a [u8]> {
+    pub fn as_contiguous(&self) -> Option<&'a [u8]> {
         self.next.is_empty().then_some(self.cur)
     }
 
     /// Returns the rest of the current piece, which is empty at a piece boundary.
     #[inline]
-    pub(crate) fn here(&self) -> &'a [u8] {
+    pub(crate) fn current_piece(&self) -> &'a [u8] {
         self.cur
     }
 
@@ -477,7 +484,7 @@ impl<'a> Reader<'a> {
 
     /// Fast path for compact, non-null `records`. Returns `None` if they are null or malformed.
     #[inline(always)]
-    pub(crate) fn usual_records(&mut self) -> Option<Rope> {
+    pub(crate) fn compact_records(&mut self) -> Option<Rope> {
         let len = match self.cur {
             // A typical batch has a two-byte length.
             [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] => {
@@ -491,7 +498,7 @@ impl<'a> Reader<'a> {
 
     /// Borrows the next `N` bytes. Returns `None` if they are not all in the current piece.
     #[inline(always)]
-    pub(crate) fn in_place<const N: usize>(&mut self) -> Option<&'a [u8; N]> {
+    pub(crate) fn borrow_array<const N: usize>(&mut self) -> Option<&'a [u8; N]> {
         let (head, rest) = self.cur.split_first_chunk()?;
         self.cur = rest;
         Some(head)
@@ -501,9 +508,9 @@ impl<'a> Reader<'a> {
     ///
     /// Fails if the remaining bytes cannot hold that many elements.
     #[inline]
-    pub fn array_len(&mut self, flexible: bool, smallest: usize) -> Result<Option<usize>, DecodeError> {
+    pub fn array_len(&mut self, flexible: bool, min_size: usize) -> Result<Option<usize>, DecodeError> {
         let Some(announced) = self.long_len(flexible)? else { return Ok(None) };
-        if announced.saturating_mul(smallest) > self.remaining() {
+        if announced.saturating_mul(min_size) > self.remaining() {
             return Err(self.error(DecodeReason::TooMany { announced, left: self.remaining() }));
         }
         Ok(Some(announced))
@@ -512,7 +519,7 @@ impl<'a> Reader<'a> {
     /// Returns how many elements may be preallocated: at most twice the remaining bytes in memory. Elements
     /// can be far larger in memory than on the wire, so the check in [`Reader::array_len`] is not enough.
     #[inline]
-    fn reservation<T>(&self) -> usize {
+    fn max_preallocation<T>(&self) -> usize {
         2 * self.remaining() / size_of::<T>().max(1) + 4
     }
 
@@ -521,11 +528,11 @@ impl<'a> Reader<'a> {
     pub fn array<T>(
         &mut self,
         flexible: bool,
-        smallest: usize,
+        min_size: usize,
         read: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
-        match self.array_opt(flexible, smallest, read)? {
-            Some(all) => Ok(all),
+        match self.array_opt(flexible, min_size, read)? {
+            Some(elements) => Ok(elements),
             None => Err(self.error(DecodeReason::Null)),
         }
     }
@@ -535,15 +542,15 @@ impl<'a> Reader<'a> {
     pub fn array_opt<T>(
         &mut self,
         flexible: bool,
-        smallest: usize,
+        min_size: usize,
         mut read: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<Vec<T>>, DecodeError> {
-        let Some(len) = self.array_len(flexible, smallest)? else { return Ok(None) };
-        let mut all = Vec::with_capacity(len.min(self.reservation::<T>()));
+        let Some(len) = self.array_len(flexible, min_size)? else { return Ok(None) };
+        let mut elements = Vec::with_capacity(len.min(self.max_preallocation::<T>()));
         for _ in 0..len {
-            all.push(read(self)?);
+            elements.push(read(self)?);
         }
-        Ok(Some(all))
+        Ok(Some(elements))
     }
 
     /// Reads a tagged field's header. Returns the tag and the position at which its data ends.

@@ -10,7 +10,7 @@ use crate::rope::Rope;
 use crate::uuid::Uuid;
 
 /// Records of at least this many bytes are shared as separate pieces. Smaller ones are cheaper to copy.
-pub(crate) const SHARE_FROM: usize = 256;
+pub(crate) const SHARE_THRESHOLD: usize = 256;
 
 /// Encodes into one growing buffer. Large records are not copied, but spliced in as shared pieces.
 ///
@@ -310,7 +310,7 @@ impl Writer {
 
     /// Appends a rope: copied if it is small, shared otherwise.
     pub fn rope(&mut self, value: &Rope) {
-        if value.len() < SHARE_FROM {
+        if value.len() < SHARE_THRESHOLD {
             for piece in value.pieces() {
                 self.raw(piece);
             }

@@ -16,19 +16,19 @@ use crate::uuid::Uuid;
 
 /// Overrides how a bytes field is printed. Takes the field's name and content, and returns JSON, or `None`
 /// for base64.
-pub type Instead<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Option<String>;
+pub type BytesFormatter<'a> = &'a mut dyn FnMut(&str, &[u8]) -> Option<String>;
 
 /// Decodes a message at `version` and formats it as JSON. Trailing bytes stay in the reader.
 pub fn write(
     schema: &Schema,
     version: i16,
     reader: &mut Reader<'_>,
-    instead: Instead<'_>,
+    format_bytes: BytesFormatter<'_>,
 ) -> Result<String, DecodeError> {
     reader.begin(schema.name);
     reader.check_version(version, schema.versions.min, schema.versions.max)?;
     let flexible = version >= schema.flexible_from;
-    Printer { version, flexible, instead }.structure(schema.fields, reader)
+    Printer { version, flexible, format_bytes }.structure(schema.fields, reader)
 }
 
 /// Quotes a JSON string with the same escapes as Jackson.
@@ -79,15 +79,15 @@ fn base64(bytes: &[u8]) -> String {
 struct Printer<'a> {
     version: i16,
     flexible: bool,
-    instead: Instead<'a>,
+    format_bytes: BytesFormatter<'a>,
 }
 
 impl Printer<'_> {
     fn structure(&mut self, fields: &[Field], reader: &mut Reader<'_>) -> Result<String, DecodeError> {
         let mut values: Vec<Option<String>> = Vec::with_capacity(fields.len());
         for field in fields {
-            let here = field.versions.contains(self.version) && field.tag.is_none();
-            values.push(if here { Some(self.value(field, reader)?) } else { None });
+            let present = field.versions.contains(self.version) && field.tag.is_none();
+            values.push(if present { Some(self.value(field, reader)?) } else { None });
         }
         if self.flexible {
             for _ in 0..reader.uvarint()? {
@@ -96,7 +96,7 @@ impl Printer<'_> {
                 match fields.iter().position(known) {
                     Some(i) => {
                         let value = self.value(&fields[i], reader)?;
-                        values[i] = Some(value).filter(|value| *value != default_of(&fields[i]));
+                        values[i] = Some(value).filter(|value| *value != default_json(&fields[i]));
                     }
                     None => reader.skip_to(end)?,
                 }
@@ -118,7 +118,7 @@ impl Printer<'_> {
 
     fn value(&mut self, field: &Field, reader: &mut Reader<'_>) -> Result<String, DecodeError> {
         let nullable = field.nullable.is_some_and(|versions| versions.contains(self.version));
-        let value = self.of_type(field, &field.ty, reader)?;
+        let value = self.typed_value(field, &field.ty, reader)?;
         match value {
             Some(value) => Ok(value),
             None if nullable => Ok("null".into()),
@@ -127,7 +127,7 @@ impl Printer<'_> {
     }
 
     /// Reads and formats a value of type `ty`. Returns `None` for null.
-    fn of_type(
+    fn typed_value(
         &mut self,
         field: &Field,
         ty: &Type,
@@ -164,7 +164,7 @@ impl Printer<'_> {
                 let Some(len) = reader.array_len(flexible, 1)? else { return Ok(None) };
                 let mut out = String::from("[");
                 for i in 0..len {
-                    let value = self.of_type(field, element, reader)?;
+                    let value = self.typed_value(field, element, reader)?;
                     write!(out, "{}{}", if i > 0 { "," } else { "" }, value.as_deref().unwrap_or("null"))
                         .expect("writing to a String cannot fail");
                 }
@@ -175,12 +175,12 @@ impl Printer<'_> {
     }
 
     fn bytes(&mut self, field: &Field, bytes: Cow<'_, [u8]>) -> String {
-        (self.instead)(field.name, &bytes).unwrap_or_else(|| format!("\"{}\"", base64(&bytes)))
+        (self.format_bytes)(field.name, &bytes).unwrap_or_else(|| format!("\"{}\"", base64(&bytes)))
     }
 }
 
 /// Returns the JSON of a field's default value.
-fn default_of(field: &Field) -> String {
+fn default_json(field: &Field) -> String {
     match (&field.ty, field.default) {
         (Type::String, "null") | (_, "null") => "null".into(),
         (Type::String, text) => quote(text),
@@ -206,7 +206,7 @@ mod tests {
     use crate::schema::SCHEMAS;
 
     #[test]
-    fn tagged_fields_print_in_the_order_of_the_schema_and_only_when_they_differ() {
+    fn tagged_fields_print_in_schema_order_unless_default() {
         let record = PartitionChangeRecord {
             partition_id: 1,
             topic_id: Uuid([7; 16]),
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn scalars_as_java_prints_them() {
+    fn scalars_print_as_in_java() {
         for (value, text) in [
             (2048.0, "2048.0"),
             (0.0, "0.0"),

@@ -4,7 +4,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 /// Up to this many keys are kept in an unordered list.
-const FEW: usize = 8;
+const MAX_UNORDERED: usize = 8;
 /// Maximum length of the queue of ascending keys. Removing a key from its middle moves up to half of them.
 const MAX_QUEUED: usize = 256;
 
@@ -16,14 +16,14 @@ const MAX_QUEUED: usize = 256;
 #[derive(Clone, Debug)]
 pub struct DueSet<K> {
     first: Option<K>,
-    few: Vec<K>,
+    unordered: Vec<K>,
     queue: VecDeque<K>,
     others: BTreeSet<K>,
 }
 
 impl<K> Default for DueSet<K> {
     fn default() -> Self {
-        Self { first: None, few: Vec::new(), queue: VecDeque::new(), others: BTreeSet::new() }
+        Self { first: None, unordered: Vec::new(), queue: VecDeque::new(), others: BTreeSet::new() }
     }
 }
 
@@ -38,11 +38,11 @@ impl<K: Copy + Ord> DueSet<K> {
     pub fn insert(&mut self, key: K) {
         if self.first.is_none_or(|first| key < first) {
             self.first = Some(key);
-        } else if self.few.contains(&key) {
+        } else if self.unordered.contains(&key) {
             return;
         }
-        if self.few.len() < FEW && self.queue.is_empty() && self.others.is_empty() {
-            self.few.push(key);
+        if self.unordered.len() < MAX_UNORDERED && self.queue.is_empty() && self.others.is_empty() {
+            self.unordered.push(key);
         } else {
             self.insert_among_many(key);
         }
@@ -64,21 +64,21 @@ impl<K: Copy + Ord> DueSet<K> {
             return self.queue.pop_front().is_some();
         }
         match self.queue.binary_search(key) {
-            Ok(at) => self.queue.remove(at).is_some(),
+            Ok(index) => self.queue.remove(index).is_some(),
             Err(_) => self.others.remove(key),
         }
     }
 
     #[inline]
     pub fn remove(&mut self, key: &K) -> bool {
-        match self.few.iter().position(|other| other == key) {
-            Some(at) => _ = self.few.swap_remove(at),
+        match self.unordered.iter().position(|other| other == key) {
+            Some(index) => _ = self.unordered.swap_remove(index),
             None if self.remove_among_many(key) => {}
             None => return false,
         }
         if self.first == Some(*key) {
             let ordered = self.queue.front().into_iter().chain(self.others.first());
-            self.first = self.few.iter().chain(ordered).min().copied();
+            self.first = self.unordered.iter().chain(ordered).min().copied();
         }
         true
     }

@@ -7,7 +7,7 @@ use core::iter::FusedIterator;
 use core::ops::{Index, RangeBounds};
 use core::slice;
 
-use super::places;
+use super::index_range;
 
 /// An ordered map for few entries, with the methods of `BTreeMap`.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -34,7 +34,7 @@ pub struct IterMut<'a, K, V>(slice::IterMut<'a, (K, V)>);
 pub struct Entry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     key: K,
-    place: Result<usize, usize>,
+    position: Result<usize, usize>,
 }
 
 #[allow(missing_docs, reason = "the methods are those of BTreeMap")]
@@ -109,10 +109,10 @@ impl<K: Ord, V> SortedMap<K, V> {
     {
         // For a few small keys, such as node ids, a linear scan takes half the time of a binary search.
         if size_of::<K>() <= size_of::<u64>() && self.entries.len() <= 4 {
-            let mut places = self.entries.iter().map(|(other, _)| other.borrow()).enumerate();
-            return match places.find(|(_, other)| *other >= key) {
-                Some((at, other)) if other == key => Ok(at),
-                behind => Err(behind.map_or(self.entries.len(), |(at, _)| at)),
+            let mut keys = self.entries.iter().map(|(other, _)| other.borrow()).enumerate();
+            return match keys.find(|(_, other)| *other >= key) {
+                Some((index, other)) if other == key => Ok(index),
+                next => Err(next.map_or(self.entries.len(), |(index, _)| index)),
             };
         }
         self.entries.binary_search_by(|(other, _)| other.borrow().cmp(key))
@@ -121,8 +121,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Like [`find`](Self::find), with a fast path for a key greater than all others: most maps are filled in
     /// order.
     fn find_to_insert(&self, key: &K) -> Result<usize, usize> {
-        let behind = self.entries.last().is_none_or(|(last, _)| last < key);
-        if behind { Err(self.entries.len()) } else { self.find(key) }
+        let is_last = self.entries.last().is_none_or(|(last, _)| last < key);
+        if is_last { Err(self.entries.len()) } else { self.find(key) }
     }
 
     /// Like [`find`](Self::find), but first tries the entries at and just after `cursor`, and moves it to the
@@ -130,7 +130,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     #[inline]
     fn find_from(&self, cursor: &mut Cursor, key: &K) -> Option<usize> {
         let mut near = self.entries.iter().enumerate().skip(cursor.0).take(CURSOR_REACH);
-        let found = near.find(|(_, (other, _))| other == key).map(|(at, _)| at);
+        let found = near.find(|(_, (other, _))| other == key).map(|(index, _)| index);
         cursor.0 = found.or_else(|| self.find(key).ok())?;
         Some(cursor.0)
     }
@@ -139,20 +139,20 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// `cursor`.
     #[inline]
     pub fn get_from(&self, cursor: &mut Cursor, key: &K) -> Option<&V> {
-        self.find_from(cursor, key).map(|at| &self.entries[at].1)
+        self.find_from(cursor, key).map(|index| &self.entries[index].1)
     }
 
     /// Like [`get_from`](Self::get_from), but returns a mutable reference.
     #[inline]
     pub fn get_mut_from(&mut self, cursor: &mut Cursor, key: &K) -> Option<&mut V> {
-        self.find_from(cursor, key).map(|at| &mut self.entries[at].1)
+        self.find_from(cursor, key).map(|index| &mut self.entries[index].1)
     }
 
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
-        self.find(key).ok().map(|at| &self.entries[at].1)
+        self.find(key).ok().map(|index| &self.entries[index].1)
     }
 
     pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
@@ -167,7 +167,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.find(key).ok().map(|at| &mut self.entries[at].1)
+        self.find(key).ok().map(|index| &mut self.entries[index].1)
     }
 
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
@@ -180,9 +180,9 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Inserts a value and returns the previous one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find_to_insert(&key) {
-            Ok(at) => Some(core::mem::replace(&mut self.entries[at].1, value)),
-            Err(at) => {
-                self.entries.insert(at, (key, value));
+            Ok(index) => Some(core::mem::replace(&mut self.entries[index].1, value)),
+            Err(index) => {
+                self.entries.insert(index, (key, value));
                 None
             }
         }
@@ -209,12 +209,12 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.find(key).ok().map(|at| self.entries.remove(at))
+        self.find(key).ok().map(|index| self.entries.remove(index))
     }
 
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        let place = self.find_to_insert(&key);
-        Entry { map: self, key, place }
+        let position = self.find_to_insert(&key);
+        Entry { map: self, key, position }
     }
 
     /// `entry(key).or_default()`, optimized for a key that is nearly always present.
@@ -224,18 +224,18 @@ impl<K: Ord, V> SortedMap<K, V> {
         V: Default,
     {
         match self.find(&key) {
-            Ok(at) => &mut self.entries[at].1,
-            Err(at) => self.insert_default(at, key),
+            Ok(index) => &mut self.entries[index].1,
+            Err(index) => self.insert_default(index, key),
         }
     }
 
     #[cold]
-    fn insert_default(&mut self, at: usize, key: K) -> &mut V
+    fn insert_default(&mut self, index: usize, key: K) -> &mut V
     where
         V: Default,
     {
-        self.entries.insert(at, (key, V::default()));
-        &mut self.entries[at].1
+        self.entries.insert(index, (key, V::default()));
+        &mut self.entries[index].1
     }
 
     /// Returns the entries whose keys are in `range`.
@@ -243,7 +243,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        Iter(self.entries[places(&self.entries, |(key, _)| key.borrow(), &range)].iter())
+        Iter(self.entries[index_range(&self.entries, |(key, _)| key.borrow(), &range)].iter())
     }
 
     /// Like [`range`](Self::range), with mutable values.
@@ -251,8 +251,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let places = places(&self.entries, |(key, _)| key.borrow(), &range);
-        IterMut(self.entries[places].iter_mut())
+        let indexes = index_range(&self.entries, |(key, _)| key.borrow(), &range);
+        IterMut(self.entries[indexes].iter_mut())
     }
 }
 
@@ -263,8 +263,8 @@ impl<'a, K, V> Entry<'a, K, V> {
     }
 
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
-        if let Ok(at) = self.place {
-            change(&mut self.map.entries[at].1);
+        if let Ok(index) = self.position {
+            change(&mut self.map.entries[index].1);
         }
         self
     }
@@ -274,11 +274,11 @@ impl<'a, K, V> Entry<'a, K, V> {
     }
 
     pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'a mut V {
-        let at = self.place.unwrap_or_else(|at| {
-            self.map.entries.insert(at, (self.key, value()));
-            at
+        let index = self.position.unwrap_or_else(|index| {
+            self.map.entries.insert(index, (self.key, value()));
+            index
         });
-        &mut self.map.entries[at].1
+        &mut self.map.entries[index].1
     }
 
     pub fn or_default(self) -> &'a mut V

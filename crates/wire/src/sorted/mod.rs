@@ -16,7 +16,7 @@ pub use set::SortedSet;
 use core::ops::{Bound, Range, RangeBounds};
 
 /// Returns the index range of the entries whose keys are within `range`.
-fn places<T, Q: Ord + ?Sized>(
+fn index_range<T, Q: Ord + ?Sized>(
     entries: &[T],
     key: impl Fn(&T) -> &Q,
     range: &impl RangeBounds<Q>,

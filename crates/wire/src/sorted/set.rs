@@ -6,7 +6,7 @@ use core::fmt::{Debug, Formatter};
 use core::ops::RangeBounds;
 use core::slice;
 
-use super::places;
+use super::index_range;
 
 /// An ordered set for few entries, with the methods of `BTreeSet`.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -78,19 +78,19 @@ impl<K: Ord> SortedSet<K> {
 
     /// Adds `key`. Returns true if it was not present.
     pub fn insert(&mut self, key: K) -> bool {
-        let place = self.find_to_insert(&key);
-        if let Err(at) = place {
-            self.keys.insert(at, key);
+        let position = self.find_to_insert(&key);
+        if let Err(index) = position {
+            self.keys.insert(index, key);
         }
-        place.is_err()
+        position.is_err()
     }
 
     /// Adds `key`, and returns the equal key that it replaces, if any.
     pub fn replace(&mut self, key: K) -> Option<K> {
         match self.find_to_insert(&key) {
-            Ok(at) => Some(core::mem::replace(&mut self.keys[at], key)),
-            Err(at) => {
-                self.keys.insert(at, key);
+            Ok(index) => Some(core::mem::replace(&mut self.keys[index], key)),
+            Err(index) => {
+                self.keys.insert(index, key);
                 None
             }
         }
@@ -111,7 +111,7 @@ impl<K: Ord> SortedSet<K> {
         if self.keys.last()?.borrow() == key {
             return self.keys.pop();
         }
-        self.find(key).ok().map(|at| self.keys.remove(at))
+        self.find(key).ok().map(|index| self.keys.remove(index))
     }
 
     /// Returns the values in `range`.
@@ -119,7 +119,7 @@ impl<K: Ord> SortedSet<K> {
     where
         K: Borrow<Q>,
     {
-        self.keys[places(&self.keys, |key| key.borrow(), &range)].iter()
+        self.keys[index_range(&self.keys, |key| key.borrow(), &range)].iter()
     }
 
     pub fn union<'a>(&'a self, other: &'a Self) -> vec::IntoIter<&'a K> {

@@ -18,10 +18,10 @@ fn ascending_keys_beyond_the_queue_stay_in_order_and_unique() {
 
 proptest! {
     #[test]
-    fn what_is_due_first_is_what_a_tree_has_first(steps in prop::collection::vec((0..6u8, 0..40u8), 0..200)) {
+    fn due_set_matches_btree_set(steps in prop::collection::vec((0..6u8, 0..40u8), 0..200)) {
         let (mut due, mut tree) = (DueSet::default(), BTreeSet::new());
-        for (what, key) in steps {
-            match what {
+        for (op, key) in steps {
+            match op {
                 0..=2 => _ = (due.insert(key), tree.insert(key)),
                 3..=4 => prop_assert_eq!(due.remove(&key), tree.remove(&key)),
                 _ => prop_assert_eq!(due.pop_first(), tree.pop_first()),
@@ -32,11 +32,11 @@ proptest! {
     }
 
     #[test]
-    fn a_map_answers_as_a_tree_does(steps in prop::collection::vec((0..8u8, 0..24u8, any::<u16>()), 0..120)) {
+    fn sorted_map_matches_btree_map(steps in prop::collection::vec((0..8u8, 0..24u8, any::<u16>()), 0..120)) {
         let (mut map, mut tree) = (SortedMap::new(), BTreeMap::new());
         let mut cursor = Cursor::default();
-        for (what, key, value) in steps {
-            match what {
+        for (op, key, value) in steps {
+            match op {
                 0..=2 => prop_assert_eq!(map.insert(key, value), tree.insert(key, value)),
                 3 => prop_assert_eq!(map.remove(&key), tree.remove(&key)),
                 4 => prop_assert_eq!(
@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn a_set_answers_as_a_tree_does(a: Vec<u8>, b: Vec<u8>, key: u8) {
+    fn sorted_set_matches_btree_set(a: Vec<u8>, b: Vec<u8>, key: u8) {
         let (mut set, mut tree): (SortedSet<u8>, BTreeSet<u8>) = (a.iter().copied().collect(), a.into_iter().collect());
         let (other, others): (SortedSet<u8>, BTreeSet<u8>) = (b.iter().copied().collect(), b.into_iter().collect());
         prop_assert!(set.difference(&other).eq(tree.difference(&others)));

@@ -10,25 +10,25 @@ use wire::{ApiKey, DecodeError, EncodeError, Reader, Record, Rope, Writer};
 /// The reason that a round trip failed.
 #[derive(Debug)]
 #[allow(dead_code, reason = "for the text of a failure")]
-pub enum Failed {
+pub enum RoundTripError {
     Decode(DecodeError),
     Encode(EncodeError),
 }
 
-impl From<DecodeError> for Failed {
-    fn from(e: DecodeError) -> Failed {
-        Failed::Decode(e)
+impl From<DecodeError> for RoundTripError {
+    fn from(e: DecodeError) -> RoundTripError {
+        RoundTripError::Decode(e)
     }
 }
 
-impl From<EncodeError> for Failed {
-    fn from(e: EncodeError) -> Failed {
-        Failed::Encode(e)
+impl From<EncodeError> for RoundTripError {
+    fn from(e: EncodeError) -> RoundTripError {
+        RoundTripError::Encode(e)
     }
 }
 
 /// Decodes a message of any schema and encodes it again.
-pub fn recode(schema: &Schema, version: i16, bytes: &Rope) -> Result<Rope, Failed> {
+pub fn recode(schema: &Schema, version: i16, bytes: &Rope) -> Result<Rope, RoundTripError> {
     let mut r = Reader::new(bytes);
     let mut w = Writer::new();
     match schema.kind {
@@ -59,7 +59,7 @@ fn api(schema: &Schema) -> ApiKey {
     ApiKey::try_from(schema.key).expect("a schema of an API")
 }
 
-fn other(name: &str, version: i16, r: &mut Reader<'_>, w: &mut Writer) -> Result<(), Failed> {
+fn other(name: &str, version: i16, r: &mut Reader<'_>, w: &mut Writer) -> Result<(), RoundTripError> {
     macro_rules! by_name {
         ($($record:ident)*) => {
             match name {

@@ -23,7 +23,7 @@ impl Rng {
         self.next() % n
     }
 
-    pub fn chance(&mut self, one_in: u64) -> bool {
+    pub fn one_in(&mut self, one_in: u64) -> bool {
         self.below(one_in) == 0
     }
 }
@@ -31,12 +31,12 @@ impl Rng {
 /// Encodes a random message of a schema at `version`.
 pub fn message(schema: &Schema, version: i16, rng: &mut Rng) -> Vec<u8> {
     let mut out = Vec::new();
-    let mut maker = Maker { version, flexible: version >= schema.flexible_from, rng, depth: 0 };
-    maker.fields(schema.fields, &mut out);
+    let mut generator = Generator { version, flexible: version >= schema.flexible_from, rng, depth: 0 };
+    generator.fields(schema.fields, &mut out);
     out
 }
 
-struct Maker<'r> {
+struct Generator<'r> {
     version: i16,
     flexible: bool,
     rng: &'r mut Rng,
@@ -51,7 +51,7 @@ pub fn uvarint(mut value: u32, out: &mut Vec<u8>) {
     out.push(value as u8);
 }
 
-impl Maker<'_> {
+impl Generator<'_> {
     /// Writes the fields of a structure. Returns true if all have their default.
     fn fields(&mut self, fields: &[Field], out: &mut Vec<u8>) -> bool {
         let mut all_default = true;
@@ -71,7 +71,7 @@ impl Maker<'_> {
         let mut present = Vec::new();
         for (tag, field) in tagged {
             let mut bytes = Vec::new();
-            if self.rng.chance(2) && !self.field(field, &mut bytes) {
+            if self.rng.one_in(2) && !self.field(field, &mut bytes) {
                 present.push((tag, bytes));
             }
         }
@@ -89,7 +89,7 @@ impl Maker<'_> {
     fn field(&mut self, field: &Field, out: &mut Vec<u8>) -> bool {
         let nullable = field.nullable.is_some_and(|v| v.contains(self.version));
         let is_struct = matches!(field.ty, Type::Struct(_));
-        if nullable && (self.rng.chance(4) || self.depth > 6) {
+        if nullable && (self.rng.one_in(4) || self.depth > 6) {
             match field.ty {
                 Type::Struct(_) if field.tag.is_some() => out.push(0),
                 Type::Struct(_) => out.push(0xff),
@@ -155,7 +155,7 @@ impl Maker<'_> {
             }
             Type::Uuid => {
                 // Some decoders map the reserved ids to other values.
-                let bytes: [u8; 16] = if self.rng.chance(4) {
+                let bytes: [u8; 16] = if self.rng.one_in(4) {
                     [0; 16]
                 } else {
                     ((self.rng.next() as u128) << 64 | self.rng.next() as u128 | 1 << 100).to_be_bytes()
@@ -211,9 +211,9 @@ impl Maker<'_> {
 
     /// Returns a length that is usually below `usual` and sometimes up to `max`, so that two-byte lengths
     /// occur.
-    fn len(&mut self, usual: u64, most: u64) -> usize {
-        let most = if self.rng.chance(30) { most } else { usual };
-        self.rng.below(most) as usize
+    fn len(&mut self, usual: u64, max: u64) -> usize {
+        let max = if self.rng.one_in(30) { max } else { usual };
+        self.rng.below(max) as usize
     }
 
     fn long_len(&mut self, len: usize, out: &mut Vec<u8>) {

@@ -10,16 +10,16 @@ use reports::plain;
 use rustyline::ExternalPrinter;
 use shell::Shell;
 
-use super::{columns, held};
+use super::{expand_tabs, lock};
 
 /// Interval at which virtual time is advanced.
 const TICK: Duration = Duration::from_millis(100);
 /// Maximum real time credited per tick, in seconds, in case the simulator cannot keep up.
-const MOST: f64 = 0.25;
+const MAX_TICK_SECONDS: f64 = 0.25;
 
 /// The thread that advances time. Stops when dropped.
 pub struct Clock {
-    ends: Option<Sender<()>>,
+    stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -29,16 +29,16 @@ pub struct Clock {
 )]
 /// Starts the clock of a session. Output is printed above the line that is being edited.
 pub fn start(shell: Arc<Mutex<Shell>>, mut printer: impl ExternalPrinter + Send + 'static) -> Clock {
-    let (ends, ended) = mpsc::channel();
-    let passed = sim::runner::stopwatch();
+    let (stop, stopped) = mpsc::channel();
+    let elapsed = sim::runner::stopwatch();
     let thread = std::thread::spawn(move || {
-        let mut told = 0.0;
+        let mut previous = 0.0;
         loop {
-            let last = ended.recv_timeout(TICK) != Err(RecvTimeoutError::Timeout);
-            let now = passed();
-            let text = held(&shell).tick(((now - told).min(MOST) * 1e9) as u64).text;
-            told = now;
-            if !text.is_empty() && printer.print(plain::shown(&columns(&text)).into_owned()).is_err() {
+            let last = stopped.recv_timeout(TICK) != Err(RecvTimeoutError::Timeout);
+            let now = elapsed();
+            let text = lock(&shell).tick(((now - previous).min(MAX_TICK_SECONDS) * 1e9) as u64).text;
+            previous = now;
+            if !text.is_empty() && printer.print(plain::sanitize(&expand_tabs(&text)).into_owned()).is_err() {
                 return;
             }
             if last {
@@ -46,12 +46,12 @@ pub fn start(shell: Arc<Mutex<Shell>>, mut printer: impl ExternalPrinter + Send 
             }
         }
     });
-    Clock { ends: Some(ends), thread: Some(thread) }
+    Clock { stop: Some(stop), thread: Some(thread) }
 }
 
 impl Drop for Clock {
     fn drop(&mut self) {
-        drop(self.ends.take());
+        drop(self.stop.take());
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }

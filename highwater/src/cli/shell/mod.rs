@@ -11,12 +11,12 @@ use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Context, Editor, Helper, Highlighter, Hinter, Validator};
 use shell::{Alias, Reply, Shell};
 
-use super::{import, load, out, refuse};
+use super::{import, load, out, usage_error};
 
 mod clock;
 
 /// Identifies a file that was written by an earlier `save`.
-const SAVED: &str = "\"title\": \"A session on the lab host\"";
+const SAVED_SESSION_MARKER: &str = "\"title\": \"A session on the lab host\"";
 
 /// Options of `highwater shell`.
 #[derive(Args, Debug)]
@@ -35,57 +35,62 @@ pub fn shell(args: &ShellArgs) -> u8 {
     let seed = args.seed.unwrap_or_else(crate::source::random_seed);
     let shell = match args.files.as_slice() {
         [] => Ok(Shell::new(None, seed)),
-        [one] if !is_of_a_cluster(one) => {
+        [one] if !is_cluster_file(one) => {
             let document =
-                load(one).and_then(|sheet| sheet.document(None, &[]).map_err(|why| why.to_string()));
+                load(one).and_then(|file| file.document(None, &[]).map_err(|error| error.to_string()));
             document.map(|document| Shell::new(Some(document), seed))
         }
-        files => of_files(files, seed),
+        files => from_cluster_files(files, seed),
     };
     let shell = match shell {
         Ok(shell) => shell,
-        Err(why) => return refuse(&why),
+        Err(error) => return usage_error(&error),
     };
     if std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
-        out::tell(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
-        terminal(shell)
+        out::eprintln(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
+        run_interactive(shell)
     } else {
-        out::tell(&format!("seed {seed}"));
-        script(shell.with_sheet())
+        out::eprintln(&format!("seed {seed}"));
+        run_script(shell.with_sheet())
     }
 }
 
 /// True if the file describes a real cluster (compose or properties file) and is not a scenario.
-fn is_of_a_cluster(path: &Path) -> bool {
-    let ending = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-    ["yml", "yaml", "properties"].contains(&ending.as_str())
+fn is_cluster_file(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+    ["yml", "yaml", "properties"].contains(&extension.as_str())
 }
 
 /// Creates a shell from a compose file or properties files, and prints the settings that were dropped or
 /// changed.
-fn of_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
-    if let Some(other) = files.iter().find(|path| path.extension().is_some_and(|ending| ending == "json")) {
+fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
+    if let Some(other) =
+        files.iter().find(|path| path.extension().is_some_and(|extension| extension == "json"))
+    {
         return Err(format!(
             "error: {}: a scenario cannot be combined with other files\n  = help: highwater shell {}",
             other.display(),
-            sim::text::file_word(other)
+            sim::text::shell_quote_path(other)
         ));
     }
-    let (imported, texts) = import::imported(files, &[])?;
+    let (imported, texts) = import::import_files(files, &[])?;
     for line in imported.scenario.lines().map_while(|line| line.strip_prefix("//")) {
-        out::tell(line.strip_prefix(' ').unwrap_or(line));
+        out::eprintln(line.strip_prefix(' ').unwrap_or(line));
     }
-    let sheet =
+    let file =
         sim::scenario::parse(Path::new("imported.json"), imported.scenario).map_err(|e| e.to_string())?;
-    let document = sheet.document(None, &[]).map_err(|why| why.to_string())?;
-    let alias =
-        |stand: ::import::Stand| Alias { node: stand.node, names: stand.names, addresses: stand.addresses };
+    let document = file.document(None, &[]).map_err(|error| error.to_string())?;
+    let alias = |server: ::import::ServerAlias| Alias {
+        node: server.node,
+        names: server.names,
+        addresses: server.addresses,
+    };
     let aliases = imported.nodes.into_iter().map(alias).collect();
     Ok(Shell::new(Some(document), seed).with_files(aliases, &texts))
 }
 
 /// Runs lines from a pipe or a file.
-fn script(mut shell: Shell) -> u8 {
+fn run_script(mut shell: Shell) -> u8 {
     let mut input = std::io::stdin().lock();
     let mut line = Vec::new();
     loop {
@@ -93,12 +98,12 @@ fn script(mut shell: Shell) -> u8 {
         match input.read_until(b'\n', &mut line) {
             Ok(0) => break,
             Ok(_) => {}
-            Err(error) => return refuse(&format!("error: standard input cannot be read: {error}")),
+            Err(error) => return usage_error(&format!("error: standard input cannot be read: {error}")),
         }
         let text = String::from_utf8_lossy(&line);
         let reply = shell.line(text.trim_end_matches('\n'));
         if let Some((path, _)) = &reply.edit {
-            out::tell(&format!(
+            out::eprintln(&format!(
                 "  = note: no editor is available in a script; append a line with: echo broker.id=1 >> {path}"
             ));
         }
@@ -111,17 +116,17 @@ fn script(mut shell: Shell) -> u8 {
 }
 
 /// Runs an interactive session.
-fn terminal(shell: Shell) -> u8 {
+fn run_interactive(shell: Shell) -> u8 {
     let shell = Arc::new(Mutex::new(shell));
     let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true).build();
-    let mut editor: Editor<Words, DefaultHistory> = match Editor::with_config(config) {
+    let mut editor: Editor<Completions, DefaultHistory> = match Editor::with_config(config) {
         Ok(editor) => editor,
-        Err(error) => return refuse(&format!("error: this terminal cannot be used: {error}")),
+        Err(error) => return usage_error(&format!("error: this terminal cannot be used: {error}")),
     };
-    editor.set_helper(Some(Words(shell.clone())));
+    editor.set_helper(Some(Completions(shell.clone())));
     loop {
         let (prompt, pace) = {
-            let shell = held(&shell);
+            let shell = lock(&shell);
             (shell.prompt(), shell.pace())
         };
         let clock = match (pace, editor.create_external_printer()) {
@@ -131,25 +136,25 @@ fn terminal(shell: Shell) -> u8 {
         let line = editor.readline(&prompt);
         drop(clock);
         let reply = match line {
-            Ok(line) => held(&shell).line(&line),
-            Err(ReadlineError::Interrupted) => held(&shell).interrupt(),
-            Err(ReadlineError::Eof) => held(&shell).end_of_input(),
-            Err(error) => return refuse(&format!("error: the terminal cannot be read: {error}")),
+            Ok(line) => lock(&shell).line(&line),
+            Err(ReadlineError::Interrupted) => lock(&shell).interrupt(),
+            Err(ReadlineError::Eof) => lock(&shell).end_of_input(),
+            Err(error) => return usage_error(&format!("error: the terminal cannot be read: {error}")),
         };
         if let Some((path, text)) = &reply.edit {
-            match edited(path, text) {
-                Ok(text) => held(&shell).edited(path, &text),
-                Err(why) => out::tell(&why),
+            match run_editor(path, text) {
+                Ok(text) => lock(&shell).edited(path, &text),
+                Err(error) => out::eprintln(&error),
             }
         }
         if show(&reply) {
-            return held(&shell).status();
+            return lock(&shell).status();
         }
     }
 }
 
 /// Locks the session. Poisoning is ignored, since a panic ends the program anyway.
-fn held(shell: &Mutex<Shell>) -> MutexGuard<'_, Shell> {
+fn lock(shell: &Mutex<Shell>) -> MutexGuard<'_, Shell> {
     shell.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }
 
@@ -157,20 +162,20 @@ fn held(shell: &Mutex<Shell>) -> MutexGuard<'_, Shell> {
 fn show(reply: &Reply) -> bool {
     // Kafka's tools print record contents verbatim, and a terminal would interpret any escape sequences.
     if std::io::stdout().is_terminal() {
-        out::plain(&folded(&columns(&reply.text), out::width()));
+        out::plain(&wrap_notes(&expand_tabs(&reply.text), out::width()));
     } else {
         out::print(&reply.text);
     }
     for (name, text) in &reply.files {
-        if let Err(why) = write(Path::new(name), text) {
-            out::tell(&why);
+        if let Err(error) = write(Path::new(name), text) {
+            out::eprintln(&error);
         }
     }
-    reply.left
+    reply.exited
 }
 
 /// Wraps the shell's notes at word boundaries. Tool output is left unchanged.
-fn folded(text: &str, width: usize) -> String {
+fn wrap_notes(text: &str, width: usize) -> String {
     let options = textwrap::Options::new(width.max(20)).subsequent_indent("          ").break_words(false);
     let fold = |line: &str| match line.strip_suffix('\n').unwrap_or(line) {
         note if note.starts_with("  = ") && note.len() > width => textwrap::fill(note, &options) + "\n",
@@ -180,29 +185,29 @@ fn folded(text: &str, width: usize) -> String {
 }
 
 /// Expands tabs to spaces, with a tab stop every eight columns.
-pub(super) fn columns(text: &str) -> String {
-    let mut spread = String::new();
+pub(super) fn expand_tabs(text: &str) -> String {
+    let mut expanded = String::new();
     let mut column = 0;
     for c in text.chars() {
         match c {
             '\t' => {
                 let width = 8 - column % 8;
-                spread.push_str(&" ".repeat(width));
+                expanded.push_str(&" ".repeat(width));
                 column += width;
                 continue;
             }
             '\n' => column = 0,
             _ => column += 1,
         }
-        spread.push(c);
+        expanded.push(c);
     }
-    spread
+    expanded
 }
 
 /// Writes a saved session. Only an earlier saved session may be overwritten.
 fn write(path: &Path, text: &str) -> Result<(), String> {
     let shown = path.display();
-    if path.exists() && !std::fs::read_to_string(path).is_ok_and(|old| old.contains(SAVED)) {
+    if path.exists() && !std::fs::read_to_string(path).is_ok_and(|old| old.contains(SAVED_SESSION_MARKER)) {
         return Err(format!(
             "error: {shown} exists and is not a saved session\n  = help: save under another name"
         ));
@@ -215,35 +220,36 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
     clippy::disallowed_methods,
     reason = "the user's editor and the path of the temporary copy do not affect the run"
 )]
-fn edited(path: &str, text: &str) -> Result<String, String> {
+fn run_editor(path: &str, text: &str) -> Result<String, String> {
     let editor =
         ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or("vi".to_owned());
     let name = path.rsplit('/').next().unwrap_or("file");
-    let real = std::env::temp_dir().join(format!("highwater-{}-{name}", std::process::id()));
-    let failed =
-        |error: std::io::Error| format!("error: {editor} {}: {error}\n  = help: set EDITOR", real.display());
+    let temp_path = std::env::temp_dir().join(format!("highwater-{}-{name}", std::process::id()));
+    let failed = |error: std::io::Error| {
+        format!("error: {editor} {}: {error}\n  = help: set EDITOR", temp_path.display())
+    };
     // `create_new` prevents overwriting another user's file or following a link.
-    let mut copy = std::fs::File::create_new(&real).map_err(failed)?;
+    let mut copy = std::fs::File::create_new(&temp_path).map_err(failed)?;
     copy.write_all(text.as_bytes()).map_err(failed)?;
     let mut words = editor.split_whitespace();
-    let ended = std::process::Command::new(words.next().unwrap_or("vi")).args(words).arg(&real).status();
-    let text = ended.and_then(|_| std::fs::read_to_string(&real));
+    let ended = std::process::Command::new(words.next().unwrap_or("vi")).args(words).arg(&temp_path).status();
+    let text = ended.and_then(|_| std::fs::read_to_string(&temp_path));
     // Remove the copy even if the editor failed.
-    let _ = std::fs::remove_file(&real);
+    let _ = std::fs::remove_file(&temp_path);
     text.map_err(failed)
 }
 
 /// Tab completion, delegated to the session.
 #[derive(Hinter, Highlighter, Validator, Helper)]
-struct Words(Arc<Mutex<Shell>>);
+struct Completions(Arc<Mutex<Shell>>);
 
-impl Completer for Words {
+impl Completer for Completions {
     type Candidate = String;
 
     fn complete(&self, line: &str, at: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<String>)> {
-        let begun = &line[..at];
-        let start = begun.rfind(char::is_whitespace).map_or(0, |space| space + 1);
-        let mut words = held(&self.0).completions(begun);
+        let prefix = &line[..at];
+        let start = prefix.rfind(char::is_whitespace).map_or(0, |space| space + 1);
+        let mut words = lock(&self.0).completions(prefix);
         if let [word] = words.as_mut_slice()
             && !word.ends_with('/')
         {

@@ -8,7 +8,7 @@ use wire::sorted::SortedMap;
 
 use super::Exemption;
 use super::clock::{Clock, Moment};
-use crate::checkers::Excuse;
+use crate::checkers::ExemptionKind;
 use crate::checkers::history::Message;
 use crate::world::SimTime;
 
@@ -32,7 +32,8 @@ impl Deletion {
     /// Returns the exemption for a record of the deleted topic.
     pub fn exemption(&self, topic: &str, clock: &Clock) -> Exemption {
         let at = clock.format(self.at);
-        Excuse::TopicDeleted.because(format!("The record was in the topic {topic} that was deleted at {at}."))
+        ExemptionKind::TopicDeleted
+            .because(format!("The record was in the topic {topic} that was deleted at {at}."))
     }
 
     fn extend(&mut self, partition: usize, end: i64) {
@@ -57,9 +58,9 @@ impl Deletions {
     }
 
     /// Records an append to a replica of a topic that is already deleted.
-    pub fn appended(&mut self, at: &TopicPartition, log_end: i64, now: Moment) {
-        if let Some(deletion) = self.0.get_mut(&at.topic) {
-            deletion.extend(at.partition as usize, log_end);
+    pub fn appended(&mut self, partition: &TopicPartition, log_end: i64, now: Moment) {
+        if let Some(deletion) = self.0.get_mut(&partition.topic) {
+            deletion.extend(partition.partition as usize, log_end);
             deletion.until = now;
         }
     }
@@ -72,7 +73,7 @@ impl Deletions {
 
     /// Returns the deletions of topics with this name.
     #[inline]
-    pub fn of(&self, topic: &str) -> Option<&Deletion> {
+    pub fn get(&self, topic: &str) -> Option<&Deletion> {
         self.0.get(topic)
     }
 }
@@ -87,7 +88,7 @@ mod tests {
         clock.created(0, 10);
         deletions.deleted(&"t".into(), [8, 0].into_iter(), clock.moment());
         let held = |deletions: &Deletions, partition, offset, number| {
-            deletions.of("t").unwrap().may_have_held(partition, offset, Some(Message { client: 0, number }))
+            deletions.get("t").unwrap().may_have_held(partition, offset, Some(Message { client: 0, number }))
         };
         assert!(held(&deletions, 0, 7, 9));
         assert!(!held(&deletions, 0, 8, 9) && !held(&deletions, 0, 7, 10) && !held(&deletions, 1, 0, 0));

@@ -8,33 +8,33 @@
 //! Evidence is added by faults, elections and retries, never by the passing of time. Evidence about records is removed
 //! when retention deletes them.
 
-pub mod absence;
 pub mod clock;
 pub mod copies;
 pub mod deletions;
 pub mod drops;
-pub mod raise;
+pub mod min_isr_changes;
+pub mod out_of_isr;
+pub mod readded;
 pub mod real_nodes;
 pub mod resends;
-pub mod returned;
 pub mod settings;
 pub mod topology;
 pub mod voters;
 
-use super::Excuse;
+use super::ExemptionKind;
 
 /// The reason why a finding is not a broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exemption {
-    pub excuse: Excuse,
+    pub kind: ExemptionKind,
     /// The events that show this cause for the record of the finding, as sentences.
     pub evidence: String,
 }
 
-impl Excuse {
+impl ExemptionKind {
     /// Returns an exemption of this kind.
     pub fn because(self, evidence: String) -> Exemption {
-        Exemption { excuse: self, evidence }
+        Exemption { kind: self, evidence }
     }
 }
 

@@ -5,7 +5,7 @@ use wire::sorted::SortedMap;
 use super::Exemption;
 use super::clock::Moment;
 use super::settings::Settings;
-use crate::checkers::Excuse;
+use crate::checkers::ExemptionKind;
 use crate::checkers::history::Message;
 
 /// The facts that the metadata and the scenario's own faults provide.
@@ -34,7 +34,7 @@ impl RealNodeEvidence {
         let count = losses.filter(|loss| message.is_none_or(|message| loss.follows(message))).count();
         let durability = settings.durability(topic, replicas.len());
         (!durability.flushed && count >= durability.min_isr).then(|| {
-            Excuse::PowerLoss.because(format!(
+            ExemptionKind::PowerLoss.because(format!(
                 "{count} of {} replicas lost power, and min.insync.replicas is {}.",
                 replicas.len(),
                 durability.min_isr

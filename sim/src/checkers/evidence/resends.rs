@@ -51,7 +51,7 @@ pub struct Resends {
     /// The offsets that were acknowledged to commands, as ends by partition and start.
     by_command: BTreeMap<(PartitionIndex, i64), i64>,
     /// Topics to which a command sent records without learning their offsets.
-    by_command_unplaced: SortedSet<Arc<str>>,
+    by_command_without_offsets: SortedSet<Arc<str>>,
     resets: BTreeMap<(usize, PartitionIndex), VecDeque<Reset>>,
     /// By group and topic: the last event of each kind that made the group consume the topic's records again.
     rereads: SortedMap<(Arc<str>, Arc<str>), Vec<Reread>>,
@@ -75,8 +75,8 @@ impl Resends {
     /// Records messages that a leader could not recognize.
     pub fn add_unrecognized(&mut self, new: Unrecognized) {
         let is_same = |known: &&mut Unrecognized| {
-            (known.partition, known.first.client, known.exemption.excuse)
-                == (new.partition, new.first.client, new.exemption.excuse)
+            (known.partition, known.first.client, known.exemption.kind)
+                == (new.partition, new.first.client, new.exemption.kind)
                 && known.until.follows(new.first)
         };
         match self.unrecognized.iter_mut().rfind(is_same) {
@@ -91,7 +91,7 @@ impl Resends {
     }
 
     /// Returns why a leader did not recognize a retried message; in any partition if none is given.
-    pub fn why_unrecognized(
+    pub fn unrecognized_exemption(
         &self,
         message: Message,
         partition: Option<PartitionIndex>,
@@ -114,8 +114,8 @@ impl Resends {
     }
 
     /// Records that a command's records may be in a topic at unknown offsets.
-    pub fn unplaced_by_command(&mut self, topic: &Arc<str>) {
-        self.by_command_unplaced.insert(topic.clone());
+    pub fn sent_by_command_without_offsets(&mut self, topic: &Arc<str>) {
+        self.by_command_without_offsets.insert(topic.clone());
     }
 
     /// Returns the offsets that were acknowledged to commands.
@@ -124,8 +124,8 @@ impl Resends {
     }
 
     /// Returns whether a command's records may be in a topic at unknown offsets.
-    pub fn has_unplaced_command_records(&self, topic: &str) -> bool {
-        self.by_command_unplaced.contains(topic)
+    pub fn has_command_records_without_offsets(&self, topic: &str) -> bool {
+        self.by_command_without_offsets.contains(topic)
     }
 
     /// Records a reset of a consumer's position.
@@ -143,12 +143,12 @@ impl Resends {
     /// Records that a group will consume records of a topic again.
     pub fn reread(&mut self, group: Arc<str>, topic: Arc<str>, now: Moment, exemption: Exemption) {
         let known = self.rereads.entry((group, topic)).or_default();
-        known.retain(|(_, earlier)| earlier.excuse != exemption.excuse);
+        known.retain(|(_, earlier)| earlier.kind != exemption.kind);
         known.push((now, exemption));
     }
 
     /// Returns the reasons why a group may have consumed a message twice, oldest first. An unknown message counts as old.
-    pub fn why_reread(
+    pub fn reread_exemptions(
         &self,
         group: &str,
         topic: &str,
@@ -157,14 +157,14 @@ impl Resends {
         let known = self.rereads.get(&(group.into(), topic.into())).into_iter().flatten();
         known
             .filter(move |(moment, _)| message.is_none_or(|message| moment.follows(message)))
-            .map(|(_, why)| why)
+            .map(|(_, exemption)| exemption)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::Excuse;
+    use crate::checkers::ExemptionKind;
     use crate::checkers::evidence::clock::Clock;
     use crate::checkers::history::History;
 
@@ -175,11 +175,12 @@ mod tests {
         let (partition, other) = (history.partition("t", 0), history.partition("t", 1));
         clock.created(0, 20);
         clock.created(1, 20);
-        let exemption = Excuse::LastBatchOnly.because(String::new());
+        let exemption = ExemptionKind::LastBatchOnly.because(String::new());
         let first = Message { client: 0, number: 10 };
         resends.add_unrecognized(Unrecognized { partition, first, until: clock.moment(), exemption });
-        let covered =
-            |client, number, at| resends.why_unrecognized(Message { client, number }, Some(at)).is_some();
+        let covered = |client, number, at| {
+            resends.unrecognized_exemption(Message { client, number }, Some(at)).is_some()
+        };
         assert!(covered(0, 10, partition) && covered(0, 19, partition));
         assert!(!covered(0, 9, partition) && !covered(0, 20, partition));
         assert!(!covered(1, 15, partition) && !covered(0, 15, other));

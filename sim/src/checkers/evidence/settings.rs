@@ -4,8 +4,8 @@ use broker_core::metadata::{MetadataImage, ResourceType};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::copies::Durability;
-use super::raise::MIN_ISR;
-use crate::checkers::Excuse;
+use super::min_isr_changes::MIN_ISR;
+use crate::checkers::ExemptionKind;
 use crate::scenario::{Client, ClientKind, Scenario};
 use crate::world::SimTime;
 
@@ -23,7 +23,7 @@ pub struct Producer {
     /// The topic that it writes to.
     pub topic: String,
     /// `acks=0` or `acks=1`; `None` for `acks=all`.
-    pub weak_acks: Option<Excuse>,
+    pub weak_acks: Option<ExemptionKind>,
     /// `enable.idempotence`, as it results from all settings.
     pub idempotent: bool,
     /// `max.in.flight.requests.per.connection` is above 1.
@@ -36,8 +36,8 @@ impl Producer {
     fn new(name: String, topic: &str, client: &Client) -> Producer {
         let setting = |key: &str, default: &'static str| client.config.get(key).map_or(default, |v| v.trim());
         let weak_acks = match setting("acks", "all") {
-            "0" => Some(Excuse::AcksZero),
-            "1" => Some(Excuse::AcksOne),
+            "0" => Some(ExemptionKind::AcksZero),
+            "1" => Some(ExemptionKind::AcksOne),
             _ => None,
         };
         Producer {
@@ -77,7 +77,7 @@ pub struct Settings {
 
 impl Settings {
     /// Returns the settings at the start of a scenario.
-    pub fn of(scenario: &Scenario) -> Settings {
+    pub fn from_scenario(scenario: &Scenario) -> Settings {
         let mut settings = Settings::default();
         for node in &scenario.cluster.nodes {
             let values = scenario.cluster.config.iter().chain(&node.config);
@@ -133,8 +133,8 @@ impl Settings {
         for (kind, name) in topics.chain([(ResourceType::Broker, "")]) {
             let resource =
                 if name.is_empty() { "broker default".to_owned() } else { format!("topic {name}") };
-            for (of_topic, of_broker) in [UNCLEAN, FLUSH, MARKER_RETENTION, (MIN_ISR, MIN_ISR)] {
-                let key = if name.is_empty() { of_broker } else { of_topic };
+            for (topic_key, broker_key) in [UNCLEAN, FLUSH, MARKER_RETENTION, (MIN_ISR, MIN_ISR)] {
+                let key = if name.is_empty() { broker_key } else { topic_key };
                 let value = image.configs.value(kind, name, key).map(|value| &**value);
                 if value != self.dynamic_value(&resource, key) {
                     self.changed(&resource, key, value, written.iter().copied());
@@ -159,13 +159,13 @@ impl Settings {
     }
 
     /// Records a command line, if it requests an unclean election.
-    pub fn command(&mut self, words: &[String]) {
+    pub fn command(&mut self, args: &[String]) {
         let option = |name: &str| {
-            let joined = words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
-            joined.or_else(|| words.iter().skip_while(|word| *word != name).nth(1).map(String::as_str))
+            let joined = args.iter().find_map(|arg| arg.strip_prefix(name)?.strip_prefix('='));
+            joined.or_else(|| args.iter().skip_while(|arg| *arg != name).nth(1).map(String::as_str))
         };
-        let is_tool = words.iter().any(|word| word.contains("leader-election"));
-        if is_tool && words.iter().any(|word| word.to_ascii_lowercase().ends_with("unclean")) {
+        let is_tool = args.iter().any(|arg| arg.contains("leader-election"));
+        if is_tool && args.iter().any(|arg| arg.to_ascii_lowercase().ends_with("unclean")) {
             let partition = option("--partition").and_then(|number| number.parse().ok());
             self.unclean_requests.insert((option("--topic").map(str::to_owned), partition));
         }
@@ -230,14 +230,14 @@ impl Settings {
     }
 
     /// Returns a topic's value on each node, by Kafka's order of precedence; `None` is Kafka's default.
-    fn values(&self, topic: &str, (of_topic, of_broker): Key) -> impl Iterator<Item = Option<&str>> {
-        let own = self.dynamic_value(&format!("topic {topic}"), of_topic);
-        let default = self.dynamic_value("broker default", of_broker);
+    fn values(&self, topic: &str, (topic_key, broker_key): Key) -> impl Iterator<Item = Option<&str>> {
+        let own = self.dynamic_value(&format!("topic {topic}"), topic_key);
+        let default = self.dynamic_value("broker default", broker_key);
         // A topic's own value is the same on every node.
         let nodes = self.nodes.iter().take(if own.is_some() { 1 } else { usize::MAX });
         nodes.map(move |(id, file)| {
-            let of_node = || self.dynamic_value(&format!("broker {id}"), of_broker);
-            own.or_else(of_node).or(default).or_else(|| file.get(of_broker).map(|value| value.trim()))
+            let node_value = || self.dynamic_value(&format!("broker {id}"), broker_key);
+            own.or_else(node_value).or(default).or_else(|| file.get(broker_key).map(|value| value.trim()))
         })
     }
 

@@ -11,7 +11,7 @@ pub struct Topology(SortedMap<(String, String), SortedSet<String>>);
 
 impl Topology {
     /// Returns the copies that a scenario's clients make.
-    pub fn of(scenario: &Scenario) -> Topology {
+    pub fn from_scenario(scenario: &Scenario) -> Topology {
         let mut topology = Topology::default();
         for client in &scenario.clients {
             if let ClientKind::Transactional { from, to, group, .. } = &client.kind {

@@ -55,7 +55,7 @@ pub struct Voters {
 
 impl Voters {
     /// Tracks a node's log end offset and epoch, and records elections.
-    pub fn hear(&mut self, id: i32, event: &Event, now: SimTime) {
+    pub fn on_event(&mut self, id: i32, event: &Event, now: SimTime) {
         match event {
             Event::MetadataAppended { batches } => {
                 if let Some(last) = batches.last() {
@@ -111,7 +111,7 @@ impl Voters {
     }
 
     /// Returns why the committed record at `offset` may be lost.
-    pub fn why_lost(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
+    pub fn lost_record_exemption(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|election| offset < election.damage.log_end)?;
         let lost = election.exemption(&format!("offset {offset} of the metadata log"), clock);
         Some(match election.damage.epoch {
@@ -121,33 +121,37 @@ impl Voters {
     }
 
     /// Returns why metadata that was committed before `since` may be lost.
-    pub fn why_lost_since(&self, since: SimTime, clock: &Clock) -> Option<Exemption> {
+    pub fn lost_since_exemption(&self, since: SimTime, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|election| election.damage.fault.at >= since)?;
         Some(election.exemption("a committed change of this partition", clock))
     }
 
     /// Returns why an epoch may have two leaders.
-    pub fn why_elected_twice(&self, epoch: i32, clock: &Clock) -> Option<Exemption> {
+    pub fn double_election_exemption(&self, epoch: i32, clock: &Clock) -> Option<Exemption> {
         let election = self.elections.iter().rfind(|e| e.epoch == epoch && epoch <= e.damage.epoch)?;
         Some(election.exemption("its epoch and its vote", clock))
     }
 
     /// Returns why a node may have forgotten its vote in an epoch.
-    pub fn why_vote_forgotten(&self, id: i32, epoch: i32, clock: &Clock) -> Option<Exemption> {
+    pub fn lost_vote_exemption(&self, id: i32, epoch: i32, clock: &Clock) -> Option<Exemption> {
         let Damage { fault, .. } =
             self.nodes.get(&id)?.damage.iter().rfind(|damage| epoch <= damage.epoch)?;
-        Some(fault.excuse().because(format!("Node {id} lost its vote through {}.", fault.describe(clock))))
+        Some(
+            fault
+                .exemption_kind()
+                .because(format!("Node {id} lost its vote through {}.", fault.describe(clock))),
+        )
     }
 
     /// Returns why the batch at `offset` may differ between nodes although one leader wrote it.
-    pub fn why_corrupt(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
+    pub fn corruption_exemption(&self, offset: i64, clock: &Clock) -> Option<Exemption> {
         let mut all = self.nodes.values().flat_map(|node| &node.damage);
         let Damage { node, fault, .. } =
             all.find(|d| d.fault.kind == FaultKind::Flipped && offset < d.log_end)?;
         let fault_text = fault.describe(clock);
         Some(
             fault
-                .excuse()
+                .exemption_kind()
                 .because(format!("The metadata log of node {node} had offset {offset} and {fault_text}.")),
         )
     }
@@ -156,7 +160,7 @@ impl Voters {
 impl Election {
     fn exemption(&self, lost: &str, clock: &Clock) -> Exemption {
         let Damage { node, fault, .. } = self.damage;
-        fault.excuse().because(format!(
+        fault.exemption_kind().because(format!(
             "Node {node} lost {lost} through {}, and its vote counted for epoch {} at {}.",
             fault.describe(clock),
             self.epoch,
@@ -168,29 +172,29 @@ impl Election {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::Excuse;
+    use crate::checkers::ExemptionKind;
 
     /// Node 1 has 10 records in epoch 3 when `faulty` gets a fault. Then nodes 1 and 2 elect the leader of `epoch`.
     fn after(faulty: i32, kind: FaultKind, between: &[Event], epoch: i32) -> Voters {
         let mut voters = Voters::default();
         for id in [1, 9] {
-            voters.hear(id, &Event::MetadataCommitted { high_watermark: 10 }, SimTime(0));
-            voters.hear(id, &Event::VoteGranted { epoch: 3, candidate: 3, pre_vote: false }, SimTime(0));
+            voters.on_event(id, &Event::MetadataCommitted { high_watermark: 10 }, SimTime(0));
+            voters.on_event(id, &Event::VoteGranted { epoch: 3, candidate: 3, pre_vote: false }, SimTime(0));
         }
         voters.committed_alone(4);
         voters.fault(faulty, DiskFault { kind, at: SimTime(1), covered: false });
-        between.iter().for_each(|event| voters.hear(faulty, event, SimTime(2)));
-        voters.hear(2, &Event::ElectionWon { epoch, granting: vec![1, 2], start_offset: 0 }, SimTime(3));
+        between.iter().for_each(|event| voters.on_event(faulty, event, SimTime(2)));
+        voters.on_event(2, &Event::ElectionWon { epoch, granting: vec![1, 2], start_offset: 0 }, SimTime(3));
         voters
     }
 
-    fn lost(voters: &Voters, offset: i64) -> Option<Excuse> {
-        voters.why_lost(offset, &Clock::default()).map(|exemption| exemption.excuse)
+    fn lost(voters: &Voters, offset: i64) -> Option<ExemptionKind> {
+        voters.lost_record_exemption(offset, &Clock::default()).map(|exemption| exemption.kind)
     }
 
     #[test]
     fn a_loss_needs_the_vote_of_a_node_that_lost_the_record() {
-        assert_eq!(lost(&after(1, FaultKind::Wiped, &[], 4), 9), Some(Excuse::WipedDisk));
+        assert_eq!(lost(&after(1, FaultKind::Wiped, &[], 4), 9), Some(ExemptionKind::WipedDisk));
         assert_eq!(lost(&after(1, FaultKind::Wiped, &[], 4), 10), None, "it never had this one");
         assert_eq!(lost(&after(9, FaultKind::Wiped, &[], 4), 9), None, "it did not vote");
         let fetched_again = [Event::MetadataCommitted { high_watermark: 10 }];
@@ -200,15 +204,16 @@ mod tests {
     #[test]
     fn a_power_loss_takes_only_what_one_voter_committed_alone() {
         let voters = after(1, FaultKind::PowerLoss, &[], 3);
-        assert_eq!((lost(&voters, 3), lost(&voters, 4)), (Some(Excuse::PowerLoss), None));
-        assert_eq!(voters.why_elected_twice(3, &Clock::default()), None);
-        assert_eq!(voters.why_vote_forgotten(1, 3, &Clock::default()), None);
+        assert_eq!((lost(&voters, 3), lost(&voters, 4)), (Some(ExemptionKind::PowerLoss), None));
+        assert_eq!(voters.double_election_exemption(3, &Clock::default()), None);
+        assert_eq!(voters.lost_vote_exemption(1, 3, &Clock::default()), None);
     }
 
     #[test]
     fn only_epochs_that_a_voter_forgot_may_have_two_leaders() {
-        let twice =
-            |epoch| after(1, FaultKind::Stale, &[], epoch).why_elected_twice(epoch, &Clock::default());
+        let twice = |epoch| {
+            after(1, FaultKind::Stale, &[], epoch).double_election_exemption(epoch, &Clock::default())
+        };
         assert!(twice(3).is_some() && twice(4).is_none());
     }
 }

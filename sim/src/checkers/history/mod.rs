@@ -56,7 +56,7 @@ pub enum Anomaly {
 }
 
 /// Marks an empty entry of [`Slots`].
-const NOTHING: Message = Message { client: u32::MAX, number: u32::MAX };
+const EMPTY_SLOT: Message = Message { client: u32::MAX, number: u32::MAX };
 
 /// Maps the offsets of a partition to messages.
 #[derive(Clone, Debug, Default)]
@@ -64,41 +64,41 @@ struct Slots {
     base: i64,
     slots: VecDeque<Message>,
     /// Offsets whose first conflict has been reported. Later conflicts at the same offset are not reported.
-    contradicted: BTreeMap<i64, Message>,
+    conflicts: BTreeMap<i64, Message>,
 }
 
 /// Far more records than a run can produce in one partition. A larger offset indicates a bug.
-const LARGEST_SPAN: i64 = 1 << 32;
+const MAX_SPAN: i64 = 1 << 32;
 
 impl Slots {
     /// Stores `message` at `offset`. Returns the previous message if it was a different one.
     #[inline(always)]
-    fn note(&mut self, offset: i64, message: Message) -> Option<Message> {
+    fn record(&mut self, offset: i64, message: Message) -> Option<Message> {
         let index = usize::try_from(offset.wrapping_sub(self.base)).unwrap_or(usize::MAX);
         if index == self.slots.len() {
             self.slots.push_back(message);
         } else if self.slots.get(index) != Some(&message) {
-            return self.note_anywhere(offset, message);
+            return self.record_slow(offset, message);
         }
         None
     }
 
     #[inline(never)]
-    fn note_anywhere(&mut self, offset: i64, message: Message) -> Option<Message> {
+    fn record_slow(&mut self, offset: i64, message: Message) -> Option<Message> {
         if offset < self.base {
             return None;
         }
         let index = offset - self.base;
-        assert!(index < LARGEST_SPAN, "offset {offset} is far beyond any log end that a run can reach");
+        assert!(index < MAX_SPAN, "offset {offset} is far beyond any log end that a run can reach");
         let index = index as usize;
         if index >= self.slots.len() {
-            self.slots.resize(index + 1, NOTHING);
+            self.slots.resize(index + 1, EMPTY_SLOT);
         }
         let known = &mut self.slots[index];
         if *known == message {
             return None;
         }
-        Some(std::mem::replace(known, message)).filter(|known| *known != NOTHING)
+        Some(std::mem::replace(known, message)).filter(|known| *known != EMPTY_SLOT)
     }
 
     fn forget_below(&mut self, offset: i64) {
@@ -106,7 +106,7 @@ impl Slots {
             self.base += 1;
         }
         self.base = self.base.max(offset);
-        self.contradicted = self.contradicted.split_off(&offset);
+        self.conflicts = self.conflicts.split_off(&offset);
     }
 }
 
@@ -132,7 +132,7 @@ impl Bits {
         self.0.get(number as usize / 64).is_some_and(|w| w & (1 << (number % 64)) != 0)
     }
 
-    fn is_within(&self, other: &Bits) -> bool {
+    fn is_subset(&self, other: &Bits) -> bool {
         let others = other.0.iter().chain(std::iter::repeat(&0));
         self.0.iter().zip(others).all(|(own, other)| own & !other == 0)
     }
@@ -151,7 +151,7 @@ pub struct FinalRead {
 
 impl FinalRead {
     /// Returns true if a message that was not found at `offset` is known to be lost.
-    fn tells_of(self, offset: i64) -> bool {
+    fn covers(self, offset: i64) -> bool {
         self.complete || (0..self.end).contains(&offset)
     }
 }
@@ -170,7 +170,7 @@ struct Partition {
     /// Messages that another one displaced from their offset.
     displaced: Vec<(i64, Message)>,
     /// Acknowledged without an offset (acks=0).
-    unplaced: Vec<Message>,
+    without_offset: Vec<Message>,
     /// A replica's log was compacted below this offset.
     cleaned: i64,
 }
@@ -213,12 +213,12 @@ pub struct Compaction<'a> {
 impl Compaction<'_> {
     /// Returns true if compaction may have removed the record at `offset`. In the cleaned range, that applies
     /// to every record but the last of its key, and to every record that no client has seen.
-    pub fn may_have_taken(&self, at: PartitionIndex, offset: i64) -> bool {
+    pub fn may_have_removed(&self, at: PartitionIndex, offset: i64) -> bool {
         let Some(partition) = self.history.partitions.get(at.0).filter(|p| offset < p.cleaned) else {
             return false;
         };
-        let place = usize::try_from(offset - partition.slots.base).ok();
-        let message = place.and_then(|place| partition.slots.slots.get(place)).filter(|m| **m != NOTHING);
+        let index = usize::try_from(offset - partition.slots.base).ok();
+        let message = index.and_then(|index| partition.slots.slots.get(index)).filter(|m| **m != EMPTY_SLOT);
         let Some(key) = message.and_then(|message| self.history.key(*message)) else { return true };
         self.last[at.0].get(&key).is_none_or(|last| *last > offset)
     }
@@ -246,7 +246,7 @@ impl History {
     #[inline(never)]
     fn find_or_add(&mut self, topic: &str, partition: i32) -> PartitionIndex {
         self.find(topic, partition).unwrap_or_else(|| {
-            let (slots, displaced, unplaced) = (Slots::default(), Vec::new(), Vec::new());
+            let (slots, displaced, without_offset) = (Slots::default(), Vec::new(), Vec::new());
             let next = self.topic_numbers.len();
             let topic_number = *self.topic_numbers.entry(topic.to_owned()).or_insert(next);
             self.index.insert((topic_number, partition), PartitionIndex(self.partitions.len()));
@@ -256,7 +256,7 @@ impl History {
                 partition,
                 slots,
                 displaced,
-                unplaced,
+                without_offset,
                 cleaned: 0,
             });
             PartitionIndex(self.partitions.len() - 1)
@@ -279,7 +279,7 @@ impl History {
         }
         let messages = numbers.map(|number| Message { client, number });
         if base < 0 {
-            self.partitions[at.0].unplaced.extend(messages);
+            self.partitions[at.0].without_offset.extend(messages);
         } else {
             self.read_all(at, (base..).zip(messages));
         }
@@ -287,27 +287,27 @@ impl History {
 
     /// Records that a consumer read a message at an offset.
     pub fn read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
-        self.note(at, offset, message);
+        self.record(at, offset, message);
     }
 
     /// Like `read`, for all messages of a batch or a poll.
     pub fn read_all(&mut self, at: PartitionIndex, messages: impl Iterator<Item = (i64, Message)>) {
         let mut slots = &mut self.partitions[at.0].slots;
         for (offset, message) in messages {
-            if let Some(first) = slots.note(offset, message) {
-                self.contradicts(at, offset, first, message);
+            if let Some(first) = slots.record(offset, message) {
+                self.report_conflict(at, offset, first, message);
                 slots = &mut self.partitions[at.0].slots;
             }
         }
     }
 
     /// Records that the final read found a message at an offset.
-    pub fn finally_read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
-        self.finally_read_all(at, [(offset, message)].into_iter());
+    pub fn record_final_read(&mut self, at: PartitionIndex, offset: i64, message: Message) {
+        self.record_final_reads(at, [(offset, message)].into_iter());
     }
 
     /// Like `record_final_read`, for all messages of a poll.
-    pub fn finally_read_all(
+    pub fn record_final_reads(
         &mut self,
         at: PartitionIndex,
         messages: impl Iterator<Item = (i64, Message)> + Clone,
@@ -342,13 +342,13 @@ impl History {
         for partition in self.partitions.iter_mut().filter(|p| p.topic == topic) {
             (partition.slots, partition.cleaned) = (Slots::default(), 0);
             partition.displaced.clear();
-            partition.unplaced.clear();
+            partition.without_offset.clear();
         }
     }
 
     /// Returns the first offset in `from..to` that holds a known message, cannot have been compacted, and
     /// satisfies `matters`.
-    pub fn holds_between(
+    pub fn first_message_between(
         &self,
         at: PartitionIndex,
         from: i64,
@@ -359,7 +359,7 @@ impl History {
         let (base, end) = (partition.slots.base, partition.slots.base + partition.slots.slots.len() as i64);
         let (from, to) = (from.max(base).max(partition.cleaned), to.min(end));
         (from..to)
-            .find(|offset| partition.slots.slots[(offset - base) as usize] != NOTHING && matters(*offset))
+            .find(|offset| partition.slots.slots[(offset - base) as usize] != EMPTY_SLOT && matters(*offset))
     }
 
     /// Returns the offsets in `from..to` that hold a known message.
@@ -371,14 +371,14 @@ impl History {
     ) -> impl Iterator<Item = i64> + Clone + '_ {
         let slots = &self.partitions[at.0].slots;
         let (from, to) = (from.max(slots.base), to.min(slots.base + slots.slots.len() as i64));
-        (from..to).filter(|offset| slots.slots[(offset - slots.base) as usize] != NOTHING)
+        (from..to).filter(|offset| slots.slots[(offset - slots.base) as usize] != EMPTY_SLOT)
     }
 
     /// Returns the message that clients saw last at an offset.
     pub fn message_at(&self, at: PartitionIndex, offset: i64) -> Option<Message> {
         let slots = &self.partitions[at.0].slots;
         let index = usize::try_from(offset - slots.base).ok()?;
-        slots.slots.get(index).copied().filter(|message| *message != NOTHING)
+        slots.slots.get(index).copied().filter(|message| *message != EMPTY_SLOT)
     }
 
     /// Returns all messages that clients saw at these offsets, including those that another one displaced.
@@ -403,9 +403,9 @@ impl History {
         topic: &'a str,
         message: Message,
     ) -> impl Iterator<Item = (PartitionIndex, i64)> + 'a {
-        let of_topic =
+        let topic_partitions =
             self.partitions.iter().enumerate().filter(move |(_, partition)| partition.topic == topic);
-        of_topic.flat_map(move |(at, Partition { slots, .. })| {
+        topic_partitions.flat_map(move |(at, Partition { slots, .. })| {
             let found = (slots.base..).zip(&slots.slots).filter(move |(_, known)| **known == message);
             found.map(move |(offset, _)| (PartitionIndex(at), offset))
         })
@@ -430,12 +430,12 @@ impl History {
     }
 
     /// Checks the acknowledged messages against the final read. `read` returns its progress in a partition.
-    pub fn judge(&mut self, read: impl Fn(&str, i32) -> FinalRead) {
+    pub fn check(&mut self, read: impl Fn(&str, i32) -> FinalRead) {
         for at in 0..self.partitions.len() {
-            let upto = read(&self.partitions[at].topic, self.partitions[at].partition);
-            for (offset, message) in self.to_judge(at) {
-                if offset < 0 || offset >= upto.start {
-                    self.judge_one(PartitionIndex(at), offset, message, upto);
+            let final_read = read(&self.partitions[at].topic, self.partitions[at].partition);
+            for (offset, message) in self.missing_messages(at) {
+                if offset < 0 || offset >= final_read.start {
+                    self.check_message(PartitionIndex(at), offset, message, final_read);
                 }
             }
         }
@@ -448,32 +448,33 @@ impl History {
         partition.displaced.retain(|(other, _)| *other != offset);
         let slot = usize::try_from(offset - partition.slots.base).ok();
         if let Some(slot) = slot.and_then(|slot| partition.slots.slots.get_mut(slot)) {
-            *slot = NOTHING;
+            *slot = EMPTY_SLOT;
         }
     }
 
     /// Acknowledged messages of a partition that the final read did not find, in offset order.
-    fn to_judge(&self, at: usize) -> Vec<(i64, Message)> {
+    fn missing_messages(&self, at: usize) -> Vec<(i64, Message)> {
         let partition = &self.partitions[at];
         if self.all_were_seen(partition.topic_number) {
             return Vec::new();
         }
-        let placed =
+        let with_offset =
             partition.slots.slots.iter().enumerate().map(|(i, m)| (partition.slots.base + i as i64, *m));
-        let unplaced = partition.unplaced.iter().map(|m| (-1, *m));
+        let without_offset = partition.without_offset.iter().map(|m| (-1, *m));
         let topic = partition.topic_number;
         let has = |all: &[Vec<Bits>], m: Message| {
             all.get(topic).and_then(|t| t.get(m.client as usize)).is_some_and(|b| b.has(m.number))
         };
-        let missing = |(_, m): &(i64, Message)| *m != NOTHING && has(&self.acked, *m) && !has(&self.seen, *m);
+        let missing =
+            |(_, m): &(i64, Message)| *m != EMPTY_SLOT && has(&self.acked, *m) && !has(&self.seen, *m);
         let last = self.last_of_keys(partition);
         let overwritten = |offset: i64, m: Message| {
             let key = self.key(m).filter(|_| offset < partition.cleaned);
             key.is_some_and(|key| last.get(&key).is_some_and(|last| *last > offset))
         };
-        let mut all: Vec<(i64, Message)> = placed
+        let mut all: Vec<(i64, Message)> = with_offset
             .chain(partition.displaced.iter().copied())
-            .chain(unplaced)
+            .chain(without_offset)
             .filter(missing)
             .filter(|(offset, m)| !overwritten(*offset, *m))
             .collect();
@@ -486,7 +487,7 @@ impl History {
     fn all_were_seen(&self, topic: usize) -> bool {
         let seen = |client: usize| self.seen.get(topic)?.get(client);
         let mut acked = self.acked.get(topic).into_iter().flatten().enumerate();
-        acked.all(|(client, acked)| acked.is_within(seen(client).unwrap_or(&Bits::default())))
+        acked.all(|(client, acked)| acked.is_subset(seen(client).unwrap_or(&Bits::default())))
     }
 
     /// Returns the key of a message, if its producer uses keys.
@@ -511,17 +512,19 @@ impl History {
     pub fn lost_messages(&self, read: impl Fn(&str, i32) -> FinalRead) -> Vec<Message> {
         let mut all = Vec::new();
         for (at, partition) in self.partitions.iter().enumerate() {
-            let upto = read(&partition.topic, partition.partition);
-            let lost = |offset: i64| (offset < 0 || offset >= upto.start) && upto.tells_of(offset);
-            all.extend(self.to_judge(at).into_iter().filter(|(offset, _)| lost(*offset)).map(|(_, m)| m));
+            let final_read = read(&partition.topic, partition.partition);
+            let lost = |offset: i64| (offset < 0 || offset >= final_read.start) && final_read.covers(offset);
+            all.extend(
+                self.missing_messages(at).into_iter().filter(|(offset, _)| lost(*offset)).map(|(_, m)| m),
+            );
         }
         all
     }
 
-    fn judge_one(&mut self, at: PartitionIndex, offset: i64, message: Message, upto: FinalRead) {
+    fn check_message(&mut self, at: PartitionIndex, offset: i64, message: Message, final_read: FinalRead) {
         let partition = self.name(at);
         // A message beyond the end of the final read is not known to be lost.
-        if upto.tells_of(offset) {
+        if final_read.covers(offset) {
             *count(&mut self.lost, message.client) += 1;
             self.anomalies.push(Anomaly::LostWrite { partition, offset, message });
         } else {
@@ -531,16 +534,16 @@ impl History {
 
     /// Excludes `acks=0` messages that may still be in flight: for each client that is still running, the
     /// messages after the last one that the final read found.
-    pub fn leave_out_on_the_way(&mut self, runs: impl Fn(u32) -> bool) {
+    pub fn exclude_in_flight(&mut self, is_running: impl Fn(u32) -> bool) {
         for partition in &mut self.partitions {
             let seen = self.seen.get(partition.topic_number);
             let mut later = std::collections::BTreeSet::new();
-            let mut arrived: Vec<Message> = partition.unplaced.drain(..).rev().collect();
+            let mut arrived: Vec<Message> = partition.without_offset.drain(..).rev().collect();
             arrived.retain(|m| {
                 let found = seen.and_then(|s| s.get(m.client as usize)).is_some_and(|b| b.has(m.number));
-                found && later.insert(m.client) || later.contains(&m.client) || !runs(m.client)
+                found && later.insert(m.client) || later.contains(&m.client) || !is_running(m.client)
             });
-            partition.unplaced = arrived.into_iter().rev().collect();
+            partition.without_offset = arrived.into_iter().rev().collect();
         }
     }
 
@@ -570,17 +573,17 @@ impl History {
     }
 
     #[inline(always)]
-    fn note(&mut self, at: PartitionIndex, offset: i64, message: Message) {
-        if let Some(first) = self.partitions[at.0].slots.note(offset, message) {
-            self.contradicts(at, offset, first, message);
+    fn record(&mut self, at: PartitionIndex, offset: i64, message: Message) {
+        if let Some(first) = self.partitions[at.0].slots.record(offset, message) {
+            self.report_conflict(at, offset, first, message);
         }
     }
 
     #[cold]
-    fn contradicts(&mut self, at: PartitionIndex, offset: i64, first: Message, message: Message) {
+    fn report_conflict(&mut self, at: PartitionIndex, offset: i64, first: Message, message: Message) {
         let partition = &mut self.partitions[at.0];
         partition.displaced.push((offset, first));
-        if partition.slots.contradicted.insert(offset, first).is_none() {
+        if partition.slots.conflicts.insert(offset, first).is_none() {
             let partition = self.name(at);
             self.anomalies.push(Anomaly::InconsistentOffset { partition, offset, first, second: message });
         }

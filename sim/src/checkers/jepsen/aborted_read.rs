@@ -7,7 +7,7 @@ use super::ops::Kind;
 /// Returns every aborted read.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
-    for (at, op) in analysis.completions().filter(|(_, op)| op.kind == Kind::Ok) {
+    for (index, op) in analysis.completions().filter(|(_, op)| op.kind == Kind::Ok) {
         for (key, pairs) in polls(op) {
             for (_, value) in pairs {
                 let writer = analysis.writer.get(&(key, value)).copied();
@@ -17,7 +17,7 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
                     let text = format!(
                         "The value {value} of key {name} was polled, although the operation that sent it had failed."
                     );
-                    cases.push(Case::new(text, vec![writer, at]));
+                    cases.push(Case::new(text, vec![writer, index]));
                 }
             }
         }

@@ -15,7 +15,7 @@ pub type KeyValue = (Key, i64);
 
 /// The known order of the values in a key's log.
 #[derive(Clone, Debug, Default)]
-pub struct Order {
+pub struct VersionOrder {
     /// The values reported at each offset, in the order of the reports. More than one value is itself an
     /// anomaly.
     pub log: BTreeMap<i64, Vec<i64>>,
@@ -23,26 +23,26 @@ pub struct Order {
     pub values: Vec<i64>,
     /// The dense index of each value; the last one if it has several. Values share an index where a log was
     /// truncated and rewritten.
-    pub place: BTreeMap<i64, usize>,
+    pub index_of: BTreeMap<i64, usize>,
 }
 
-impl Order {
-    fn settle(&mut self) {
+impl VersionOrder {
+    fn build_indexes(&mut self) {
         self.values = self.log.values().map(|values| values[0]).collect();
-        let places = self.log.values().enumerate();
-        self.place =
-            places.flat_map(|(place, values)| values.iter().map(move |value| (*value, place))).collect();
+        let indexed = self.log.values().enumerate();
+        self.index_of =
+            indexed.flat_map(|(index, values)| values.iter().map(move |value| (*value, index))).collect();
     }
 
     /// Returns the signed distance in the log from one value to another; 1 if it is unknown.
-    pub fn step(&self, from: Option<&i64>, to: Option<&i64>) -> i64 {
-        let place = |value: Option<&i64>| self.place.get(value?).map(|place| *place as i64);
-        place(from).zip(place(to)).map_or(1, |(from, to)| to - from)
+    pub fn distance(&self, from: Option<&i64>, to: Option<&i64>) -> i64 {
+        let index = |value: Option<&i64>| self.index_of.get(value?).map(|index| *index as i64);
+        index(from).zip(index(to)).map_or(1, |(from, to)| to - from)
     }
 
     /// Describes how `to` fails to come after `from`.
-    pub fn back(&self, from: i64, to: i64) -> &'static str {
-        match self.step(Some(&from), Some(&to)) {
+    pub fn describe_regression(&self, from: i64, to: i64) -> &'static str {
+        match self.distance(Some(&from), Some(&to)) {
             _ if from == to => "is the same value again",
             0 => "has the same offset",
             _ => "comes before it",
@@ -51,7 +51,7 @@ impl Order {
 
     /// Returns the values strictly between two values.
     pub fn between(&self, from: i64, to: i64) -> &[i64] {
-        match (self.place.get(&from), self.place.get(&to)) {
+        match (self.index_of.get(&from), self.index_of.get(&to)) {
             (Some(from), Some(to)) if from < to => &self.values[from + 1..*to],
             _ => &[],
         }
@@ -69,7 +69,7 @@ pub struct Analysis<'h> {
     pub readers: BTreeMap<KeyValue, Vec<usize>>,
     /// The messages that an `:ok` poll returned.
     pub read: BTreeSet<KeyValue>,
-    pub orders: BTreeMap<Key, Order>,
+    pub orders: BTreeMap<Key, VersionOrder>,
     /// Polls of values that no operation sent, as (operation, key, value).
     pub unknown: Vec<(usize, Key, i64)>,
 }
@@ -110,14 +110,14 @@ impl<'h> Analysis<'h> {
             orders: BTreeMap::new(),
             unknown: Vec::new(),
         };
-        for (at, op) in analysis.completions() {
-            analysis.know(at, op);
+        for (index, op) in analysis.completions() {
+            analysis.index_operation(index, op);
         }
         for (_, op) in analysis.completions() {
-            let took_place = analysis.took_place(op);
-            analysis.place(op, took_place);
+            let took_effect = analysis.took_effect(op);
+            analysis.record_offsets(op, took_effect);
         }
-        analysis.orders.values_mut().for_each(Order::settle);
+        analysis.orders.values_mut().for_each(VersionOrder::build_indexes);
         analysis.find_unknown();
         analysis
     }
@@ -135,7 +135,7 @@ impl<'h> Analysis<'h> {
 
     /// Returns true if an operation definitely took effect: it completed with `:ok`, or one of its values was
     /// read.
-    pub fn took_place(&self, op: &Op) -> bool {
+    pub fn took_effect(&self, op: &Op) -> bool {
         let seen = |(key, pairs): (&Key, &Vec<Pair>)| {
             pairs.iter().any(|(_, value)| self.read.contains(&(*key, *value)))
         };
@@ -146,13 +146,13 @@ impl<'h> Analysis<'h> {
         }
     }
 
-    fn know(&mut self, at: usize, op: &Op) {
+    fn index_operation(&mut self, index: usize, op: &Op) {
         for (key, pairs) in sends(op) {
-            self.writer.extend(pairs.iter().map(|(_, value)| ((key, *value), at)));
+            self.writer.extend(pairs.iter().map(|(_, value)| ((key, *value), index)));
         }
         for (key, pairs) in polls(op) {
             for (_, value) in pairs {
-                self.readers.entry((key, value)).or_default().push(at);
+                self.readers.entry((key, value)).or_default().push(index);
                 if op.kind == Kind::Ok {
                     self.read.insert((key, value));
                 }
@@ -161,8 +161,8 @@ impl<'h> Analysis<'h> {
     }
 
     /// Records the offsets that an operation reports.
-    fn place(&mut self, op: &Op, took_place: bool) {
-        let sent = if took_place { sends(op) } else { ByKey::new() };
+    fn record_offsets(&mut self, op: &Op, took_effect: bool) {
+        let sent = if took_effect { sends(op) } else { ByKey::new() };
         for (key, pairs) in sent.into_iter().chain(polls(op)) {
             let order = self.orders.entry(key).or_default();
             for (offset, value) in pairs {
@@ -176,18 +176,18 @@ impl<'h> Analysis<'h> {
     }
 
     fn find_unknown(&mut self) {
-        let nobody = self.readers.iter().filter(|(message, _)| !self.writer.contains_key(message));
-        self.unknown = nobody.map(|((key, value), readers)| (readers[0], *key, *value)).collect();
+        let unsent = self.readers.iter().filter(|(message, _)| !self.writer.contains_key(message));
+        self.unknown = unsent.map(|((key, value), readers)| (readers[0], *key, *value)).collect();
         self.unknown.sort_unstable();
     }
 }
 
 /// Formats a list of values, abbreviated if it is long.
-pub fn some(values: &[i64]) -> String {
-    const MOST: usize = 8;
-    let shown: Vec<String> = values.iter().take(MOST).map(i64::to_string).collect();
+pub fn abbreviate(values: &[i64]) -> String {
+    const MAX_SHOWN: usize = 8;
+    let shown: Vec<String> = values.iter().take(MAX_SHOWN).map(i64::to_string).collect();
     match values.len() {
-        n if n > MOST => format!("{} and {} more", shown.join(", "), n - MOST),
+        n if n > MAX_SHOWN => format!("{} and {} more", shown.join(", "), n - MAX_SHOWN),
         _ => shown.join(", "),
     }
 }

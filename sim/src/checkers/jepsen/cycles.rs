@@ -13,26 +13,26 @@ use super::analysis::Analysis;
 use super::graph::{Components, Edge, Graph, REALTIME, Step, WR, WW};
 
 /// Maximum number of edges of a component from which a short cycle is searched.
-const TRIED: usize = 24;
+const MAX_START_EDGES: usize = 24;
 
 /// Returns the cycles to report, by anomaly name.
-pub fn find(analysis: &Analysis<'_>, writes: bool) -> Vec<(&'static str, Vec<Case>)> {
-    let graph = Graph::new(analysis, writes);
+pub fn find(analysis: &Analysis<'_>, ww_deps: bool) -> Vec<(&'static str, Vec<Case>)> {
+    let graph = Graph::new(analysis, ww_deps);
     if graph.is_empty() {
         let text = "No operation depends on another, so nothing could be checked.".to_owned();
         let any = analysis.completions().next();
         let any = any.map(|(at, _)| at).into_iter().collect();
         return vec![("empty-transaction-graph", vec![Case::new(text, any)])];
     }
-    let whole = graph.components(WW | WR | REALTIME);
-    let mut search = Search { analysis, graph: &graph, whole: &whole };
+    let full_components = graph.components(WW | WR | REALTIME);
+    let mut search = Search { analysis, graph: &graph, full_components: &full_components };
     let mut implied = BTreeSet::new();
-    let g0 = search.circles(WW, WW, &implied, "sent");
+    let g0 = search.cycles(WW, WW, &implied, "sent");
     implied.extend(g0.iter().map(|(component, _)| *component));
-    let g0_realtime = search.circles(WW | REALTIME, WW, &implied, "sent");
-    let g1c = search.circles(WW | WR, WR, &implied, "wrote and read");
+    let g0_realtime = search.cycles(WW | REALTIME, WW, &implied, "sent");
+    let g1c = search.cycles(WW | WR, WR, &implied, "wrote and read");
     implied.extend(g0_realtime.iter().chain(&g1c).map(|(component, _)| *component));
-    let g1c_realtime = search.circles(WW | WR | REALTIME, WR, &implied, "wrote and read");
+    let g1c_realtime = search.cycles(WW | WR | REALTIME, WR, &implied, "wrote and read");
     let named = [("G0", g0), ("G0-realtime", g0_realtime), ("G1c", g1c), ("G1c-realtime", g1c_realtime)];
     named.into_iter().map(|(name, found)| (name, found.into_iter().map(|(_, case)| case).collect())).collect()
 }
@@ -41,47 +41,49 @@ struct Search<'a, 'h> {
     analysis: &'a Analysis<'h>,
     graph: &'a Graph,
     /// The components over all kinds of edges.
-    whole: &'a Components,
+    full_components: &'a Components,
 }
 
 impl Search<'_, '_> {
     /// Finds one cycle in each component of the full graph that is not in `implied`. The cycle consists of
     /// edges of the kinds in `mask` and includes one of the kind `through`.
-    fn circles(&mut self, mask: u8, through: u8, implied: &BTreeSet<u32>, what: &str) -> Vec<(u32, Case)> {
+    fn cycles(&mut self, mask: u8, through: u8, implied: &BTreeSet<u32>, verb: &str) -> Vec<(u32, Case)> {
         let components = self.graph.components(mask);
         let mut found: BTreeMap<u32, Vec<Step>> = BTreeMap::new();
-        for edges in self.graph.edges_within(&components, through, TRIED) {
+        for edges in self.graph.edges_within(&components, through, MAX_START_EDGES) {
             let Some((node, _)) = edges.first() else { continue };
-            let component = self.whole.of[*node as usize];
+            let component = self.full_components.component_of[*node as usize];
             if implied.contains(&component) {
                 continue;
             }
-            let circles =
-                edges.iter().filter_map(|(from, edge)| self.graph.circle(&components, *from, *edge, mask));
-            let Some(shortest) = circles.min_by_key(Vec::len) else { continue };
+            let cycles =
+                edges.iter().filter_map(|(from, edge)| self.graph.cycle(&components, *from, *edge, mask));
+            let Some(shortest) = cycles.min_by_key(Vec::len) else { continue };
             match found.get_mut(&component) {
                 Some(known) if known.len() <= shortest.len() => {}
                 Some(known) => *known = shortest,
                 None => drop(found.insert(component, shortest)),
             }
         }
-        found.into_iter().map(|(component, steps)| (component, self.tell(&steps, what))).collect()
+        found.into_iter().map(|(component, steps)| (component, self.describe_cycle(&steps, verb))).collect()
     }
 
-    fn tell(&self, steps: &[Step], what: &str) -> Case {
+    fn describe_cycle(&self, steps: &[Step], verb: &str) -> Case {
         let mut ops: Vec<usize> = steps.iter().map(|step| step.from).collect();
         ops.sort_unstable();
         ops.dedup();
-        let name = |op: usize| format!("T{}", ops.binary_search(&op).map_or(0, |place| place + 1));
-        let mut text = format!("{} operations {what} in a cycle: ", ops.len());
-        let told: Vec<String> =
-            steps.iter().map(|step| self.because(step.edge, &name(step.from), &name(step.to))).collect();
-        text.push_str(&told.join("; "));
+        let name = |op: usize| format!("T{}", ops.binary_search(&op).map_or(0, |index| index + 1));
+        let mut text = format!("{} operations {verb} in a cycle: ", ops.len());
+        let edges: Vec<String> = steps
+            .iter()
+            .map(|step| self.describe_edge(step.edge, &name(step.from), &name(step.to)))
+            .collect();
+        text.push_str(&edges.join("; "));
         text.push('.');
         Case::new(text, ops)
     }
 
-    fn because(&self, edge: Edge, from: &str, to: &str) -> String {
+    fn describe_edge(&self, edge: Edge, from: &str, to: &str) -> String {
         if edge.kind == REALTIME {
             return format!("{from} ended before {to} began");
         }
@@ -90,8 +92,8 @@ impl Search<'_, '_> {
             WR => format!("{to} polled {value} of key {key}, which {from} had sent"),
             _ => {
                 let order = self.analysis.orders.get(&edge.key);
-                let place = order.and_then(|order| Some(order.values[order.place.get(&value)? - 1]));
-                let before = place.map_or(String::new(), |value| value.to_string());
+                let previous = order.and_then(|order| Some(order.values[order.index_of.get(&value)? - 1]));
+                let before = previous.map_or(String::new(), |value| value.to_string());
                 format!("{from} sent {before} to key {key}, directly before {value} of {to}")
             }
         }

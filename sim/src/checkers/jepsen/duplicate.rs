@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Case;
-use super::analysis::{Analysis, some};
+use super::analysis::{Analysis, abbreviate};
 
 /// Returns every value that appears at several offsets.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
@@ -14,7 +14,7 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
             values.iter().for_each(|value| offsets.entry(*value).or_default().push(*offset));
         }
         for (value, offsets) in offsets.into_iter().filter(|(_, offsets)| offsets.len() > 1) {
-            let (name, offsets) = (analysis.name(*key), some(&offsets));
+            let (name, offsets) = (analysis.name(*key), abbreviate(&offsets));
             let text = format!("The value {value} is in key {name} at the offsets {offsets}.");
             let message = (*key, value);
             let mut ops: Vec<usize> = analysis.writer.get(&message).copied().into_iter().collect();

@@ -53,14 +53,14 @@ const MOMENT: usize = usize::MAX;
 
 impl Graph {
     /// Builds the graph of a history, with write-write edges if `ww_deps` is set.
-    pub fn new(analysis: &Analysis<'_>, writes: bool) -> Graph {
+    pub fn new(analysis: &Analysis<'_>, ww_deps: bool) -> Graph {
         let mut graph = Graph { ops: Vec::new(), edges: Vec::new() };
         let mut node_of: Vec<u32> = vec![u32::MAX; analysis.history.ops.len()];
         for (at, _) in analysis.completions() {
             node_of[at] = graph.add(at);
         }
-        graph.data(analysis, &node_of, writes);
-        graph.time(analysis, &node_of);
+        graph.add_data_edges(analysis, &node_of, ww_deps);
+        graph.add_realtime_edges(analysis, &node_of);
         graph
     }
 
@@ -81,21 +81,21 @@ impl Graph {
         }
     }
 
-    fn data(&mut self, analysis: &Analysis<'_>, node_of: &[u32], writes: bool) {
+    fn add_data_edges(&mut self, analysis: &Analysis<'_>, node_of: &[u32], ww_deps: bool) {
         for (&(key, value), readers) in &analysis.readers {
             let Some(&writer) = analysis.writer.get(&(key, value)) else { continue };
             for &reader in readers {
                 self.link(node_of[writer], Edge { to: node_of[reader], kind: WR, key, value });
             }
         }
-        for (&key, order) in analysis.orders.iter().filter(|_| writes) {
-            for (&value, &place) in order.place.iter().filter(|(_, place)| **place > 0) {
+        for (&key, order) in analysis.orders.iter().filter(|_| ww_deps) {
+            for (&value, &index) in order.index_of.iter().filter(|(_, index)| **index > 0) {
                 // After a truncation, the direct predecessor of a rewritten value is unknown.
-                if order.values[place] != value {
+                if order.values[index] != value {
                     continue;
                 }
                 let writers = (
-                    analysis.writer.get(&(key, order.values[place - 1])),
+                    analysis.writer.get(&(key, order.values[index - 1])),
                     analysis.writer.get(&(key, value)),
                 );
                 if let (Some(&before), Some(&after)) = writers {
@@ -105,7 +105,7 @@ impl Graph {
         }
     }
 
-    fn time(&mut self, analysis: &Analysis<'_>, node_of: &[u32]) {
+    fn add_realtime_edges(&mut self, analysis: &Analysis<'_>, node_of: &[u32]) {
         let edge = |to| Edge { to, kind: REALTIME, key: 0, value: 0 };
         let mut moment: Option<u32> = None;
         let mut ended: Vec<u32> = Vec::new();
@@ -135,8 +135,8 @@ impl Graph {
     pub fn components(&self, mask: u8) -> Components {
         let count = self.ops.len();
         let (mut order, mut low) = (vec![NONE; count], vec![NONE; count]);
-        let mut found = Components { of: vec![NONE; count], sizes: Vec::new() };
-        let (mut next, mut open) = (0, Vec::new());
+        let mut found = Components { component_of: vec![NONE; count], sizes: Vec::new() };
+        let (mut next, mut stack) = (0, Vec::new());
         // The path to the current node, with the index of the next edge to visit for each node on it.
         let mut path: Vec<(usize, usize)> = Vec::new();
         for root in 0..count {
@@ -145,7 +145,7 @@ impl Graph {
                 if let Some(node) = enter.take() {
                     (order[node], low[node]) = (next, next);
                     next += 1;
-                    open.push(node);
+                    stack.push(node);
                     path.push((node, 0));
                 }
                 let Some((node, at)) = path.last_mut() else { break };
@@ -158,7 +158,7 @@ impl Graph {
                     }
                     if order[to] == NONE {
                         enter = Some(to);
-                    } else if found.of[to] == NONE {
+                    } else if found.component_of[to] == NONE {
                         low[node] = low[node].min(order[to]);
                     }
                     continue;
@@ -168,7 +168,7 @@ impl Graph {
                     low[*before] = low[*before].min(low[node]);
                 }
                 if low[node] == order[node] {
-                    self.close(node, &mut open, &mut found);
+                    self.pop_component(node, &mut stack, &mut found);
                 }
             }
         }
@@ -176,11 +176,11 @@ impl Graph {
     }
 
     /// Pops the nodes down to `root` off the stack; they form one component.
-    fn close(&self, root: usize, open: &mut Vec<usize>, found: &mut Components) {
+    fn pop_component(&self, root: usize, stack: &mut Vec<usize>, found: &mut Components) {
         let component = found.sizes.len() as u32;
         let mut size = 0;
-        while let Some(member) = open.pop() {
-            found.of[member] = component;
+        while let Some(member) = stack.pop() {
+            found.component_of[member] = component;
             size += usize::from(self.ops[member] != MOMENT);
             if member == root {
                 break;
@@ -191,18 +191,18 @@ impl Graph {
 
     /// Returns, for each component with several operations, up to `limit` internal edges of the kinds in
     /// `through`, in node order.
-    pub fn edges_within(&self, components: &Components, through: u8, most: usize) -> Vec<Vec<(u32, Edge)>> {
+    pub fn edges_within(&self, components: &Components, through: u8, limit: usize) -> Vec<Vec<(u32, Edge)>> {
         let mut within: Vec<Vec<(u32, Edge)>> = vec![Vec::new(); components.sizes.len()];
         for node in 0..self.ops.len() as u32 {
-            let component = components.of[node as usize];
+            let component = components.component_of[node as usize];
             let known = &mut within[component as usize];
-            if components.sizes[component as usize] < 2 || known.len() >= most {
+            if components.sizes[component as usize] < 2 || known.len() >= limit {
                 continue;
             }
-            let stays = |edge: &&Edge| components.of[edge.to as usize] == component;
+            let stays = |edge: &&Edge| components.component_of[edge.to as usize] == component;
             let edges =
                 self.edges[node as usize].iter().filter(|edge| edge.kind & through != 0).filter(stays);
-            known.extend(edges.take(most - known.len()).map(|edge| (node, *edge)));
+            known.extend(edges.take(limit - known.len()).map(|edge| (node, *edge)));
         }
         within
     }
@@ -213,21 +213,21 @@ impl Graph {
     }
 
     /// Returns a short cycle that starts with the edge `first` and stays within its component.
-    pub fn circle(&self, components: &Components, from: u32, first: Edge, mask: u8) -> Option<Vec<Step>> {
-        let component = components.of[from as usize];
-        let mut came: BTreeMap<u32, (u32, Edge)> = BTreeMap::new();
+    pub fn cycle(&self, components: &Components, from: u32, first: Edge, mask: u8) -> Option<Vec<Step>> {
+        let component = components.component_of[from as usize];
+        let mut parents: BTreeMap<u32, (u32, Edge)> = BTreeMap::new();
         // Moments have zero cost: a path through them counts as one step between two operations.
         let mut queue: VecDeque<u32> = VecDeque::from([first.to]);
         while let Some(node) = queue.pop_front() {
             if node == from {
-                return Some(self.steps(from, first, &came));
+                return Some(self.steps(from, first, &parents));
             }
             for edge in self.edges[node as usize].iter().filter(|edge| edge.kind & mask != 0) {
                 let is_new = edge.to != first.to
-                    && components.of[edge.to as usize] == component
-                    && !came.contains_key(&edge.to);
+                    && components.component_of[edge.to as usize] == component
+                    && !parents.contains_key(&edge.to);
                 if is_new {
-                    came.insert(edge.to, (node, *edge));
+                    parents.insert(edge.to, (node, *edge));
                     match self.op(edge.to) {
                         Some(_) => queue.push_back(edge.to),
                         None => queue.push_front(edge.to),
@@ -239,10 +239,10 @@ impl Graph {
     }
 
     /// Returns the path from the target of `first` back to its source, without the moments.
-    fn steps(&self, from: u32, first: Edge, came: &BTreeMap<u32, (u32, Edge)>) -> Vec<Step> {
-        let mut nodes = vec![(from, came.get(&from).map(|(_, edge)| *edge))];
-        while let Some((before, _)) = came.get(&nodes[nodes.len() - 1].0) {
-            nodes.push((*before, came.get(before).map(|(_, edge)| *edge)));
+    fn steps(&self, from: u32, first: Edge, parents: &BTreeMap<u32, (u32, Edge)>) -> Vec<Step> {
+        let mut nodes = vec![(from, parents.get(&from).map(|(_, edge)| *edge))];
+        while let Some((before, _)) = parents.get(&nodes[nodes.len() - 1].0) {
+            nodes.push((*before, parents.get(before).map(|(_, edge)| *edge)));
             if *before == first.to {
                 break;
             }
@@ -270,7 +270,7 @@ const NONE: u32 = u32::MAX;
 /// The strongly connected components of a graph.
 pub struct Components {
     /// The component of each node.
-    pub of: Vec<u32>,
+    pub component_of: Vec<u32>,
     /// The number of operations in each component.
     pub sizes: Vec<usize>,
 }

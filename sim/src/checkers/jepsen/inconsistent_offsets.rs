@@ -1,6 +1,6 @@
 //! `inconsistent-offsets`: acknowledgements and polls report several values at one offset of a key.
 
-use super::analysis::{Analysis, some};
+use super::analysis::{Analysis, abbreviate};
 use super::ops::Key;
 use super::{Case, analysis};
 
@@ -10,30 +10,34 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     for (key, order) in &analysis.orders {
         for (offset, values) in order.log.iter().filter(|(_, values)| values.len() > 1) {
             let name = analysis.name(*key);
-            let text = format!("Offset {offset} of key {name} held the values {}.", some(values));
-            cases.push(Case::new(text, tellers(analysis, *key, *offset, values)));
+            let text = format!("Offset {offset} of key {name} held the values {}.", abbreviate(values));
+            cases.push(Case::new(text, witnesses(analysis, *key, *offset, values)));
         }
     }
     cases
 }
 
 /// Returns the first operation that reported each value at this offset.
-fn tellers(analysis: &Analysis<'_>, key: Key, offset: i64, values: &[i64]) -> Vec<usize> {
-    let mut tellers: Vec<usize> = values
+fn witnesses(analysis: &Analysis<'_>, key: Key, offset: i64, values: &[i64]) -> Vec<usize> {
+    let mut witnesses: Vec<usize> = values
         .iter()
         .filter_map(|value| {
             let message = (key, *value);
-            let told = (Some(offset), *value);
-            let wrote = analysis.writer.get(&message).copied().filter(|at| {
-                analysis::sends(&analysis.history.ops[*at]).get(&key).is_some_and(|all| all.contains(&told))
+            let pair = (Some(offset), *value);
+            let wrote = analysis.writer.get(&message).copied().filter(|index| {
+                analysis::sends(&analysis.history.ops[*index])
+                    .get(&key)
+                    .is_some_and(|all| all.contains(&pair))
             });
-            let read = analysis.readers.get(&message).into_iter().flatten().copied().find(|at| {
-                analysis::polls(&analysis.history.ops[*at]).get(&key).is_some_and(|all| all.contains(&told))
+            let read = analysis.readers.get(&message).into_iter().flatten().copied().find(|index| {
+                analysis::polls(&analysis.history.ops[*index])
+                    .get(&key)
+                    .is_some_and(|all| all.contains(&pair))
             });
             wrote.or(read)
         })
         .collect();
-    tellers.sort_unstable();
-    tellers.dedup();
-    tellers
+    witnesses.sort_unstable();
+    witnesses.dedup();
+    witnesses
 }

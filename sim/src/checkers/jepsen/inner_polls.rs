@@ -2,12 +2,12 @@
 //! contiguous in the log and in order, unless a rebalance during the operation involved the key.
 
 use super::Case;
-use super::analysis::{Analysis, polls, some};
+use super::analysis::{Analysis, abbreviate, polls};
 
 /// Returns the skips and the nonmonotonic polls.
 pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
     let (mut skips, mut backward) = (Vec::new(), Vec::new());
-    for (at, op) in analysis.completions() {
+    for (index, op) in analysis.completions() {
         for (key, pairs) in polls(op) {
             let Some(order) = analysis.orders.get(&key) else { continue };
             if op.rebalanced.binary_search(&key).is_ok() {
@@ -16,19 +16,19 @@ pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
             let name = analysis.name(key);
             for pair in pairs.windows(2) {
                 let (first, second) = (pair[0].1, pair[1].1);
-                let step = order.step(Some(&first), Some(&second));
+                let step = order.distance(Some(&first), Some(&second));
                 if step > 1 {
-                    let skipped = some(order.between(first, second));
+                    let skipped = abbreviate(order.between(first, second));
                     let text = format!(
                         "One operation polled {first} and then {second} of key {name}, and skipped {skipped}."
                     );
-                    skips.push(Case::new(text, vec![at]));
+                    skips.push(Case::new(text, vec![index]));
                 } else if step < 1 {
                     let text = format!(
                         "One operation polled {first} and then {second} of key {name}, which {}.",
-                        order.back(first, second)
+                        order.describe_regression(first, second)
                     );
-                    backward.push(Case::new(text, vec![at]));
+                    backward.push(Case::new(text, vec![index]));
                 }
             }
         }

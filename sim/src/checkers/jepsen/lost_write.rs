@@ -7,26 +7,26 @@
 use std::collections::BTreeMap;
 
 use super::Case;
-use super::analysis::{Analysis, Order};
+use super::analysis::{Analysis, VersionOrder};
 use super::ops::Key;
 
 /// Returns every value that should have been polled and was not.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
     for (key, order) in &analysis.orders {
-        let Some((bound, bound_value)) = furthest(analysis, *key, order) else { continue };
-        let mut demanded: BTreeMap<i64, usize> = BTreeMap::new();
-        for (place, values) in order.log.values().enumerate() {
-            demanded.extend(values.iter().map(|value| (*value, place)));
+        let Some((bound, bound_value)) = highest_polled(analysis, *key, order) else { continue };
+        let mut last_index: BTreeMap<i64, usize> = BTreeMap::new();
+        for (index, values) in order.log.values().enumerate() {
+            last_index.extend(values.iter().map(|value| (*value, index)));
         }
-        for (value, _) in demanded.into_iter().filter(|(_, last)| *last <= bound) {
+        for (value, _) in last_index.into_iter().filter(|(_, last)| *last <= bound) {
             let message = (*key, value);
             if analysis.read.contains(&message) {
                 continue;
             }
             // The order also contains values of failed and indeterminate sends.
             let writer = analysis.writer.get(&message).copied();
-            let Some(writer) = writer.filter(|at| analysis.took_place(&analysis.history.ops[*at])) else {
+            let Some(writer) = writer.filter(|at| analysis.took_effect(&analysis.history.ops[*at])) else {
                 continue;
             };
             let reader = analysis.readers.get(&(*key, bound_value)).and_then(|readers| readers.first());
@@ -42,13 +42,13 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
 }
 
 /// Returns the highest polled index of a key, and the value there.
-fn furthest(analysis: &Analysis<'_>, key: Key, order: &Order) -> Option<(usize, i64)> {
+fn highest_polled(analysis: &Analysis<'_>, key: Key, order: &VersionOrder) -> Option<(usize, i64)> {
     let mut first: BTreeMap<i64, usize> = BTreeMap::new();
-    for (place, values) in order.log.values().enumerate() {
+    for (index, values) in order.log.values().enumerate() {
         for value in values {
-            first.entry(*value).or_insert(place);
+            first.entry(*value).or_insert(index);
         }
     }
     let read = first.into_iter().filter(|(value, _)| analysis.read.contains(&(key, *value)));
-    read.map(|(value, place)| (place, value)).max()
+    read.map(|(value, index)| (index, value)).max()
 }

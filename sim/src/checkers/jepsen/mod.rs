@@ -72,7 +72,7 @@ impl Case {
 
 /// An anomaly that was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct FoundAnomaly {
     /// One of [`NAMES`].
     pub name: &'static str,
     /// The reason why the anomaly is allowed; `None` if it is not.
@@ -85,7 +85,7 @@ pub struct Found {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
     /// Sorted by name, with the disallowed anomalies first.
-    pub found: Vec<Found>,
+    pub found: Vec<FoundAnomaly>,
     /// Polls of values that no operation sent, as (operation, key, value). A history that has any cannot be
     /// checked completely.
     pub unknown: Vec<(usize, Key, i64)>,
@@ -99,7 +99,7 @@ impl Verdict {
 }
 
 /// Checks a history for anomalies.
-pub fn judge(history: &History, options: &Options) -> Verdict {
+pub fn check(history: &History, options: &Options) -> Verdict {
     let analysis = Analysis::new(history);
     let mut cases: BTreeMap<&'static str, Vec<Case>> = BTreeMap::new();
     let mut add = |name, new: Vec<Case>| cases.entry(name).or_default().extend(new);
@@ -122,25 +122,31 @@ pub fn judge(history: &History, options: &Options) -> Verdict {
 
     let mut found = Vec::new();
     for (name, cases) in cases {
-        let (subscribed, own): (Vec<Case>, Vec<Case>) = match options.sub_via {
+        let (subscribed, assigned): (Vec<Case>, Vec<Case>) = match options.sub_via {
             Some(SubVia::Subscribe) => (cases, Vec::new()),
             Some(SubVia::Assign) => (Vec::new(), cases),
             None => cases.into_iter().partition(|case| case.subscribed),
         };
-        note(&mut found, options, name, allowed(name, false), own);
-        note(&mut found, options, name, allowed(name, true), subscribed);
+        add_anomaly(&mut found, options, name, allowed(name, false), assigned);
+        add_anomaly(&mut found, options, name, allowed(name, true), subscribed);
     }
     if options.ww_deps != Some(true) {
         for (name, cases) in cycles::find(&analysis, false) {
-            note(&mut found, options, name, allowed(name, false), cases);
+            add_anomaly(&mut found, options, name, allowed(name, false), cases);
         }
     }
     if options.ww_deps != Some(false) {
         for (name, cases) in cycles::find(&analysis, true) {
             // Cycles that exist without write-write edges were reported above.
-            let known = options.ww_deps.is_none() && found.iter().any(|f: &Found| f.name == name);
+            let known = options.ww_deps.is_none() && found.iter().any(|f: &FoundAnomaly| f.name == name);
             if !known {
-                note(&mut found, options, name, allowed(name, false).or(allowed_with_writes(name)), cases);
+                add_anomaly(
+                    &mut found,
+                    options,
+                    name,
+                    allowed(name, false).or(allowed_with_writes(name)),
+                    cases,
+                );
             }
         }
     }
@@ -148,8 +154,8 @@ pub fn judge(history: &History, options: &Options) -> Verdict {
     Verdict { found, unknown: analysis.unknown }
 }
 
-fn note(
-    found: &mut Vec<Found>,
+fn add_anomaly(
+    found: &mut Vec<FoundAnomaly>,
     options: &Options,
     name: &'static str,
     allowed: Option<&'static str>,
@@ -164,7 +170,7 @@ fn note(
         _ => allowed,
     };
     cases.sort_by(|a, b| a.ops.cmp(&b.ops));
-    found.push(Found { name, allowed, cases });
+    found.push(FoundAnomaly { name, allowed, cases });
 }
 
 /// Returns the reason why Kafka allows an anomaly, if it does.

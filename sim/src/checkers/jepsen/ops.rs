@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
+use crate::diagnostic::Diagnostic;
 use crate::edn::{Form, Forms, Node};
-use crate::problem::Problem;
 
 /// The `:type` of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,28 +149,28 @@ pub struct History {
 
 impl History {
     /// Parses a sequence of maps, or a single vector of maps.
-    pub fn parse(text: &str) -> Result<History, Problem> {
+    pub fn parse(text: &str) -> Result<History, Diagnostic> {
         let mut forms = Forms::new(text);
         let in_vector = forms.enter_vector();
-        let mut reading = Reading::default();
+        let mut parser = HistoryParser::default();
         loop {
             let next = if in_vector { forms.next_in_vector() } else { forms.next_form() }?;
             match next {
-                Some(node) => reading.take(text, &node)?,
+                Some(node) => parser.parse_operation(text, &node)?,
                 None => break,
             }
         }
         if let Some(more) = if in_vector { forms.next_form()? } else { None } {
             let text = format!("found {} after the history's vector, expected the end", more.form.describe());
-            return Err(Problem::new(more.span, text));
+            return Err(Diagnostic::new(more.span, text));
         }
-        Ok(reading.finish())
+        Ok(parser.finish())
     }
 }
 
 /// The state of parsing a history.
 #[derive(Default)]
-struct Reading {
+struct HistoryParser {
     history: History,
     /// The number of maps read so far, including those of non-client processes.
     maps: i64,
@@ -189,14 +189,14 @@ struct Keys {
 }
 
 impl Keys {
-    fn one(&mut self, node: &Node<'_>) -> Result<Key, Problem> {
+    fn parse_key(&mut self, node: &Node<'_>) -> Result<Key, Diagnostic> {
         let name = match node.form {
             Form::Integer(number) => KeyName::Number(number),
             Form::Text(text) => KeyName::Text(text.to_owned()),
             ref other => {
                 let text =
                     format!("found {}, expected a key: a 64-bit whole number or a string", other.describe());
-                return Err(Problem::new(node.span.clone(), text));
+                return Err(Diagnostic::new(node.span.clone(), text));
             }
         };
         Ok(*self.known.entry(name).or_insert_with_key(|name| {
@@ -205,15 +205,15 @@ impl Keys {
         }))
     }
 
-    fn all(&mut self, value: &Node<'_>) -> Result<Vec<Key>, Problem> {
+    fn parse_keys(&mut self, value: &Node<'_>) -> Result<Vec<Key>, Diagnostic> {
         match &value.form {
             Form::Nil => Ok(Vec::new()),
             Form::Set(items) | Form::Vector(items) | Form::List(items) => {
-                items.iter().map(|key| self.one(key)).collect()
+                items.iter().map(|key| self.parse_key(key)).collect()
             }
             other => {
                 let text = format!("found {}, expected a vector of keys", other.describe());
-                Err(Problem::new(value.span.clone(), text))
+                Err(Diagnostic::new(value.span.clone(), text))
             }
         }
     }
@@ -231,22 +231,22 @@ struct Fields<'n, 't> {
 }
 
 impl<'n, 't> Fields<'n, 't> {
-    fn of(node: &'n Node<'t>) -> Result<Fields<'n, 't>, Problem> {
+    fn from_node(node: &'n Node<'t>) -> Result<Fields<'n, 't>, Diagnostic> {
         let pairs = match &node.form {
             Form::Map(pairs) => pairs,
-            Form::Tagged(_, inner) => return Fields::of(inner),
+            Form::Tagged(_, inner) => return Fields::from_node(inner),
             other => {
                 let text = format!(
                     "found {}, expected an operation: a map with :process, :type, :f and :value",
                     other.describe()
                 );
-                return Err(Problem::new(node.span.clone(), text));
+                return Err(Diagnostic::new(node.span.clone(), text));
             }
         };
         let mut fields = Fields::default();
         for (key, value) in pairs {
             let Form::Keyword(name) = key.form else { continue };
-            let place = match name {
+            let field = match name {
                 "index" => &mut fields.index,
                 "process" => &mut fields.process,
                 "type" => &mut fields.kind,
@@ -255,8 +255,8 @@ impl<'n, 't> Fields<'n, 't> {
                 "rebalance-log" => &mut fields.rebalance_log,
                 _ => continue,
             };
-            if place.replace(value).is_some() {
-                return Err(Problem::new(
+            if field.replace(value).is_some() {
+                return Err(Diagnostic::new(
                     key.span.clone(),
                     format!(":{name} appears twice in one operation"),
                 ));
@@ -266,23 +266,23 @@ impl<'n, 't> Fields<'n, 't> {
     }
 }
 
-impl Reading {
-    fn take(&mut self, text: &str, node: &Node<'_>) -> Result<(), Problem> {
-        let fields = Fields::of(node)?;
+impl HistoryParser {
+    fn parse_operation(&mut self, text: &str, node: &Node<'_>) -> Result<(), Diagnostic> {
+        let fields = Fields::from_node(node)?;
         if let Some(index) = fields.index.filter(|index| index.form != Form::Nil) {
             let expected = self.maps;
             if integer(index, "an :index")? != expected {
                 let problem = format!("found the :index {}, expected {expected}", &text[index.span.clone()]);
-                return Err(Problem::new(index.span.clone(), problem)
+                return Err(Diagnostic::new(index.span.clone(), problem)
                     .help("number the operations of a file from 0 without gaps, or remove all indexes"));
             }
         }
         self.maps += 1;
-        let process = needed(fields.process, node, "process")?;
+        let process = required(fields.process, node, "process")?;
         // Operations of non-client processes, such as Jepsen's nemesis, are not checked.
         let Form::Integer(process) = process.form else { return Ok(()) };
-        let kind = word(needed(fields.kind, node, "type")?, KINDS)?;
-        let f = word(needed(fields.f, node, "f")?, FUNCTIONS)?;
+        let kind = parse_keyword(required(fields.kind, node, "type")?, KINDS)?;
+        let f = parse_keyword(required(fields.f, node, "f")?, FUNCTIONS)?;
         let mut op = Op {
             span: node.span.clone(),
             process,
@@ -298,11 +298,11 @@ impl Reading {
                 op.mops = mops(value, f, &mut self.keys)?;
             }
             (F::Send | F::Poll | F::Txn, _) if matches!(kind, Kind::Invoke | Kind::Ok) => {
-                let problem = format!("{} has no :value", described(f, kind));
-                return Err(Problem::new(node.span.clone(), problem)
+                let problem = format!("{} has no :value", describe(f, kind));
+                return Err(Diagnostic::new(node.span.clone(), problem)
                     .help("add one such as [[:poll]] or [[:send 0 1]]"));
             }
-            (F::Assign | F::Subscribe, Some(value)) => op.keys = self.keys.all(value)?,
+            (F::Assign | F::Subscribe, Some(value)) => op.keys = self.keys.parse_keys(value)?,
             _ => {}
         }
         if let Some(log) = fields.rebalance_log {
@@ -312,9 +312,9 @@ impl Reading {
     }
 
     /// Pairs an invocation with its completion.
-    fn pair(&mut self, text: &str, node: &Node<'_>, mut op: Op) -> Result<(), Problem> {
-        let place = self.history.ops.len();
-        let line = |reading: &Reading, at: usize| line_of(text, reading.history.ops[at].span.start);
+    fn pair(&mut self, text: &str, node: &Node<'_>, mut op: Op) -> Result<(), Diagnostic> {
+        let index = self.history.ops.len();
+        let line = |parser: &HistoryParser, at: usize| line_of(text, parser.history.ops[at].span.start);
         if op.kind == Kind::Invoke {
             if let Some(&open) = self.open.get(&op.process) {
                 let problem = format!(
@@ -324,43 +324,43 @@ impl Reading {
                     function(self.history.ops[open].f),
                     line(self, open)
                 );
-                return Err(Problem::new(node.span.clone(), problem)
+                return Err(Diagnostic::new(node.span.clone(), problem)
                     .help("a process does one operation at a time; end an operation with :info if its outcome is unknown"));
             }
-            self.open.insert(op.process, place);
+            self.open.insert(op.process, index);
         } else {
             let Some(open) = self.open.remove(&op.process) else {
                 let problem =
                     format!("{} of process {} ends here, but it never began", function(op.f), op.process);
-                return Err(Problem::new(node.span.clone(), problem)
+                return Err(Diagnostic::new(node.span.clone(), problem)
                     .help("an :invoke with the same :process and :f must come before it"));
             };
-            let began = &mut self.history.ops[open];
-            if began.f != op.f {
+            let invocation = &mut self.history.ops[open];
+            if invocation.f != op.f {
                 let problem = format!(
                     "{} of process {} ends here, but {} of line {} is open",
                     function(op.f),
                     op.process,
-                    function(began.f),
-                    line_of(text, began.span.start)
+                    function(invocation.f),
+                    line_of(text, invocation.span.start)
                 );
-                return Err(Problem::new(node.span.clone(), problem));
+                return Err(Diagnostic::new(node.span.clone(), problem));
             }
-            began.other = place;
+            invocation.other = index;
             op.other = open;
             // A failed or indeterminate completion without a value inherits that of its invocation.
             if op.mops.is_empty() && op.kind != Kind::Ok {
-                op.mops.clone_from(&began.mops);
+                op.mops.clone_from(&invocation.mops);
             }
         }
-        self.sends_once(text, node, &op)?;
+        self.check_unique_sends(text, node, &op)?;
         self.history.ops.push(op);
         Ok(())
     }
 
     /// Checks that each value is sent to a key only once. Otherwise the writer of a polled value would be
     /// ambiguous.
-    fn sends_once(&mut self, text: &str, node: &Node<'_>, op: &Op) -> Result<(), Problem> {
+    fn check_unique_sends(&mut self, text: &str, node: &Node<'_>, op: &Op) -> Result<(), Diagnostic> {
         let own = if op.kind == Kind::Invoke { self.history.ops.len() } else { op.other };
         let mut within: Vec<(Key, i64)> = Vec::new();
         for mop in &op.mops {
@@ -371,7 +371,7 @@ impl Reading {
                 let line = line_of(text, self.history.ops[first].span.start);
                 let key = &self.keys.names[key];
                 let problem = format!("the value {value} was already sent to key {key} on line {line}");
-                return Err(Problem::new(node.span.clone(), problem).help(
+                return Err(Diagnostic::new(node.span.clone(), problem).help(
                     "a history sends each value to a key only once; a client's retries belong to the same send",
                 ));
             }
@@ -380,7 +380,7 @@ impl Reading {
         if let Some(twice) = within.windows(2).find(|pair| pair[0] == pair[1]) {
             let (key, value) = (&self.keys.names[twice[0].0], twice[0].1);
             let problem = format!("the value {value} is sent to key {key} twice in one operation");
-            return Err(Problem::new(node.span.clone(), problem));
+            return Err(Diagnostic::new(node.span.clone(), problem));
         }
         Ok(())
     }
@@ -390,9 +390,9 @@ impl Reading {
         self.history.unclosed = self.open.len();
         self.history.keys = self.keys.names;
         for (_, open) in std::mem::take(&mut self.open) {
-            let place = self.history.ops.len();
+            let index = self.history.ops.len();
             let op = Op { kind: Kind::Info, other: open, ..self.history.ops[open].clone() };
-            self.history.ops[open].other = place;
+            self.history.ops[open].other = index;
             self.history.ops.push(op);
         }
         self.history
@@ -404,15 +404,19 @@ pub fn line_of(text: &str, at: usize) -> usize {
     text.as_bytes()[..at.min(text.len())].iter().filter(|byte| **byte == b'\n').count() + 1
 }
 
-fn needed<'n, 't>(field: Option<&'n Node<'t>>, op: &Node<'_>, name: &str) -> Result<&'n Node<'t>, Problem> {
+fn required<'n, 't>(
+    field: Option<&'n Node<'t>>,
+    op: &Node<'_>,
+    name: &str,
+) -> Result<&'n Node<'t>, Diagnostic> {
     field.ok_or_else(|| {
-        Problem::new(op.span.clone(), format!("this operation has no :{name}"))
+        Diagnostic::new(op.span.clone(), format!("this operation has no :{name}"))
             .help("an operation needs :process, :type, :f and, except for :crash, :value")
     })
 }
 
 /// Parses a keyword from a fixed set.
-fn word<T: Copy>(node: &Node<'_>, known: &[(&str, T)]) -> Result<T, Problem> {
+fn parse_keyword<T: Copy>(node: &Node<'_>, known: &[(&str, T)]) -> Result<T, Diagnostic> {
     if let Form::Keyword(name) = node.form
         && let Some((_, value)) = known.iter().find(|(known, _)| *known == name)
     {
@@ -421,7 +425,7 @@ fn word<T: Copy>(node: &Node<'_>, known: &[(&str, T)]) -> Result<T, Problem> {
     let all: Vec<String> = known.iter().map(|(name, _)| format!(":{name}")).collect();
     let (last, rest) = all.split_last().expect("the set of keywords is not empty");
     let text = format!("found {}, expected {} or {last}", node.form.describe(), rest.join(", "));
-    let problem = Problem::new(node.span.clone(), text);
+    let problem = Diagnostic::new(node.span.clone(), text);
     let near = match node.form {
         Form::Keyword(name) | Form::Symbol(name) | Form::Text(name) => {
             wire::nearest::nearest(name, known.iter().map(|(known, _)| *known))
@@ -434,59 +438,58 @@ fn word<T: Copy>(node: &Node<'_>, known: &[(&str, T)]) -> Result<T, Problem> {
     })
 }
 
-fn integer(node: &Node<'_>, what: &str) -> Result<i64, Problem> {
+fn integer(node: &Node<'_>, expected: &str) -> Result<i64, Diagnostic> {
     match node.form {
         Form::Integer(number) => Ok(number),
         ref other => {
-            let text = format!("found {}, expected {what}: a 64-bit whole number", other.describe());
-            Err(Problem::new(node.span.clone(), text))
+            let text = format!("found {}, expected {expected}: a 64-bit whole number", other.describe());
+            Err(Diagnostic::new(node.span.clone(), text))
         }
     }
 }
 
-fn sequence<'n, 't>(node: &'n Node<'t>, what: &str) -> Result<&'n [Node<'t>], Problem> {
+fn sequence<'n, 't>(node: &'n Node<'t>, expected: &str) -> Result<&'n [Node<'t>], Diagnostic> {
     match &node.form {
         Form::Vector(all) | Form::List(all) => Ok(all),
         other => {
-            let text = format!("found {}, expected {what}", other.describe());
-            Err(Problem::new(node.span.clone(), text))
+            let text = format!("found {}, expected {expected}", other.describe());
+            Err(Diagnostic::new(node.span.clone(), text))
         }
     }
 }
 
-fn mops(value: &Node<'_>, f: F, keys: &mut Keys) -> Result<Vec<Mop>, Problem> {
+fn mops(value: &Node<'_>, f: F, keys: &mut Keys) -> Result<Vec<Mop>, Diagnostic> {
     let all = sequence(value, "a vector of [:send key value] and [:poll …]")?;
     let mut mops = Vec::with_capacity(all.len());
     for node in all {
         let parts = sequence(node, "[:send key value] or [:poll …]")?;
         let Some((name, rest)) = parts.split_first() else {
-            return Err(Problem::new(
+            return Err(Diagnostic::new(
                 node.span.clone(),
                 "found an empty vector, expected [:send key value] or [:poll …]",
             ));
         };
-        let function = word(name, &[("send", F::Send), ("poll", F::Poll)])?;
+        let function = parse_keyword(name, &[("send", F::Send), ("poll", F::Poll)])?;
         if f != F::Txn && f != function {
             let text =
                 format!("found {} in {}, where it is not allowed", name.form.describe(), self::function(f));
-            return Err(
-                Problem::new(name.span.clone(), text).help("use :txn for an operation that sends and polls")
-            );
+            return Err(Diagnostic::new(name.span.clone(), text)
+                .help("use :txn for an operation that sends and polls"));
         }
         mops.push(if function == F::Send { send(node, rest, keys)? } else { poll(node, rest, keys)? });
     }
     Ok(mops)
 }
 
-fn send(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Problem> {
+fn send(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Diagnostic> {
     let [key, value] = rest else {
         let text = format!(
             "found a :send of {} parts, expected [:send key value] or [:send key [offset value]]",
             rest.len()
         );
-        return Err(Problem::new(node.span.clone(), text));
+        return Err(Diagnostic::new(node.span.clone(), text));
     };
-    let key = keys.one(key)?;
+    let key = keys.parse_key(key)?;
     let (offset, value) = match value.form {
         Form::Integer(value) => (None, value),
         _ => pair(value)?,
@@ -494,7 +497,7 @@ fn send(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Prob
     Ok(Mop::Send { key, offset, value })
 }
 
-fn poll(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Problem> {
+fn poll(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Diagnostic> {
     let map = match rest {
         [] => return Ok(Mop::Poll(Vec::new())),
         [map] => map,
@@ -503,7 +506,7 @@ fn poll(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Prob
                 "found a :poll of {} parts, expected [:poll] or [:poll {{key [[offset value] …]}}]",
                 rest.len()
             );
-            return Err(Problem::new(node.span.clone(), text));
+            return Err(Diagnostic::new(node.span.clone(), text));
         }
     };
     let pairs = match &map.form {
@@ -512,42 +515,42 @@ fn poll(node: &Node<'_>, rest: &[Node<'_>], keys: &mut Keys) -> Result<Mop, Prob
         other => {
             let text =
                 format!("found {}, expected what was polled: {{key [[offset value] …]}}", other.describe());
-            return Err(Problem::new(map.span.clone(), text));
+            return Err(Diagnostic::new(map.span.clone(), text));
         }
     };
     let mut polled: Vec<(Key, Vec<Pair>)> = Vec::with_capacity(pairs.len());
     let mut known = BTreeSet::new();
     for (key, values) in pairs {
-        let place = keys.one(key)?;
-        if !known.insert(place) {
-            let text = format!("the key {} appears twice in one poll", keys.names[place]);
-            return Err(Problem::new(key.span.clone(), text));
+        let key_index = keys.parse_key(key)?;
+        if !known.insert(key_index) {
+            let text = format!("the key {} appears twice in one poll", keys.names[key_index]);
+            return Err(Diagnostic::new(key.span.clone(), text));
         }
         let values = sequence(values, "a vector of [offset value]")?;
-        polled.push((place, values.iter().map(pair).collect::<Result<_, _>>()?));
+        polled.push((key_index, values.iter().map(pair).collect::<Result<_, _>>()?));
     }
     Ok(Mop::Poll(polled))
 }
 
-fn pair(node: &Node<'_>) -> Result<Pair, Problem> {
+fn pair(node: &Node<'_>) -> Result<Pair, Diagnostic> {
     let parts = sequence(node, "[offset value]")?;
     let [offset, value] = parts else {
         let text = format!("found a vector of {}, expected [offset value]", parts.len());
-        return Err(Problem::new(node.span.clone(), text));
+        return Err(Diagnostic::new(node.span.clone(), text));
     };
-    let place = match offset.form {
+    let parsed_offset = match offset.form {
         Form::Nil => None,
         _ => Some(integer(offset, "an offset or nil")?),
     };
-    if place.is_some_and(|offset| offset < 0) {
+    if parsed_offset.is_some_and(|offset| offset < 0) {
         let text =
             format!("found {}, expected an offset that is not negative, or nil", offset.form.describe());
-        return Err(Problem::new(offset.span.clone(), text));
+        return Err(Diagnostic::new(offset.span.clone(), text));
     }
-    Ok((place, integer(value, "a value")?))
+    Ok((parsed_offset, integer(value, "a value")?))
 }
 
-fn rebalanced(log: &Node<'_>, keys: &mut Keys) -> Result<Vec<Key>, Problem> {
+fn rebalanced(log: &Node<'_>, keys: &mut Keys) -> Result<Vec<Key>, Diagnostic> {
     if log.form == Form::Nil {
         return Ok(Vec::new());
     }
@@ -555,10 +558,10 @@ fn rebalanced(log: &Node<'_>, keys: &mut Keys) -> Result<Vec<Key>, Problem> {
     for entry in sequence(log, "a vector of {:keys [key …]}")? {
         let Form::Map(pairs) = &entry.form else {
             let text = format!("found {}, expected {{:keys [key …]}}", entry.form.describe());
-            return Err(Problem::new(entry.span.clone(), text));
+            return Err(Diagnostic::new(entry.span.clone(), text));
         };
         for (_, value) in pairs.iter().filter(|(key, _)| key.form == Form::Keyword("keys")) {
-            all.extend(keys.all(value)?);
+            all.extend(keys.parse_keys(value)?);
         }
     }
     all.sort_unstable();
@@ -572,7 +575,7 @@ pub fn function(f: F) -> String {
     known.map_or(String::new(), |(name, _)| format!(":{name}"))
 }
 
-fn described(f: F, kind: Kind) -> String {
+fn describe(f: F, kind: Kind) -> String {
     let known = KINDS.iter().find(|(_, known)| *known == kind);
     known.map_or(String::new(), |(name, _)| format!(":{name} of {}", function(f)))
 }

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::Case;
-use super::analysis::{Analysis, polls, some};
+use super::analysis::{Analysis, abbreviate, polls};
 use super::ops::{F, Key, Kind, Op};
 
 /// A process's consumer.
@@ -24,12 +24,12 @@ struct Consumer {
 pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
     let mut consumers: BTreeMap<i64, Consumer> = BTreeMap::new();
     let (mut skips, mut backward) = (Vec::new(), Vec::new());
-    for (at, op) in analysis.history.ops.iter().enumerate() {
+    for (index, op) in analysis.history.ops.iter().enumerate() {
         let consumer = consumers.entry(op.process).or_default();
         match op.f {
-            F::Assign | F::Subscribe => consumer.takes(op),
+            F::Assign | F::Subscribe => consumer.on_assignment(op),
             F::Poll | F::Txn if op.kind != Kind::Invoke => {
-                consumer.polls(analysis, at, op, &mut skips, &mut backward);
+                consumer.on_poll(analysis, index, op, &mut skips, &mut backward);
             }
             _ => {}
         }
@@ -38,7 +38,7 @@ pub fn find(analysis: &Analysis<'_>) -> (Vec<Case>, Vec<Case>) {
 }
 
 impl Consumer {
-    fn takes(&mut self, op: &Op) {
+    fn on_assignment(&mut self, op: &Op) {
         if matches!(op.kind, Kind::Ok | Kind::Info) {
             let kept: std::collections::BTreeSet<Key> = op.keys.iter().copied().collect();
             self.last.retain(|key, _| kept.contains(key));
@@ -46,10 +46,10 @@ impl Consumer {
         }
     }
 
-    fn polls(
+    fn on_poll(
         &mut self,
         analysis: &Analysis<'_>,
-        at: usize,
+        index: usize,
         op: &Op,
         skips: &mut Vec<Case>,
         backward: &mut Vec<Case>,
@@ -59,23 +59,23 @@ impl Consumer {
             if let (Some((before, Some(last))), Some(first), Some(order)) =
                 (self.last.get(&key), first, analysis.orders.get(&key))
             {
-                let step = order.step(Some(last), Some(first));
+                let step = order.distance(Some(last), Some(first));
                 let (process, name) = (op.process, analysis.name(key));
-                let case = |text| Case { text, ops: vec![*before, at], subscribed: self.subscribed };
+                let case = |text| Case { text, ops: vec![*before, index], subscribed: self.subscribed };
                 if step > 1 {
-                    let skipped = some(order.between(*last, *first));
+                    let skipped = abbreviate(order.between(*last, *first));
                     skips.push(case(format!(
                         "Process {process} polled {last} of key {name} last, then {first}, and skipped {skipped}."
                     )));
                 } else if step < 1 {
                     backward.push(case(format!(
                         "Process {process} polled {last} of key {name} last, then {first}, which {}.",
-                        order.back(*last, *first)
+                        order.describe_regression(*last, *first)
                     )));
                 }
             }
             if op.kind == Kind::Ok {
-                self.last.insert(key, (at, pairs.last().map(|(_, value)| *value)));
+                self.last.insert(key, (index, pairs.last().map(|(_, value)| *value)));
             }
         }
     }

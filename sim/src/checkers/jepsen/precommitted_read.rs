@@ -9,7 +9,7 @@ use super::analysis::{Analysis, polls, sends};
 /// Returns every such operation, once for each key.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
-    for (at, op) in analysis.completions() {
+    for (index, op) in analysis.completions() {
         let polled = polls(op);
         for (key, pairs) in sends(op) {
             let sent: BTreeSet<i64> = pairs.iter().map(|(_, value)| *value).collect();
@@ -17,7 +17,7 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
             if let Some((_, value)) = own {
                 let name = analysis.name(key);
                 let text = format!("One operation sent the value {value} to key {name} and polled it.");
-                cases.push(Case::new(text, vec![at]));
+                cases.push(Case::new(text, vec![index]));
             }
         }
     }

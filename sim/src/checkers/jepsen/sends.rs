@@ -7,14 +7,14 @@ use super::analysis::{Analysis, sends};
 use super::ops::{F, Key, Kind};
 
 /// For each key: a process's last operation that sent to it, and the last value.
-type Last = BTreeMap<Key, (usize, i64)>;
+type LastSends = BTreeMap<Key, (usize, i64)>;
 
 /// Returns every send that precedes the process's previous send in the log.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
-    let mut processes: BTreeMap<i64, Last> = BTreeMap::new();
+    let mut processes: BTreeMap<i64, LastSends> = BTreeMap::new();
     let mut cases = Vec::new();
-    let known = analysis.history.ops.iter().enumerate();
-    for (at, op) in known.filter(|(_, op)| matches!(op.kind, Kind::Ok | Kind::Info)) {
+    let ops = analysis.history.ops.iter().enumerate();
+    for (index, op) in ops.filter(|(_, op)| matches!(op.kind, Kind::Ok | Kind::Info)) {
         let last = processes.entry(op.process).or_default();
         match op.f {
             F::Assign | F::Subscribe => {
@@ -26,17 +26,17 @@ pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
                     let (first, end) = (pairs[0].1, pairs[pairs.len() - 1].1);
                     let order = analysis.orders.get(&key);
                     if let (Some((before, sent)), Some(order)) = (last.get(&key), order)
-                        && order.step(Some(sent), Some(&first)) < 1
+                        && order.distance(Some(sent), Some(&first)) < 1
                     {
                         let text = format!(
                             "Process {} sent {sent} to key {} and later {first}, which {}.",
                             op.process,
                             analysis.name(key),
-                            order.back(*sent, first)
+                            order.describe_regression(*sent, first)
                         );
-                        cases.push(Case::new(text, vec![*before, at]));
+                        cases.push(Case::new(text, vec![*before, index]));
                     }
-                    last.insert(key, (at, end));
+                    last.insert(key, (index, end));
                 }
             }
             _ => {}

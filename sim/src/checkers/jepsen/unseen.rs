@@ -10,15 +10,15 @@ use super::ops::Kind;
 /// Returns every acknowledged value that no poll returned.
 pub fn find(analysis: &Analysis<'_>) -> Vec<Case> {
     let mut cases = Vec::new();
-    for (at, op) in analysis.completions().filter(|(_, op)| op.kind == Kind::Ok) {
+    for (index, op) in analysis.completions().filter(|(_, op)| op.kind == Kind::Ok) {
         for (key, pairs) in sends(op) {
             for (offset, value) in pairs.into_iter().filter(|(_, v)| !analysis.read.contains(&(key, *v))) {
-                let place = offset.map_or(String::new(), |offset| format!(" at offset {offset}"));
+                let at_offset = offset.map_or(String::new(), |offset| format!(" at offset {offset}"));
                 let name = analysis.name(key);
                 let text = format!(
-                    "The value {value} was acknowledged{place} in key {name}, and no poll ever returned it."
+                    "The value {value} was acknowledged{at_offset} in key {name}, and no poll ever returned it."
                 );
-                cases.push(Case::new(text, vec![at]));
+                cases.push(Case::new(text, vec![index]));
             }
         }
     }

@@ -5,7 +5,7 @@
 //! (kraft/kip_996/kraft_kip_996_properties.tla). `KafkaRaftClient` also treats a violation of the second as
 //! fatal.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 use wire::sorted::SortedMap;
 
 /// The committed end of the metadata log.
@@ -22,7 +22,7 @@ pub struct Committed {
 
 impl Committed {
     /// Checks a node that won an election with a log that ends at `start`.
-    pub fn won(&mut self, node: i32, epoch: i32, start: i64) -> Option<Seen> {
+    pub fn won(&mut self, node: i32, epoch: i32, start: i64) -> Option<Observation> {
         // A delayed vote can elect the leader of an epoch that is already over. That leader needs only the
         // records committed before its epoch.
         let before = self.earlier.range(..epoch).next_back().filter(|_| epoch < self.epoch);
@@ -30,7 +30,7 @@ impl Committed {
             return None;
         }
         let committed = std::mem::replace(&mut self.end, start);
-        Some(Checker::CommittedMetadataNeverLost.saw_at(start, format!(
+        Some(Checker::CommittedMetadataNeverLost.observed_at(start, format!(
             "Node {node} won epoch {epoch} with a log that ends at {start}. Metadata below offset {committed} had been committed before."
         )))
     }
@@ -52,10 +52,10 @@ impl Committed {
     }
 
     /// Checks a truncation of a node's log.
-    pub fn truncated(&mut self, node: i32, to: i64) -> Option<Seen> {
+    pub fn truncated(&mut self, node: i32, to: i64) -> Option<Observation> {
         let known = self.known.get_mut(&node).filter(|known| to < **known)?;
         let before = std::mem::replace(known, to);
-        Some(Checker::CommittedMetadataNeverLost.saw_at(
+        Some(Checker::CommittedMetadataNeverLost.observed_at(
             to,
             format!("Node {node} truncated its log to {to}. It knew that metadata below offset {before} was committed."),
         ))
@@ -71,21 +71,21 @@ impl Committed {
 #[cfg(test)]
 mod tests {
     use super::super::Quorum;
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
     use broker_core::event::Event;
 
     #[test]
     fn fires_on_a_winner_that_lacks_committed_metadata() {
         assert_eq!(
-            broken(&[(1, won(1, 0)), (1, committed(5)), (2, won(2, 4))]),
+            violated(&[(1, won(1, 0)), (1, committed(5)), (2, won(2, 4))]),
             ["CommittedMetadataNeverLost"]
         );
     }
 
     #[test]
-    fn a_late_winner_of_an_earlier_epoch_owes_only_what_came_before_it() {
+    fn late_winner_of_earlier_epoch_needs_only_earlier_commits() {
         let late = |start| {
-            broken(&[
+            violated(&[
                 (1, won(1, 0)),
                 (1, committed(5)),
                 (2, won(3, 5)),
@@ -98,28 +98,28 @@ mod tests {
     }
 
     #[test]
-    fn fires_on_a_node_that_cuts_what_it_knows_to_be_committed() {
-        let cut = |to| Event::MetadataTruncated { from: 9, to };
-        assert_eq!(broken(&[(2, committed(5)), (2, cut(4))]), ["CommittedMetadataNeverLost"]);
-        assert_eq!(broken(&[(2, committed(5)), (2, cut(5))]), [""; 0]);
+    fn fires_on_truncation_below_the_known_high_watermark() {
+        let truncation = |to| Event::MetadataTruncated { from: 9, to };
+        assert_eq!(violated(&[(2, committed(5)), (2, truncation(4))]), ["CommittedMetadataNeverLost"]);
+        assert_eq!(violated(&[(2, committed(5)), (2, truncation(5))]), [""; 0]);
     }
 
     #[test]
-    fn a_loss_of_power_may_take_what_only_others_had_flushed() {
+    fn power_loss_may_drop_committed_records_that_only_others_flushed() {
         let mut quorum = Quorum::default();
-        quorum.hear(2, &committed(5));
+        quorum.on_event(2, &committed(5));
         quorum.power_lost(2);
-        quorum.hear(2, &Event::MetadataTruncated { from: 5, to: 4 });
+        quorum.on_event(2, &Event::MetadataTruncated { from: 5, to: 4 });
         assert!(quorum.take().is_empty());
-        quorum.hear(1, &committed(6));
-        quorum.hear(1, &Event::MetadataTruncated { from: 6, to: 4 });
+        quorum.on_event(1, &committed(6));
+        quorum.on_event(1, &Event::MetadataTruncated { from: 6, to: 4 });
         assert_eq!(quorum.take().len(), 1, "another one has lost nothing");
     }
 
     #[test]
-    fn is_silent_on_a_winner_that_has_all() {
-        let story =
+    fn is_silent_on_a_winner_with_all_committed_records() {
+        let events =
             [(1, won(1, 0)), (1, append(0, 1, 5)), (2, append(0, 1, 5)), (1, committed(1)), (2, won(2, 1))];
-        assert_eq!(broken(&story), [""; 0]);
+        assert_eq!(violated(&events), [""; 0]);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Raft, figure 3; `NeverTwoLeadersInSameEpoch` of Vanlightly/kafka-tlaplus (kraft/kip_996/kraft_kip_996_properties.tla).
 
-use crate::checkers::{Checker, Detail, Seen};
+use crate::checkers::{Checker, Detail, Observation};
 use wire::sorted::SortedMap;
 
 /// The leader of each epoch.
@@ -11,11 +11,11 @@ pub struct Leaders(SortedMap<i32, i32>);
 
 impl Leaders {
     /// Records the leader of an epoch, as reported by the leader itself or by another node.
-    pub fn leads(&mut self, leader: i32, epoch: i32) -> Option<Seen> {
+    pub fn on_leader(&mut self, leader: i32, epoch: i32) -> Option<Observation> {
         match self.0.insert(epoch, leader) {
             Some(other) if other != leader => Some(
                 Checker::ElectionSafety
-                    .saw(format!("Both node {other} and node {leader} are the leader of epoch {epoch}."))
+                    .observed(format!("Both node {other} and node {leader} are the leader of epoch {epoch}."))
                     .with(Detail::Epoch(epoch)),
             ),
             _ => None,
@@ -30,7 +30,7 @@ impl Leaders {
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
     use broker_core::event::{Event, RaftRole};
 
     fn follows(epoch: i32, leader: i32) -> Event {
@@ -39,14 +39,14 @@ mod tests {
 
     #[test]
     fn fires_on_two_winners_and_on_two_views() {
-        assert_eq!(broken(&[(1, won(1, 0)), (2, won(1, 0))]), ["ElectionSafety"]);
-        assert_eq!(broken(&[(1, won(1, 0)), (3, follows(1, 2))]), ["ElectionSafety"]);
+        assert_eq!(violated(&[(1, won(1, 0)), (2, won(1, 0))]), ["ElectionSafety"]);
+        assert_eq!(violated(&[(1, won(1, 0)), (3, follows(1, 2))]), ["ElectionSafety"]);
     }
 
     #[test]
-    fn is_silent_on_one_after_the_other() {
+    fn is_silent_on_leaders_of_successive_epochs() {
         assert_eq!(
-            broken(&[(1, won(1, 0)), (3, follows(1, 1)), (2, won(2, 0)), (3, follows(2, 2))]),
+            violated(&[(1, won(1, 0)), (3, follows(1, 1)), (2, won(2, 0)), (3, follows(2, 2))]),
             [""; 0]
         );
     }

@@ -6,7 +6,7 @@
 //! or disk before, counts as flushed. While the voter set can change (KIP-853), a majority of one voter fewer
 //! is enough.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 use wire::sorted::SortedMap;
 
 /// The current state of a voter's log.
@@ -19,7 +19,7 @@ pub struct Voter {
 
 /// The range of offsets that a node's current process has appended.
 #[derive(Clone, Debug, Default)]
-struct Life {
+struct NodeAppends {
     appended: Option<(i64, i64)>,
     /// True if previously flushed records may have been lost.
     unknown: bool,
@@ -27,7 +27,7 @@ struct Life {
 
 /// The appends of each node.
 #[derive(Clone, Debug, Default)]
-pub struct Appended(SortedMap<i32, Life>);
+pub struct Appended(SortedMap<i32, NodeAppends>);
 
 impl Appended {
     /// Records the start of a node's process.
@@ -53,25 +53,26 @@ impl Appended {
         high_watermark: i64,
         voters: &[Voter],
         changing: bool,
-    ) -> Option<Seen> {
+    ) -> Option<Observation> {
         let count = voters.len() - usize::from(changing && voters.len() > 1);
         if count == 1 && voters.iter().any(|voter| voter.id == leader) {
             return None;
         }
         let needed = count / 2 + 1;
-        let (behind, with): (Vec<&Voter>, Vec<&Voter>) = voters.iter().partition(|voter| match voter.log {
-            // The leader appended the last committed record in its own epoch, so earlier disk losses do not
-            // matter.
-            Some((_, durable)) if voter.id == leader => durable < high_watermark,
-            _ => self.lacks(voter, high_watermark),
-        });
-        if with.len() >= needed {
+        let (behind, flushed): (Vec<&Voter>, Vec<&Voter>) =
+            voters.iter().partition(|voter| match voter.log {
+                // The leader appended the last committed record in its own epoch, so earlier disk losses do not
+                // matter.
+                Some((_, durable)) if voter.id == leader => durable < high_watermark,
+                _ => self.lacks(voter, high_watermark),
+            });
+        if flushed.len() >= needed {
             return None;
         }
         let ids: Vec<i32> = behind.iter().map(|voter| voter.id).collect();
-        Some(Checker::FlushedBeforeCounted.saw_at(high_watermark - 1, format!(
+        Some(Checker::FlushedBeforeCounted.observed_at(high_watermark - 1, format!(
             "Node {leader} committed everything below offset {high_watermark}. Of the voters, {ids:?} had not flushed it, so it was durable on only {} of the {needed} that are needed.",
-            with.len()
+            flushed.len()
         )))
     }
 
@@ -79,7 +80,7 @@ impl Appended {
     /// current process appended the last of these records and has not flushed it.
     fn lacks(&self, voter: &Voter, high_watermark: i64) -> bool {
         let Some((end, durable)) = voter.log else { return false };
-        let Some(Life { appended, unknown: false }) = self.0.get(&voter.id) else { return false };
+        let Some(NodeAppends { appended, unknown: false }) = self.0.get(&voter.id) else { return false };
         let own = appended.is_some_and(|(from, to)| (from..to).contains(&(high_watermark - 1)));
         end < high_watermark || own && durable < high_watermark
     }
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn is_silent_about_who_is_down_was_started_or_lost_its_disk() {
+    fn is_silent_on_voters_that_are_down_restarted_or_lost_their_disk() {
         let down = [voter(1, 10, 10), voter(2, 10, 4), Voter { id: 3, log: None }];
         assert_eq!(appended().committed(1, 10, &down, false), None);
         let voters = [voter(1, 10, 10), voter(2, 10, 4), voter(3, 10, 4)];
@@ -143,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn is_silent_while_the_second_of_two_voters_comes() {
+    fn is_silent_while_a_second_voter_is_added() {
         let voters = [voter(1, 10, 4), voter(2, 10, 4)];
         assert_eq!(appended().committed(1, 10, &voters, true), None);
         assert!(appended().committed(1, 10, &voters, false).is_some());

@@ -12,13 +12,13 @@ pub(super) mod pre_vote_before_vote;
 
 use broker_core::event::{Event, RaftRole};
 
-use super::{Breach, Seen, Subject};
+use super::{Observation, Subject, Violation};
 use committed_metadata_never_lost::Committed;
 use election_safety::Leaders;
 use flushed_before_counted::{Appended, Voter};
 use metadata_log_matching::Batches;
 use one_vote_per_epoch::Votes;
-use own_epoch_first::Reigns;
+use own_epoch_first::LeaderEpochs;
 use pre_vote_before_vote::PreVotes;
 
 /// The invariants of the quorum.
@@ -27,56 +27,56 @@ pub struct Quorum {
     leaders: Leaders,
     votes: Votes,
     pre_votes: PreVotes,
-    reigns: Reigns,
+    leader_epochs: LeaderEpochs,
     batches: Batches,
     committed: Committed,
     appended: Appended,
-    breaches: Vec<Breach>,
+    violations: Vec<Violation>,
 }
 
 impl Quorum {
     /// Handles an event of a node.
-    pub fn hear(&mut self, node: i32, event: &Event) {
+    pub fn on_event(&mut self, node: i32, event: &Event) {
         match event {
             Event::MetadataAppended { batches } => {
                 for mark in batches {
                     self.appended.appended(node, mark.base_offset, mark.last_offset + 1);
-                    let broken = self.batches.appended(node, mark);
-                    self.broken(broken);
+                    let observation = self.batches.appended(node, mark);
+                    self.report(observation);
                 }
             }
             Event::MetadataTruncated { to, .. } => {
-                let broken = self.committed.truncated(node, *to);
-                self.broken(broken);
+                let observation = self.committed.truncated(node, *to);
+                self.report(observation);
             }
             Event::ElectionWon { epoch, start_offset, .. } => {
-                let two = self.leaders.leads(node, *epoch);
-                self.broken(two);
+                let second_leader = self.leaders.on_leader(node, *epoch);
+                self.report(second_leader);
                 let lost = self.committed.won(node, *epoch, *start_offset);
-                self.broken(lost);
-                self.reigns.won(node, *epoch, *start_offset);
+                self.report(lost);
+                self.leader_epochs.won(node, *epoch, *start_offset);
             }
             Event::RaftRoleChanged { role, epoch, leader } => {
                 if *role != RaftRole::Leader {
-                    self.reigns.ended(node);
+                    self.leader_epochs.ended(node);
                 }
-                let broken = leader.and_then(|leader| self.leaders.leads(leader, *epoch));
-                self.broken(broken);
+                let observation = leader.and_then(|leader| self.leaders.on_leader(leader, *epoch));
+                self.report(observation);
             }
             Event::VoteGranted { epoch, candidate, pre_vote: false } => {
-                let broken = self.votes.granted(node, *epoch, *candidate);
-                self.broken(broken);
-                let unasked = self.pre_votes.vote(node, *epoch, *candidate);
-                self.broken(unasked);
+                let observation = self.votes.granted(node, *epoch, *candidate);
+                self.report(observation);
+                let without_pre_vote = self.pre_votes.vote(node, *epoch, *candidate);
+                self.report(without_pre_vote);
             }
             Event::VoteGranted { epoch, candidate, pre_vote: true } => {
                 self.pre_votes.pre_vote(*epoch, *candidate)
             }
             Event::MetadataCommitted { high_watermark } => {
-                let early = self.reigns.committed(node, *high_watermark);
-                self.broken(early);
-                let leads = self.leaders.newest();
-                self.committed.advanced(node, *high_watermark, leads);
+                let early = self.leader_epochs.committed(node, *high_watermark);
+                self.report(early);
+                let newest = self.leaders.newest();
+                self.committed.advanced(node, *high_watermark, newest);
             }
             _ => {}
         }
@@ -86,7 +86,7 @@ impl Quorum {
     /// can change.
     pub fn leader_committed(&mut self, node: i32, high_watermark: i64, voters: &[Voter], changing: bool) {
         let early = self.appended.committed(node, high_watermark, voters, changing);
-        self.broken(early);
+        self.report(early);
     }
 
     /// Records the start of a node's process.
@@ -114,23 +114,23 @@ impl Quorum {
     }
 
     /// Returns true if `take` would return any violations.
-    pub fn is_broken(&self) -> bool {
-        !self.breaches.is_empty()
+    pub fn has_violations(&self) -> bool {
+        !self.violations.is_empty()
     }
 
     /// Returns the violations since the last call.
-    pub fn take(&mut self) -> Vec<Breach> {
-        std::mem::take(&mut self.breaches)
+    pub fn take(&mut self) -> Vec<Violation> {
+        std::mem::take(&mut self.violations)
     }
 
-    fn broken(&mut self, seen: Option<Seen>) {
-        self.breaches.extend(seen.map(|seen| seen.on(Subject::Quorum)));
+    fn report(&mut self, observation: Option<Observation>) {
+        self.violations.extend(observation.map(|observation| observation.on(Subject::Quorum)));
     }
 }
 
 /// Event builders for the tests of the invariants.
 #[cfg(test)]
-mod by_hand {
+mod fixtures {
     use super::*;
     use broker_core::event::BatchMark;
 
@@ -150,10 +150,10 @@ mod by_hand {
         Event::MetadataCommitted { high_watermark }
     }
 
-    pub fn broken(events: &[(i32, Event)]) -> Vec<&'static str> {
+    pub fn violated(events: &[(i32, Event)]) -> Vec<&'static str> {
         let mut quorum = Quorum::default();
         for (node, event) in events {
-            quorum.hear(*node, event);
+            quorum.on_event(*node, event);
         }
         quorum.take().iter().map(|b| b.checker.name()).collect()
     }

@@ -12,14 +12,14 @@ use std::collections::VecDeque;
 use broker_core::event::BatchMark;
 use wire::batch::increment_sequence;
 
-use crate::checkers::{Checker, Detail, Seen};
+use crate::checkers::{Checker, Detail, Observation};
 
 /// The number of batches kept for each producer. If a new leader lacks all of them, the producer's next batch
 /// is not checked.
-const REMEMBERED: usize = 6;
+const KEPT_BATCHES: usize = 6;
 
 #[derive(Clone, Copy, Debug)]
-struct Written {
+struct ProducerBatch {
     last_offset: i64,
     epoch: i16,
     /// -1 for a marker or for a group's offsets.
@@ -29,7 +29,7 @@ struct Written {
 /// The producers in the log of a partition's newest leader, by id.
 #[derive(Clone, Debug, Default)]
 pub struct Producers {
-    known: Vec<(i64, VecDeque<Written>)>,
+    known: Vec<(i64, VecDeque<ProducerBatch>)>,
     /// Index of the producer that wrote last, which is likely to write again.
     recent: usize,
     /// The known end offset of that log.
@@ -38,24 +38,25 @@ pub struct Producers {
 
 impl Producers {
     /// Checks a batch that the newest leader appended.
-    pub fn appended(&mut self, node: i32, mark: &BatchMark) -> Option<Seen> {
+    pub fn appended(&mut self, node: i32, mark: &BatchMark) -> Option<Observation> {
         self.end = mark.last_offset + 1;
         if mark.producer_id < 0 {
             return None;
         }
         let records = (mark.last_offset - mark.base_offset) as i32;
         let last_sequence = if mark.sequence < 0 { -1 } else { increment_sequence(mark.sequence, records) };
-        let written = Written { last_offset: mark.last_offset, epoch: mark.producer_epoch, last_sequence };
-        let before = self.of(mark.producer_id);
-        let broken = before.back().and_then(|last| judge(before, last, node, mark));
-        if before.len() == REMEMBERED {
+        let written =
+            ProducerBatch { last_offset: mark.last_offset, epoch: mark.producer_epoch, last_sequence };
+        let before = self.batches_of(mark.producer_id);
+        let observation = before.back().and_then(|last| check_batch(before, last, node, mark));
+        if before.len() == KEPT_BATCHES {
             before.pop_front();
         }
         before.push_back(written);
-        broken
+        observation
     }
 
-    fn of(&mut self, id: i64) -> &mut VecDeque<Written> {
+    fn batches_of(&mut self, id: i64) -> &mut VecDeque<ProducerBatch> {
         if self.known.get(self.recent).is_none_or(|(known, _)| *known != id) {
             self.recent = match self.known.binary_search_by_key(&id, |(known, _)| *known) {
                 Ok(at) => at,
@@ -84,11 +85,16 @@ impl Producers {
     }
 }
 
-fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark) -> Option<Seen> {
+fn check_batch(
+    before: &VecDeque<ProducerBatch>,
+    last: &ProducerBatch,
+    node: i32,
+    mark: &BatchMark,
+) -> Option<Observation> {
     let (id, epoch, offset) = (mark.producer_id, mark.producer_epoch, mark.base_offset);
     let detail = || Detail::Batch { producer_id: id, previous: last.last_offset };
     if epoch < last.epoch {
-        return Some(Checker::NoZombieWrites.saw_at(
+        return Some(Checker::NoZombieWrites.observed_at(
             offset,
             format!(
                 "broker-{node} appended offset {offset} of producer {id} with epoch {epoch}. The producer had been fenced: offset {} has its epoch {}.",
@@ -106,7 +112,7 @@ fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark
         None => return None,
     };
     (mark.sequence != expected).then(|| {
-        Checker::ContiguousSequences.saw_at(
+        Checker::ContiguousSequences.observed_at(
             offset,
             format!(
                 "broker-{node} appended offset {offset} of producer {id}, epoch {epoch}, with sequence {}. After the records before it, sequence {expected} had to follow.",
@@ -118,59 +124,60 @@ fn judge(before: &VecDeque<Written>, last: &Written, node: i32, mark: &BatchMark
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     #[test]
-    fn fires_on_a_gap_and_on_a_batch_that_comes_again() {
+    fn fires_on_a_gap_and_on_a_repeated_batch() {
         let first = (1, produce(10, 12, 7, 0, 0));
-        for (sequence, broken) in [(3, false), (0, true), (4, true), (2, true)] {
+        for (sequence, observation) in [(3, false), (0, true), (4, true), (2, true)] {
             let found = after(vec![first.clone(), (1, produce(13, 13, 7, 0, sequence))]);
-            assert_eq!(found, if broken { vec!["ContiguousSequences"] } else { vec![] }, "{sequence}");
+            assert_eq!(found, if observation { vec!["ContiguousSequences"] } else { vec![] }, "{sequence}");
         }
     }
 
     #[test]
-    fn a_new_epoch_begins_with_sequence_0_and_another_producer_anywhere() {
+    fn new_epoch_starts_at_0_and_new_producer_at_any_sequence() {
         let first = (1, produce(10, 12, 7, 0, 0));
-        for (producer, epoch, sequence, broken) in [(7, 1, 0, false), (7, 1, 3, true), (8, 0, 41, false)] {
+        for (producer, epoch, sequence, observation) in [(7, 1, 0, false), (7, 1, 3, true), (8, 0, 41, false)]
+        {
             let found = after(vec![first.clone(), (1, produce(13, 13, producer, epoch, sequence))]);
             assert_eq!(
                 found,
-                if broken { vec!["ContiguousSequences"] } else { vec![] },
+                if observation { vec!["ContiguousSequences"] } else { vec![] },
                 "{producer} {epoch}"
             );
         }
     }
 
     #[test]
-    fn fires_on_a_write_behind_the_marker_that_fenced_it() {
-        let story = |epoch, sequence| {
+    fn fires_on_a_write_after_the_fencing_marker() {
+        let events = |epoch, sequence| {
             vec![
                 (1, produce(10, 12, 7, 0, 0)),
                 (1, produce(13, 13, 7, 1, -1)),
                 (1, produce(14, 14, 7, epoch, sequence)),
             ]
         };
-        assert_eq!(after(story(0, 3)), ["NoZombieWrites"]);
-        assert_eq!(after(story(1, 0)), [""; 0]);
+        assert_eq!(after(events(0, 3)), ["NoZombieWrites"]);
+        assert_eq!(after(events(1, 0)), [""; 0]);
     }
 
     /// The first leader appends two batches; the second leader has only one of them, and leads from offset
     /// 13.
     fn second_leader(more: Vec<(i32, broker_core::event::Event)>) -> Vec<&'static str> {
-        let mut story = vec![
+        let mut events = vec![
             (1, produce(10, 12, 7, 0, 0)),
             (2, as_follower(produce(10, 12, 7, 0, 0))),
             (1, produce(13, 13, 7, 0, 3)),
             (1, state(2, 1, 1, &[2])),
             (2, lead(1, 13, 10)),
         ];
-        story.extend(more);
-        after(story)
+        events.extend(more);
+        after(events)
     }
 
     #[test]
-    fn what_a_leader_between_did_not_have_is_not_missed() {
+    fn batch_missing_only_on_an_intermediate_leader_is_not_a_gap() {
         // The second leader writes nothing, and the leader after it still has the last batch.
         let first_again =
             vec![(1, state(1, 2, 2, &[1])), (1, lead(2, 14, 10)), (1, produce(14, 14, 7, 0, 4))];
@@ -178,9 +185,9 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_goes_on_where_its_own_log_ends() {
-        let goes_on = |sequence| second_leader(vec![(2, produce(13, 13, 7, 0, sequence))]);
-        assert!(!goes_on(3).contains(&"ContiguousSequences"));
-        assert!(goes_on(4).contains(&"ContiguousSequences"));
+    fn new_leader_continues_from_its_own_log_end() {
+        let continues = |sequence| second_leader(vec![(2, produce(13, 13, 7, 0, sequence))]);
+        assert!(!continues(3).contains(&"ContiguousSequences"));
+        assert!(continues(4).contains(&"ContiguousSequences"));
     }
 }

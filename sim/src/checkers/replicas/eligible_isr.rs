@@ -5,7 +5,7 @@
 //! crashed controller may have committed changes without an event, so the set of ineligible brokers is
 //! cleared for each new controller.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 use wire::sorted::SortedSet;
 
 use broker_core::event::{ChangeReason, Event, PartitionState};
@@ -16,7 +16,7 @@ pub struct Ineligible(SortedSet<i32>);
 
 impl Ineligible {
     /// Handles a controller's event about a broker.
-    pub fn hear(&mut self, event: &Event) {
+    pub fn on_event(&mut self, event: &Event) {
         match event {
             Event::BrokerFenced { broker, .. } | Event::BrokerInControlledShutdown { broker } => {
                 self.0.insert(*broker);
@@ -35,13 +35,13 @@ impl Ineligible {
         before: &PartitionState,
         after: &PartitionState,
         reason: ChangeReason,
-    ) -> Option<Seen> {
+    ) -> Option<Observation> {
         let joins = |id: &&i32| !before.isr.contains(id) && self.0.contains(id);
         let follows = after.partition_epoch == before.partition_epoch + 1;
-        let who =
+        let broker =
             after.isr.iter().find(joins).filter(|_| follows && reason == ChangeReason::AlterPartition)?;
-        Some(Checker::EligibleIsr.saw(format!(
-            "broker-{who} joined the ISR {:?}. It was fenced or in controlled shutdown.",
+        Some(Checker::EligibleIsr.observed(format!(
+            "broker-{broker} joined the ISR {:?}. It was fenced or in controlled shutdown.",
             after.isr
         )))
     }
@@ -49,7 +49,7 @@ impl Ineligible {
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
     use super::*;
     use broker_core::event::FenceReason;
 
@@ -67,14 +67,14 @@ mod tests {
     }
 
     #[test]
-    fn fires_on_a_fenced_broker_and_on_one_that_goes() {
+    fn fires_on_a_fenced_or_shutting_down_broker() {
         assert_eq!(after(vec![(1, isr(1, &[1])), (9, fenced()), (1, isr(2, &[1, 2]))]), ["EligibleIsr"]);
-        let goes = Event::BrokerInControlledShutdown { broker: 2 };
-        assert_eq!(after(vec![(1, isr(1, &[1])), (9, goes), (1, isr(2, &[1, 2]))]), ["EligibleIsr"]);
+        let shutting_down = Event::BrokerInControlledShutdown { broker: 2 };
+        assert_eq!(after(vec![(1, isr(1, &[1])), (9, shutting_down), (1, isr(2, &[1, 2]))]), ["EligibleIsr"]);
     }
 
     #[test]
-    fn is_silent_once_it_is_back_and_under_another_controller() {
+    fn is_silent_after_unfencing_or_a_controller_change() {
         let back = Event::BrokerUnfenced { broker: 2 };
         assert_eq!(after(vec![(1, isr(1, &[1])), (9, fenced()), (9, back), (1, isr(2, &[1, 2]))]), [""; 0]);
         assert_eq!(after(vec![(1, isr(1, &[1, 2])), (9, fenced()), (1, isr(2, &[1, 2]))]), [""; 0]);

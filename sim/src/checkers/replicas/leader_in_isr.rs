@@ -2,20 +2,20 @@
 //!
 //! `LeaderInIsr` of hachikuji/kafka-specification (KafkaReplication.tla).
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 use broker_core::event::PartitionState;
 
 /// Checks a state that the controller committed.
-pub fn changed(after: &PartitionState) -> Option<Seen> {
+pub fn changed(after: &PartitionState) -> Option<Observation> {
     (after.leader >= 0 && !after.isr.contains(&after.leader)).then(|| {
         Checker::LeaderInIsr
-            .saw(format!("The leader, broker-{}, is not in the ISR {:?}.", after.leader, after.isr))
+            .observed(format!("The leader, broker-{}, is not in the ISR {:?}.", after.leader, after.isr))
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     #[test]
     fn fires_on_a_leader_outside_its_isr() {
@@ -23,7 +23,7 @@ mod tests {
     }
 
     #[test]
-    fn is_silent_on_one_inside_and_on_none() {
+    fn is_silent_on_a_leader_in_the_isr_and_on_no_leader() {
         assert_eq!(after(vec![(1, state(1, 0, 1, &[1])), (1, state(-1, 1, 2, &[1]))]), [""; 0]);
     }
 }

@@ -60,7 +60,7 @@ impl Replicas {
     /// Returns a partition's drops, if it has any evidence.
     #[inline]
     pub fn drops_mut(&mut self, at: &TopicPartition) -> Option<&mut Drops> {
-        if !self.any_drop || self.topics.of(&at.topic).len() <= at.partition as usize {
+        if !self.any_drop || self.topics.partitions_of(&at.topic).len() <= at.partition as usize {
             return None;
         }
         self.topics.partition(at).evidence.as_mut().map(|evidence| &mut evidence.drops)
@@ -75,7 +75,7 @@ impl Replicas {
 /// Records a fault of a replica's files, if the broker has a replica.
 pub(super) fn fault(partition: &mut Partition, broker: i32, fault: DiskFault) {
     let Some(replica) = partition.replicas.get(&broker) else { return };
-    let (log_end, led) = (replica.log_end, replica.leads.is_some());
+    let (log_end, led) = (replica.log_end, replica.leader_epoch.is_some());
     partition.evidence_mut().copies.add_fault(ReplicaFault { broker, fault, log_end, led });
 }
 
@@ -97,7 +97,7 @@ pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, cloc
     if let Some((previous_epoch, previous)) = partition.newest().filter(|_| dropped || is_unclean) {
         let takeover = Arc::new(Takeover { leader, epoch, at: clock.now, copies: partition.copies() });
         let committed_end = partition.committed.end;
-        partition.lost_told &= committed_end <= common_end;
+        partition.loss_reported &= committed_end <= common_end;
         let evidence = partition.evidence_mut();
         if is_unclean {
             evidence.last_unclean = Some(takeover.clone());
@@ -131,7 +131,9 @@ pub(super) fn took_over(partition: &mut Partition, leader: i32, epoch: i32, cloc
 #[inline(never)]
 pub(super) fn former_leader_advanced(partition: &mut Partition, node: i32, clock: &Clock) -> bool {
     let replica = &partition.replicas[&node];
-    let (Some(own_epoch), Some((epoch, leader))) = (replica.leads, partition.newest()) else { return false };
+    let (Some(own_epoch), Some((epoch, leader))) = (replica.leader_epoch, partition.newest()) else {
+        return false;
+    };
     let (writer, log_end, committed_end) = ((node, own_epoch), replica.log_end, replica.high_watermark);
     let common_end = partition.held_by(node);
     let evidence = partition.evidence_mut();
@@ -157,17 +159,17 @@ pub(super) fn former_leader_advanced(partition: &mut Partition, node: i32, clock
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     /// Returns the offsets and the committed offsets of each drop, newest first.
     fn drops(more: Vec<(i32, broker_core::event::Event)>) -> Vec<[std::ops::Range<i64>; 2]> {
-        let mut replicas = told(&replicated().into_iter().chain(more).collect::<Vec<_>>());
+        let mut replicas = replay(&replicated().into_iter().chain(more).collect::<Vec<_>>());
         let drops = replicas.drops_mut(&tp()).into_iter().flat_map(|drops| drops.newest_first());
         drops.map(|dropped| [dropped.offsets.clone(), dropped.committed()]).collect()
     }
 
     #[test]
-    fn a_takeover_drops_what_the_new_leader_lacks() {
+    fn takeover_drops_the_records_that_the_new_leader_lacks() {
         assert!(drops(vec![(2, lead(1, 10, 10))]).is_empty());
         assert_eq!(drops(vec![(1, append(10, 12, 0, 8)), (2, lead(1, 10, 10))]), [[10..13, 10..10]]);
         assert_eq!(drops(vec![(2, truncate(10, 4)), (2, lead(1, 4, 4))]), [[4..10, 4..10]]);
@@ -175,33 +177,33 @@ mod tests {
 
     #[test]
     fn a_former_leader_adds_to_its_drop() {
-        let story = vec![
+        let events = vec![
             (2, lead(1, 10, 10)),
             (1, append(10, 12, 0, 8)),
             (1, append(13, 14, 0, 8)),
             (1, watermark(13)),
         ];
-        assert_eq!(drops(story), [[10..15, 10..13]]);
+        assert_eq!(drops(events), [[10..15, 10..13]]);
     }
 
     #[test]
     fn a_longer_log_of_an_older_epoch_drops_from_where_it_diverges() {
-        let story = vec![
+        let events = vec![
             (1, append(10, 19, 0, 8)),
             (2, lead(1, 10, 10)),
             (2, append(10, 12, 1, 9)),
             (1, lead(2, 20, 10)),
         ];
-        assert_eq!(drops(story), [[10..13, 10..10], [10..20, 10..10]]);
+        assert_eq!(drops(events), [[10..13, 10..10], [10..20, 10..10]]);
     }
 
     #[test]
     fn a_power_loss_destroys_only_what_is_missing_afterwards() {
-        let mut replicas = told(&replicated());
-        replicas.process_gone(2);
+        let mut replicas = replay(&replicated());
+        replicas.on_process_exit(2);
         replicas.disk_fault(2, fault(FaultKind::PowerLoss));
         assert!(replicas.partitions("t")[0].copies().history.lost.is_empty());
-        replicas.hear(2, &opened(7, &[(0, 0)]));
+        replicas.on_event(2, &opened(7, &[(0, 0)]));
         let copies = replicas.partitions("t")[0].copies();
         assert_eq!(copies.held, [(1, 10), (2, 7)]);
         assert_eq!(

@@ -13,11 +13,11 @@
 //! scratch receives batches with fewer records, and no batches of some leader epochs, so neither batches nor
 //! epochs are compared in that range.
 
-#[cfg(test)]
-pub mod by_hand;
 pub(super) mod consistent_read;
 pub(super) mod contiguous_sequences;
 pub(super) mod eligible_isr;
+#[cfg(test)]
+pub mod fixtures;
 pub(super) mod leader_candidate_completeness;
 pub(super) mod leader_completeness;
 pub(super) mod leader_in_isr;
@@ -39,9 +39,9 @@ use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState, TopicPa
 use wire::sorted::SortedMap;
 
 use super::evidence::clock::Clock;
-use super::storage::Opened;
+use super::storage::OpenedLog;
 use super::storage::shutdowns::Shutdowns;
-use super::{Breach, Seen};
+use super::{Observation, Violation};
 use crate::world::ProcEvent;
 use eligible_isr::Ineligible;
 use replication_quorum_superset::LeaderIsr;
@@ -51,11 +51,11 @@ use topics::Topics;
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
     /// True if the broker's disk lost data and the controller has not registered it again.
-    unproven: bool,
+    awaiting_registration: bool,
     /// True if the disk was replaced, so a log that the broker does not open no longer exists.
     replaced: bool,
     /// True if bits in the broker's files were flipped.
-    rotten: bool,
+    corrupted: bool,
     /// True between the exit of the broker's process and the next start.
     down: bool,
 }
@@ -67,11 +67,11 @@ pub struct Nodes(SortedMap<i32, Node>);
 impl Nodes {
     /// Returns true if the controller's state applies to a broker, which is not the case between a data loss
     /// on its disk and its next registration.
-    pub fn is_proven(&self, id: i32) -> bool {
-        self.0.get(&id).is_none_or(|node| !node.unproven)
+    pub fn is_trusted(&self, id: i32) -> bool {
+        self.0.get(&id).is_none_or(|node| !node.awaiting_registration)
     }
 
-    fn of(&mut self, id: i32) -> &mut Node {
+    fn get_mut(&mut self, id: i32) -> &mut Node {
         self.0.entry(id).or_default()
     }
 }
@@ -89,30 +89,30 @@ pub struct Replicas {
     nodes: Nodes,
     ineligible: Ineligible,
     /// Partitions whose leader's ISR must be compared with the controller's.
-    touched: Vec<TopicPartition>,
+    isr_changed: Vec<TopicPartition>,
     /// Brokers that lost data and have registered again since the last comparison.
-    returned: Vec<i32>,
+    reregistered: Vec<i32>,
     shutdowns: Shutdowns,
     /// Brokers that were registered again after an unclean shutdown since the last comparison.
     unclean: Vec<i32>,
     /// True if eligible leader replicas (KIP-966) are disabled.
     without_elr: bool,
-    breaches: Vec<Breach>,
+    violations: Vec<Violation>,
 }
 
-type Found = Vec<Seen>;
+type Observations = Vec<Observation>;
 
 /// Returns a closure that records an invariant's result for a partition. The result is nearly always `None`,
 /// which costs one branch.
-fn noting(breaches: &mut Vec<Breach>, at: &TopicPartition) -> impl FnMut(Option<Seen>) {
+fn reporter(violations: &mut Vec<Violation>, at: &TopicPartition) -> impl FnMut(Option<Observation>) {
     #[cold]
     #[inline(never)]
-    fn note(breaches: &mut Vec<Breach>, at: &TopicPartition, seen: Seen) {
-        breaches.push(seen.on_partition(&at.topic, at.partition));
+    fn push_violation(violations: &mut Vec<Violation>, at: &TopicPartition, observation: Observation) {
+        violations.push(observation.on_partition(&at.topic, at.partition));
     }
-    move |seen| {
-        if let Some(seen) = seen {
-            note(breaches, at, seen);
+    move |observation| {
+        if let Some(observation) = observation {
+            push_violation(violations, at, observation);
         }
     }
 }
@@ -120,7 +120,7 @@ fn noting(breaches: &mut Vec<Breach>, at: &TopicPartition) -> impl FnMut(Option<
 impl Replicas {
     /// Handles an event of a broker.
     #[inline(always)]
-    pub fn hear(&mut self, node: i32, event: &Event) {
+    pub fn on_event(&mut self, node: i32, event: &Event) {
         match event {
             Event::RecordsAppended { partition, batches, as_leader, .. } => {
                 self.appended(node, partition, batches, *as_leader)
@@ -128,13 +128,13 @@ impl Replicas {
             Event::HighWatermarkAdvanced { partition, to, as_leader, .. } => {
                 self.watermark(node, partition, *to, *as_leader)
             }
-            _ => self.hear_change(node, event),
+            _ => self.on_rare_event(node, event),
         }
     }
 
     /// Handles the events that do not come with every batch.
     #[inline(never)]
-    fn hear_change(&mut self, node: i32, event: &Event) {
+    fn on_rare_event(&mut self, node: i32, event: &Event) {
         match event {
             Event::LogFlushed { partition, up_to } => {
                 let replica = self.replica(node, partition);
@@ -146,14 +146,14 @@ impl Replicas {
             }
             Event::BecameFollower { partition, log_end_offset, .. } => {
                 let replica = self.replica(node, partition);
-                replica.leads = None;
+                replica.leader_epoch = None;
                 if *log_end_offset < replica.log_end {
                     replica.truncate(*log_end_offset);
                 }
             }
             Event::LogOpened { partition, log_start_offset, log_end_offset, epochs, .. } => {
                 let (log_start, log_end) = (*log_start_offset, *log_end_offset);
-                self.opened(partition, &Opened { node, log_start, log_end, epochs })
+                self.opened(partition, &OpenedLog { node, log_start, log_end, epochs })
             }
             Event::LogStartOffsetAdvanced { partition, to, .. } => self.log_start(partition, *to),
             // A cleaner pass replaces one segment at a time, so a concurrent fetch can already return cleaned
@@ -164,18 +164,18 @@ impl Replicas {
                 self.changed(partition, after, *reason)
             }
             Event::IsrShrunk { partition, .. } | Event::IsrExpanded { partition, .. } => {
-                self.touched.push(partition.clone());
+                self.isr_changed.push(partition.clone());
             }
             Event::BrokerRegistered { broker, .. } => self.registered(*broker),
             Event::BrokerFenced { .. }
             | Event::BrokerUnfenced { .. }
             | Event::BrokerInControlledShutdown { .. }
-            | Event::ControllerActivated { .. } => self.ineligible.hear(event),
+            | Event::ControllerActivated { .. } => self.ineligible.on_event(event),
             Event::ControlledShutdownStarted | Event::ControlledShutdownCompleted { .. } => {
-                self.shutdowns.hear(node, event)
+                self.shutdowns.on_event(node, event)
             }
             Event::LogDirOffline { .. } => {
-                self.shutdowns.hear(node, event);
+                self.shutdowns.on_event(node, event);
                 self.log_dir_failed(node);
             }
             Event::Started { clean } => self.started(node, *clean),
@@ -186,12 +186,12 @@ impl Replicas {
     /// Forgets a deleted topic. Later events refer to a new topic of that name.
     pub fn topic_deleted(&mut self, topic: &str) {
         self.topics.remove(topic);
-        self.touched.retain(|at| *at.topic != *topic);
+        self.isr_changed.retain(|at| *at.topic != *topic);
     }
 
     /// Returns the known partitions of a topic, by number.
     pub fn partitions(&self, topic: &str) -> &[Partition] {
-        self.topics.of(topic)
+        self.topics.partitions_of(topic)
     }
 
     /// Returns the topics to which records were appended.
@@ -202,61 +202,61 @@ impl Replicas {
     }
 
     /// Handles a process or disk event, in addition to the specific methods for exits and faults.
-    pub fn process_event(&mut self, node: i32, event: &ProcEvent) {
-        self.shutdowns.process(node, event);
+    pub fn on_process_event(&mut self, node: i32, event: &ProcEvent) {
+        self.shutdowns.on_process_event(node, event);
     }
 
     /// Sets whether eligible leader replicas are enabled.
-    pub fn eligible_leader_replicas(&mut self, kept: bool) {
-        self.without_elr = !kept;
+    pub fn set_elr_enabled(&mut self, enabled: bool) {
+        self.without_elr = !enabled;
     }
 
     /// Records that the controller has registered the broker's running process, as opposed to an earlier
     /// process whose request was delayed.
-    pub fn own_registration(&mut self, broker: i32) {
+    pub fn on_current_process_registered(&mut self, broker: i32) {
         if self.shutdowns.registered(broker) {
             self.unclean.push(broker);
         }
     }
 
     /// Records that a previous controller registered a broker's process without emitting an event.
-    pub fn registered_unheard(&mut self, broker: i32) {
+    pub fn on_registered_without_event(&mut self, broker: i32) {
         self.shutdowns.registered(broker);
     }
 
     /// Checks that a consumer could read the records of a partition below `to`.
     pub fn read(&mut self, at: &TopicPartition, to: i64) {
-        if self.topics.of(&at.topic).is_empty() {
+        if self.topics.partitions_of(&at.topic).is_empty() {
             return;
         }
-        let broken = consistent_read::read(self.partition(at), to);
-        noting(&mut self.breaches, at)(broken);
+        let observation = consistent_read::read(self.partition(at), to);
+        reporter(&mut self.violations, at)(observation);
     }
 
     /// Returns true if another broker leads the partition in its newest epoch.
-    pub fn was_succeeded(&self, node: i32, at: &TopicPartition) -> bool {
-        let known = self.topics.of(&at.topic).get(at.partition as usize);
+    pub fn is_deposed(&self, node: i32, at: &TopicPartition) -> bool {
+        let known = self.topics.partitions_of(&at.topic).get(at.partition as usize);
         known.and_then(Partition::newest).is_some_and(|(_, leader)| leader != node)
     }
 
     /// Returns the leader of a partition's newest epoch, and the committed end offset.
-    pub fn led(&self, topic: &str, partition: i32) -> Option<(i32, i64)> {
-        let known = self.topics.of(topic).get(partition as usize)?;
+    pub fn leader_and_committed_end(&self, topic: &str, partition: i32) -> Option<(i32, i64)> {
+        let known = self.topics.partitions_of(topic).get(partition as usize)?;
         known.newest().map(|(_, leader)| (leader, known.committed.end))
     }
 
     /// Returns true if another broker coordinates the group in the newest epoch.
-    pub fn coordinates_no_more(&self, node: i32, group: &str) -> bool {
-        let all = self.topics.of(GROUP_TOPIC);
+    pub fn is_deposed_coordinator(&self, node: i32, group: &str) -> bool {
+        let all = self.topics.partitions_of(GROUP_TOPIC);
         if all.is_empty() {
             return false;
         }
-        let of_group = &all[partition_for(group, all.len() as i32) as usize];
-        of_group.newest().is_some_and(|(_, leader)| leader != node)
+        let group_partition = &all[partition_for(group, all.len() as i32) as usize];
+        group_partition.newest().is_some_and(|(_, leader)| leader != node)
     }
 
     /// Applies a state that a controller committed without emitting an event.
-    pub fn refreshed(&mut self, at: &TopicPartition, state: &PartitionState) {
+    pub fn refresh(&mut self, at: &TopicPartition, state: &PartitionState) {
         let partition = self.partition(at);
         if partition.state.as_ref().is_none_or(|known| known.partition_epoch < state.partition_epoch) {
             self.changed(at, state, ChangeReason::AlterPartition);
@@ -265,44 +265,44 @@ impl Replicas {
 
     /// Compares the leaders' ISRs with the controller's where either has changed. `leader_view` returns a
     /// running broker's view of a partition that it leads.
-    pub fn compare(&mut self, look: impl Fn(i32, &TopicPartition) -> Option<LeaderIsr>) {
-        for at in std::mem::take(&mut self.touched) {
+    pub fn compare(&mut self, leader_view: impl Fn(i32, &TopicPartition) -> Option<LeaderIsr>) {
+        for at in std::mem::take(&mut self.isr_changed) {
             let Some(state) = &self.partition(&at).state else { continue };
-            let view = (state.leader >= 0).then(|| look(state.leader, &at)).flatten();
-            let broken = view.and_then(|view| replication_quorum_superset::compared(state, &view));
-            self.broken(&at, broken);
+            let view = (state.leader >= 0).then(|| leader_view(state.leader, &at)).flatten();
+            let observation = view.and_then(|view| replication_quorum_superset::compare(state, &view));
+            self.report(&at, observation);
         }
         for node in std::mem::take(&mut self.unclean) {
             let elr = !self.without_elr;
             for at in self.topics.all() {
                 let state = self.partition(&at).state.as_ref();
-                let broken =
+                let observation =
                     state.and_then(|state| unclean_shutdown_leaves_isr::registered(node, state, elr));
-                self.broken(&at, broken);
+                self.report(&at, observation);
             }
         }
-        for node in std::mem::take(&mut self.returned) {
+        for node in std::mem::take(&mut self.reregistered) {
             for at in self.topics.all() {
-                let broken =
+                let observation =
                     leader_candidate_completeness::shortened(self.topics.partition(&at), &self.nodes, node);
-                self.broken(&at, broken);
+                self.report(&at, observation);
             }
         }
     }
 
     /// Returns true if [`Replicas::compare`] has work to do.
-    pub fn has_touched(&self) -> bool {
-        !self.touched.is_empty() || !self.returned.is_empty() || !self.unclean.is_empty()
+    pub fn has_pending_comparisons(&self) -> bool {
+        !self.isr_changed.is_empty() || !self.reregistered.is_empty() || !self.unclean.is_empty()
     }
 
     /// Returns true if [`Replicas::take`] would return any violations.
-    pub fn is_broken(&self) -> bool {
-        !self.breaches.is_empty()
+    pub fn has_violations(&self) -> bool {
+        !self.violations.is_empty()
     }
 
     /// Returns the violations since the last call.
-    pub fn take(&mut self) -> Vec<Breach> {
-        std::mem::take(&mut self.breaches)
+    pub fn take(&mut self) -> Vec<Violation> {
+        std::mem::take(&mut self.violations)
     }
 
     fn replica(&mut self, node: i32, at: &TopicPartition) -> &mut Replica {
@@ -313,23 +313,25 @@ impl Replicas {
         self.topics.partition(at)
     }
 
-    fn broken(&mut self, at: &TopicPartition, found: impl IntoIterator<Item = Seen>) {
-        self.breaches.extend(found.into_iter().map(|seen| seen.on_partition(&at.topic, at.partition)));
+    fn report(&mut self, at: &TopicPartition, observations: impl IntoIterator<Item = Observation>) {
+        self.violations.extend(
+            observations.into_iter().map(|observation| observation.on_partition(&at.topic, at.partition)),
+        );
     }
 
     fn appended(&mut self, node: i32, at: &TopicPartition, batches: &[BatchMark], as_leader: bool) {
-        let mut found = noting(&mut self.breaches, at);
+        let mut report = reporter(&mut self.violations, at);
         let partition = self.topics.partition(at);
         for mark in batches {
             let replica = partition.replica(node);
-            found(monotonic_epoch::appended(replica, node, mark));
+            report(monotonic_epoch::appended(replica, node, mark));
             replica.append(mark);
-            let leads = replica.leads;
-            found(log_matching::appended(partition, node, mark));
+            let leads = replica.leader_epoch;
+            report(log_matching::appended(partition, node, mark));
             if as_leader && leads.is_some() && leads == partition.newest().map(|(epoch, _)| epoch) {
                 // A coordinator writes on behalf of its producers and does not use sequence numbers.
                 let sequence = if at.topic.starts_with("__") { -1 } else { mark.sequence };
-                found(partition.producers.appended(node, &BatchMark { sequence, ..*mark }));
+                report(partition.producers.appended(node, &BatchMark { sequence, ..*mark }));
                 partition.leader_log.end = mark.last_offset + 1;
             } else if as_leader {
                 self.any_drop |= losses::former_leader_advanced(partition, node, &self.clock);
@@ -345,40 +347,40 @@ impl Replicas {
         self.shortened(node, at, || format!("broker-{node} truncated its log to {to}"));
     }
 
-    fn shortened(&mut self, node: i32, at: &TopicPartition, what: impl Fn() -> String) {
+    fn shortened(&mut self, node: i32, at: &TopicPartition, cause: impl Fn() -> String) {
         let partition = self.topics.partition(at);
-        let lost = no_committed_record_lost::shortened(partition, &what());
+        let lost = no_committed_record_lost::shortened(partition, &cause());
         let candidate = leader_candidate_completeness::shortened(partition, &self.nodes, node);
-        self.broken(at, candidate);
-        self.broken(at, lost);
+        self.report(at, candidate);
+        self.report(at, lost);
     }
 
     fn watermark(&mut self, node: i32, at: &TopicPartition, to: i64, as_leader: bool) {
-        let mut found = noting(&mut self.breaches, at);
+        let mut report = reporter(&mut self.violations, at);
         let partition = self.topics.partition(at);
         let replica = partition.replica(node);
-        let (log_end, leads) = (replica.log_end, replica.leads);
+        let (log_end, leads) = (replica.log_end, replica.leader_epoch);
         let moved = valid_high_watermark::moved(node, replica.high_watermark, to, log_end, as_leader);
-        found(moved);
+        report(moved);
         replica.high_watermark = to;
         if as_leader && to <= log_end {
-            found(strong_isr::advanced(partition, &self.nodes, node, to));
+            report(strong_isr::advanced(partition, &self.nodes, node, to));
             // Later leaders need not honor the high watermark of an older epoch.
             if leads != partition.newest().map(|(epoch, _)| epoch) {
                 self.any_drop |= losses::former_leader_advanced(partition, node, &self.clock);
             } else if to > partition.committed.end {
                 partition.committed.set(&partition.replicas[&node], to);
-                found(leader_candidate_completeness::committed(partition, &self.nodes));
+                report(leader_candidate_completeness::committed(partition, &self.nodes));
             }
         }
     }
 
     fn became_leader(&mut self, node: i32, at: &TopicPartition, epoch: i32, start: i64, high_watermark: i64) {
-        let mut found = Found::new();
+        let mut observations = Observations::new();
         let partition = self.topics.partition(at);
         let before = partition.newest();
         let replica = partition.replicas.entry(node).or_default();
-        replica.leads = Some(epoch);
+        replica.leader_epoch = Some(epoch);
         replica.high_watermark = high_watermark;
         if start < replica.log_end {
             replica.truncate(start);
@@ -390,14 +392,14 @@ impl Replicas {
             self.any_drop = true;
             self.new_drops.push(at.clone());
         }
-        found.extend(single_leader_per_epoch::became_leader(partition, node, epoch));
+        observations.extend(single_leader_per_epoch::became_leader(partition, node, epoch));
         if before.is_none_or(|(newest, _)| newest < epoch) {
             follow_producers(partition, node, before.map(|(_, leader)| leader), start);
         }
-        found.extend(leader_completeness::became_leader(partition, node, epoch, start));
-        found.extend(consistent_read::became_leader(partition, node, epoch));
-        self.touched.push(at.clone());
-        self.broken(at, found);
+        observations.extend(leader_completeness::became_leader(partition, node, epoch, start));
+        observations.extend(consistent_read::became_leader(partition, node, epoch));
+        self.isr_changed.push(at.clone());
+        self.report(at, observations);
     }
 
     fn log_start(&mut self, at: &TopicPartition, to: i64) {
@@ -423,36 +425,36 @@ impl Replicas {
 
     /// Records a registration, from which on the controller's state applies to the broker again.
     fn registered(&mut self, node: i32) {
-        if std::mem::take(&mut self.nodes.of(node).unproven) {
-            self.returned.push(node);
+        if std::mem::take(&mut self.nodes.get_mut(node).awaiting_registration) {
+            self.reregistered.push(node);
         }
     }
 
     fn changed(&mut self, at: &TopicPartition, after: &PartitionState, reason: ChangeReason) {
-        let mut found = Found::new();
+        let mut observations = Observations::new();
         let partition = self.topics.partition(at);
         if let Some(before) = &partition.state {
-            found.extend(monotonic_epoch::changed(before, after));
+            observations.extend(monotonic_epoch::changed(before, after));
             let joined = self.ineligible.changed(before, after, reason);
-            found.extend(joined);
+            observations.extend(joined);
             if was_unclean(before, after) {
                 partition.unclean_epoch = Some(after.leader_epoch);
             }
             // A removed replica keeps running until its broker applies the change.
             for id in after.replicas.iter().filter(|id| !before.replicas.contains(id)) {
                 if let Some(replica) = partition.replicas.get_mut(id) {
-                    replica.came_back = true;
+                    replica.readded = true;
                 }
             }
         }
         if reason == ChangeReason::UncleanElection && after.leader >= 0 {
             partition.unclean_epoch = Some(after.leader_epoch);
         }
-        found.extend(leader_in_isr::changed(after));
+        observations.extend(leader_in_isr::changed(after));
         (partition.state, partition.changed_at) = (Some(after.clone()), self.clock.now);
-        found.extend(leader_candidate_completeness::changed(partition, &self.nodes));
-        self.touched.push(at.clone());
-        self.broken(at, found);
+        observations.extend(leader_candidate_completeness::changed(partition, &self.nodes));
+        self.isr_changed.push(at.clone());
+        self.report(at, observations);
     }
 }
 
@@ -481,7 +483,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_takes_over_from_a_leader_that_a_reassignment_removes_is_elected_cleanly() {
+    fn successor_of_a_leader_removed_by_reassignment_is_a_clean_election() {
         let state = |leader: i32, replicas: &[i32], isr: &[i32]| PartitionState {
             leader,
             leader_epoch: leader,

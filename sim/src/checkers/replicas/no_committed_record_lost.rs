@@ -5,41 +5,41 @@
 //! runs whenever a log becomes shorter.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 
 /// Checks a partition after a replica's log became shorter. `cause` describes the event.
-pub fn shortened(partition: &mut Partition, what: &str) -> Option<Seen> {
+pub fn shortened(partition: &mut Partition, cause: &str) -> Option<Observation> {
     let committed = partition.committed.end;
-    if committed <= partition.log_start || partition.lost_told {
+    if committed <= partition.log_start || partition.loss_reported {
         return None;
     }
     let start = partition.start();
-    if partition.replicas.values().any(|r| partition.committed.is_in(r, start)) {
+    if partition.replicas.values().any(|r| partition.committed.is_contained_in(r, start)) {
         return None;
     }
-    partition.lost_told = true;
+    partition.loss_reported = true;
     let ends: Vec<String> =
         partition.replicas.iter().map(|(n, r)| format!("broker-{n} at {}", r.log_end)).collect();
     let longest = partition.replicas.values().map(|r| r.log_end).max().unwrap_or(0);
     let text = format!(
-        "Records below offset {committed} were committed. After {what}, no replica has them all: {}.",
+        "Records below offset {committed} were committed. After {cause}, no replica has them all: {}.",
         if ends.is_empty() { "there is no replica left".to_owned() } else { ends.join(", ") }
     );
-    Some(Checker::NoCommittedRecordLost.saw_at(partition.first_missing(longest), text))
+    Some(Checker::NoCommittedRecordLost.observed_at(partition.first_missing(longest), text))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     #[test]
-    fn fires_when_nobody_has_a_committed_record() {
-        let story = vec![(1, state(1, 0, 1, &[])), (2, truncate(10, 4)), (1, truncate(10, 4))];
-        assert_eq!(after(story), ["LeaderInIsr", "NoCommittedRecordLost"]);
+    fn fires_when_no_replica_has_a_committed_record() {
+        let events = vec![(1, state(1, 0, 1, &[])), (2, truncate(10, 4)), (1, truncate(10, 4))];
+        assert_eq!(after(events), ["LeaderInIsr", "NoCommittedRecordLost"]);
     }
 
     #[test]
-    fn is_silent_while_somebody_has_it() {
+    fn is_silent_while_one_replica_has_the_record() {
         assert_eq!(after(vec![(1, state(1, 0, 1, &[1])), (2, truncate(10, 4))]), [""; 0]);
     }
 }

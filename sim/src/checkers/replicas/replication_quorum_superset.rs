@@ -6,7 +6,7 @@
 //! matches the controller's, and its second half only if the ISR has `min.insync.replicas` members. The check
 //! runs when the controller's or the leader's view changes.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 use broker_core::event::PartitionState;
 
 /// A leader's own view of its ISR.
@@ -33,12 +33,12 @@ pub fn candidates(state: &PartitionState) -> impl Iterator<Item = i32> {
 }
 
 /// Compares the controller's state with the leader's view.
-pub fn compared(state: &PartitionState, leader: &LeaderIsr) -> Option<Seen> {
+pub fn compare(state: &PartitionState, leader: &LeaderIsr) -> Option<Observation> {
     if state.leader_epoch != leader.leader_epoch {
         return None;
     }
     if !leader.pending && leader.maximal.len() != leader.committed.len() {
-        return Some(Checker::ReplicationQuorumSuperset.saw(format!(
+        return Some(Checker::ReplicationQuorumSuperset.observed(format!(
             "broker-{} is not waiting for a change of the ISR {:?}, but it counts {:?} as in sync.",
             state.leader, leader.committed, leader.maximal
         )));
@@ -47,7 +47,7 @@ pub fn compared(state: &PartitionState, leader: &LeaderIsr) -> Option<Seen> {
         return None;
     }
     let missing = candidates(state).find(|id| !leader.maximal.contains(id))?;
-    Some(Checker::ReplicationQuorumSuperset.saw(format!(
+    Some(Checker::ReplicationQuorumSuperset.observed(format!(
         "The leader broker-{} would commit without broker-{missing}: it counts {:?} as in sync in leader epoch {}. The controller might elect broker-{missing}: its ISR is {:?}, its ELR {:?}.",
         state.leader, leader.maximal, leader.leader_epoch, state.isr, state.elr
     )))
@@ -81,19 +81,19 @@ mod tests {
     }
 
     #[test]
-    fn fires_on_a_leader_that_leaves_a_candidate_out() {
-        assert!(compared(&state(&[1, 2, 3], &[]), &leader(&[1, 2], &[1, 2], 2)).is_some());
-        assert!(compared(&state(&[1, 2], &[3]), &leader(&[1, 2], &[1, 2], 2)).is_some());
+    fn fires_on_a_maximal_isr_without_a_candidate() {
+        assert!(compare(&state(&[1, 2, 3], &[]), &leader(&[1, 2], &[1, 2], 2)).is_some());
+        assert!(compare(&state(&[1, 2], &[3]), &leader(&[1, 2], &[1, 2], 2)).is_some());
         let idle = LeaderIsr { pending: false, ..leader(&[1, 2], &[1, 2, 3], 2) };
-        assert!(compared(&state(&[1, 2], &[]), &idle).is_some());
+        assert!(compare(&state(&[1, 2], &[]), &idle).is_some());
     }
 
     #[test]
-    fn is_silent_on_one_that_takes_more_in_or_is_deposed_or_may_not_commit() {
-        assert_eq!(compared(&state(&[1, 2, 3], &[]), &leader(&[1, 2], &[1, 2, 3], 2)), None);
-        assert_eq!(compared(&state(&[1], &[2]), &leader(&[1], &[1], 2)), None);
-        assert_eq!(compared(&state(&[1, 2], &[4]), &leader(&[1, 2], &[1, 2], 2)), None, "4 is no replica");
+    fn is_silent_on_a_larger_isr_a_deposed_leader_or_below_min_isr() {
+        assert_eq!(compare(&state(&[1, 2, 3], &[]), &leader(&[1, 2], &[1, 2, 3], 2)), None);
+        assert_eq!(compare(&state(&[1], &[2]), &leader(&[1], &[1], 2)), None);
+        assert_eq!(compare(&state(&[1, 2], &[4]), &leader(&[1, 2], &[1, 2], 2)), None, "4 is no replica");
         let old = LeaderIsr { leader_epoch: 2, ..leader(&[1, 2], &[1, 2], 2) };
-        assert_eq!(compared(&state(&[3], &[]), &old), None);
+        assert_eq!(compare(&state(&[3], &[]), &old), None);
     }
 }

@@ -5,23 +5,23 @@
 
 use broker_core::event::TopicPartition;
 
-use super::state::{Downfall, Partition, Replica};
+use super::state::{Partition, Replica, ShutdownKind};
 use super::{Replicas, leader_candidate_completeness, losses, no_committed_record_lost};
 use crate::checkers::evidence::copies::{DiskFault, FaultKind};
-use crate::checkers::storage::{Opened, clean_mark, recovery, synced};
+use crate::checkers::storage::{OpenedLog, clean_mark, recovery, synced};
 use crate::checkers::{Detail, Subject};
 
 impl Replicas {
     /// Records that a broker's process has ended, so it no longer leads any partition.
-    pub fn process_gone(&mut self, node: i32) {
-        let known = self.nodes.of(node);
-        known.unproven |= known.rotten;
+    pub fn on_process_exit(&mut self, node: i32) {
+        let known = self.nodes.get_mut(node);
+        known.awaiting_registration |= known.corrupted;
         known.down = true;
         let now = self.clock.moment();
         for replica in self.topics.values_mut().filter_map(|partition| partition.replicas.get_mut(&node)) {
-            replica.leads = None;
-            if replica.downfall.is_none() {
-                replica.downfall = Some(Downfall::Process);
+            replica.leader_epoch = None;
+            if replica.shutdown.is_none() {
+                replica.shutdown = Some(ShutdownKind::Process);
             }
             replica.closed = Some(now.clone());
         }
@@ -29,14 +29,14 @@ impl Replicas {
 
     /// Records a power loss, a wiped disk or a stale disk of a broker that is down.
     pub fn disk_fault(&mut self, node: i32, fault: DiskFault) {
-        let known = self.nodes.of(node);
-        known.unproven = true;
+        let known = self.nodes.get_mut(node);
+        known.awaiting_registration = true;
         known.replaced |= fault.kind == FaultKind::Stale;
         self.mark_replicas(node, fault);
         if fault.kind != FaultKind::Wiped {
             return;
         }
-        self.nodes.of(node).rotten = false;
+        self.nodes.get_mut(node).corrupted = false;
         for at in self.topics.all() {
             let partition = self.partition(&at);
             let held = partition.held_by(node);
@@ -44,17 +44,17 @@ impl Replicas {
             losses::shortened(partition, node, held, Some(fault));
             let lost =
                 no_committed_record_lost::shortened(partition, &format!("broker-{node}'s disk was wiped"));
-            self.broken(&at, lost);
+            self.report(&at, lost);
         }
     }
 
     /// Records a flipped bit in the files of one replica, or in a file that all replicas of a broker share.
     pub fn bit_flipped(&mut self, node: i32, only: Option<&TopicPartition>, fault: DiskFault) {
-        let known = self.nodes.of(node);
-        known.rotten = true;
-        known.unproven |= known.down;
+        let known = self.nodes.get_mut(node);
+        known.corrupted = true;
+        known.awaiting_registration |= known.down;
         match only {
-            Some(at) if self.topics.of(&at.topic).len() <= at.partition as usize => {}
+            Some(at) if self.topics.partitions_of(&at.topic).len() <= at.partition as usize => {}
             Some(at) => losses::fault(self.partition(at), node, fault),
             None => self.topics.values_mut().for_each(|partition| losses::fault(partition, node, fault)),
         }
@@ -66,10 +66,10 @@ impl Replicas {
 
     fn mark_replicas(&mut self, node: i32, fault: DiskFault) {
         let is_power = matches!(fault.kind, FaultKind::PowerLoss | FaultKind::LyingSyncs);
-        let downfall = Some(if is_power { Downfall::Power } else { Downfall::Disk });
+        let shutdown = Some(if is_power { ShutdownKind::Power } else { ShutdownKind::Disk });
         for partition in self.topics.values_mut() {
             let Some(replica) = partition.replicas.get_mut(&node) else { continue };
-            replica.downfall = replica.downfall.max(downfall);
+            replica.shutdown = replica.shutdown.max(shutdown);
             // Of several faults before one start, the one that can destroy more explains the loss.
             let weight = |fault: DiskFault| (!fault.covered, fault.kind);
             if replica.fault.is_none_or(|earlier| weight(earlier) < weight(fault)) {
@@ -80,33 +80,33 @@ impl Replicas {
     }
 
     pub(super) fn started(&mut self, node: i32, clean: bool) {
-        self.nodes.of(node).down = false;
+        self.nodes.get_mut(node).down = false;
         let unmarked = self.shutdowns.started(node);
         let marked = clean_mark::started(node, clean, unmarked);
-        self.breaches.extend(marked.map(|seen| seen.on(Subject::Node(node))));
+        self.violations.extend(marked.map(|observation| observation.on(Subject::Node(node))));
     }
 
     /// Records that a broker has opened all logs on its disk. A log that it should have and did not open is empty.
     pub fn logs_loaded(&mut self, node: i32) {
-        let replaced = std::mem::take(&mut self.nodes.of(node).replaced);
+        let replaced = std::mem::take(&mut self.nodes.get_mut(node).replaced);
         for at in self.topics.all() {
             let partition = self.partition(&at);
             let hosts = partition.state.as_ref().is_some_and(|state| state.replicas.contains(&node));
             let Some(replica) = partition.replicas.get_mut(&node) else { continue };
             // A log in a failed directory is not lost, it cannot be opened yet.
-            if replica.downfall.is_none_or(|downfall| downfall == Downfall::Disk && !replaced) {
+            if replica.shutdown.is_none_or(|shutdown| shutdown == ShutdownKind::Disk && !replaced) {
                 continue;
             }
             if hosts {
-                self.opened(&at, &Opened { node, log_start: 0, log_end: 0, epochs: &[] });
+                self.opened(&at, &OpenedLog { node, log_start: 0, log_end: 0, epochs: &[] });
             } else {
-                replica.downfall = None;
+                replica.shutdown = None;
             }
         }
     }
 
     /// Compares an opened log with what its broker had. From now on the broker has this log.
-    pub(super) fn opened(&mut self, at: &TopicPartition, found: &Opened<'_>) {
+    pub(super) fn opened(&mut self, at: &TopicPartition, found: &OpenedLog<'_>) {
         let node = found.node;
         let partition = self.topics.partition(at);
         let held = partition.held_by(node);
@@ -115,27 +115,27 @@ impl Replicas {
         let Some(before) = partition.replicas.insert(node, replica) else { return };
         let flipped = flipped_bit(partition, node);
         let (log_start, cleaned) = (partition.log_start, partition.cleaned);
-        let is_comparable = !before.came_back && flipped.is_none() && !before.may_end_in_gap(cleaned);
-        let broken = match before.downfall.filter(|_| is_comparable) {
-            Some(Downfall::Process) => recovery::opened(&before, log_start, cleaned, found),
-            Some(Downfall::Power) => synced::opened(&before, log_start, cleaned, found),
-            Some(Downfall::Disk) | None => None,
+        let is_comparable = !before.readded && flipped.is_none() && !before.may_end_in_gap(cleaned);
+        let observation = match before.shutdown.filter(|_| is_comparable) {
+            Some(ShutdownKind::Process) => recovery::opened(&before, log_start, cleaned, found),
+            Some(ShutdownKind::Power) => synced::opened(&before, log_start, cleaned, found),
+            Some(ShutdownKind::Disk) | None => None,
         };
         let flip = flipped.filter(|(_, log_end)| found.log_end < *log_end).map(|(fault, _)| fault);
         losses::shortened(partition, node, held, flip.or(before.fault));
         let replica = partition.replica(node);
         replica.closed = before.closed;
-        if !before.came_back {
+        if !before.readded {
             replica.flushed = before.flushed.min(found.log_end);
         }
-        self.broken(at, broken.map(|seen| seen.with(Detail::Replica(node))));
+        self.report(at, observation.map(|seen| seen.with(Detail::Replica(node))));
         if found.log_end >= before.log_end {
             return;
         }
-        if before.came_back {
+        if before.readded {
             let candidate =
                 leader_candidate_completeness::shortened(self.topics.partition(at), &self.nodes, node);
-            self.broken(at, candidate);
+            self.report(at, candidate);
         } else {
             self.shortened(node, at, || format!("broker-{node} found its log's end at {}", found.log_end));
         }

@@ -4,20 +4,20 @@
 //! each broker acts on the controller's record.
 
 use super::state::Partition;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 
 /// Checks a new leader and records its epoch.
-pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option<Seen> {
+pub fn became_leader(partition: &mut Partition, node: i32, epoch: i32) -> Option<Observation> {
     let other = partition.leaders.insert(epoch, node).filter(|other| *other != node)?;
     Some(
         Checker::SingleLeaderPerEpoch
-            .saw(format!("Both broker-{other} and broker-{node} became leader in epoch {epoch}.")),
+            .observed(format!("Both broker-{other} and broker-{node} became leader in epoch {epoch}.")),
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     #[test]
     fn fires_on_two_leaders_in_one_epoch() {
@@ -25,7 +25,7 @@ mod tests {
     }
 
     #[test]
-    fn is_silent_on_two_in_two_epochs() {
+    fn is_silent_on_leaders_of_different_epochs() {
         assert_eq!(after(vec![(2, lead(1, 10, 10)), (2, lead(1, 10, 10))]), [""; 0]);
     }
 }

@@ -13,7 +13,7 @@ use crate::world::SimTime;
 
 /// The way in which a broker's last process ended. A later variant can lose more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Downfall {
+pub enum ShutdownKind {
     /// The process ended, and the page cache survived.
     Process,
     /// The host lost power.
@@ -30,20 +30,20 @@ pub struct Replica {
     /// Pairs of leader epoch and start offset, both ascending. Only epochs that have records are listed.
     pub epochs: Vec<(i32, i64)>,
     /// The leader epoch, if this replica is the leader.
-    pub leads: Option<i32>,
+    pub leader_epoch: Option<i32>,
     /// The offset below which the broker reported the log as flushed.
     pub flushed: i64,
     /// The offset to which the log was last truncated.
     pub truncated_to: i64,
     /// Set from the end of the broker's process until the log is opened again.
-    pub downfall: Option<Downfall>,
+    pub shutdown: Option<ShutdownKind>,
     /// The disk fault since the log was last opened.
     pub fault: Option<DiskFault>,
     /// The end of the last process that had this log open.
     pub closed: Option<Moment>,
     /// True if the broker was removed as a replica and added again. It may have deleted this log and will
     /// then open a new one; if it applied both changes at once, it keeps this one.
-    pub came_back: bool,
+    pub readded: bool,
 }
 
 impl Replica {
@@ -117,7 +117,7 @@ impl Prefix {
 
     /// Returns true if a replica has all records of the prefix from `start` on. By `LogMatching`, equal
     /// epochs up to an offset imply equal records.
-    pub fn is_in(&self, replica: &Replica, start: i64) -> bool {
+    pub fn is_contained_in(&self, replica: &Replica, start: i64) -> bool {
         if self.end <= start {
             return true;
         }
@@ -166,7 +166,7 @@ pub struct Partition {
     /// The epoch of the last unclean election, whose leader's log is authoritative.
     pub unclean_epoch: Option<i32>,
     /// True if a loss of committed records has already been reported.
-    pub lost_told: bool,
+    pub loss_reported: bool,
 }
 
 impl Partition {
@@ -204,7 +204,7 @@ impl Partition {
     /// Returns true if a replica holds all committed records, with the same leader epochs.
     pub fn has_committed(&self, node: i32) -> bool {
         self.committed.end <= self.log_start
-            || self.replicas.get(&node).is_some_and(|r| self.committed.is_in(r, self.start()))
+            || self.replicas.get(&node).is_some_and(|r| self.committed.is_contained_in(r, self.start()))
     }
 }
 
@@ -213,11 +213,11 @@ impl Partition {
 /// Nearly every batch is inserted at or near the end, and batches below the log start offset are removed from
 /// the front.
 #[derive(Clone, Debug, Default)]
-pub struct Batches(VecDeque<Known>);
+pub struct Batches(VecDeque<BatchSummary>);
 
 /// The properties of a batch by which two logs are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Known {
+pub struct BatchSummary {
     base_offset: i64,
     pub last_offset: i64,
     epoch: i32,
@@ -229,9 +229,9 @@ pub struct Known {
     pub node: i32,
 }
 
-impl Known {
+impl BatchSummary {
     /// Returns true if `mark` describes the same batch.
-    pub fn is(&self, mark: &BatchMark) -> bool {
+    pub fn matches(&self, mark: &BatchMark) -> bool {
         (self.last_offset, self.size, self.crc) == (mark.last_offset, mark.size, mark.crc)
     }
 }
@@ -239,13 +239,13 @@ impl Known {
 impl Batches {
     /// Records a batch, or returns the one already known at its offset and epoch.
     #[inline(always)]
-    pub fn note(&mut self, mark: &BatchMark, node: i32) -> Option<Known> {
+    pub fn record(&mut self, mark: &BatchMark, node: i32) -> Option<BatchSummary> {
         let BatchMark { base_offset, last_offset, epoch, size, crc, .. } = *mark;
-        let new = Known { base_offset, last_offset, epoch, size, crc, node };
-        let key = |known: &Known| (known.base_offset, known.epoch);
+        let new = BatchSummary { base_offset, last_offset, epoch, size, crc, node };
+        let key = |known: &BatchSummary| (known.base_offset, known.epoch);
         match self.0.back() {
             Some(last) if key(last) == key(&new) => Some(*last),
-            Some(last) if key(last) > key(&new) => self.note_earlier(new),
+            Some(last) if key(last) > key(&new) => self.record_earlier(new),
             _ => {
                 self.0.push_back(new);
                 None
@@ -254,8 +254,8 @@ impl Batches {
     }
 
     #[inline(never)]
-    fn note_earlier(&mut self, new: Known) -> Option<Known> {
-        let key = |known: &Known| (known.base_offset, known.epoch);
+    fn record_earlier(&mut self, new: BatchSummary) -> Option<BatchSummary> {
+        let key = |known: &BatchSummary| (known.base_offset, known.epoch);
         // A follower that is in sync appends what its leader has just appended.
         for (behind, known) in self.0.iter().rev().take(8).enumerate() {
             match key(known).cmp(&key(&new)) {
@@ -277,7 +277,7 @@ impl Batches {
     }
 
     /// Drops the oldest batch if there are more than `count`.
-    pub fn keep(&mut self, count: usize) {
+    pub fn limit_to(&mut self, count: usize) {
         if self.0.len() > count {
             self.0.pop_front();
         }

@@ -6,36 +6,42 @@
 
 use super::Nodes;
 use super::state::Partition;
-use crate::checkers::{Checker, Detail, Seen};
+use crate::checkers::{Checker, Detail, Observation};
 
 /// Checks a leader's new high watermark.
-pub fn advanced(partition: &Partition, nodes: &Nodes, leader: i32, high_watermark: i64) -> Option<Seen> {
+pub fn advanced(
+    partition: &Partition,
+    nodes: &Nodes,
+    leader: i32,
+    high_watermark: i64,
+) -> Option<Observation> {
     let state = partition.state.as_ref()?;
-    let leads = partition.replicas.get(&leader)?.leads?;
-    if state.leader != leader || state.leader_epoch != leads {
+    let leader_epoch = partition.replicas.get(&leader)?.leader_epoch?;
+    if state.leader != leader || state.leader_epoch != leader_epoch {
         return None;
     }
     let lacks = |member: &&i32| {
-        partition.replicas.get(member).is_none_or(|r| r.log_end < high_watermark) && nodes.is_proven(**member)
+        partition.replicas.get(member).is_none_or(|r| r.log_end < high_watermark)
+            && nodes.is_trusted(**member)
     };
     let behind = state.isr.iter().find(lacks)?;
     let end = partition.replicas.get(behind).map_or(0, |r| r.log_end);
-    Some(Checker::StrongIsr.saw_at(end.min(high_watermark - 1), format!(
+    Some(Checker::StrongIsr.observed_at(end.min(high_watermark - 1), format!(
         "The leader broker-{leader} moved its high watermark to {high_watermark}. broker-{behind} is in the ISR, but its log ends at {end}."
     )).with(Detail::Replica(*behind)))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     #[test]
-    fn fires_on_a_watermark_that_a_member_does_not_reach() {
+    fn fires_on_a_high_watermark_beyond_a_members_log_end() {
         assert_eq!(after(vec![(1, append(10, 12, 0, 8)), (1, watermark(13))]), ["StrongIsr"]);
     }
 
     #[test]
-    fn is_silent_once_the_member_has_left_or_followed() {
+    fn is_silent_once_the_member_has_left_or_caught_up() {
         let followed = vec![(1, append(10, 12, 0, 8)), (2, append(10, 12, 0, 8)), (1, watermark(13))];
         assert_eq!(after(followed), [""; 0]);
         let left = vec![(1, append(10, 12, 0, 8)), (1, state(1, 0, 1, &[1])), (1, watermark(13))];

@@ -19,20 +19,20 @@ impl Topics {
     /// Returns a partition, and adds it if it is new.
     #[inline(always)]
     pub fn partition(&mut self, at: &TopicPartition) -> &mut Partition {
-        let is_there = |(name, partitions): &(Arc<str>, Vec<Partition>)| {
+        let contains = |(name, partitions): &(Arc<str>, Vec<Partition>)| {
             same_name(name.as_bytes(), at.topic.as_bytes()) && (at.partition as usize) < partitions.len()
         };
-        if !self.all.get(self.recent).is_some_and(is_there) {
-            self.turn_to(at);
+        if !self.all.get(self.recent).is_some_and(contains) {
+            self.select(at);
         }
         &mut self.all[self.recent].1[at.partition as usize]
     }
 
     #[inline(never)]
-    fn turn_to(&mut self, at: &TopicPartition) {
-        self.recent = self.find(&at.topic).unwrap_or_else(|place| {
-            self.all.insert(place, (at.topic.clone(), Vec::new()));
-            place
+    fn select(&mut self, at: &TopicPartition) {
+        self.recent = self.find(&at.topic).unwrap_or_else(|position| {
+            self.all.insert(position, (at.topic.clone(), Vec::new()));
+            position
         });
         let partitions = &mut self.all[self.recent].1;
         let index = usize::try_from(at.partition).expect("partition numbers are not negative");
@@ -42,23 +42,23 @@ impl Topics {
     }
 
     /// Returns the partitions of a topic; empty if the topic is unknown.
-    pub fn of(&self, topic: &str) -> &[Partition] {
-        self.find(topic).map_or(&[], |place| &self.all[place].1)
+    pub fn partitions_of(&self, topic: &str) -> &[Partition] {
+        self.find(topic).map_or(&[], |index| &self.all[index].1)
     }
 
     pub fn remove(&mut self, topic: &str) {
-        if let Ok(place) = self.find(topic) {
-            self.all.remove(place);
+        if let Ok(index) = self.find(topic) {
+            self.all.remove(index);
         }
     }
 
     /// Returns all known partitions.
     pub fn all(&self) -> Vec<TopicPartition> {
-        let of_topic = |(topic, partitions): &(Arc<str>, Vec<Partition>)| {
+        let topic_partitions = |(topic, partitions): &(Arc<str>, Vec<Partition>)| {
             let topic = topic.clone();
             (0..partitions.len()).map(move |i| TopicPartition { topic: topic.clone(), partition: i as i32 })
         };
-        self.all.iter().flat_map(of_topic).collect()
+        self.all.iter().flat_map(topic_partitions).collect()
     }
 
     /// Returns each topic with its partitions.
@@ -84,14 +84,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_partition_keeps_what_is_known_of_it() {
+    fn each_partition_keeps_its_own_state() {
         let mut topics = Topics::default();
         let at = |topic: &str, partition| TopicPartition::new(topic, partition);
         for (start, at) in (1..).zip([at("m", 1), at("z", 0), at("a", 0), at("m", 0), at("a", 2)]) {
             topics.partition(&at).log_start = start;
         }
         let known = |topics: &Topics, topic: &str| -> Vec<i64> {
-            topics.of(topic).iter().map(|partition| partition.log_start).collect()
+            topics.partitions_of(topic).iter().map(|partition| partition.log_start).collect()
         };
         assert_eq!(known(&topics, "m"), [4, 1]);
         assert_eq!(known(&topics, "a"), [3, 0, 5]);

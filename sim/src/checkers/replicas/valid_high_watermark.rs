@@ -4,17 +4,17 @@
 //! watermark may decrease, and so may a partition's after an election, because a new leader starts with the
 //! value that it had as a follower.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 
 /// Checks a broker that moved its high watermark from `before` to `to`.
-pub fn moved(node: i32, before: i64, to: i64, log_end: i64, as_leader: bool) -> Option<Seen> {
+pub fn moved(node: i32, before: i64, to: i64, log_end: i64, as_leader: bool) -> Option<Observation> {
     if to > log_end {
-        return Some(Checker::ValidHighWatermark.saw(format!(
+        return Some(Checker::ValidHighWatermark.observed(format!(
             "The high watermark {to} of broker-{node} is beyond its log end offset {log_end}."
         )));
     }
     (as_leader && to < before).then(|| {
-        Checker::ValidHighWatermark.saw_at(
+        Checker::ValidHighWatermark.observed_at(
             to,
             format!("The high watermark of the leader broker-{node} went back from {before} to {to}."),
         )
@@ -23,23 +23,23 @@ pub fn moved(node: i32, before: i64, to: i64, log_end: i64, as_leader: bool) -> 
 
 #[cfg(test)]
 mod tests {
-    use super::super::by_hand::*;
+    use super::super::fixtures::*;
 
     #[test]
-    fn fires_on_one_beyond_the_log_or_going_back() {
+    fn fires_on_a_high_watermark_beyond_the_log_end_or_decreasing() {
         assert_eq!(after(vec![(1, watermark(11))]), ["ValidHighWatermark"]);
         assert_eq!(after(vec![(1, watermark(9))]), ["ValidHighWatermark"]);
     }
 
     #[test]
-    fn is_silent_on_a_followers_that_goes_back_and_after_an_election() {
-        let story = vec![
+    fn is_silent_on_a_decrease_on_a_follower_or_after_an_election() {
+        let events = vec![
             (2, follower_watermark(10)),
             (2, follower_watermark(7)),
             (1, state(2, 1, 1, &[2])),
             (2, lead(1, 10, 7)),
             (2, watermark(10)),
         ];
-        assert_eq!(after(story), [""; 0]);
+        assert_eq!(after(events), [""; 0]);
     }
 }

@@ -4,13 +4,13 @@
 //! `LogManager.java`), so that a later crash leads to recovery. [`Shutdowns`](super::shutdowns::Shutdowns)
 //! determines which processes cannot have left a marker.
 
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 
 /// Checks a node that has opened its logs. `unmarked` is true if its last process crashed without closing
 /// them.
-pub fn started(node: i32, clean: bool, unmarked: bool) -> Option<Seen> {
+pub fn started(node: i32, clean: bool, unmarked: bool) -> Option<Observation> {
     (clean && unmarked).then(|| {
-        Checker::CleanMarkHoldsOnce.saw(format!(
+        Checker::CleanMarkHoldsOnce.observed(format!(
             "broker-{node} found the mark of a clean shutdown when it started, and recovered nothing. Its last process had died without closing its logs."
         ))
     })
@@ -18,22 +18,22 @@ pub fn started(node: i32, clean: bool, unmarked: bool) -> Option<Seen> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::replicas::by_hand::*;
+    use crate::checkers::replicas::fixtures::*;
     use crate::world::ProcEvent;
     use broker_core::event::Event;
 
     fn started_after(ends: &[ProcEvent], clean: bool) -> Vec<&'static str> {
-        let mut replicas = told(&replicated());
-        replicas.process_event(2, &ProcEvent::Running);
-        ends.iter().for_each(|event| replicas.process_event(2, event));
-        replicas.process_event(2, &ProcEvent::Running);
-        replicas.hear(2, &opened(10, &[(0, 0)]));
-        replicas.hear(2, &Event::Started { clean });
+        let mut replicas = replay(&replicated());
+        replicas.on_process_event(2, &ProcEvent::Running);
+        ends.iter().for_each(|event| replicas.on_process_event(2, event));
+        replicas.on_process_event(2, &ProcEvent::Running);
+        replicas.on_event(2, &opened(10, &[(0, 0)]));
+        replicas.on_event(2, &Event::Started { clean });
         names(&mut replicas)
     }
 
     #[test]
-    fn fires_on_a_mark_that_was_there_before() {
+    fn fires_on_a_stale_clean_shutdown_marker() {
         assert_eq!(started_after(&[ProcEvent::Killed], true), ["CleanMarkHoldsOnce"]);
     }
 

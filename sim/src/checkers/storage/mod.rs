@@ -11,7 +11,7 @@ pub mod synced;
 
 /// The state of a log when its broker opened it.
 #[derive(Clone, Copy, Debug)]
-pub struct Opened<'a> {
+pub struct OpenedLog<'a> {
     pub node: i32,
     /// The first offset that may be read.
     pub log_start: i64,
@@ -20,7 +20,7 @@ pub struct Opened<'a> {
     pub epochs: &'a [(i32, i64)],
 }
 
-impl Opened<'_> {
+impl OpenedLog<'_> {
     /// Returns the leader epoch of the record at an offset, according to the cache.
     fn epoch_at(&self, offset: i64) -> Option<i32> {
         let at = self.epochs.partition_point(|(_, start)| *start <= offset);
@@ -30,8 +30,9 @@ impl Opened<'_> {
     /// Finds an epoch that starts in `from..to` and is missing from the cache. Returns its start offset, the
     /// epoch, and the cached epoch at that offset.
     fn wrong_epoch(&self, epochs: &[(i32, i64)], from: i64, to: i64) -> Option<(i64, i32, Option<i32>)> {
-        let told = epochs.iter().filter(|(_, start)| (from..to).contains(start));
-        told.map(|(epoch, start)| (*start, *epoch, self.epoch_at(*start)))
+        let appended = epochs.iter().filter(|(_, start)| (from..to).contains(start));
+        appended
+            .map(|(epoch, start)| (*start, *epoch, self.epoch_at(*start)))
             .find(|(_, epoch, found)| *found != Some(*epoch))
     }
 }

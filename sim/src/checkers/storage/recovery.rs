@@ -5,42 +5,42 @@
 //! (`LogLoader.java`) may truncate a torn write, but a process that crashes between two inputs leaves none.
 //! The log start offset must not have advanced either. For power losses, see `synced.rs`.
 
-use super::Opened;
+use super::OpenedLog;
 use crate::checkers::replicas::state::Replica;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 
 /// Checks a reopened log whose page cache survived. `log_start` is the highest log start offset reported so
 /// far; below `cleaned`, epochs may be missing.
-pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &Opened<'_>) -> Option<Seen> {
-    let Opened { node, .. } = *found;
+pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &OpenedLog<'_>) -> Option<Observation> {
+    let OpenedLog { node, .. } = *found;
     if found.log_end < before.log_end {
-        return Some(Checker::RecoveryKeepsPromised.saw_at(found.log_end, format!(
+        return Some(Checker::RecoveryKeepsPromised.observed_at(found.log_end, format!(
             "broker-{node}'s log ended at {} when its process died, and ends at {} after it was started again. The page cache had survived.",
             before.log_end, found.log_end
         )));
     }
     if found.log_start > log_start {
-        return Some(Checker::RecoveryKeepsPromised.saw_at(log_start, format!(
+        return Some(Checker::RecoveryKeepsPromised.observed_at(log_start, format!(
             "broker-{node}'s log begins at {} after it was started again. Nobody had deleted the records from {log_start} to there.",
             found.log_start
         )));
     }
     let from = log_start.max(cleaned).max(found.log_start);
-    let (offset, epoch, has) = found.wrong_epoch(&before.epochs, from, before.log_end)?;
-    Some(Checker::RecoveryKeepsPromised.saw_at(offset, format!(
+    let (offset, epoch, cached) = found.wrong_epoch(&before.epochs, from, before.log_end)?;
+    Some(Checker::RecoveryKeepsPromised.observed_at(offset, format!(
         "broker-{node} had appended offset {offset} with leader epoch {epoch}. After it was started again, its leader epochs say {} for this offset.",
-        has.map_or("nothing".to_owned(), |has| has.to_string())
+        cached.map_or("nothing".to_owned(), |cached| cached.to_string())
     )))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::replicas::by_hand::*;
+    use crate::checkers::replicas::fixtures::*;
 
     fn killed(event: broker_core::event::Event) -> Vec<&'static str> {
-        let mut replicas = told(&replicated());
-        replicas.process_gone(2);
-        replicas.hear(2, &event);
+        let mut replicas = replay(&replicated());
+        replicas.on_process_exit(2);
+        replicas.on_event(2, &event);
         names(&mut replicas)
     }
 
@@ -50,29 +50,29 @@ mod tests {
     }
 
     #[test]
-    fn fires_on_leader_epochs_that_were_forgotten_and_on_a_log_start_that_moved() {
+    fn fires_on_lost_leader_epochs_and_on_an_advanced_log_start() {
         assert_eq!(killed(opened(10, &[])), ["RecoveryKeepsPromised"]);
         assert_eq!(killed(opened_from(3, 10, &[(0, 3)])), ["RecoveryKeepsPromised"]);
     }
 
     #[test]
-    fn fires_on_a_log_that_is_not_there_any_more() {
-        let mut replicas = told(&replicated());
-        replicas.process_gone(2);
-        replicas.hear(2, &started());
+    fn fires_on_a_missing_log() {
+        let mut replicas = replay(&replicated());
+        replicas.on_process_exit(2);
+        replicas.on_event(2, &started());
         replicas.logs_loaded(2);
         assert!(names(&mut replicas).contains(&"RecoveryKeepsPromised"));
     }
 
     #[test]
     fn is_silent_on_a_log_that_an_older_disk_did_not_have() {
-        let mut replicas = told(&replicated());
-        replicas.process_gone(2);
+        let mut replicas = replay(&replicated());
+        replicas.on_process_exit(2);
         replicas.disk_fault(2, fault(FaultKind::Stale));
-        replicas.hear(2, &started());
+        replicas.on_event(2, &started());
         replicas.logs_loaded(2);
-        replicas.process_gone(2);
-        replicas.hear(2, &started());
+        replicas.on_process_exit(2);
+        replicas.on_event(2, &started());
         replicas.logs_loaded(2);
         assert!(!names(&mut replicas).contains(&"RecoveryKeepsPromised"));
     }
@@ -80,14 +80,14 @@ mod tests {
     #[test]
     fn a_log_may_be_opened_after_its_broker_has_started() {
         let loaded_late = |log_end, killed_again: bool| {
-            let mut replicas = told(&replicated());
-            replicas.process_gone(2);
-            replicas.hear(2, &started());
+            let mut replicas = replay(&replicated());
+            replicas.on_process_exit(2);
+            replicas.on_event(2, &started());
             if killed_again {
-                replicas.process_gone(2);
-                replicas.hear(2, &started());
+                replicas.on_process_exit(2);
+                replicas.on_event(2, &started());
             }
-            replicas.hear(2, &opened(log_end, &[(0, 0)]));
+            replicas.on_event(2, &opened(log_end, &[(0, 0)]));
             replicas.logs_loaded(2);
             names(&mut replicas).contains(&"RecoveryKeepsPromised")
         };
@@ -98,20 +98,20 @@ mod tests {
     #[test]
     fn a_compacted_log_that_was_truncated_into_a_gap_ends_earlier() {
         let restarted = |truncated: bool| {
-            let mut replicas = told(&replicated());
-            replicas.hear(1, &broker_core::event::Event::LogCleaningBegan { partition: tp(), up_to: 10 });
+            let mut replicas = replay(&replicated());
+            replicas.on_event(1, &broker_core::event::Event::LogCleaningBegan { partition: tp(), up_to: 10 });
             if truncated {
-                replicas.hear(2, &truncate(10, 6));
+                replicas.on_event(2, &truncate(10, 6));
             }
-            replicas.process_gone(2);
-            replicas.hear(2, &opened(0, &[]));
+            replicas.on_process_exit(2);
+            replicas.on_event(2, &opened(0, &[]));
             names(&mut replicas).contains(&"RecoveryKeepsPromised")
         };
         assert!(restarted(false) && !restarted(true));
     }
 
     #[test]
-    fn is_silent_on_a_log_as_it_was() {
+    fn is_silent_on_an_unchanged_log() {
         assert_eq!(killed(opened(10, &[(0, 0)])), [""; 0]);
     }
 }

@@ -12,11 +12,11 @@ use crate::world::ProcEvent;
 
 /// The shutdown state of one node.
 #[derive(Clone, Copy, Debug, Default)]
-struct Life {
+struct NodeState {
     /// True if the process has opened its log directories.
     open: bool,
     /// True if the process may have written the marker.
-    leaving: bool,
+    may_be_marked: bool,
     /// True if the controller has registered this process.
     registered: bool,
     /// True if a log directory has failed. Its contents, including any marker, stay unchanged.
@@ -29,65 +29,69 @@ struct Life {
 
 /// The shutdown state of all nodes.
 #[derive(Clone, Debug, Default)]
-pub struct Shutdowns(SortedMap<i32, Life>);
+pub struct Shutdowns(SortedMap<i32, NodeState>);
 
 impl Shutdowns {
     /// Handles an event of a node's process or disk.
-    pub fn process(&mut self, node: i32, event: &ProcEvent) {
-        let life = self.0.entry(node).or_default();
+    pub fn on_process_event(&mut self, node: i32, event: &ProcEvent) {
+        let state = self.0.entry(node).or_default();
         match event {
             ProcEvent::Running => {
-                *life =
-                    Life { open: true, unclean: life.unclean, unmarked: life.unmarked, ..Life::default() };
+                *state = NodeState {
+                    open: true,
+                    unclean: state.unclean,
+                    unmarked: state.unmarked,
+                    ..NodeState::default()
+                };
             }
-            ProcEvent::AskedToStop => life.leaving = true,
+            ProcEvent::AskedToStop => state.may_be_marked = true,
             ProcEvent::Killed | ProcEvent::Halted { .. } => {
-                if life.open {
-                    life.unmarked = !life.leaving && !life.offline;
-                    life.unclean = !life.leaving;
+                if state.open {
+                    state.unmarked = !state.may_be_marked && !state.offline;
+                    state.unclean = !state.may_be_marked;
                 }
-                life.open = false;
+                state.open = false;
             }
             // The deletion of the marker may not have reached the disk. If the broker has registered since,
             // its broker epoch differs from the one in the marker.
             ProcEvent::PowerLost { .. } => {
-                if life.open {
-                    life.unmarked = false;
-                    life.unclean = !life.leaving && (life.unclean || life.registered);
+                if state.open {
+                    state.unmarked = false;
+                    state.unclean = !state.may_be_marked && (state.unclean || state.registered);
                 }
-                life.open = false;
+                state.open = false;
             }
-            ProcEvent::Exited { .. } => *life = Life::default(),
-            ProcEvent::Wiped => *life = Life { unclean: true, ..Life::default() },
-            ProcEvent::Restored { .. } => *life = Life::default(),
+            ProcEvent::Exited { .. } => *state = NodeState::default(),
+            ProcEvent::Wiped => *state = NodeState { unclean: true, ..NodeState::default() },
+            ProcEvent::Restored { .. } => *state = NodeState::default(),
             _ => {}
         }
     }
 
     /// Handles an event of a node.
-    pub fn hear(&mut self, node: i32, event: &Event) {
+    pub fn on_event(&mut self, node: i32, event: &Event) {
         match event {
             // The node is shutting down but has not written the marker yet.
-            Event::ControlledShutdownStarted => self.of(node).leaving = false,
-            Event::ControlledShutdownCompleted { .. } => self.of(node).leaving = true,
-            Event::LogDirOffline { .. } => self.of(node).offline = true,
+            Event::ControlledShutdownStarted => self.state_mut(node).may_be_marked = false,
+            Event::ControlledShutdownCompleted { .. } => self.state_mut(node).may_be_marked = true,
+            Event::LogDirOffline { .. } => self.state_mut(node).offline = true,
             _ => {}
         }
     }
 
     /// Records that a node has opened its logs. Returns true if there cannot be a clean shutdown marker.
     pub fn started(&mut self, node: i32) -> bool {
-        std::mem::take(&mut self.of(node).unmarked)
+        std::mem::take(&mut self.state_mut(node).unmarked)
     }
 
     /// Records the registration of a node's process. Returns true if an earlier process shut down uncleanly.
     pub fn registered(&mut self, node: i32) -> bool {
-        let life = self.of(node);
-        life.registered = true;
-        std::mem::take(&mut life.unclean)
+        let state = self.state_mut(node);
+        state.registered = true;
+        std::mem::take(&mut state.unclean)
     }
 
-    fn of(&mut self, node: i32) -> &mut Life {
+    fn state_mut(&mut self, node: i32) -> &mut NodeState {
         self.0.entry(node).or_default()
     }
 }
@@ -99,64 +103,66 @@ mod tests {
 
     const LOST: ProcEvent = ProcEvent::PowerLost { unsynced: Unsynced::Lost };
 
-    fn lived(events: &[ProcEvent]) -> Shutdowns {
+    fn after_events(events: &[ProcEvent]) -> Shutdowns {
         let mut shutdowns = Shutdowns::default();
-        events.iter().for_each(|event| shutdowns.process(1, event));
+        events.iter().for_each(|event| shutdowns.on_process_event(1, event));
         shutdowns
     }
 
     #[test]
-    fn who_is_killed_leaves_no_mark_and_who_exits_does() {
-        let mut killed = lived(&[ProcEvent::Running, ProcEvent::Killed, ProcEvent::Running]);
+    fn kill_leaves_no_marker_but_exit_does() {
+        let mut killed = after_events(&[ProcEvent::Running, ProcEvent::Killed, ProcEvent::Running]);
         assert!(killed.started(1) && killed.registered(1));
         assert!(!killed.started(1) && !killed.registered(1), "once");
         let exits = ProcEvent::Exited { code: 0 };
-        let mut stopped = lived(&[ProcEvent::Running, ProcEvent::AskedToStop, exits.clone()]);
+        let mut stopped = after_events(&[ProcEvent::Running, ProcEvent::AskedToStop, exits.clone()]);
         assert!(!stopped.started(1) && !stopped.registered(1));
         // The process had not opened its logs yet.
-        let mut early = lived(&[ProcEvent::Running, exits, ProcEvent::Killed]);
+        let mut early = after_events(&[ProcEvent::Running, exits, ProcEvent::Killed]);
         assert!(!early.started(1) && !early.registered(1));
     }
 
     #[test]
-    fn who_is_killed_while_it_goes_is_judged_until_its_shutdown_is_over() {
-        let goes = [ProcEvent::Running, ProcEvent::AskedToStop];
-        let (begun, over) =
+    fn kill_during_controlled_shutdown_leaves_no_marker_until_it_completes() {
+        let stopping = [ProcEvent::Running, ProcEvent::AskedToStop];
+        let (shutdown_started, over) =
             (Event::ControlledShutdownStarted, Event::ControlledShutdownCompleted { granted: true });
-        for (told, judged) in [(vec![], false), (vec![begun.clone()], true), (vec![begun, over], false)] {
-            let mut shutdowns = lived(&goes);
-            told.iter().for_each(|event| shutdowns.hear(1, event));
-            shutdowns.process(1, &ProcEvent::Killed);
-            assert_eq!((shutdowns.started(1), shutdowns.registered(1)), (judged, judged), "{told:?}");
+        for (node_event, checked) in
+            [(vec![], false), (vec![shutdown_started.clone()], true), (vec![shutdown_started, over], false)]
+        {
+            let mut shutdowns = after_events(&stopping);
+            node_event.iter().for_each(|event| shutdowns.on_event(1, event));
+            shutdowns.on_process_event(1, &ProcEvent::Killed);
+            assert_eq!((shutdowns.started(1), shutdowns.registered(1)), (checked, checked), "{node_event:?}");
         }
     }
 
     #[test]
-    fn a_power_loss_may_bring_the_mark_back_but_not_the_epoch() {
-        let mut early = lived(&[ProcEvent::Running, LOST]);
+    fn power_loss_may_restore_the_marker_but_not_the_broker_epoch() {
+        let mut early = after_events(&[ProcEvent::Running, LOST]);
         assert!(!early.started(1) && !early.registered(1));
-        let mut known = lived(&[ProcEvent::Running]);
+        let mut known = after_events(&[ProcEvent::Running]);
         known.registered(1);
-        known.process(1, &LOST);
+        known.on_process_event(1, &LOST);
         assert!(!known.started(1) && known.registered(1));
     }
 
     #[test]
-    fn another_disk_is_not_known_but_an_empty_one_bears_no_mark() {
+    fn restored_disk_is_unknown_and_wiped_disk_has_no_marker() {
         let died = [ProcEvent::Running, ProcEvent::Killed];
-        let mut wiped = lived(&died);
-        wiped.process(1, &ProcEvent::Wiped);
+        let mut wiped = after_events(&died);
+        wiped.on_process_event(1, &ProcEvent::Wiped);
         assert!(wiped.registered(1));
-        let mut restored = lived(&died);
-        restored.process(1, &ProcEvent::Restored { snapshot: "broker-1".to_owned() });
+        let mut restored = after_events(&died);
+        restored.on_process_event(1, &ProcEvent::Restored { snapshot: "broker-1".to_owned() });
         assert!(!restored.started(1) && !restored.registered(1));
     }
 
     #[test]
-    fn a_directory_that_failed_has_the_mark_that_it_had() {
-        let mut shutdowns = lived(&[ProcEvent::Running]);
-        shutdowns.hear(1, &Event::LogDirOffline { dir: "a".to_owned(), why: String::new() });
-        shutdowns.process(1, &ProcEvent::Killed);
+    fn failed_directory_keeps_its_marker() {
+        let mut shutdowns = after_events(&[ProcEvent::Running]);
+        shutdowns.on_event(1, &Event::LogDirOffline { dir: "a".to_owned(), reason: String::new() });
+        shutdowns.on_process_event(1, &ProcEvent::Killed);
         assert!(!shutdowns.started(1) && shutdowns.registered(1));
     }
 }

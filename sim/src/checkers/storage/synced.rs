@@ -4,41 +4,41 @@
 //! flushed"). Records above it may be lost in part or entirely. Records below it, and their leader epochs,
 //! must survive unless the disk faked its syncs or was replaced.
 
-use super::Opened;
+use super::OpenedLog;
 use crate::checkers::replicas::state::Replica;
-use crate::checkers::{Checker, Seen};
+use crate::checkers::{Checker, Observation};
 
 /// Checks a log that was reopened after a power loss.
-pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &Opened<'_>) -> Option<Seen> {
-    let Opened { node, .. } = *found;
+pub fn opened(before: &Replica, log_start: i64, cleaned: i64, found: &OpenedLog<'_>) -> Option<Observation> {
+    let OpenedLog { node, .. } = *found;
     let synced = before.flushed.min(before.log_end);
     if synced <= log_start {
         return None;
     }
     if found.log_end < synced {
-        return Some(Checker::SyncedSurvivesPowerLoss.saw_at(found.log_end, format!(
+        return Some(Checker::SyncedSurvivesPowerLoss.observed_at(found.log_end, format!(
             "broker-{node} had synced everything below offset {synced}. After the power loss, its log ends at {}.",
             found.log_end
         )));
     }
     let from = log_start.max(cleaned).max(found.log_start);
-    let (offset, epoch, has) = found.wrong_epoch(&before.epochs, from, synced)?;
-    Some(Checker::SyncedSurvivesPowerLoss.saw_at(offset, format!(
+    let (offset, epoch, cached) = found.wrong_epoch(&before.epochs, from, synced)?;
+    Some(Checker::SyncedSurvivesPowerLoss.observed_at(offset, format!(
         "broker-{node} had synced offset {offset}, of leader epoch {epoch}. After the power loss, its leader epochs say {} for this offset.",
-        has.map_or("nothing".to_owned(), |has| has.to_string())
+        cached.map_or("nothing".to_owned(), |cached| cached.to_string())
     )))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::replicas::by_hand::*;
+    use crate::checkers::replicas::fixtures::*;
 
     fn power_lost(flushed: i64, found: broker_core::event::Event) -> Vec<&'static str> {
-        let mut replicas = told(&replicated());
-        replicas.hear(2, &synced_to(flushed));
-        replicas.process_gone(2);
+        let mut replicas = replay(&replicated());
+        replicas.on_event(2, &synced_to(flushed));
+        replicas.on_process_exit(2);
         replicas.disk_fault(2, fault(FaultKind::PowerLoss));
-        replicas.hear(2, &found);
+        replicas.on_event(2, &found);
         names(&mut replicas)
     }
 

@@ -7,37 +7,38 @@ use client::TopicPartition;
 use wire::sorted::SortedSet;
 
 use super::{
-    Excuse, blocks_writes, for_all, history, is_alive, is_compacted, is_keyless, markers, never_commits,
+    LivenessExemption, blocks_writes, for_all, history, is_alive, is_compacted, is_keyless, markers,
+    never_commits,
 };
-use crate::explore::patience::joins;
+use crate::explore::bounds::is_member;
 use crate::runner::build::transactional_id;
 use crate::runner::damage::Damage;
 use crate::runner::evaluate::View;
-use crate::runner::view::Look;
+use crate::runner::view::SimView;
 use crate::scenario::{Client, ClientKind};
 
 /// Returns why a group need not have read everything, if there is a reason for each of its partitions.
-pub(super) fn of(name: &str, look: &Look<'_>) -> Option<Excuse> {
-    let members = members(name, look);
+pub(super) fn exemption(name: &str, sim: &SimView<'_>) -> Option<LivenessExemption> {
+    let members = members(name, sim);
     if members.iter().all(|client| is_consumer_without_commits(client)) {
-        return Some(Excuse::NeverCommits);
+        return Some(LivenessExemption::NeverCommits);
     }
-    let damage = look.player.damage(look);
-    if let Some(excuse) = members.iter().find_map(|client| of_blocked_copier(client, &damage, look)) {
-        return Some(excuse);
+    let damage = sim.runner.damage(sim);
+    if let Some(reason) = members.iter().find_map(|client| blocked_writer_exemption(client, &damage, sim)) {
+        return Some(reason);
     }
-    let group = Group { name, view: look.coordinated(name)?, members, look };
-    for_all(group.partitions().iter().map(|partition| group.of_partition(partition, &damage)))
+    let group = Group { name, view: sim.group_view(name)?, members, sim };
+    for_all(group.partitions().iter().map(|partition| group.partition_exemption(partition, &damage)))
 }
 
 /// Returns the lag that a group may keep: trailing markers, and the lag of partitions that no member is to commit.
-pub fn allowed_lag(name: &str, look: &Look<'_>) -> i64 {
-    let markers = markers(name, look) as i64;
-    let Some(view) = look.coordinated(name) else { return markers };
-    let group = Group { name, view, members: members(name, look), look };
+pub fn allowed_lag(name: &str, sim: &SimView<'_>) -> i64 {
+    let markers = markers(name, sim) as i64;
+    let Some(view) = sim.group_view(name) else { return markers };
+    let group = Group { name, view, members: members(name, sim), sim };
     let lag = |at: &TopicPartition| {
-        let (_, end) = look.leader_log(&at.topic, at.partition)?;
-        let start = look.log(&at.topic, at.partition)?.log_start_offset();
+        let (_, end) = sim.leader_log(&at.topic, at.partition)?;
+        let start = sim.log(&at.topic, at.partition)?.log_start_offset();
         Some((end - group.view.committed.get(at).copied().unwrap_or(start)).max(0))
     };
     markers
@@ -45,23 +46,23 @@ pub fn allowed_lag(name: &str, look: &Look<'_>) -> i64 {
 }
 
 /// Returns true if there is no committed record at or after `offset`; `None` is the start of the log.
-pub(super) fn is_read(topic: &str, partition: i32, offset: Option<i64>, look: &Look<'_>) -> bool {
-    let Some(log) = look.log(topic, partition) else { return false };
+pub(super) fn is_read(topic: &str, partition: i32, offset: Option<i64>, sim: &SimView<'_>) -> bool {
+    let Some(log) = sim.log(topic, partition) else { return false };
     let from = offset.unwrap_or(log.log_start_offset());
     // Reading the log is expensive, and most partitions of a large cluster do not need it.
     from >= log.log_end_offset()
-        || look.content(topic, partition).is_some_and(|content| {
+        || sim.content(topic, partition).is_some_and(|content| {
             content.complete && content.offsets(true).last().is_none_or(|last| *last < from)
         })
 }
 
 /// Returns the running clients of a group.
-fn members<'a>(group: &str, look: &Look<'a>) -> Vec<&'a Client> {
-    look.player
+fn members<'a>(group: &str, sim: &SimView<'a>) -> Vec<&'a Client> {
+    sim.runner
         .scenario
         .clients
         .iter()
-        .filter(|client| joins(client, group) && is_alive(look, client))
+        .filter(|client| is_member(client, group) && is_alive(sim, client))
         .collect()
 }
 
@@ -78,23 +79,27 @@ fn subscription(client: &Client) -> &[String] {
 }
 
 /// A transactional member that cannot write keeps leaving and joining, which delays all partitions of its group.
-fn of_blocked_copier(client: &Client, damage: &Damage, look: &Look<'_>) -> Option<Excuse> {
+fn blocked_writer_exemption(
+    client: &Client,
+    damage: &Damage,
+    sim: &SimView<'_>,
+) -> Option<LivenessExemption> {
     let ClientKind::Transactional { from, to, .. } = &client.kind else { return None };
-    if look.partitions(to).is_empty() {
-        return Some(Excuse::NoTopic);
+    if sim.partitions(to).is_empty() {
+        return Some(LivenessExemption::NoTopic);
     }
-    if is_compacted(to, look) && is_keyless(from, look) {
-        return Some(Excuse::NoKeys);
+    if is_compacted(to, sim) && is_keyless(from, sim) {
+        return Some(LivenessExemption::NoKeys);
     }
     let coordinator_is_damaged = |process: &String| {
         let id = transactional_id(client, process);
-        let coordinator = id.and_then(|id| look.player.coordinator_partition(TRANSACTION_TOPIC, &id));
+        let coordinator = id.and_then(|id| sim.runner.coordinator_partition(TRANSACTION_TOPIC, &id));
         coordinator.is_some_and(|key| {
-            damage.blocks_writes(&key) || look.player.lost_records(&key) && !damage.transactions.is_empty()
+            damage.blocks_writes(&key) || sim.runner.lost_records(&key) && !damage.transactions.is_empty()
         })
     };
-    (blocks_writes(damage, to, look) || client.processes().iter().any(coordinator_is_damaged))
-        .then_some(Excuse::Damaged)
+    (blocks_writes(damage, to, sim) || client.processes().iter().any(coordinator_is_damaged))
+        .then_some(LivenessExemption::Damaged)
 }
 
 /// The coordinator's current view of a group.
@@ -102,20 +107,20 @@ struct Group<'a> {
     name: &'a str,
     view: GroupView,
     members: Vec<&'a Client>,
-    look: &'a Look<'a>,
+    sim: &'a SimView<'a>,
 }
 
 impl Group<'_> {
     /// Returns the partitions that count for the group's lag.
     fn partitions(&self) -> Vec<TopicPartition> {
         let mut topics: SortedSet<String> =
-            self.look.player.scenario.topics_of_group(self.name).into_iter().collect();
+            self.sim.runner.scenario.topics_of_group(self.name).into_iter().collect();
         topics.extend(self.view.committed.keys().map(|at| at.topic.to_string()));
-        let of_topic = |topic: &String| {
-            let all = self.look.partitions(topic).into_iter();
+        let topic_partitions = |topic: &String| {
+            let all = self.sim.partitions(topic).into_iter();
             all.map(|index| TopicPartition::new(topic.as_str(), index)).collect::<Vec<_>>()
         };
-        topics.iter().flat_map(of_topic).collect()
+        topics.iter().flat_map(topic_partitions).collect()
     }
 
     /// Returns the `client.id` of the member to which a partition is assigned.
@@ -125,51 +130,51 @@ impl Group<'_> {
     }
 
     /// Returns the reason why the scenario expects no commits for a partition.
-    fn not_expected(&self, partition: &TopicPartition) -> Option<Excuse> {
+    fn not_expected(&self, partition: &TopicPartition) -> Option<LivenessExemption> {
         let subscribes =
             |client: &&Client| subscription(client).iter().any(|topic| **topic == *partition.topic);
         if !self.members.iter().any(subscribes) {
-            return Some(Excuse::NobodyReads);
+            return Some(LivenessExemption::NoSubscriber);
         }
         let owner = self.owner(partition)?;
         let owner = self.members.iter().find(|client| client.processes().iter().any(|name| name == owner))?;
-        is_consumer_without_commits(owner).then_some(Excuse::NeverCommits)
+        is_consumer_without_commits(owner).then_some(LivenessExemption::NeverCommits)
     }
 
-    fn of_partition(&self, partition: &TopicPartition, damage: &Damage) -> Option<Excuse> {
-        let (look, topic, index) = (self.look, &*partition.topic, partition.partition);
-        if let Some(excuse) = self.not_expected(partition) {
-            return Some(excuse);
+    fn partition_exemption(&self, partition: &TopicPartition, damage: &Damage) -> Option<LivenessExemption> {
+        let (sim, topic, index) = (self.sim, &*partition.topic, partition.partition);
+        if let Some(reason) = self.not_expected(partition) {
+            return Some(reason);
         }
-        if is_read(topic, index, self.view.committed.get(partition).copied(), look) {
-            return Some(Excuse::NothingToRead);
+        if is_read(topic, index, self.view.committed.get(partition).copied(), sim) {
+            return Some(LivenessExemption::NothingToRead);
         }
-        let offsets = look.player.coordinator_partition(GROUP_TOPIC, self.name)?;
+        let offsets = sim.runner.coordinator_partition(GROUP_TOPIC, self.name)?;
         if damage.blocks_reads(&(topic.to_owned(), index)) || damage.blocks_reads(&offsets) {
-            return Some(Excuse::Damaged);
+            return Some(LivenessExemption::Damaged);
         }
-        let history = history(look)?;
+        let history = history(sim)?;
         let acknowledged = history.acknowledged_commit(self.name, partition);
-        if look.player.lost_records(&offsets) && is_read(topic, index, acknowledged, look) {
-            return Some(Excuse::CommitsLost);
+        if sim.runner.lost_records(&offsets) && is_read(topic, index, acknowledged, sim) {
+            return Some(LivenessExemption::CommitsLost);
         }
         // Both bugs of Kafka leave a stable group in which no member has the partition.
         if self.view.state != "Stable" || self.owner(partition).is_some() {
             return None;
         }
         if history.lost_downgrade_rebalance(self.name, &self.view) {
-            return Some(Excuse::RebalanceForgotten);
+            return Some(LivenessExemption::RebalanceForgotten);
         }
         (self.was_added(partition)
             && history.leader_returned_after(self.name, self.view.generation, partition))
-        .then_some(Excuse::AddedUnseen)
+        .then_some(LivenessExemption::AddedUnseen)
     }
 
     /// Returns whether a partition was created after the start of the scenario.
     fn was_added(&self, partition: &TopicPartition) -> bool {
-        let player = self.look.player;
-        let declared = player.scenario.topics.iter().find(|topic| *topic.name == *partition.topic);
+        let runner = self.sim.runner;
+        let declared = runner.scenario.topics.iter().find(|topic| *topic.name == *partition.topic);
         declared.is_none_or(|topic| partition.partition >= topic.partitions)
-            || player.observer.judge.was_deleted(&partition.topic)
+            || runner.observer.checkers.was_deleted(&partition.topic)
     }
 }

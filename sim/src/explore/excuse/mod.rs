@@ -10,11 +10,11 @@ use broker_core::coordinator::GROUP_TOPIC;
 use wire::sorted::SortedSet;
 
 pub use self::lag::allowed_lag;
-use super::patience::{joins, of_client};
+use super::bounds::{client_setting, is_member};
 use crate::runner::damage::Damage;
 use crate::runner::evaluate::View;
 use crate::runner::group_history::GroupHistory;
-use crate::runner::view::Look;
+use crate::runner::view::SimView;
 use crate::scenario::{Client, ClientKind, Commit};
 use crate::world::ProcState;
 
@@ -28,7 +28,7 @@ pub enum Subject {
     /// A group is stable.
     Group(String),
     /// A group stays stable while the cluster is idle.
-    Calm(String),
+    StaysStable(String),
     /// A group has read everything.
     Lag(String),
     /// A consumer with manually assigned partitions has committed for its group.
@@ -37,11 +37,11 @@ pub enum Subject {
 
 /// The reason why a client, group or partition need not make progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Excuse {
+pub enum LivenessExemption {
     /// The checks at the end of the run diagnose this better, since they know which damage is permanent.
-    ToldAtTheEnd,
+    DeferredToFinalChecks,
     /// The client exited with an error that is fatal for Kafka's clients too, or a step stopped it.
-    HasEnded,
+    ClientExited,
     /// The producer has a fixed message count.
     NothingToSend,
     /// The topic was deleted or never created.
@@ -72,74 +72,79 @@ pub enum Excuse {
     /// as Kafka's consumer does (`scenarios/anomalies/A53.json`).
     AddedUnseen,
     /// The group has offsets for a topic that no member subscribes to any more.
-    NobodyReads,
+    NoSubscriber,
     /// Only markers and aborted records follow the committed offset.
     NothingToRead,
     /// The topic was deleted and created again, and the new log has not reached the consumer's old position.
     TopicReplaced,
 }
 
-impl Excuse {
+impl LivenessExemption {
     /// Returns the name under which `explore` counts this exemption, or `None` if there was nothing to expect.
     pub fn kind(self) -> Option<&'static str> {
         Some(match self {
-            Excuse::HasEnded
-            | Excuse::NothingToSend
-            | Excuse::NoTopic
-            | Excuse::NoKeys
-            | Excuse::NeverCommits
-            | Excuse::NobodyReads
-            | Excuse::NothingToRead => return None,
-            Excuse::ToldAtTheEnd => "nodes or leaders returned too late for the client checks",
-            Excuse::TooFewReplicas => "fewer replicas than min.insync.replicas",
-            Excuse::NoKeysAnyMore => "messages without keys for a topic that became compacted",
-            Excuse::Damaged => "a partition does not recover without an operator",
-            Excuse::Unreliable => "a rebalance on a network that loses or delays packets",
-            Excuse::Rebootstraps => "Kafka bug A55: a rebalance after a rebootstrap",
-            Excuse::TopicReplaced => "a consumer is ahead of a topic that was created again",
-            Excuse::CommitsLost => "committed offsets were lost",
-            Excuse::RebalanceForgotten => "Kafka bug A57: the rebalance of a downgrade is lost",
-            Excuse::AddedUnseen => "Kafka bug A53: a static leader misses new partitions",
+            LivenessExemption::ClientExited
+            | LivenessExemption::NothingToSend
+            | LivenessExemption::NoTopic
+            | LivenessExemption::NoKeys
+            | LivenessExemption::NeverCommits
+            | LivenessExemption::NoSubscriber
+            | LivenessExemption::NothingToRead => return None,
+            LivenessExemption::DeferredToFinalChecks => {
+                "nodes or leaders returned too late for the client checks"
+            }
+            LivenessExemption::TooFewReplicas => "fewer replicas than min.insync.replicas",
+            LivenessExemption::NoKeysAnyMore => "messages without keys for a topic that became compacted",
+            LivenessExemption::Damaged => "a partition does not recover without an operator",
+            LivenessExemption::Unreliable => "a rebalance on a network that loses or delays packets",
+            LivenessExemption::Rebootstraps => "Kafka bug A55: a rebalance after a rebootstrap",
+            LivenessExemption::TopicReplaced => "a consumer is ahead of a topic that was created again",
+            LivenessExemption::CommitsLost => "committed offsets were lost",
+            LivenessExemption::RebalanceForgotten => "Kafka bug A57: the rebalance of a downgrade is lost",
+            LivenessExemption::AddedUnseen => "Kafka bug A53: a static leader misses new partitions",
         })
     }
 
     /// Returns true if this applies only after the expectation has failed, as every real exemption does.
-    pub fn needs_a_try(self) -> bool {
+    pub fn applies_after_failure(self) -> bool {
         self.kind().is_some()
     }
 }
 
 /// Returns the reason why an expectation need not be attempted at all, if there is one.
-pub fn beforehand(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
-    of(subject, look).filter(|excuse| !excuse.needs_a_try())
+pub fn find_in_advance(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> {
+    find(subject, view).filter(|exemption| !exemption.applies_after_failure())
 }
 
 /// Returns the reason why an expectation need not hold, if there is one.
-pub fn of(subject: &Subject, look: &Look<'_>) -> Option<Excuse> {
+pub fn find(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> {
     match subject {
-        Subject::Cluster => Some(Excuse::ToldAtTheEnd),
+        Subject::Cluster => Some(LivenessExemption::DeferredToFinalChecks),
         Subject::Producer(name) => {
-            let client = look.player.scenario.clients.iter().find(|client| client.name == *name)?;
-            of_producer(client, look)
+            let client = view.runner.scenario.clients.iter().find(|client| client.name == *name)?;
+            producer_exemption(client, view)
         }
-        Subject::Commits(name) => {
-            of_committer(look.player.scenario.clients.iter().find(|client| client.name == *name)?, look)
+        Subject::Commits(name) => committer_exemption(
+            view.runner.scenario.clients.iter().find(|client| client.name == *name)?,
+            view,
+        ),
+        Subject::Group(group) => group_exemption(group, view),
+        Subject::StaysStable(group) => {
+            group_exemption(group, view).or_else(|| stability_exemption(group, view))
         }
-        Subject::Group(group) => of_group(group, look),
-        Subject::Calm(group) => of_group(group, look).or_else(|| of_calm(group, look)),
-        Subject::Lag(group) => of_group(group, look).or_else(|| lag::of(group, look)),
+        Subject::Lag(group) => group_exemption(group, view).or_else(|| lag::exemption(group, view)),
     }
 }
 
 /// Returns true if a process is running or starting.
-pub fn runs(look: &Look<'_>, name: &str) -> bool {
-    let state = look.world.proc(name).map(|proc| look.world.state(proc));
+pub fn is_running(view: &SimView<'_>, name: &str) -> bool {
+    let state = view.world.proc(name).map(|proc| view.world.state(proc));
     matches!(state, Some(ProcState::Starting | ProcState::Running))
 }
 
 /// Returns the groups that have running members.
-pub fn groups(look: &Look<'_>) -> SortedSet<String> {
-    let clients = look.player.scenario.clients.iter().filter(|client| is_alive(look, client));
+pub fn groups(view: &SimView<'_>) -> SortedSet<String> {
+    let clients = view.runner.scenario.clients.iter().filter(|client| is_alive(view, client));
     let group = |client: &Client| match &client.kind {
         ClientKind::Consumer { group, topics, .. } if !topics.is_empty() => group.clone(),
         ClientKind::Transactional { group, .. } => Some(group.clone()),
@@ -150,86 +155,92 @@ pub fn groups(look: &Look<'_>) -> SortedSet<String> {
 
 /// Returns true if a client is running, or exited with an illegal-state error. That error indicates a bug in
 /// the workload or the client library, so it is no reason for an exemption.
-fn is_alive(look: &Look<'_>, client: &Client) -> bool {
-    let out_of_order = look.client(&client.name).is_some_and(|stats| stats.ended_in_illegal_state);
-    out_of_order || client.processes().iter().any(|name| runs(look, name))
+fn is_alive(view: &SimView<'_>, client: &Client) -> bool {
+    let is_illegal_state = view.client(&client.name).is_some_and(|stats| stats.ended_in_illegal_state);
+    is_illegal_state || client.processes().iter().any(|name| is_running(view, name))
 }
 
-fn of_producer(client: &Client, look: &Look<'_>) -> Option<Excuse> {
+fn producer_exemption(client: &Client, view: &SimView<'_>) -> Option<LivenessExemption> {
     let ClientKind::Producer { topic, count, keys, .. } = &client.kind else { return None };
-    let partitions = look.partitions(topic);
-    if !is_alive(look, client) {
-        return Some(Excuse::HasEnded);
+    let partitions = view.partitions(topic);
+    if !is_alive(view, client) {
+        return Some(LivenessExemption::ClientExited);
     }
     if count.is_some() {
-        return Some(Excuse::NothingToSend);
+        return Some(LivenessExemption::NothingToSend);
     }
     if partitions.is_empty() {
-        return Some(Excuse::NoTopic);
+        return Some(LivenessExemption::NoTopic);
     }
-    if *keys == 0 && is_compacted(topic, look) {
-        let declared = look.player.scenario.topics.iter().find(|declared| declared.name == *topic);
+    if *keys == 0 && is_compacted(topic, view) {
+        let declared = view.runner.scenario.topics.iter().find(|declared| declared.name == *topic);
         let policy = declared.and_then(|declared| declared.config.get("cleanup.policy"));
-        let policy = policy.or(look.player.scenario.cluster.config.get("log.cleanup.policy"));
+        let policy = policy.or(view.runner.scenario.cluster.config.get("log.cleanup.policy"));
         let from_the_start = policy.is_some_and(|policy| policy.contains("compact"));
-        return Some(if from_the_start { Excuse::NoKeys } else { Excuse::NoKeysAnyMore });
+        return Some(if from_the_start {
+            LivenessExemption::NoKeys
+        } else {
+            LivenessExemption::NoKeysAnyMore
+        });
     }
-    blocks_writes(&look.player.damage(look), topic, look).then_some(Excuse::Damaged)
+    blocks_writes(&view.runner.damage(view), topic, view).then_some(LivenessExemption::Damaged)
 }
 
-fn of_committer(client: &Client, look: &Look<'_>) -> Option<Excuse> {
+fn committer_exemption(client: &Client, view: &SimView<'_>) -> Option<LivenessExemption> {
     let ClientKind::Consumer { partitions, commit, group, .. } = &client.kind else { return None };
-    if !is_alive(look, client) {
-        return Some(Excuse::HasEnded);
+    if !is_alive(view, client) {
+        return Some(LivenessExemption::ClientExited);
     }
     if never_commits(client, *commit) {
-        return Some(Excuse::NeverCommits);
+        return Some(LivenessExemption::NeverCommits);
     }
-    let damage = look.player.damage(look);
-    let offsets = group.as_ref().and_then(|group| look.player.coordinator_partition(GROUP_TOPIC, group));
+    let damage = view.runner.damage(view);
+    let offsets = group.as_ref().and_then(|group| view.runner.coordinator_partition(GROUP_TOPIC, group));
     // One commit meets the expectation, so each partition needs a reason.
-    let of_partition = |key: &(String, i32)| {
+    let partition_exemption = |key: &(String, i32)| {
         let (topic, index) = (key.0.as_str(), key.1);
-        let end = look.leader_log(topic, index).map_or(i64::MAX, |(_, high_watermark)| high_watermark);
-        let is_ahead = || client.processes().iter().all(|name| look.position(name, topic, index) >= end);
+        let end = view.leader_log(topic, index).map_or(i64::MAX, |(_, high_watermark)| high_watermark);
+        let is_ahead = || client.processes().iter().all(|name| view.position(name, topic, index) >= end);
         let lost = |offsets: &(String, i32)| {
-            let acknowledged = history(look)?
+            let acknowledged = history(view)?
                 .acknowledged_commit(group.as_ref()?, &client::TopicPartition::new(topic, index));
-            acknowledged.filter(|_| look.player.lost_records(offsets) && is_ahead())
+            acknowledged.filter(|_| view.runner.lost_records(offsets) && is_ahead())
         };
-        if look.partition(topic, index).is_none() {
-            Some(Excuse::NoTopic)
-        } else if lag::is_read(topic, index, None, look) {
-            Some(Excuse::NothingToRead)
-        } else if look.player.observer.judge.was_deleted(topic) && is_ahead() {
-            Some(Excuse::TopicReplaced)
+        if view.partition(topic, index).is_none() {
+            Some(LivenessExemption::NoTopic)
+        } else if lag::is_read(topic, index, None, view) {
+            Some(LivenessExemption::NothingToRead)
+        } else if view.runner.observer.checkers.was_deleted(topic) && is_ahead() {
+            Some(LivenessExemption::TopicReplaced)
         } else if damage.blocks_reads(key) || offsets.as_ref().is_some_and(|key| damage.blocks_reads(key)) {
-            Some(Excuse::Damaged)
+            Some(LivenessExemption::Damaged)
         } else {
-            offsets.as_ref().and_then(lost).map(|_| Excuse::CommitsLost)
+            offsets.as_ref().and_then(lost).map(|_| LivenessExemption::CommitsLost)
         }
     };
-    for_all(partitions.iter().map(of_partition))
+    for_all(partitions.iter().map(partition_exemption))
 }
 
 /// Combines the reasons of several partitions: `None` if one has none, otherwise a real exemption if there is one.
-fn for_all(reasons: impl Iterator<Item = Option<Excuse>>) -> Option<Excuse> {
-    let reasons: Vec<Excuse> = reasons.collect::<Option<_>>()?;
+fn for_all(reasons: impl Iterator<Item = Option<LivenessExemption>>) -> Option<LivenessExemption> {
+    let reasons: Vec<LivenessExemption> = reasons.collect::<Option<_>>()?;
     Some(
         reasons
             .into_iter()
-            .max_by_key(|reason| (reason.needs_a_try(), *reason != Excuse::NothingToRead))
-            .unwrap_or(Excuse::NothingToRead),
+            .max_by_key(|reason| {
+                (reason.applies_after_failure(), *reason != LivenessExemption::NothingToRead)
+            })
+            .unwrap_or(LivenessExemption::NothingToRead),
     )
 }
 
-fn history<'a>(look: &Look<'a>) -> Option<&'a GroupHistory> {
-    look.player.observer.group_history.as_deref()
+fn history<'a>(view: &SimView<'a>) -> Option<&'a GroupHistory> {
+    view.runner.observer.group_history.as_deref()
 }
 
 /// Returns whether some partition of a topic cannot be written to: its batches fill the producer's buffer.
-fn blocks_writes(damage: &Damage, topic: &str, look: &Look<'_>) -> bool {
-    look.partitions(topic).into_iter().any(|index| damage.blocks_writes(&(topic.to_owned(), index)))
+fn blocks_writes(damage: &Damage, topic: &str, view: &SimView<'_>) -> bool {
+    view.partitions(topic).into_iter().any(|index| damage.blocks_writes(&(topic.to_owned(), index)))
 }
 
 fn never_commits(client: &Client, commit: Commit) -> bool {
@@ -237,47 +248,48 @@ fn never_commits(client: &Client, commit: Commit) -> bool {
     commit == Commit::None || commit == Commit::Auto && !auto
 }
 
-fn of_group(group: &str, look: &Look<'_>) -> Option<Excuse> {
-    if !groups(look).contains(group) {
-        return Some(Excuse::HasEnded);
+fn group_exemption(group: &str, view: &SimView<'_>) -> Option<LivenessExemption> {
+    if !groups(view).contains(group) {
+        return Some(LivenessExemption::ClientExited);
     }
-    let offsets = look.player.coordinator_partition(GROUP_TOPIC, group)?;
-    look.player.damage(look).blocks_writes(&offsets).then_some(Excuse::Damaged)
+    let offsets = view.runner.coordinator_partition(GROUP_TOPIC, group)?;
+    view.runner.damage(view).blocks_writes(&offsets).then_some(LivenessExemption::Damaged)
 }
 
-fn of_calm(group: &str, look: &Look<'_>) -> Option<Excuse> {
-    let scenario = &look.player.scenario;
-    let cause = history(look)?.rebalance_cause(group, look.world.now());
+fn stability_exemption(group: &str, view: &SimView<'_>) -> Option<LivenessExemption> {
+    let scenario = &view.runner.scenario;
+    let cause = history(view)?.rebalance_cause(group, view.world.now());
     let is_unreliable = scenario.cluster.network.loss.is_some() || scenario.cluster.network.tail.is_some();
     if is_unreliable && (cause.timed_out || cause.leader_rebootstrapped) {
-        return Some(Excuse::Unreliable);
+        return Some(LivenessExemption::Unreliable);
     }
     // On a reliable network, only an idle connection to the only broker explains the rebootstrap itself.
     let idles = |client: &Client| {
-        joins(client, group)
-            && of_client(client, "connections.max.idle.ms") <= of_client(client, "metadata.max.age.ms")
+        is_member(client, group)
+            && client_setting(client, "connections.max.idle.ms")
+                <= client_setting(client, "metadata.max.age.ms")
     };
     (cause.leader_rebootstrapped
         && scenario.cluster.brokers().len() == 1
         && scenario.clients.iter().any(idles))
-    .then_some(Excuse::Rebootstraps)
+    .then_some(LivenessExemption::Rebootstraps)
 }
 
 /// Returns whether a topic is compacted now, whatever the scenario declared.
-fn is_compacted(topic: &str, look: &Look<'_>) -> bool {
-    look.partitions(topic)
+fn is_compacted(topic: &str, view: &SimView<'_>) -> bool {
+    view.partitions(topic)
         .into_iter()
-        .find_map(|index| look.log(topic, index))
+        .find_map(|index| view.log(topic, index))
         .is_some_and(|log| log.config().compact)
 }
 
 /// Returns true if a producer writes messages without keys to the topic, or to a topic that is copied into
 /// it.
-fn is_keyless(name: &str, look: &Look<'_>) -> bool {
-    let (mut sources, mut looked_at) = (vec![name], 0);
-    while let Some(&source) = sources.get(looked_at) {
-        looked_at += 1;
-        for client in &look.player.scenario.clients {
+fn is_keyless(name: &str, view: &SimView<'_>) -> bool {
+    let (mut sources, mut visited) = (vec![name], 0);
+    while let Some(&source) = sources.get(visited) {
+        visited += 1;
+        for client in &view.runner.scenario.clients {
             match &client.kind {
                 ClientKind::Producer { topic, keys: 0, .. } if topic == source => return true,
                 ClientKind::Transactional { from, to, .. }
@@ -294,13 +306,13 @@ fn is_keyless(name: &str, look: &Look<'_>) -> bool {
 
 /// Returns the maximum number of trailing markers in the topics that a group reads. A transactional client
 /// commits only the records that it has read, and not the markers after them.
-pub fn markers(group: &str, look: &Look<'_>) -> usize {
-    let clients = &look.player.scenario.clients;
-    let into = |topic: &str| {
+pub fn markers(group: &str, view: &SimView<'_>) -> usize {
+    let clients = &view.runner.scenario.clients;
+    let writers = |topic: &str| {
         let writes =
             |client: &&Client| matches!(&client.kind, ClientKind::Transactional { to, .. } if to == topic);
         clients.iter().filter(writes).map(|client| client.processes().len()).sum::<usize>()
     };
-    let topics = look.player.scenario.topics_of_group(group);
-    topics.iter().map(|topic| look.partitions(topic).len() * into(topic)).sum()
+    let topics = view.runner.scenario.topics_of_group(group);
+    topics.iter().map(|topic| view.partitions(topic).len() * writers(topic)).sum()
 }

@@ -2,13 +2,13 @@
 //! checked, because a degraded cluster may reject them.
 
 use serde_json::{Value, json};
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
-use super::draw::{Candidate, Draw, End};
-use super::keep::{Harm, furthest_raft, newest_image};
+use super::draw::{Candidate, Draw, Recovery};
+use super::keep::{FaultImpact, latest_raft, newest_image};
 use super::keys;
 use crate::runner::build::bootstrap;
-use crate::world::chance::Chance;
+use crate::world::rng::SimRng;
 
 /// The topic that chaos creates, grows and deletes. It never does this to the clients' topics.
 pub const SCRATCH: &str = "chaos-scratch";
@@ -16,16 +16,16 @@ pub const SCRATCH: &str = "chaos-scratch";
 const PREFERRED: &str = "kafka-leader-election --election-type preferred --all-topic-partitions";
 
 /// Returns the operator actions that are possible at this moment.
-pub fn candidates(draw: &Draw<'_>, chance: &mut Chance) -> Vec<Candidate> {
-    let (deed, number) = (chance.below(9), chance.below(1 << 32));
+pub fn candidates(draw: &Draw<'_>, rng: &mut SimRng) -> Vec<Candidate> {
+    let (action, number) = (rng.below(9), rng.below(1 << 32));
     let brokers: Vec<String> =
-        draw.player.scenario.cluster.nodes.iter().filter(|n| n.broker).map(|n| n.name.clone()).collect();
-    match deed {
+        draw.runner.scenario.cluster.nodes.iter().filter(|n| n.broker).map(|n| n.name.clone()).collect();
+    match action {
         0 => vec![rolling(draw.plan.order(draw.slot, &brokers))],
         1 | 2 => reassignments(draw, number),
         3 => vec![command(draw, settings(draw, number), Value::Null)],
         4 => vec![command(draw, PREFERRED.to_owned(), Value::Null)],
-        _ => vec![command(draw, scratch(draw, deed, number), Value::Null)],
+        _ => vec![command(draw, scratch(draw, action, number), Value::Null)],
     }
 }
 
@@ -34,11 +34,11 @@ fn rolling(brokers: Vec<String>) -> Candidate {
 }
 
 /// Builds a step that runs a command in the background.
-fn in_background(draw: &Draw<'_>, words: &str, files: Value, again: &str) -> Value {
-    let servers: Vec<String> = bootstrap(&draw.player.scenario).iter().map(ToString::to_string).collect();
-    let (tool, rest) = words.split_once(' ').expect("the command line has a tool name and options");
+fn in_background(draw: &Draw<'_>, command_line: &str, files: Value, suffix: &str) -> Value {
+    let servers: Vec<String> = bootstrap(&draw.runner.scenario).iter().map(ToString::to_string).collect();
+    let (tool, rest) = command_line.split_once(' ').expect("the command line has a tool name and options");
     let line = format!("{tool} --bootstrap-server {} {rest}", servers.join(","));
-    let name = format!("chaos-{}-{}{again}", draw.player.chaos_count, draw.slot.number);
+    let name = format!("chaos-{}-{}{suffix}", draw.runner.chaos_count, draw.slot.number);
     let mut step = json!({ "command": line, "background": name });
     if !files.is_null() {
         step["files"] = files;
@@ -46,32 +46,39 @@ fn in_background(draw: &Draw<'_>, words: &str, files: Value, again: &str) -> Val
     step
 }
 
-fn command(draw: &Draw<'_>, words: String, files: Value) -> Candidate {
-    Candidate { begin: vec![in_background(draw, &words, files, "")], ..Candidate::default() }
+fn command(draw: &Draw<'_>, command_line: String, files: Value) -> Candidate {
+    Candidate { inject: vec![in_background(draw, &command_line, files, "")], ..Candidate::default() }
 }
 
 /// Removes a voter from a dynamic quorum and adds it back later. In between it counts as down, which protects
 /// the other voters from faults.
-pub fn voters(draw: &Draw<'_>, lasts: Nanos) -> Vec<Candidate> {
-    let Some(raft) = furthest_raft(draw.player, draw.world).filter(|raft| raft.kraft_version() > 0) else {
+pub fn voters(draw: &Draw<'_>, duration: Nanos) -> Vec<Candidate> {
+    let Some(raft) = latest_raft(draw.runner, draw.world).filter(|raft| raft.kraft_version() > 0) else {
         return Vec::new();
     };
-    let nodes = draw.player.scenario.cluster.nodes.iter();
+    let nodes = draw.runner.scenario.cluster.nodes.iter();
     let voters = nodes.filter(|n| raft.voters().node(n.id).is_some());
-    let names: Vec<String> = voters.map(|n| n.name.clone()).filter(|name| draw.runs(name)).collect();
+    let names: Vec<String> = voters.map(|n| n.name.clone()).filter(|name| draw.is_running(name)).collect();
     if raft.voters().len() < 3 {
         return Vec::new();
     }
     let candidate = |name: String| {
-        let out = format!(
+        let remove = format!(
             "kafka-metadata-quorum remove-controller --controller-id {{{name}.id}} --controller-directory-id {{{name}.directory}}"
         );
-        let back = format!("kafka-metadata-quorum --command-config {name}:server.properties add-controller");
+        let add = format!("kafka-metadata-quorum --command-config {name}:server.properties add-controller");
         Candidate {
-            begin: vec![in_background(draw, &out, Value::Null, "")],
-            end: End { steps: vec![in_background(draw, &back, Value::Null, "-back")], ..End::default() },
-            harm: Harm { down: draw.id(&name).into_iter().collect(), lasts: lasts.0, ..Harm::default() },
-            lasts,
+            inject: vec![in_background(draw, &remove, Value::Null, "")],
+            recovery: Recovery {
+                steps: vec![in_background(draw, &add, Value::Null, "-back")],
+                ..Recovery::default()
+            },
+            impact: FaultImpact {
+                down: draw.id(&name).into_iter().collect(),
+                duration: duration.0,
+                ..FaultImpact::default()
+            },
+            duration,
             keys: vec![keys::process(&name), keys::VOTERS.to_owned()],
             ..Candidate::default()
         }
@@ -81,31 +88,34 @@ pub fn voters(draw: &Draw<'_>, lasts: Nanos) -> Vec<Candidate> {
 
 /// Runs an unclean election, which may choose replicas that lack committed records.
 pub fn unclean_election(draw: &Draw<'_>) -> Candidate {
-    let words = "kafka-leader-election --election-type unclean --all-topic-partitions";
-    command(draw, words.to_owned(), Value::Null)
+    let command_line = "kafka-leader-election --election-type unclean --all-topic-partitions";
+    command(draw, command_line.to_owned(), Value::Null)
 }
 
 /// Reorders or moves the replicas of a partition of a client's topic. Only fully replicated partitions
 /// without an ongoing reassignment qualify, because abandoning a reassignment halfway could leave too few
 /// replicas in sync.
 fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
-    let Some(image) = newest_image(draw.player, draw.world) else { return Vec::new() };
-    let brokers = draw.player.scenario.cluster.brokers();
+    let Some(image) = newest_image(draw.runner, draw.world) else { return Vec::new() };
+    let brokers = draw.runner.scenario.cluster.brokers();
     let mut names: Vec<String> = Vec::new();
-    for topic in &draw.player.scenario.topics {
+    for topic in &draw.runner.scenario.topics {
         names.extend((0..topic.partitions).map(|p| format!("{}-{p}", topic.name)));
     }
     let mut all = Vec::new();
     for name in draw.plan.order(draw.slot, &names) {
-        let (topic, partition) = name.rsplit_once('-').expect("the name was formatted as topic-partition above");
-        let number_of: i32 = partition.parse().expect("the name was formatted as topic-partition above");
-        let Some(state) = image.topics.topic_named(topic).and_then(|t| t.partitions.get(&number_of)) else {
+        let (topic, partition) =
+            name.rsplit_once('-').expect("the name was formatted as topic-partition above");
+        let partition_index: i32 =
+            partition.parse().expect("the name was formatted as topic-partition above");
+        let Some(state) = image.topics.topic_named(topic).and_then(|t| t.partitions.get(&partition_index))
+        else {
             continue;
         };
-        let whole = state.isr.len() == state.replicas.len()
+        let fully_replicated = state.isr.len() == state.replicas.len()
             && state.adding_replicas.is_empty()
             && state.removing_replicas.is_empty();
-        if !whole {
+        if !fully_replicated {
             continue;
         }
         let first = number as usize % brokers.len();
@@ -115,9 +125,10 @@ fn reassignments(draw: &Draw<'_>, number: u64) -> Vec<Candidate> {
             target.rotate_left(1);
         }
         let plan = json!({ "version": 1, "partitions": [
-            { "topic": topic, "partition": number_of, "replicas": target }] });
-        let words = "kafka-reassign-partitions --reassignment-json-file move.json --execute".to_owned();
-        all.push(command(draw, words, json!({ "move.json": plan })));
+            { "topic": topic, "partition": partition_index, "replicas": target }] });
+        let command_line =
+            "kafka-reassign-partitions --reassignment-json-file move.json --execute".to_owned();
+        all.push(command(draw, command_line, json!({ "move.json": plan })));
     }
     all
 }
@@ -133,23 +144,23 @@ fn settings(draw: &Draw<'_>, number: u64) -> String {
         "max.message.bytes=2000000",
         "retention.ms=86400000",
     ];
-    let topics = draw.player.scenario.topics.iter().map(|t| t.name.as_str()).chain([SCRATCH]);
+    let topics = draw.runner.scenario.topics.iter().map(|t| t.name.as_str()).chain([SCRATCH]);
     let topics: Vec<&str> = topics.collect();
     let topic = topics[number as usize % topics.len()];
     let setting = settings[(number >> 8) as usize % settings.len()];
-    let how = if number >> 16 & 3 == 0 {
+    let change = if number >> 16 & 3 == 0 {
         format!("--delete-config {}", setting.split('=').next().unwrap_or(setting))
     } else {
         format!("--add-config {setting}")
     };
-    format!("kafka-configs --alter --entity-type topics --entity-name {topic} {how}")
+    format!("kafka-configs --alter --entity-type topics --entity-name {topic} {change}")
 }
 
 /// Creates, grows or deletes the scratch topic, so that over time it is also recreated under the same name.
-fn scratch(draw: &Draw<'_>, deed: u64, number: u64) -> String {
-    let factor = draw.player.scenario.cluster.brokers().len().min(3);
+fn scratch(draw: &Draw<'_>, action: u64, number: u64) -> String {
+    let factor = draw.runner.scenario.cluster.brokers().len().min(3);
     let (few, more) = (1 + number % 3, 4 + number % 5);
-    match deed {
+    match action {
         5 | 6 => format!(
             "kafka-topics --create --if-not-exists --topic {SCRATCH} --partitions {few} --replication-factor {factor}"
         ),

@@ -24,7 +24,7 @@ use broker_core::metadata::MetadataImage;
 use broker_core::node::{Node, NodeState};
 use broker_core::raft::{Raft, ReplicaKey};
 use broker_core::replica::ReplicaView;
-use wire::drive::Instant;
+use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::super::ScenarioRunner;
@@ -40,18 +40,18 @@ pub fn pair(a: i32, b: i32) -> Pair {
 
 /// The effects of a fault that matter for `keep`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Harm {
+pub struct FaultImpact {
     /// Nodes that are down.
     pub down: SortedSet<i32>,
     /// Pairs of nodes that cannot communicate, or only slowly.
-    pub apart: SortedSet<Pair>,
+    pub separated: SortedSet<Pair>,
     /// In nanoseconds.
-    pub lasts: u64,
+    pub duration: u64,
 }
 
 /// The state of a partition that matters for `keep`.
 #[derive(Clone, Debug, Default)]
-pub struct Replicas {
+pub struct PartitionHealth {
     /// For example `purchases-0`.
     pub name: String,
     /// Current leader, or -1 if there is none.
@@ -62,43 +62,43 @@ pub struct Replicas {
     /// none of those is known to have its data.
     pub holders: SortedSet<i32>,
     /// Time since each follower was last caught up according to the leader, in nanoseconds.
-    pub behind: SortedMap<i32, u64>,
+    pub lag: SortedMap<i32, u64>,
     /// `min.insync.replicas`, capped at the number of replicas.
     pub min: usize,
 }
 
 /// The state of the cluster that matters for `keep`.
 #[derive(Clone, Debug, Default)]
-pub struct Scene {
+pub struct ClusterHealth {
     /// For each broker id, true if the broker is running and unfenced.
     pub brokers: SortedMap<i32, bool>,
     /// For each voter id, true if the voter is running and has all committed records.
     pub voters: SortedMap<i32, bool>,
     /// Number of voters that commands in progress may still remove.
-    pub leaving: usize,
-    pub partitions: Vec<Replicas>,
+    pub pending_removals: usize,
+    pub partitions: Vec<PartitionHealth>,
     /// Pairs that are already separated, with the remaining time in nanoseconds.
-    pub apart: SortedMap<Pair, u64>,
+    pub separated: SortedMap<Pair, u64>,
     /// Half of `replica.lag.time.max.ms`, in nanoseconds. A longer fault may remove a follower from the ISR.
-    pub patience: u64,
+    pub lag_limit: u64,
     /// Time after which a broker that reaches no controller is certain to be fenced, in nanoseconds.
     pub fenced_after: u64,
 }
 
-impl Scene {
+impl ClusterHealth {
     /// Describes the property that a fault would break, or returns `None` if the fault is allowed.
-    pub fn broken_by(&self, keep: &Keep, harm: &Harm) -> Option<String> {
+    pub fn broken_by(&self, keep: &Keep, impact: &FaultImpact) -> Option<String> {
         let mut after = self.clone();
-        for id in &harm.down {
-            after.brokers.entry(*id).and_modify(|well| *well = false);
-            after.voters.entry(*id).and_modify(|well| *well = false);
+        for id in &impact.down {
+            after.brokers.entry(*id).and_modify(|healthy| *healthy = false);
+            after.voters.entry(*id).and_modify(|healthy| *healthy = false);
         }
-        for two in &harm.apart {
-            let lasts = after.apart.entry(*two).or_insert(0);
-            *lasts = (*lasts).max(harm.lasts);
+        for nodes_pair in &impact.separated {
+            let duration = after.separated.entry(*nodes_pair).or_insert(0);
+            *duration = (*duration).max(impact.duration);
         }
         let fewer = |before: usize, now: usize, needed: usize| now < needed && now < before;
-        let running = |scene: &Scene| scene.brokers.values().filter(|well| **well).count();
+        let running = |health: &ClusterHealth| health.brokers.values().filter(|healthy| **healthy).count();
         if fewer(running(self), running(&after), keep.brokers) {
             return Some(format!("{} of {} brokers would run", running(&after), keep.brokers));
         }
@@ -116,41 +116,45 @@ impl Scene {
     /// Returns true if the data on these nodes' disks has enough copies elsewhere: on `min.insync.replicas`
     /// good members of each partition that has them in its ISR or ELR, and on a majority of the voters.
     /// Connectivity is irrelevant here.
-    pub fn covers(&self, lose: &SortedSet<i32>) -> bool {
+    pub fn covers(&self, losing: &SortedSet<i32>) -> bool {
         let runs = |id: &i32| self.brokers.get(id).copied().unwrap_or(false);
-        let held = |partition: &Replicas| {
-            let others = partition.members.iter().filter(|m| !lose.contains(m) && runs(m)).count();
-            others >= partition.min || partition.holders.is_disjoint(lose)
+        let held = |partition: &PartitionHealth| {
+            let others = partition.members.iter().filter(|m| !losing.contains(m) && runs(m)).count();
+            others >= partition.min || partition.holders.is_disjoint(losing)
         };
-        let well = self.voters.iter().filter(|(id, well)| **well && !lose.contains(id)).count();
-        let votes = self.voters.keys().any(|id| lose.contains(id));
-        self.partitions.iter().all(held) && (!votes || well >= self.majority())
+        let healthy = self.voters.iter().filter(|(id, healthy)| **healthy && !losing.contains(id)).count();
+        let votes = self.voters.keys().any(|id| losing.contains(id));
+        self.partitions.iter().all(held) && (!votes || healthy >= self.majority())
     }
 
     /// Returns the number of good voters that form a majority both now and after the pending removals.
     fn majority(&self) -> usize {
-        let leaving = self.leaving.min(self.voters.len());
-        (self.voters.len() - leaving) / 2 + 1 + leaving
+        let pending_removals = self.pending_removals.min(self.voters.len());
+        (self.voters.len() - pending_removals) / 2 + 1 + pending_removals
     }
 
     /// Returns the size of the largest set of good voters that are pairwise connected.
     fn connected_voters(&self) -> usize {
-        let well: Vec<i32> = self.voters.iter().filter(|(_, well)| **well).map(|(id, _)| *id).collect();
+        let healthy: Vec<i32> =
+            self.voters.iter().filter(|(_, healthy)| **healthy).map(|(id, _)| *id).collect();
         // Up to 12 voters, try all subsets. Beyond that, count the voters that reach all others.
-        if well.len() > 12 {
-            let hears_all = |a: &&i32| well.iter().all(|b| !self.apart.contains_key(&pair(**a, *b)));
-            return well.iter().filter(hears_all).count();
+        if healthy.len() > 12 {
+            let reaches_all = |a: &&i32| healthy.iter().all(|b| !self.separated.contains_key(&pair(**a, *b)));
+            return healthy.iter().filter(reaches_all).count();
         }
         let connected = |set: &u32| {
-            let members: Vec<i32> = (0..well.len()).filter(|i| set >> i & 1 == 1).map(|i| well[i]).collect();
-            members.iter().all(|a| members.iter().all(|b| a == b || !self.apart.contains_key(&pair(*a, *b))))
+            let members: Vec<i32> =
+                (0..healthy.len()).filter(|i| set >> i & 1 == 1).map(|i| healthy[i]).collect();
+            members
+                .iter()
+                .all(|a| members.iter().all(|b| a == b || !self.separated.contains_key(&pair(*a, *b))))
         };
-        (0..1u32 << well.len()).filter(connected).map(|set| set.count_ones() as usize).max().unwrap_or(0)
+        (0..1u32 << healthy.len()).filter(connected).map(|set| set.count_ones() as usize).max().unwrap_or(0)
     }
 
     /// Returns the number of ISR members that stay in the ISR in the worst case.
-    fn good(&self, partition: &Replicas) -> usize {
-        let reaches = |id: &i32| self.voters.keys().all(|v| !self.apart.contains_key(&pair(*v, *id)));
+    fn good(&self, partition: &PartitionHealth) -> usize {
+        let reaches = |id: &i32| self.voters.keys().all(|v| !self.separated.contains_key(&pair(*v, *id)));
         let runs = |id: &i32| self.brokers.get(id).copied().unwrap_or(false);
         let good: SortedSet<i32> =
             partition.members.iter().copied().filter(|m| runs(m) && reaches(m)).collect();
@@ -161,17 +165,16 @@ impl Scene {
 
     /// Returns true if `leader` could change the ISR: it reaches a controller, or will before it is fenced.
     fn may_shrink(&self, leader: i32) -> bool {
-        let lasts = |v: &i32| self.apart.get(&pair(*v, leader)).copied().unwrap_or(0);
-        self.voters.keys().any(|v| lasts(v) < self.fenced_after)
+        let duration = |v: &i32| self.separated.get(&pair(*v, leader)).copied().unwrap_or(0);
+        self.voters.keys().any(|v| duration(v) < self.fenced_after)
     }
 
     /// Returns the number of good members that `leader` would remove from the ISR.
-    fn lost_by(&self, partition: &Replicas, leader: i32, good: &SortedSet<i32>) -> usize {
+    fn lost_by(&self, partition: &PartitionHealth, leader: i32, good: &SortedSet<i32>) -> usize {
         let lost = |member: &&i32| {
-            let Some(lasts) = self.apart.get(&pair(leader, **member)) else { return false };
-            let known =
-                if leader == partition.leader { partition.behind.get(*member).copied() } else { None };
-            **member != leader && known.unwrap_or(0).saturating_add(*lasts) >= self.patience
+            let Some(duration) = self.separated.get(&pair(leader, **member)) else { return false };
+            let known = if leader == partition.leader { partition.lag.get(*member).copied() } else { None };
+            **member != leader && known.unwrap_or(0).saturating_add(*duration) >= self.lag_limit
         };
         good.iter().filter(lost).count()
     }
@@ -180,157 +183,167 @@ impl Scene {
 // --- inspecting the cluster
 
 /// Reads a cluster-wide setting in milliseconds and converts it to nanoseconds.
-fn millis(player: &ScenarioRunner, name: &str, default: u64) -> u64 {
-    let set = player.scenario.cluster.config.get(name);
+fn millis(runner: &ScenarioRunner, name: &str, default: u64) -> u64 {
+    let set = runner.scenario.cluster.config.get(name);
     set.and_then(|text| text.parse().ok()).unwrap_or(default) * 1_000_000
 }
 
 /// Returns half of `replica.lag.time.max.ms`, in nanoseconds.
-pub fn patience(player: &ScenarioRunner) -> u64 {
-    millis(player, "replica.lag.time.max.ms", 30_000) / 2
+pub fn lag_limit(runner: &ScenarioRunner) -> u64 {
+    millis(runner, "replica.lag.time.max.ms", 30_000) / 2
 }
 
 /// Returns the time after which a broker that reaches no controller is certain to be fenced, in nanoseconds.
-pub fn fenced_after(player: &ScenarioRunner) -> u64 {
-    millis(player, "broker.session.timeout.ms", 9_000) / 2 * 3
+pub fn fenced_after(runner: &ScenarioRunner) -> u64 {
+    millis(runner, "broker.session.timeout.ms", 9_000) / 2 * 3
 }
 
 /// Returns the newest metadata image of any running node.
-pub fn newest_image<'a>(player: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
-    let nodes = player.scenario.cluster.nodes.iter();
+pub fn newest_image<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a MetadataImage> {
+    let nodes = runner.scenario.cluster.nodes.iter();
     let images = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.image()));
     images.max_by_key(|image| image.offset)
 }
 
 /// Returns the most advanced Raft state of any node. The voter set can change, and this node has the latest.
-pub fn furthest_raft<'a>(player: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
-    let nodes = player.scenario.cluster.nodes.iter();
+pub fn latest_raft<'a>(runner: &ScenarioRunner, world: &'a World) -> Option<&'a Raft> {
+    let nodes = runner.scenario.cluster.nodes.iter();
     let rafts = nodes.filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     rafts.max_by_key(|raft| (raft.epoch(), raft.log_end_offset()))
 }
 
 /// Returns a topic's `min.insync.replicas`, capped at its number of replicas.
 pub fn min_isr(
-    player: &ScenarioRunner,
+    runner: &ScenarioRunner,
     image: Option<&MetadataImage>,
     topic: &str,
     replicas: usize,
 ) -> usize {
     let name = "min.insync.replicas";
-    let of_topic = image.and_then(|i| i.configs.topic_value(topic, name)).and_then(|n| n.parse().ok());
-    let of_nodes = || player.scenario.cluster.config.get(name).and_then(|n| n.parse().ok());
-    of_topic.or_else(of_nodes).unwrap_or(1).min(replicas)
+    let topic_value = image.and_then(|i| i.configs.topic_value(topic, name)).and_then(|n| n.parse().ok());
+    let node_value = || runner.scenario.cluster.config.get(name).and_then(|n| n.parse().ok());
+    topic_value.or_else(node_value).unwrap_or(1).min(replicas)
 }
 
 /// A partition's state, merged from the views of its replicas.
 #[derive(Default)]
-struct Known {
+struct MergedView {
     /// Epoch, high watermark and ISR of the leader with the highest epoch.
-    led: Option<(i32, i64, SortedSet<i32>)>,
-    behind: SortedMap<i32, u64>,
-    ends: SortedMap<i32, i64>,
+    leader_state: Option<(i32, i64, SortedSet<i32>)>,
+    lag: SortedMap<i32, u64>,
+    log_end_offsets: SortedMap<i32, i64>,
 }
 
-impl Known {
+impl MergedView {
     /// Merges in one node's view of the partition.
-    fn learn(&mut self, node: i32, view: &ReplicaView<'_>, now: Instant) {
+    fn merge(&mut self, node: i32, view: &ReplicaView<'_>, now: Instant) {
         let Some(log) = view.log else { return };
-        self.ends.insert(node, log.log_end_offset());
-        if view.leader != node || self.led.as_ref().is_some_and(|(epoch, ..)| *epoch >= view.leader_epoch) {
+        self.log_end_offsets.insert(node, log.log_end_offset());
+        if view.leader != node
+            || self.leader_state.as_ref().is_some_and(|(epoch, ..)| *epoch >= view.leader_epoch)
+        {
             return;
         }
-        self.led = Some((view.leader_epoch, view.high_watermark, view.isr.iter().copied().collect()));
-        let behind = |since: Option<Instant>| since.map_or(0, |at| now.0.saturating_sub(at.0));
-        self.behind = view.followers.iter().map(|f| (f.id, behind(f.last_caught_up_at))).collect();
+        self.leader_state =
+            Some((view.leader_epoch, view.high_watermark, view.isr.iter().copied().collect()));
+        let lag = |since: Option<Instant>| since.map_or(0, |at| now.0.saturating_sub(at.0));
+        self.lag = view.followers.iter().map(|f| (f.id, lag(f.last_caught_up_at))).collect();
     }
 }
 
 /// Captures the cluster's current state. `separated` holds the pairs that chaos has separated, with the
 /// remaining time.
-pub fn look(player: &ScenarioRunner, world: &World, apart: &SortedMap<Pair, u64>) -> Scene {
-    let nodes = &player.scenario.cluster.nodes;
-    let image = newest_image(player, world);
-    let mut scene = Scene {
-        apart: apart.clone(),
-        patience: patience(player),
-        fenced_after: fenced_after(player),
-        leaving: player.observer.removes_voters(world),
-        ..Scene::default()
+pub fn cluster_health(
+    runner: &ScenarioRunner,
+    world: &World,
+    separated: &SortedMap<Pair, u64>,
+) -> ClusterHealth {
+    let nodes = &runner.scenario.cluster.nodes;
+    let image = newest_image(runner, world);
+    let mut health = ClusterHealth {
+        separated: separated.clone(),
+        lag_limit: lag_limit(runner),
+        fenced_after: fenced_after(runner),
+        pending_removals: runner.observer.pending_voter_removals(world),
+        ..ClusterHealth::default()
     };
-    let mut known: SortedMap<(i32, &str), Known> = SortedMap::new();
+    let mut known: SortedMap<(i32, &str), MergedView> = SortedMap::new();
     let rafts = || nodes.iter().filter_map(|n| Some(world.node(world.proc(&n.name)?)?.raft()));
     let committed = rafts().filter_map(|raft| raft.high_watermark()).max();
-    let furthest = furthest_raft(player, world);
+    let latest = latest_raft(runner, world);
     for def in nodes {
         let proc = world.proc(&def.name).expect("every node of the scenario has a process");
         let runs = world.state(proc) == ProcState::Running;
         let node = world.node(proc).filter(|_| runs);
         if def.broker {
             let fenced = image.and_then(|i| i.broker(def.id)).is_none_or(|b| b.fenced);
-            let well = node.is_some_and(|n| n.state() == NodeState::Running) && !fenced;
-            scene.brokers.insert(def.id, well);
+            let healthy = node.is_some_and(|n| n.state() == NodeState::Running) && !fenced;
+            health.brokers.insert(def.id, healthy);
         }
-        if furthest.map_or(def.voter, |raft| raft.voters().node(def.id).is_some()) {
+        if latest.map_or(def.voter, |raft| raft.voters().node(def.id).is_some()) {
             // With a different directory id, the node is a different replica and has no vote.
             let votes = |n: &Node| {
                 let key = ReplicaKey::new(def.id, n.raft().directory_id());
-                furthest.is_none_or(|raft| raft.voters().is_voter(key))
+                latest.is_none_or(|raft| raft.voters().is_voter(key))
             };
-            let well = node.is_some_and(|n| votes(n) && n.raft().log_end_offset() >= committed.unwrap_or(0));
-            scene.voters.insert(def.id, well);
+            let healthy =
+                node.is_some_and(|n| votes(n) && n.raft().log_end_offset() >= committed.unwrap_or(0));
+            health.voters.insert(def.id, healthy);
         }
         let replicas = node.and_then(|n| n.replicas());
         for view in replicas.into_iter().flat_map(|r| r.partitions()) {
-            known.entry((view.partition, view.topic)).or_default().learn(def.id, &view, world.now().mono());
+            known.entry((view.partition, view.topic)).or_default().merge(def.id, &view, world.now().mono());
         }
     }
-    cut_already(player, world, &mut scene);
-    for ((topic, number), state) in &player.observer.cluster.partitions {
-        let min = min_isr(player, image, topic, state.replicas.len());
+    add_existing_cuts(runner, world, &mut health);
+    for ((topic, number), state) in &runner.observer.cluster.partitions {
+        let min = min_isr(runner, image, topic, state.replicas.len());
         let mut members: SortedSet<i32> = state.isr.iter().copied().collect();
         let registered = image.and_then(|i| i.topics.topic_named(topic)?.partitions.get(number));
         if let Some(registered) = registered {
             members.retain(|m| !registered.removing_replicas.contains(m));
         }
         let known = known.get_mut(&(*number, topic.as_str())).map(std::mem::take).unwrap_or_default();
-        if let Some((epoch, high, isr)) = known.led
+        if let Some((epoch, high_watermark, isr)) = known.leader_state
             && epoch == state.leader_epoch
         {
-            members.retain(|m| isr.contains(m) && known.ends.get(m).is_none_or(|end| *end >= high));
+            members.retain(|m| {
+                isr.contains(m) && known.log_end_offsets.get(m).is_none_or(|end| *end >= high_watermark)
+            });
         }
         let mut holders: SortedSet<i32> = state.isr.iter().chain(&state.elr).copied().collect();
         // The controller learns that a broker has lost data only when the broker registers again.
-        let is_doubtful = |id: &i32| player.damaged.contains(id) && scene.brokers.get(id) != Some(&true);
+        let is_doubtful = |id: &i32| runner.damaged.contains(id) && health.brokers.get(id) != Some(&true);
         if holders.iter().all(is_doubtful) {
             // No eligible replica is known to have the committed records, so any replica may have the last
             // copy.
             holders.extend(state.replicas.iter().copied());
         }
-        scene.partitions.push(Replicas {
+        health.partitions.push(PartitionHealth {
             name: [topic, "-", itoa::Buffer::new().format(*number)].concat(),
             leader: state.leader,
             members,
             holders,
-            behind: known.behind,
+            lag: known.lag,
             min,
         });
     }
-    scene
+    health
 }
 
 /// Returns true if the data on these nodes' disks currently has enough copies elsewhere.
-pub fn covers(player: &ScenarioRunner, world: &World, lose: &SortedSet<i32>) -> bool {
-    look(player, world, &SortedMap::new()).covers(lose)
+pub fn covers(runner: &ScenarioRunner, world: &World, losing: &SortedSet<i32>) -> bool {
+    cluster_health(runner, world, &SortedMap::new()).covers(losing)
 }
 
 /// Adds the cuts that chaos did not make, and treats them as permanent.
-fn cut_already(player: &ScenarioRunner, world: &World, scene: &mut Scene) {
-    let nodes = &player.scenario.cluster.nodes;
+fn add_existing_cuts(runner: &ScenarioRunner, world: &World, health: &mut ClusterHealth) {
+    let nodes = &runner.scenario.cluster.nodes;
     for (at, a) in nodes.iter().enumerate() {
         for b in &nodes[at + 1..] {
             let (Some(x), Some(y)) = (world.host(&a.name), world.host(&b.name)) else { continue };
             if world.links().blocked(x, y) || world.links().blocked(y, x) {
-                scene.apart.entry(pair(a.id, b.id)).or_insert(u64::MAX);
+                health.separated.entry(pair(a.id, b.id)).or_insert(u64::MAX);
             }
         }
     }
@@ -344,39 +357,39 @@ mod tests {
     const S: u64 = 1_000_000_000;
 
     /// Three brokers, three controllers, one partition that needs two of its three replicas.
-    fn healthy() -> Scene {
-        Scene {
-            leaving: 0,
+    fn healthy() -> ClusterHealth {
+        ClusterHealth {
+            pending_removals: 0,
             brokers: [1, 2, 3].map(|id| (id, true)).into(),
             voters: [101, 102, 103].map(|id| (id, true)).into(),
-            partitions: vec![Replicas {
+            partitions: vec![PartitionHealth {
                 name: "purchases-0".into(),
                 leader: 1,
                 members: [1, 2, 3].into(),
                 holders: [1, 2, 3].into(),
-                behind: SortedMap::new(),
+                lag: SortedMap::new(),
                 min: 2,
             }],
-            apart: SortedMap::new(),
-            patience: 15 * S,
+            separated: SortedMap::new(),
+            lag_limit: 15 * S,
             fenced_after: 14 * S,
         }
     }
 
-    fn down(ids: &[i32]) -> Harm {
-        Harm { down: ids.iter().copied().collect(), ..Harm::default() }
+    fn down(ids: &[i32]) -> FaultImpact {
+        FaultImpact { down: ids.iter().copied().collect(), ..FaultImpact::default() }
     }
 
-    fn apart(pairs: &[(i32, i32)], seconds: u64) -> Harm {
-        Harm {
-            apart: pairs.iter().map(|(a, b)| pair(*a, *b)).collect(),
-            lasts: seconds * S,
-            ..Harm::default()
+    fn separated(pairs: &[(i32, i32)], seconds: u64) -> FaultImpact {
+        FaultImpact {
+            separated: pairs.iter().map(|(a, b)| pair(*a, *b)).collect(),
+            duration: seconds * S,
+            ..FaultImpact::default()
         }
     }
 
     #[test]
-    fn what_may_come_and_what_may_not() {
+    fn faults_are_rejected_only_if_they_break_a_kept_property() {
         let mut one_down = healthy();
         one_down.brokers.insert(3, false);
         let mut shrunk = healthy();
@@ -384,11 +397,11 @@ mod tests {
         let mut voter_behind = healthy();
         voter_behind.voters.insert(101, false);
         let mut slow = healthy();
-        slow.apart.insert((1, 2), 5 * S);
+        slow.separated.insert((1, 2), 5 * S);
         let mut lags = healthy();
-        lags.partitions[0].behind.insert(2, 12 * S);
+        lags.partitions[0].lag.insert(2, 12 * S);
         lags.partitions[0].members.remove(&3);
-        let cases: [(&str, &Scene, Harm, bool); 17] = [
+        let cases: [(&str, &ClusterHealth, FaultImpact, bool); 17] = [
             ("one of three", &healthy(), down(&[1]), true),
             ("two of three", &healthy(), down(&[1, 2]), false),
             ("a second one", &one_down, down(&[2]), false),
@@ -397,28 +410,33 @@ mod tests {
             ("who is not in the ISR", &shrunk, down(&[3]), true),
             ("one voter", &healthy(), down(&[102]), true),
             ("a second voter, while the first lacks what is committed", &voter_behind, down(&[102]), false),
-            ("a broker from a controller: it will be fenced", &healthy(), apart(&[(1, 101)], 1), true),
-            ("two brokers from controllers", &healthy(), apart(&[(1, 101), (2, 102)], 1), false),
-            ("a pair for a while", &healthy(), apart(&[(1, 2), (1, 3)], 5), true),
-            ("a leader from both followers, too long", &healthy(), apart(&[(1, 2), (1, 3)], 16), false),
-            ("a follower that could lead, from the others", &healthy(), apart(&[(3, 2), (3, 1)], 16), false),
-            ("a pair, too long: each may lead with the third", &healthy(), apart(&[(1, 2)], 16), true),
+            ("a broker from a controller: it will be fenced", &healthy(), separated(&[(1, 101)], 1), true),
+            ("two brokers from controllers", &healthy(), separated(&[(1, 101), (2, 102)], 1), false),
+            ("a pair for a while", &healthy(), separated(&[(1, 2), (1, 3)], 5), true),
+            ("a leader from both followers, too long", &healthy(), separated(&[(1, 2), (1, 3)], 16), false),
+            (
+                "a follower that could lead, from the others",
+                &healthy(),
+                separated(&[(3, 2), (3, 1)], 16),
+                false,
+            ),
+            ("a pair, too long: each may lead with the third", &healthy(), separated(&[(1, 2)], 16), true),
             ("the third of a pair that is apart for a while", &slow, down(&[3]), true),
-            ("a follower that lags already", &lags, apart(&[(1, 2)], 5), false),
-            ("two voters from each other", &healthy(), apart(&[(101, 102)], 60), true),
+            ("a follower that lags already", &lags, separated(&[(1, 2)], 5), false),
+            ("two voters from each other", &healthy(), separated(&[(101, 102)], 60), true),
         ];
-        for (name, scene, harm, may) in cases {
-            let broken = scene.broken_by(&KEEP, &harm);
+        for (name, health, impact, may) in cases {
+            let broken = health.broken_by(&KEEP, &impact);
             assert_eq!(broken.is_none(), may, "{name}: {broken:?}");
             let nothing_kept = Keep { quorum: false, min_isr: false, brokers: 0 };
-            assert_eq!(scene.broken_by(&nothing_kept, &harm), None, "{name}");
+            assert_eq!(health.broken_by(&nothing_kept, &impact), None, "{name}");
         }
     }
 
     /// Slow links got every broker fenced before chaos started, so a broker that is already down has all
     /// acknowledged records.
     #[test]
-    fn whoever_may_be_the_last_to_have_something_keeps_its_disk() {
+    fn disk_that_may_hold_the_last_copy_is_protected() {
         let mut stopped = healthy();
         stopped.partitions[0].members.clear();
         stopped.partitions[0].holders = [2].into();
@@ -431,17 +449,21 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_is_a_majority_whose_members_hear_each_other() {
-        let triangle = apart(&[(101, 102), (102, 103), (101, 103)], 1);
+    fn quorum_needs_a_pairwise_connected_majority() {
+        let triangle = separated(&[(101, 102), (102, 103), (101, 103)], 1);
         assert!(healthy().broken_by(&KEEP, &triangle).unwrap().contains("majority"));
-        let mut scene = healthy();
-        scene.apart.insert((101, 102), S);
-        assert_eq!(scene.broken_by(&KEEP, &apart(&[(101, 103)], 1)), None, "102 and 103 are two of three");
-        assert!(scene.broken_by(&KEEP, &down(&[103])).is_some());
+        let mut health = healthy();
+        health.separated.insert((101, 102), S);
+        assert_eq!(
+            health.broken_by(&KEEP, &separated(&[(101, 103)], 1)),
+            None,
+            "102 and 103 are two of three"
+        );
+        assert!(health.broken_by(&KEEP, &down(&[103])).is_some());
     }
 
     #[test]
-    fn so_many_brokers() {
+    fn minimum_number_of_brokers_keeps_running() {
         let keep = Keep { quorum: false, min_isr: false, brokers: 2 };
         assert_eq!(healthy().broken_by(&keep, &down(&[1])), None);
         assert!(healthy().broken_by(&keep, &down(&[1, 2])).is_some());

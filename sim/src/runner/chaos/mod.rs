@@ -16,19 +16,19 @@ pub mod schedule;
 
 use reports::{StepReport, Tone};
 use serde_json::{Value, json};
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{Chaos, Step, Verb, step_of};
-use crate::world::{ProcState, SimTime, Stage, World};
-use draw::{Candidate, Draw, End};
-use keep::{Harm, Scene};
+use crate::scenario::{Chaos, Step, Verb, parse_step};
+use crate::world::{ProcState, SimTime, Simulation, World};
+use draw::{Candidate, Draw, Recovery};
+use keep::{ClusterHealth, FaultImpact};
 use plan::{Plan, Slot};
-pub use schedule::{ScheduleError, Scheduled, fixed, settled};
+pub use schedule::{ScheduleError, Scheduled, fixed, with_drawn_options};
 
 /// Downtime of each broker in a rolling restart, and the interval at which a postponed fault is retried.
-const TURN: Nanos = Nanos::from_secs(1);
+const RETRY_INTERVAL: Nanos = Nanos::from_secs(1);
 
 /// Names of the resources that a fault can occupy.
 mod keys {
@@ -55,144 +55,152 @@ mod keys {
 }
 
 #[derive(Clone, Debug)]
-struct Active {
+struct ActiveFault {
     until: SimTime,
-    end: End,
-    harm: Harm,
+    recovery: Recovery,
+    impact: FaultImpact,
     keys: Vec<String>,
 }
 
 /// State of a running `chaos` step.
-struct Show<'a> {
+struct Nemesis<'a> {
     chaos: &'a Chaos,
     step: &'a Step,
-    began: SimTime,
+    started_at: SimTime,
     until: SimTime,
     plan: Plan,
     next: usize,
-    active: Vec<Active>,
+    active: Vec<ActiveFault>,
     /// Follow-up faults, each with the time of its next attempt.
-    later: Vec<(SimTime, Candidate)>,
+    follow_ups: Vec<(SimTime, Candidate)>,
     /// Brokers that the rolling restart has yet to restart; `next_restart` is the time of the next attempt.
     rolling: Vec<String>,
-    turn: SimTime,
+    next_restart: SimTime,
     /// Nodes that were running when the step started.
-    ran: Vec<String>,
-    watch: Watch,
+    initially_running: Vec<String>,
+    monitor: MinIsrMonitor,
     /// Names of the disk snapshots taken so far.
     snapshots: SortedSet<String>,
 }
 
 /// Returns true if a step may destroy data on a disk.
-fn loses(step: &Value) -> bool {
+fn may_lose_data(step: &Value) -> bool {
     ["power_off", "wipe", "restore"].into_iter().any(|verb| step.get(verb).is_some())
 }
 
 /// Executes a `chaos` step.
 pub async fn play(
-    player: &mut ScenarioRunner,
-    stage: &mut Stage,
+    runner: &mut ScenarioRunner,
+    sim: &mut Simulation,
     step: &Step,
     chaos: &Chaos,
 ) -> Result<(), RunFailure> {
-    player.log_step(stage.world().now(), step, format!("chaos for {}", chaos.span));
-    let now = stage.world().now();
+    runner.log_step(sim.world().now(), step, format!("chaos for {}", chaos.span));
+    let now = sim.world().now();
     let runs =
-        |name: &String| stage.world().proc(name).is_some_and(|p| stage.world().state(p) != ProcState::Down);
-    let nodes = player.scenario.cluster.nodes.iter().map(|n| n.name.clone());
-    let mut show = Show {
+        |name: &String| sim.world().proc(name).is_some_and(|p| sim.world().state(p) != ProcState::Down);
+    let nodes = runner.scenario.cluster.nodes.iter().map(|n| n.name.clone());
+    let mut nemesis = Nemesis {
         chaos,
         step,
-        began: now,
+        started_at: now,
         until: now + Nanos(chaos.span.0),
-        plan: Plan::new(player.seed, player.chaos_count, chaos),
+        plan: Plan::new(runner.seed, runner.chaos_count, chaos),
         next: 0,
         active: Vec::new(),
-        later: Vec::new(),
+        follow_ups: Vec::new(),
         rolling: Vec::new(),
-        turn: now,
-        ran: nodes.filter(runs).collect(),
-        watch: Watch::new(player, stage.world(), chaos.keep.min_isr),
+        next_restart: now,
+        initially_running: nodes.filter(runs).collect(),
+        monitor: MinIsrMonitor::new(runner, sim.world(), chaos.keep.min_isr),
         snapshots: SortedSet::new(),
     };
-    player.in_chaos = true;
-    player.observer.judge.covered(chaos.keep.min_isr && chaos.keep.quorum);
-    let played = show.go_on(player, stage).await;
-    player.observer.judge.covered(false);
-    player.in_chaos = false;
-    player.chaos_count += 1;
-    player.chaos_warnings.append(&mut show.watch.broken);
-    played
+    runner.in_chaos = true;
+    runner.observer.checkers.covered(chaos.keep.min_isr && chaos.keep.quorum);
+    let result = nemesis.run(runner, sim).await;
+    runner.observer.checkers.covered(false);
+    runner.in_chaos = false;
+    runner.chaos_count += 1;
+    runner.chaos_warnings.append(&mut nemesis.monitor.violations);
+    result
 }
 
-impl Show<'_> {
-    async fn go_on(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
+impl Nemesis<'_> {
+    async fn run(&mut self, runner: &mut ScenarioRunner, sim: &mut Simulation) -> Result<(), RunFailure> {
         loop {
             let at = self.next_at();
-            self.pass(player, stage, at)?;
-            let due: Vec<Active> = self.active.extract_if(.., |fault| fault.until <= at).collect();
+            self.advance_to(runner, sim, at)?;
+            let due: Vec<ActiveFault> = self.active.extract_if(.., |fault| fault.until <= at).collect();
             for fault in due {
-                self.end(player, stage, fault).await?;
+                self.end(runner, sim, fault).await?;
             }
             if at >= self.until {
-                return self.end_all(player, stage).await;
+                return self.undo_all(runner, sim).await;
             }
-            if let Some(slot) = self.plan.slots.get(self.next).copied().filter(|s| self.began + s.at <= at) {
+            if let Some(slot) =
+                self.plan.slots.get(self.next).copied().filter(|s| self.started_at + s.at <= at)
+            {
                 self.next += 1;
-                self.strike(player, stage, &slot).await?;
+                self.inject_for_slot(runner, sim, &slot).await?;
             }
-            for (_, candidate) in self.later.extract_if(.., |(when, _)| *when <= at).collect::<Vec<_>>() {
-                self.follow(player, stage, candidate).await?;
+            for (_, candidate) in self.follow_ups.extract_if(.., |(when, _)| *when <= at).collect::<Vec<_>>()
+            {
+                self.inject_follow_up(runner, sim, candidate).await?;
             }
-            if !self.rolling.is_empty() && self.turn <= at {
-                self.roll(player, stage).await?;
+            if !self.rolling.is_empty() && self.next_restart <= at {
+                self.restart_next_broker(runner, sim).await?;
             }
         }
     }
 
     /// Returns the time of the next due action.
     fn next_at(&self) -> SimTime {
-        let slot = self.plan.slots.get(self.next).map(|slot| self.began + slot.at);
-        let turn = (!self.rolling.is_empty()).then_some(self.turn);
+        let slot = self.plan.slots.get(self.next).map(|slot| self.started_at + slot.at);
+        let next_restart = (!self.rolling.is_empty()).then_some(self.next_restart);
         let ends = self.active.iter().map(|fault| fault.until);
-        let later = self.later.iter().map(|(when, _)| *when);
-        ends.chain(slot).chain(later).chain(turn).chain([self.until]).min().expect("the chain includes the end of the chaos step")
+        let follow_ups = self.follow_ups.iter().map(|(when, _)| *when);
+        ends.chain(slot)
+            .chain(follow_ups)
+            .chain(next_restart)
+            .chain([self.until])
+            .min()
+            .expect("the chain includes the end of the chaos step")
     }
 
     /// Advances time to `at` while monitoring the kept properties.
-    fn pass(
+    fn advance_to(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
         at: SimTime,
     ) -> Result<(), RunFailure> {
-        let span = at.since(stage.world().now());
-        let watch = &mut self.watch;
-        player.run_until(stage, span.0, |player, world| {
-            watch.look(player, world);
+        let span = at.since(sim.world().now());
+        let monitor = &mut self.monitor;
+        runner.run_until(sim, span.0, |runner, world| {
+            monitor.check(runner, world);
             false
         })?;
-        for text in watch.news() {
-            player.observer.tell(stage.world().now(), "chaos", text, Tone::Bad);
+        for text in monitor.take_new() {
+            runner.observer.add_entry(sim.world().now(), "chaos", text, Tone::Bad);
         }
         Ok(())
     }
 
     /// Returns the cluster's state, including the effects that active faults have yet to cause.
-    fn scene(&self, player: &ScenarioRunner, world: &World) -> Scene {
-        let mut apart: SortedMap<keep::Pair, u64> = SortedMap::new();
+    fn health(&self, runner: &ScenarioRunner, world: &World) -> ClusterHealth {
+        let mut separated: SortedMap<keep::Pair, u64> = SortedMap::new();
         for fault in &self.active {
-            for two in &fault.harm.apart {
-                let left = apart.entry(*two).or_insert(0);
+            for pair in &fault.impact.separated {
+                let left = separated.entry(*pair).or_insert(0);
                 *left = (*left).max(fault.until.since(world.now()).0);
             }
         }
-        let mut scene = keep::look(player, world, &apart);
-        for id in self.active.iter().flat_map(|fault| &fault.harm.down) {
-            scene.brokers.entry(*id).and_modify(|well| *well = false);
-            scene.voters.entry(*id).and_modify(|well| *well = false);
+        let mut health = keep::cluster_health(runner, world, &separated);
+        for id in self.active.iter().flat_map(|fault| &fault.impact.down) {
+            health.brokers.entry(*id).and_modify(|healthy| *healthy = false);
+            health.voters.entry(*id).and_modify(|healthy| *healthy = false);
         }
-        scene
+        health
     }
 
     fn is_free(&self, keys: &[String]) -> bool {
@@ -200,45 +208,46 @@ impl Show<'_> {
     }
 
     /// Injects the first allowed candidate for `slot`, if there is one.
-    async fn strike(
+    async fn inject_for_slot(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
         slot: &Slot,
     ) -> Result<(), RunFailure> {
-        let left = self.until.since(stage.world().now());
-        let world = stage.world();
-        let draw = Draw { player, world, plan: &self.plan, slot, left };
+        let remaining = self.until.since(sim.world().now());
+        let world = sim.world();
+        let draw = Draw { runner, world, plan: &self.plan, slot, remaining };
         let candidates = draw.candidates();
-        let scene = self.scene(player, world);
-        let chosen = candidates.into_iter().find(|candidate| self.may_come(candidate, world, &scene));
+        let health = self.health(runner, world);
+        let chosen = candidates.into_iter().find(|candidate| self.is_allowed(candidate, world, &health));
         match chosen {
             Some(candidate) if !candidate.rolling.is_empty() => {
-                let now = stage.world().now();
-                player.observer.tell(now, "chaos", "a rolling restart begins".to_owned(), Tone::Step);
+                let now = sim.world().now();
+                runner.observer.add_entry(now, "chaos", "a rolling restart begins".to_owned(), Tone::Step);
                 if self.rolling.is_empty() {
-                    (self.rolling, self.turn) = (candidate.rolling, now);
+                    (self.rolling, self.next_restart) = (candidate.rolling, now);
                 }
                 Ok(())
             }
-            Some(candidate) => self.begin(player, stage, candidate).await,
+            Some(candidate) => self.inject(runner, sim, candidate).await,
             None => Ok(()),
         }
     }
 
     /// Returns true if a fault conflicts with no active fault and breaks no kept property.
-    fn may_come(&self, candidate: &Candidate, world: &World, scene: &Scene) -> bool {
+    fn is_allowed(&self, candidate: &Candidate, world: &World, health: &ClusterHealth) -> bool {
         // Powering off a disk that has faked an fsync destroys data that no guarantee covers.
-        let lied = |step: &Value| {
+        let faked_sync = |step: &Value| {
             let host = step["power_off"].as_str().and_then(|name| world.host(name));
-            host.is_some_and(|host| world.has_lied(host))
+            host.is_some_and(|host| world.has_faked_sync(host))
         };
-        let held =
-            !self.keeps_data() || !candidate.begin.iter().any(loses) || scene.covers(&candidate.harm.down);
+        let has_copies = !self.keeps_data()
+            || !candidate.inject.iter().any(may_lose_data)
+            || health.covers(&candidate.impact.down);
         self.is_free(&candidate.keys)
-            && !candidate.begin.iter().any(lied)
-            && scene.broken_by(&self.chaos.keep, &candidate.harm).is_none()
-            && held
+            && !candidate.inject.iter().any(faked_sync)
+            && health.broken_by(&self.chaos.keep, &candidate.impact).is_none()
+            && has_copies
     }
 
     /// Returns true if records acknowledged by enough replicas must never be lost.
@@ -247,42 +256,42 @@ impl Show<'_> {
     }
 
     /// Injects a follow-up fault. It is retried every second until it is allowed or the chaos step ends.
-    async fn follow(
+    async fn inject_follow_up(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
         mut candidate: Candidate,
     ) -> Result<(), RunFailure> {
-        let world = stage.world();
-        let lives = |name: &String| {
+        let world = sim.world();
+        let is_alive = |name: &String| {
             let state = world.proc(name).map(|proc| world.state(proc));
             state.is_some_and(|state| !matches!(state, ProcState::Down | ProcState::Halted))
         };
-        let scene = self.scene(player, world);
-        if !candidate.end.recover.iter().all(lives) || !self.may_come(&candidate, world, &scene) {
-            self.later.push((world.now() + TURN, candidate));
+        let health = self.health(runner, world);
+        if !candidate.recovery.recover.iter().all(is_alive) || !self.is_allowed(&candidate, world, &health) {
+            self.follow_ups.push((world.now() + RETRY_INTERVAL, candidate));
             return Ok(());
         }
-        candidate.lasts = Nanos(candidate.lasts.0.min(self.until.since(world.now()).0));
-        self.begin(player, stage, candidate).await
+        candidate.duration = Nanos(candidate.duration.0.min(self.until.since(world.now()).0));
+        self.inject(runner, sim, candidate).await
     }
 
-    async fn begin(
+    async fn inject(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
         candidate: Candidate,
     ) -> Result<(), RunFailure> {
-        for json in candidate.begin {
-            self.act(player, stage, json).await?;
+        for json in candidate.inject {
+            self.execute(runner, sim, json).await?;
         }
-        let now = stage.world().now();
-        self.later.extend(candidate.later.into_iter().map(|(after, next)| (now + after, next)));
+        let now = sim.world().now();
+        self.follow_ups.extend(candidate.follow_ups.into_iter().map(|(after, next)| (now + after, next)));
         if !candidate.keys.is_empty() {
-            self.active.push(Active {
-                until: stage.world().now() + candidate.lasts,
-                end: candidate.end,
-                harm: candidate.harm,
+            self.active.push(ActiveFault {
+                until: sim.world().now() + candidate.duration,
+                recovery: candidate.recovery,
+                impact: candidate.impact,
                 keys: candidate.keys,
             });
         }
@@ -290,69 +299,83 @@ impl Show<'_> {
     }
 
     /// Restarts the next broker of a rolling restart, if that is allowed now.
-    async fn roll(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
-        let now = stage.world().now();
-        self.turn = now + TURN;
+    async fn restart_next_broker(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
+    ) -> Result<(), RunFailure> {
+        let now = sim.world().now();
+        self.next_restart = now + RETRY_INTERVAL;
         let name = self.rolling[0].clone();
-        let def = player.scenario.cluster.nodes.iter().find(|n| n.name == name).expect("a rolling restart lists only brokers of the scenario");
-        let harm = Harm { down: SortedSet::from([def.id]), lasts: TURN.0, ..Harm::default() };
+        let def = runner
+            .scenario
+            .cluster
+            .nodes
+            .iter()
+            .find(|n| n.name == name)
+            .expect("a rolling restart lists only brokers of the scenario");
+        let impact = FaultImpact {
+            down: SortedSet::from([def.id]),
+            duration: RETRY_INTERVAL.0,
+            ..FaultImpact::default()
+        };
         let keys = vec![keys::process(&name), keys::ROLLING.to_owned()];
-        let runs = stage.world().proc(&name).is_some_and(|p| stage.world().state(p) == ProcState::Running);
-        let scene = self.scene(player, stage.world());
-        let broken = scene.broken_by(&self.chaos.keep, &harm);
+        let runs = sim.world().proc(&name).is_some_and(|p| sim.world().state(p) == ProcState::Running);
+        let health = self.health(runner, sim.world());
+        let broken = health.broken_by(&self.chaos.keep, &impact);
         if !self.is_free(&keys) || !runs || broken.is_some() {
             return Ok(());
         }
         self.rolling.remove(0);
         let candidate = Candidate {
-            begin: vec![json!({ "stop": name, "wait": false })],
-            end: End { recover: vec![name], ..End::default() },
-            harm,
-            lasts: TURN,
+            inject: vec![json!({ "stop": name, "wait": false })],
+            recovery: Recovery { recover: vec![name], ..Recovery::default() },
+            impact,
+            duration: RETRY_INTERVAL,
             keys,
             ..Candidate::default()
         };
-        self.begin(player, stage, candidate).await
+        self.inject(runner, sim, candidate).await
     }
 
-    async fn act(
+    async fn execute(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
         mut json: Value,
     ) -> Result<(), RunFailure> {
         // Mark the step, so that it grants no exemption when it is replayed as a fixed step either.
-        if loses(&json) && self.keeps_data() {
+        if may_lose_data(&json) && self.keeps_data() {
             json["covered"] = json!(true);
         }
-        let step = step_of(&player.scenario, self.step.index, &json, &self.snapshots);
+        let step = parse_step(&runner.scenario, self.step.index, &json, &self.snapshots);
         let step = step.unwrap_or_else(|e| panic!("{json}: {e}"));
         if let Verb::Snapshot(snapshot) = &step.verb {
             self.snapshots.insert(snapshot.name.clone());
         }
-        let at = stage.world().now().since(self.began);
-        player.schedule.push(Scheduled { chaos: self.step.index, at, step: json });
-        player.execute(stage, &step, &mut StepReport::default()).await
+        let at = sim.world().now().since(self.started_at);
+        runner.schedule.push(Scheduled { chaos: self.step.index, at, step: json });
+        runner.execute(sim, &step, &mut StepReport::default()).await
     }
 
     /// Undoes a fault.
     async fn end(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
-        fault: Active,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
+        fault: ActiveFault,
     ) -> Result<(), RunFailure> {
-        for name in fault.end.down {
-            let lives = |p| !matches!(stage.world().state(p), ProcState::Down | ProcState::Halted);
-            if stage.world().proc(&name).is_some_and(lives) {
-                self.act(player, stage, json!({ "kill": name })).await?;
+        for name in fault.recovery.down {
+            let is_alive = |p| !matches!(sim.world().state(p), ProcState::Down | ProcState::Halted);
+            if sim.world().proc(&name).is_some_and(is_alive) {
+                self.execute(runner, sim, json!({ "kill": name })).await?;
             }
         }
-        for json in fault.end.steps {
-            self.act(player, stage, json).await?;
+        for json in fault.recovery.steps {
+            self.execute(runner, sim, json).await?;
         }
-        for name in fault.end.recover {
-            self.recover(player, stage, &name).await?;
+        for name in fault.recovery.recover {
+            self.recover(runner, sim, &name).await?;
         }
         Ok(())
     }
@@ -361,68 +384,78 @@ impl Show<'_> {
     /// do.
     async fn recover(
         &mut self,
-        player: &mut ScenarioRunner,
-        stage: &mut Stage,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
         name: &str,
     ) -> Result<(), RunFailure> {
-        let Some(proc) = stage.world().proc(name) else { return Ok(()) };
-        match stage.world().state(proc) {
+        let Some(proc) = sim.world().proc(name) else { return Ok(()) };
+        match sim.world().state(proc) {
             ProcState::Running | ProcState::Starting => Ok(()),
-            ProcState::Paused => self.act(player, stage, json!({ "resume": name })).await,
-            ProcState::Down | ProcState::Halted => self.act(player, stage, json!({ "start": name })).await,
+            ProcState::Paused => self.execute(runner, sim, json!({ "resume": name })).await,
+            ProcState::Down | ProcState::Halted => self.execute(runner, sim, json!({ "start": name })).await,
             ProcState::Stopping => {
-                self.act(player, stage, json!({ "kill": name })).await?;
-                self.act(player, stage, json!({ "start": name })).await
+                self.execute(runner, sim, json!({ "kill": name })).await?;
+                self.execute(runner, sim, json!({ "start": name })).await
             }
         }
     }
 
-    async fn end_all(&mut self, player: &mut ScenarioRunner, stage: &mut Stage) -> Result<(), RunFailure> {
-        self.later.clear();
+    async fn undo_all(
+        &mut self,
+        runner: &mut ScenarioRunner,
+        sim: &mut Simulation,
+    ) -> Result<(), RunFailure> {
+        self.follow_ups.clear();
         for fault in std::mem::take(&mut self.active) {
-            self.end(player, stage, fault).await?;
+            self.end(runner, sim, fault).await?;
         }
         // Also restart nodes that halted themselves after losing a disk or the quorum.
-        for name in std::mem::take(&mut self.ran) {
-            self.recover(player, stage, &name).await?;
+        for name in std::mem::take(&mut self.initially_running) {
+            self.recover(runner, sim, &name).await?;
         }
-        player.observer.tell(stage.world().now(), "chaos", "chaos is over".to_owned(), Tone::Step);
+        runner.observer.add_entry(sim.world().now(), "chaos", "chaos is over".to_owned(), Tone::Step);
         Ok(())
     }
 }
 
 /// Checks on every partition change that the ISR still has `min.insync.replicas` members.
-struct Watch {
-    on: bool,
+struct MinIsrMonitor {
+    enabled: bool,
     seen: u64,
     /// Partitions that had enough replicas in sync at the last check.
-    whole: SortedSet<(String, i32)>,
-    broken: Vec<String>,
-    told: usize,
+    healthy: SortedSet<(String, i32)>,
+    violations: Vec<String>,
+    reported: usize,
 }
 
-impl Watch {
-    fn new(player: &ScenarioRunner, world: &World, on: bool) -> Watch {
-        let mut watch = Watch { on, seen: u64::MAX, whole: SortedSet::new(), broken: Vec::new(), told: 0 };
-        watch.look(player, world);
-        watch
+impl MinIsrMonitor {
+    fn new(runner: &ScenarioRunner, world: &World, enabled: bool) -> MinIsrMonitor {
+        let mut monitor = MinIsrMonitor {
+            enabled,
+            seen: u64::MAX,
+            healthy: SortedSet::new(),
+            violations: Vec::new(),
+            reported: 0,
+        };
+        monitor.check(runner, world);
+        monitor
     }
 
-    fn look(&mut self, player: &ScenarioRunner, world: &World) {
-        if !self.on || self.seen == player.observer.cluster.partition_changes {
+    fn check(&mut self, runner: &ScenarioRunner, world: &World) {
+        if !self.enabled || self.seen == runner.observer.cluster.partition_changes {
             return;
         }
-        self.seen = player.observer.cluster.partition_changes;
-        let image = keep::newest_image(player, world);
-        for (at, state) in &player.observer.cluster.partitions {
-            let min = keep::min_isr(player, image, &at.0, state.replicas.len());
+        self.seen = runner.observer.cluster.partition_changes;
+        let image = keep::newest_image(runner, world);
+        for (at, state) in &runner.observer.cluster.partitions {
+            let min = keep::min_isr(runner, image, &at.0, state.replicas.len());
             if state.isr.len() >= min {
-                if !self.whole.contains(at) {
-                    self.whole.insert(at.clone());
+                if !self.healthy.contains(at) {
+                    self.healthy.insert(at.clone());
                 }
-            } else if self.whole.remove(at) {
-                let seconds = player.observer.seconds(world.now());
-                self.broken.push(format!(
+            } else if self.healthy.remove(at) {
+                let seconds = runner.observer.seconds(world.now());
+                self.violations.push(format!(
                     "chaos should have kept min_isr, but at {seconds:.3} s the ISR of {}-{} was {:?}, {min} needed",
                     at.0, at.1, state.isr
                 ));
@@ -431,18 +464,18 @@ impl Watch {
     }
 
     /// Returns the violations found since the last call.
-    fn news(&mut self) -> Vec<String> {
-        let news = self.broken[self.told..].to_vec();
-        self.told = self.broken.len();
-        news
+    fn take_new(&mut self) -> Vec<String> {
+        let take_new = self.violations[self.reported..].to_vec();
+        self.reported = self.violations.len();
+        take_new
     }
 }
 
 /// Returns true if any step, including nested ones, is `chaos`.
-pub fn any(steps: &[Step]) -> bool {
+pub fn contains_chaos(steps: &[Step]) -> bool {
     steps.iter().any(|step| match &step.verb {
         Verb::Chaos(_) => true,
-        Verb::Repeat(repeat) => any(&repeat.steps),
+        Verb::Repeat(repeat) => contains_chaos(&repeat.steps),
         _ => false,
     })
 }

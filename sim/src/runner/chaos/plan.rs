@@ -9,11 +9,11 @@
 //!   few kinds of faults find bugs that runs with all of them miss (Groce et al., "Swarm Testing", ISSTA
 //!   2012).
 
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
-use super::super::build::between;
+use super::super::build::nanos_range;
 use crate::scenario::{Chaos, ChaosKind};
-use crate::world::chance::{Chance, derive};
+use crate::world::rng::{SimRng, derive};
 
 /// A point in time at which a fault is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,22 +39,22 @@ impl Plan {
     /// Draws the plan for the `ordinal`-th chaos step of a run.
     pub fn new(seed: u64, ordinal: u32, chaos: &Chaos) -> Plan {
         let mut plan = Plan { seed, ordinal, slots: Vec::new() };
-        let mut kinds: Vec<(ChaosKind, u64, Chance)> = Vec::new();
+        let mut kinds: Vec<(ChaosKind, u64, SimRng)> = Vec::new();
         for (kind, weight) in plan.weights(chaos) {
             kinds.push((kind, weight, plan.stream(&format!("{}/which", kind.word()))));
         }
         // On average, one slot in `sparsity` is used.
-        let rare = if chaos.swarm { 1 + plan.stream("swarm/rate").below(3) } else { 1 };
+        let sparsity = if chaos.swarm { 1 + plan.stream("swarm/rate").below(3) } else { 1 };
         let (mut times, mut used) = (plan.stream("times"), plan.stream("swarm/used"));
         let mut at = Nanos::ZERO;
         for number in 0.. {
-            at = Nanos(at.0 + times.between(between(chaos.every)).0.max(1));
+            at = Nanos(at.0 + times.between(nanos_range(chaos.every)).0.max(1));
             if at.0 >= chaos.span.0 {
                 break;
             }
-            let kind = elected(&mut kinds);
+            let kind = pick_kind(&mut kinds);
             // Always use the first slot, since a chaos step without faults tests nothing.
-            if used.below(rare) == 0 || number == 0 {
+            if used.below(sparsity) == 0 || number == 0 {
                 plan.slots.push(Slot { number, at, kind });
             }
         }
@@ -69,35 +69,35 @@ impl Plan {
         }
         let mut drawn: Vec<(u64, ChaosKind, u64)> = Vec::new();
         for (kind, weight) in given {
-            let mut chance = self.stream(&format!("{}/swarm", kind.word()));
-            let (place, factor) = (chance.below(1 << 32), 1 << chance.below(3));
-            drawn.push((place, kind, weight * factor));
+            let mut rng = self.stream(&format!("{}/swarm", kind.word()));
+            let (rank, factor) = (rng.below(1 << 32), 1 << rng.below(3));
+            drawn.push((rank, kind, weight * factor));
         }
-        let within: Vec<_> = drawn.iter().filter(|(place, ..)| *place < (1 << 32) / 4 * 3).collect();
-        match within.is_empty() {
-            false => within.into_iter().map(|(_, kind, weight)| (*kind, *weight)).collect(),
+        let included: Vec<_> = drawn.iter().filter(|(rank, ..)| *rank < (1 << 32) / 4 * 3).collect();
+        match included.is_empty() {
+            false => included.into_iter().map(|(_, kind, weight)| (*kind, *weight)).collect(),
             // Keep at least one kind.
             true => drawn.iter().min().map(|(_, kind, weight)| (*kind, *weight)).into_iter().collect(),
         }
     }
 
-    fn stream(&self, purpose: &str) -> Chance {
+    fn stream(&self, purpose: &str) -> SimRng {
         derive(self.seed, &format!("chaos/{}/{purpose}", self.ordinal))
     }
 
     /// Returns the stream from which the fault of `slot` draws its parameters.
-    pub fn chance(&self, slot: &Slot) -> Chance {
+    pub fn rng(&self, slot: &Slot) -> SimRng {
         self.stream(&format!("{}/{}", slot.kind.word(), slot.number))
     }
 
     /// Returns the targets in the order in which the fault of `slot` tries them. Each has its own draw, so
     /// adding or removing a target does not reorder the others.
     pub fn order<T: Ord + Clone + AsRef<str>>(&self, slot: &Slot, targets: &[T]) -> Vec<T> {
-        let place = |target: &T| {
+        let rank = |target: &T| {
             let purpose = format!("{}/{}/{}", slot.kind.word(), slot.number, target.as_ref());
             self.stream(&purpose).below(u64::MAX)
         };
-        let mut all: Vec<(u64, T)> = targets.iter().map(|t| (place(t), t.clone())).collect();
+        let mut all: Vec<(u64, T)> = targets.iter().map(|t| (rank(t), t.clone())).collect();
         all.sort();
         all.into_iter().map(|(_, target)| target).collect()
     }
@@ -105,9 +105,9 @@ impl Plan {
 
 /// Picks the kind with the lowest draw relative to its weight. Every kind draws, regardless of which one
 /// wins.
-fn elected(kinds: &mut [(ChaosKind, u64, Chance)]) -> ChaosKind {
-    let scores = kinds.iter_mut().map(|(kind, weight, chance)| {
-        let draw = u128::from(minus_log2(chance.below(u64::MAX)));
+fn pick_kind(kinds: &mut [(ChaosKind, u64, SimRng)]) -> ChaosKind {
+    let scores = kinds.iter_mut().map(|(kind, weight, rng)| {
+        let draw = u128::from(minus_log2(rng.below(u64::MAX)));
         ((draw << 32) / u128::from(*weight), *kind)
     });
     scores.min().expect("a chaos step has at least one fault kind").1
@@ -118,17 +118,17 @@ fn elected(kinds: &mut [(ChaosKind, u64, Chance)]) -> ChaosKind {
 fn minus_log2(n: u64) -> u64 {
     let n = n | 1;
     let zeros = u64::from(n.leading_zeros());
-    let (mut x, mut places) = (u128::from(n << zeros), 0);
+    let (mut x, mut fraction) = (u128::from(n << zeros), 0);
     for _ in 0..32 {
         // x represents x / 2⁶³, in 1..2; squaring it doubles its logarithm.
         x = (x * x) >> 63;
-        places <<= 1;
+        fraction <<= 1;
         if x >= 1 << 64 {
-            places |= 1;
+            fraction |= 1;
             x >>= 1;
         }
     }
-    (64 << 32) - ((63 - zeros) << 32 | places)
+    (64 << 32) - ((63 - zeros) << 32 | fraction)
 }
 
 #[cfg(test)]
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn logarithms() {
+    fn minus_log2_is_accurate() {
         for n in [1, 3, (1 << 20) + 1, (1 << 40) + 1, u64::MAX / 3, u64::MAX] {
             let want = 64.0 - (n as f64).log2();
             let got = minus_log2(n) as f64 / 2f64.powi(32);
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn kinds_have_their_shares() {
+    fn kinds_are_picked_in_proportion_to_their_weights() {
         let plan = Plan::new(7, 0, &chaos(&[(ChaosKind::Kill, 3), (ChaosKind::Cut, 1)], false));
         let kills = plan.slots.iter().filter(|s| s.kind == ChaosKind::Kill).count();
         let share = kills as f64 / plan.slots.len() as f64;
@@ -166,7 +166,7 @@ mod tests {
 
     /// Removing a kind leaves the slots of the other kinds, and their draws, unchanged.
     #[test]
-    fn a_kind_less_leaves_the_others_as_they_were() {
+    fn removing_a_kind_keeps_the_slots_of_the_others() {
         let all: Vec<(ChaosKind, u32)> = ChaosKind::ALL.into_iter().map(|kind| (kind, 2)).collect();
         for swarm in [false, true] {
             for seed in 0..3 {
@@ -176,7 +176,7 @@ mod tests {
                     let less = Plan::new(seed, 0, &chaos(&rest, swarm));
                     for slot in whole.slots.iter().filter(|slot| slot.kind != out).step_by(7) {
                         assert!(less.slots.contains(slot), "without {}: {slot:?}", out.word());
-                        let mut draws = [&whole, &less].map(|plan| plan.chance(slot));
+                        let mut draws = [&whole, &less].map(|plan| plan.rng(slot));
                         let draws = draws.each_mut().map(|c| [c.below(1000), c.below(1000)]);
                         assert_eq!(draws[0], draws[1]);
                         let names = ["broker-1", "broker-2", "broker-3", "controller-101"];
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_less_leaves_the_order_of_the_others() {
+    fn removing_a_target_keeps_the_order_of_the_others() {
         let plan = Plan::new(7, 0, &chaos(&[(ChaosKind::Kill, 1)], false));
         let names = ["broker-1", "broker-2", "broker-3", "broker-4"];
         let mut firsts = wire::sorted::SortedSet::new();

@@ -3,7 +3,7 @@
 
 use reports::{RunReport, ScheduledStep};
 use serde_json::{Value, json};
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
 use crate::scenario::units;
 
@@ -39,7 +39,7 @@ impl Scheduled {
 /// the same times. With the same seed, the result gives the same run. Fails for a `chaos` step inside a
 /// `repeat`.
 pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, ScheduleError> {
-    let mut fixed = scenario.clone();
+    let mut with_fixed_steps = scenario.clone();
     let steps = scenario["steps"].as_array().ok_or(ScheduleError::NoSteps)?;
     let mut all = Vec::new();
     for (index, step) in steps.iter().enumerate() {
@@ -65,26 +65,26 @@ pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, Sche
         wait(span.0, &mut all);
     }
     if all.len() == steps.len() && all == *steps {
-        return Ok(fixed);
+        return Ok(with_fixed_steps);
     }
-    fixed["steps"] = Value::Array(all);
-    if !fixed["finally"].is_object() {
-        fixed["finally"] = json!({});
+    with_fixed_steps["steps"] = Value::Array(all);
+    if !with_fixed_steps["finally"].is_object() {
+        with_fixed_steps["finally"] = json!({});
     }
-    fixed["finally"]["restore"] = json!(true);
-    Ok(fixed)
+    with_fixed_steps["finally"]["restore"] = json!(true);
+    Ok(with_fixed_steps)
 }
 
 /// Returns the scenario's JSON with `swarm` replaced by the values that it drew in one run.
-pub fn settled(scenario: &Value, report: &RunReport) -> Value {
-    let mut settled = scenario.clone();
+pub fn with_drawn_options(scenario: &Value, report: &RunReport) -> Value {
+    let mut fixed = scenario.clone();
     for (option, value) in &report.options {
         let Some((parent, key)) = option.strip_prefix("drawn ").and_then(|at| at.rsplit_once('/')) else {
             continue;
         };
         let value: Value = serde_json::from_str(value).unwrap_or(Value::Null);
         let key = key.replace("~1", "/").replace("~0", "~");
-        match settled.pointer_mut(parent) {
+        match fixed.pointer_mut(parent) {
             Some(Value::Object(object)) => {
                 object.insert(key, value);
             }
@@ -96,8 +96,8 @@ pub fn settled(scenario: &Value, report: &RunReport) -> Value {
             _ => {}
         }
     }
-    if let Some(object) = settled.as_object_mut() {
+    if let Some(object) = fixed.as_object_mut() {
         object.remove("swarm");
     }
-    settled
+    fixed
 }

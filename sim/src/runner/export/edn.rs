@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use client::MessageId;
 
-use super::{About, Does, Entry, Export, Mop, Process, Value};
+use super::{Entry, Export, Mop, Payload, Process, Role, Value};
 use crate::checkers::jepsen::{F, Kind};
 
 impl Export {
@@ -12,20 +12,19 @@ impl Export {
     /// first.
     pub fn into_edn(mut self, origin: u64) -> String {
         let now = self.entries.last().map_or(origin, |entry| entry.at);
-        for own in self.clients.keys().copied().collect::<Vec<_>>() {
-            self.close(now, own);
+        for client_index in self.clients.keys().copied().collect::<Vec<_>>() {
+            self.close(now, client_index);
         }
-        let numbers = self.entries.iter().flat_map(|entry| match &entry.about {
-            About::Mops(mops) => mops.as_slice(),
+        let numbers = self.entries.iter().flat_map(|entry| match &entry.payload {
+            Payload::Mops(mops) => mops.as_slice(),
             _ => &[],
         });
         let sent = numbers.filter_map(|mop| match mop {
             Mop::Send { value, .. } => Some(self.number(*value, 0)),
             Mop::Poll(_) => None,
         });
-        let stride =
-            sent.max().map_or(1, |most| 10u64.saturating_pow(most.checked_ilog10().unwrap_or(0) + 1));
-        let mut text = self.head(stride);
+        let stride = sent.max().map_or(1, |max| 10u64.saturating_pow(max.checked_ilog10().unwrap_or(0) + 1));
+        let mut text = self.header(stride);
         for (index, entry) in self.entries.iter().enumerate() {
             self.line(&mut text, index, entry, origin, stride);
         }
@@ -33,21 +32,21 @@ impl Export {
     }
 
     /// Completes a client's operations that are still open at the end of the run.
-    fn close(&mut self, at: u64, own: usize) {
-        let open = match self.clients.get(&own).map(|known| &known.does) {
-            Some(Does::Sends { open, .. }) => !open.is_empty(),
-            Some(Does::Copies { open, .. }) => open.is_some(),
+    fn close(&mut self, at: u64, client_index: usize) {
+        let open = match self.clients.get(&client_index).map(|client| &client.role) {
+            Some(Role::Producer { open, .. }) => !open.is_empty(),
+            Some(Role::Copier { open, .. }) => open.is_some(),
             _ => false,
         };
         if open {
-            self.gone(at, own);
+            self.exited(at, client_index);
         }
     }
 
     /// Returns the comment header that explains the keys, values and processes.
-    fn head(&self, stride: u64) -> String {
+    fn header(&self, stride: u64) -> String {
         // A name with a line break would end the comment.
-        let line = reports::plain::line;
+        let line = reports::plain::sanitize_line;
         let title = line(&self.title);
         let mut text = format!("; The clients' history of {title}, as Jepsen's Kafka checker reads it.\n");
         for (key, (topic, partition)) in self.keys.iter().enumerate() {
@@ -64,8 +63,8 @@ impl Export {
                 "; value V + C * {stride}: the C-th further copy of message V in another topic, after an abort"
             );
         }
-        for known in self.clients.values().filter(|known| !known.processes.is_empty()) {
-            let _ = writeln!(text, "; {}: {}", known.name, ranges(&known.processes));
+        for client in self.clients.values().filter(|client| !client.processes.is_empty()) {
+            let _ = writeln!(text, "; {}: {}", client.name, ranges(&client.processes));
         }
         if let Some(reader) = self.reader {
             let _ = writeln!(text, "; the reader of everything at the end: process {reader}");
@@ -88,13 +87,16 @@ impl Export {
     }
 
     /// Determines which copy of a message a polled record is.
-    fn read(&self, key: usize, offset: i64, message: MessageId) -> Value {
-        let placed = self.placed.get(&(key, offset)).filter(|placed| placed.message == message);
-        placed.copied().unwrap_or(Value { message, copy: 0 })
+    fn value_at(&self, key: usize, offset: i64, message: MessageId) -> Value {
+        let copy_at_offset = self
+            .copy_at_offset
+            .get(&(key, offset))
+            .filter(|copy_at_offset| copy_at_offset.message == message);
+        copy_at_offset.copied().unwrap_or(Value { message, copy: 0 })
     }
 
     fn line(&self, text: &mut String, index: usize, entry: &Entry, origin: u64, stride: u64) {
-        let Entry { at, process, kind, f, about, error, rebalanced } = entry;
+        let Entry { at, process, kind, f, payload, error, rebalanced } = entry;
         let time = at.saturating_sub(origin);
         let _ = write!(
             text,
@@ -103,13 +105,13 @@ impl Export {
             f.keyword()
         );
         let invokes = *kind == Kind::Invoke;
-        match about {
-            About::Nothing => text.push_str("nil"),
-            About::Keys(keys) => {
+        match payload {
+            Payload::Nothing => text.push_str("nil"),
+            Payload::Keys(keys) => {
                 let keys: Vec<String> = keys.iter().map(usize::to_string).collect();
                 let _ = write!(text, "[{}]", keys.join(" "));
             }
-            About::Mops(mops) => {
+            Payload::Mops(mops) => {
                 text.push('[');
                 for (i, mop) in mops.iter().enumerate() {
                     text.push_str(if i > 0 { " " } else { "" });
@@ -149,7 +151,7 @@ impl Export {
                 {
                     let _ = write!(text, "{}{key} [", if i > 0 { ", " } else { "" });
                     for (i, (offset, message)) in records.iter().enumerate() {
-                        let number = self.number(self.read(*key, *offset, *message), stride);
+                        let number = self.number(self.value_at(*key, *offset, *message), stride);
                         let _ = write!(text, "{}[{offset} {number}]", if i > 0 { " " } else { "" });
                     }
                     text.push(']');

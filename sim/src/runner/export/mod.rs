@@ -18,7 +18,7 @@ mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{ClientEvent, Fate, MessageId, Polled};
+use client::{ClientEvent, FailureOutcome, MessageId, Polled};
 
 use crate::checkers::jepsen::{F, Kind};
 use crate::scenario::{Client, ClientKind, Scenario};
@@ -42,7 +42,7 @@ enum Mop {
 
 /// The `:value` of an operation.
 #[derive(Clone, Debug)]
-enum About {
+enum Payload {
     Nothing,
     Keys(Vec<usize>),
     Mops(Vec<Mop>),
@@ -55,15 +55,15 @@ struct Entry {
     process: Process,
     kind: Kind,
     f: F,
-    about: About,
+    payload: Payload,
     error: Option<&'static str>,
     rebalanced: BTreeSet<usize>,
 }
 
 /// A client's role in the history, with the state of its operations.
 #[derive(Clone, Debug)]
-enum Does {
-    Sends {
+enum Role {
+    Producer {
         /// Processes without an open operation.
         idle: BTreeSet<Process>,
         /// Process and key of each open send, by message number.
@@ -71,15 +71,15 @@ enum Does {
         /// Index among the scenario's producers.
         producer: u32,
     },
-    Polls {
+    Consumer {
         /// Topics of a group subscription, or `None` if the partitions are assigned manually.
-        subscribes: Option<Vec<String>>,
-        takes: BTreeSet<usize>,
+        subscription: Option<Vec<String>>,
+        assigned: BTreeSet<usize>,
         process: Option<Process>,
         /// Number of the last poll, and the index of its completion entry.
         last: Option<(u64, usize)>,
     },
-    Copies {
+    Copier {
         from: String,
         process: Option<Process>,
         open: Option<Transaction>,
@@ -94,7 +94,7 @@ struct Transaction {
     /// Consumed records, by poll number.
     polls: Vec<(u64, Mop)>,
     /// Source message of each copy, by the copier's message number.
-    made: BTreeMap<u64, MessageId>,
+    sources: BTreeMap<u64, MessageId>,
     /// Number that the copier will give to its next message.
     next: u64,
     /// Send of each copy, by the copier's message number.
@@ -103,9 +103,9 @@ struct Transaction {
 }
 
 #[derive(Clone, Debug)]
-struct Known {
+struct ClientState {
     name: String,
-    does: Does,
+    role: Role,
     processes: Vec<Process>,
 }
 
@@ -116,7 +116,7 @@ pub struct Export {
     producers: Vec<String>,
     /// Topic and partition of each key.
     keys: Vec<(String, i32)>,
-    key_of: BTreeMap<(String, i32), usize>,
+    key_index: BTreeMap<(String, i32), usize>,
     /// Topics that clients write to, which the final reader reads. `copied_to` is the subset that copiers
     /// write to.
     written: BTreeSet<String>,
@@ -124,14 +124,14 @@ pub struct Export {
     entries: Vec<Entry>,
     processes: Process,
     /// Keyed by the process's index among the observer's clients.
-    clients: BTreeMap<usize, Known>,
+    clients: BTreeMap<usize, ClientState>,
     reader: Option<Process>,
     /// Number of the final reader's last poll.
     last_read: u64,
     /// Number of times that each message was sent to each key in a transaction.
     copies: BTreeMap<(usize, MessageId), u32>,
     /// The copy at each key and offset.
-    placed: BTreeMap<(usize, i64), Value>,
+    copy_at_offset: BTreeMap<(usize, i64), Value>,
     /// Number of polled records that no producer of the scenario wrote.
     foreign: u64,
 }
@@ -144,7 +144,7 @@ impl Export {
             title: format!("{}{variant}, seed {seed}", scenario.name),
             producers: scenario.producer_names(),
             keys: Vec::new(),
-            key_of: BTreeMap::new(),
+            key_index: BTreeMap::new(),
             written: BTreeSet::new(),
             copied_to: BTreeSet::new(),
             entries: Vec::new(),
@@ -153,7 +153,7 @@ impl Export {
             reader: None,
             last_read: 0,
             copies: BTreeMap::new(),
-            placed: BTreeMap::new(),
+            copy_at_offset: BTreeMap::new(),
             foreign: 0,
         };
         for topic in &scenario.topics {
@@ -181,135 +181,136 @@ impl Export {
     }
 
     fn key(&mut self, topic: &str, partition: i32) -> usize {
-        if let Some(&key) = self.key_of.get(&(topic.to_owned(), partition)) {
+        if let Some(&key) = self.key_index.get(&(topic.to_owned(), partition)) {
             return key;
         }
         self.keys.push((topic.to_owned(), partition));
-        self.key_of.insert((topic.to_owned(), partition), self.keys.len() - 1);
+        self.key_index.insert((topic.to_owned(), partition), self.keys.len() - 1);
         self.keys.len() - 1
     }
 
-    fn keys_of(&self, topics: &[String]) -> Vec<usize> {
-        let of_topics = self.keys.iter().enumerate().filter(|(_, (topic, _))| topics.contains(topic));
-        of_topics.map(|(key, _)| key).collect()
+    fn topic_keys(&self, topics: &[String]) -> Vec<usize> {
+        let matching = self.keys.iter().enumerate().filter(|(_, (topic, _))| topics.contains(topic));
+        matching.map(|(key, _)| key).collect()
     }
 
     // --- client lifecycle
 
     /// Registers a client process before it starts. `client_index` is its index among the observer's clients.
-    pub fn client(&mut self, own: usize, name: &str, client: &Client) {
-        let does = match &client.kind {
+    pub fn client(&mut self, client_index: usize, name: &str, client: &Client) {
+        let role = match &client.kind {
             ClientKind::Producer { .. } => {
                 let Some(producer) = self.producers.iter().position(|p| p == name) else { return };
-                Does::Sends { idle: BTreeSet::new(), open: BTreeMap::new(), producer: producer as u32 }
+                Role::Producer { idle: BTreeSet::new(), open: BTreeMap::new(), producer: producer as u32 }
             }
             ClientKind::Consumer { topics, group, partitions, .. } => {
-                let takes = partitions.iter().map(|(topic, partition)| self.key(topic, *partition)).collect();
-                let subscribes = group.as_ref().filter(|_| !topics.is_empty()).map(|_| topics.clone());
-                Does::Polls { subscribes, takes, process: None, last: None }
+                let assigned =
+                    partitions.iter().map(|(topic, partition)| self.key(topic, *partition)).collect();
+                let subscription = group.as_ref().filter(|_| !topics.is_empty()).map(|_| topics.clone());
+                Role::Consumer { subscription, assigned, process: None, last: None }
             }
             ClientKind::Transactional { from, .. } => {
-                Does::Copies { from: from.clone(), process: None, open: None }
+                Role::Copier { from: from.clone(), process: None, open: None }
             }
             ClientKind::Admin { .. } | ClientKind::Hostile { .. } => return,
         };
-        let processes = self.clients.get(&own).map_or(Vec::new(), |known| known.processes.clone());
-        self.clients.insert(own, Known { name: name.to_owned(), does, processes });
+        let processes = self.clients.get(&client_index).map_or(Vec::new(), |state| state.processes.clone());
+        self.clients.insert(client_index, ClientState { name: name.to_owned(), role, processes });
     }
 
     /// Records the start of a client process.
-    pub fn started(&mut self, at: u64, own: usize) {
-        let Some(known) = self.clients.get(&own) else { return };
-        let (f, keys) = match &known.does {
-            Does::Sends { .. } => return,
-            Does::Polls { subscribes: Some(topics), .. } => (F::Subscribe, self.keys_of(topics)),
-            Does::Polls { takes, .. } => (F::Assign, takes.iter().copied().collect()),
-            Does::Copies { from, .. } => (F::Subscribe, self.keys_of(std::slice::from_ref(from))),
+    pub fn started(&mut self, at: u64, client_index: usize) {
+        let Some(state) = self.clients.get(&client_index) else { return };
+        let (f, keys) = match &state.role {
+            Role::Producer { .. } => return,
+            Role::Consumer { subscription: Some(topics), .. } => (F::Subscribe, self.topic_keys(topics)),
+            Role::Consumer { assigned, .. } => (F::Assign, assigned.iter().copied().collect()),
+            Role::Copier { from, .. } => (F::Subscribe, self.topic_keys(std::slice::from_ref(from))),
         };
-        let new = self.new_process(own);
-        if let Some(Does::Polls { process, .. } | Does::Copies { process, .. }) =
-            self.clients.get_mut(&own).map(|known| &mut known.does)
+        let new = self.new_process(client_index);
+        if let Some(Role::Consumer { process, .. } | Role::Copier { process, .. }) =
+            self.clients.get_mut(&client_index).map(|state| &mut state.role)
         {
             *process = Some(new);
         }
-        self.at_once(at, new, f, About::Keys(keys), Kind::Ok);
+        self.record_instant_op(at, new, f, Payload::Keys(keys), Kind::Ok);
     }
 
     /// Records the exit of a client process. The outcome of its open operations stays unknown.
-    pub fn gone(&mut self, at: u64, own: usize) {
-        let Some(mut known) = self.clients.remove(&own) else { return };
-        match &mut known.does {
-            Does::Sends { idle, open, producer } => {
+    pub fn exited(&mut self, at: u64, client_index: usize) {
+        let Some(mut state) = self.clients.remove(&client_index) else { return };
+        match &mut state.role {
+            Role::Producer { idle, open, producer } => {
                 for (number, (process, key)) in std::mem::take(open) {
-                    let sent = Mop::Send { key, offset: None, value: plain(*producer, number) };
+                    let sent = Mop::Send { key, offset: None, value: original(*producer, number) };
                     self.complete(at, process, Kind::Info, F::Send, vec![sent], Some("client-gone"));
                 }
                 if let Some(process) = std::mem::take(idle).first() {
-                    self.at_once(at, *process, F::Crash, About::Nothing, Kind::Info);
+                    self.record_instant_op(at, *process, F::Crash, Payload::Nothing, Kind::Info);
                 }
             }
-            Does::Polls { process, last, .. } => {
+            Role::Consumer { process, last, .. } => {
                 *last = None;
                 if let Some(process) = process.take() {
-                    self.at_once(at, process, F::Crash, About::Nothing, Kind::Info);
+                    self.record_instant_op(at, process, F::Crash, Payload::Nothing, Kind::Info);
                 }
             }
-            Does::Copies { process, open, .. } => {
+            Role::Copier { process, open, .. } => {
                 if let Some(process) = process.take() {
                     match open.take() {
                         Some(transaction) => {
-                            self.end(at, process, transaction, Kind::Info, Some("client-gone"))
+                            self.end_transaction(at, process, transaction, Kind::Info, Some("client-gone"))
                         }
-                        None => self.at_once(at, process, F::Crash, About::Nothing, Kind::Info),
+                        None => self.record_instant_op(at, process, F::Crash, Payload::Nothing, Kind::Info),
                     }
                 }
             }
         }
-        self.clients.insert(own, known);
+        self.clients.insert(client_index, state);
     }
 
-    fn new_process(&mut self, own: usize) -> Process {
+    fn new_process(&mut self, client_index: usize) -> Process {
         let process = self.processes;
         self.processes += 1;
-        if let Some(known) = self.clients.get_mut(&own) {
-            known.processes.push(process);
+        if let Some(state) = self.clients.get_mut(&client_index) {
+            state.processes.push(process);
         }
         process
     }
 
     // --- client events
 
-    pub fn hear(&mut self, at: u64, own: usize, event: &ClientEvent) {
+    pub fn on_client_event(&mut self, at: u64, client_index: usize, event: &ClientEvent) {
         // Take the client out of the map, so that both it and the history can be mutated.
-        let Some(mut known) = self.clients.remove(&own) else { return };
-        match &mut known.does {
-            Does::Sends { idle, open, producer } => {
+        let Some(mut state) = self.clients.remove(&client_index) else { return };
+        match &mut state.role {
+            Role::Producer { idle, open, producer } => {
                 let before = self.processes;
-                self.hear_producer(at, (idle, open, *producer), event);
-                known.processes.extend(before..self.processes);
+                self.on_producer_event(at, (idle, open, *producer), event);
+                state.processes.extend(before..self.processes);
             }
-            Does::Polls { subscribes, takes, process: Some(process), last } => {
+            Role::Consumer { subscription, assigned, process: Some(process), last } => {
                 if let ClientEvent::Polled(polled) = event {
                     let key = self.key(&polled.partition.topic, polled.partition.partition);
                     // A topic that is consumed in full has gained a partition.
-                    if subscribes.is_none() && takes.insert(key) {
-                        let keys = takes.iter().copied().collect();
-                        self.at_once(at, *process, F::Assign, About::Keys(keys), Kind::Ok);
+                    if subscription.is_none() && assigned.insert(key) {
+                        let keys = assigned.iter().copied().collect();
+                        self.record_instant_op(at, *process, F::Assign, Payload::Keys(keys), Kind::Ok);
                         *last = None;
                     }
                     self.polled(at, *process, last, polled);
                 }
             }
-            Does::Copies { process: Some(process), open, .. } => {
+            Role::Copier { process: Some(process), open, .. } => {
                 let process = *process;
-                self.hear_copier(at, process, open, event);
+                self.on_copier_event(at, process, open, event);
             }
-            Does::Polls { .. } | Does::Copies { .. } => {}
+            Role::Consumer { .. } | Role::Copier { .. } => {}
         }
-        self.clients.insert(own, known);
+        self.clients.insert(client_index, state);
     }
 
-    fn hear_producer(
+    fn on_producer_event(
         &mut self,
         at: u64,
         (idle, open, producer): (&mut BTreeSet<Process>, &mut BTreeMap<u64, (Process, usize)>, u32),
@@ -318,35 +319,35 @@ impl Export {
         match event {
             ClientEvent::BatchSent { partition, records, .. } => {
                 let key = self.key(&partition.topic, partition.partition);
-                for made in records.iter() {
-                    if open.contains_key(&made.number) {
+                for record in records.iter() {
+                    if open.contains_key(&record.number) {
                         continue;
                     }
                     let process = idle.pop_first().unwrap_or_else(|| {
                         self.processes += 1;
                         self.processes - 1
                     });
-                    open.insert(made.number, (process, key));
-                    let sent = Mop::Send { key, offset: None, value: plain(producer, made.number) };
-                    self.tell(at, process, Kind::Invoke, F::Send, About::Mops(vec![sent]));
+                    open.insert(record.number, (process, key));
+                    let sent = Mop::Send { key, offset: None, value: original(producer, record.number) };
+                    self.push_entry(at, process, Kind::Invoke, F::Send, Payload::Mops(vec![sent]));
                 }
             }
             ClientEvent::BatchAcked { base_offset, records, .. } => {
-                for (i, made) in records.iter().enumerate() {
-                    let Some((process, key)) = open.remove(&made.number) else { continue };
+                for (i, record) in records.iter().enumerate() {
+                    let Some((process, key)) = open.remove(&record.number) else { continue };
                     let offset = (*base_offset >= 0).then_some(base_offset + i as i64);
-                    let sent = Mop::Send { key, offset, value: plain(producer, made.number) };
+                    let sent = Mop::Send { key, offset, value: original(producer, record.number) };
                     self.complete(at, process, Kind::Ok, F::Send, vec![sent], None);
                     idle.insert(process);
                 }
             }
             ClientEvent::BatchFailed { error, fate, records, .. } => {
-                for made in records.iter() {
-                    let Some((process, key)) = open.remove(&made.number) else { continue };
-                    let sent = Mop::Send { key, offset: None, value: plain(producer, made.number) };
-                    let kind = if *fate == Fate::Failed { Kind::Fail } else { Kind::Info };
+                for record in records.iter() {
+                    let Some((process, key)) = open.remove(&record.number) else { continue };
+                    let sent = Mop::Send { key, offset: None, value: original(producer, record.number) };
+                    let kind = if *fate == FailureOutcome::Failed { Kind::Fail } else { Kind::Info };
                     self.complete(at, process, kind, F::Send, vec![sent], Some(error));
-                    if *fate == Fate::Failed {
+                    if *fate == FailureOutcome::Failed {
                         idle.insert(process);
                     }
                 }
@@ -361,28 +362,29 @@ impl Export {
         let part = self.part(polled);
         if let Some((poll, entry)) = *last
             && poll == polled.poll
-            && let About::Mops(mops) = &mut self.entries[entry].about
+            && let Payload::Mops(mops) = &mut self.entries[entry].payload
             && let Some(Mop::Poll(parts)) = mops.first_mut()
         {
-            add(parts, part);
+            merge_into_poll(parts, part);
             return;
         }
-        self.tell(at, process, Kind::Invoke, F::Poll, About::Mops(vec![Mop::Poll(Vec::new())]));
+        self.push_entry(at, process, Kind::Invoke, F::Poll, Payload::Mops(vec![Mop::Poll(Vec::new())]));
         let mut parts = Vec::new();
-        add(&mut parts, part);
+        merge_into_poll(&mut parts, part);
         self.complete(at, process, Kind::Ok, F::Poll, vec![Mop::Poll(parts)], None);
         *last = Some((polled.poll, self.entries.len() - 1));
     }
 
     fn part(&mut self, polled: &Polled) -> (usize, Vec<(i64, MessageId)>) {
         let key = self.key(&polled.partition.topic, polled.partition.partition);
-        let known = polled.records.iter().filter(|record| record.message.client != MessageId::FOREIGN);
-        let known: Vec<(i64, MessageId)> = known.map(|record| (record.offset, record.message)).collect();
-        self.foreign += (polled.records.len() - known.len()) as u64;
-        (key, known)
+        let recognized = polled.records.iter().filter(|record| record.message.client != MessageId::FOREIGN);
+        let recognized: Vec<(i64, MessageId)> =
+            recognized.map(|record| (record.offset, record.message)).collect();
+        self.foreign += (polled.records.len() - recognized.len()) as u64;
+        (key, recognized)
     }
 
-    pub fn hear_reader(&mut self, at: u64, event: &ClientEvent) {
+    pub fn on_reader_event(&mut self, at: u64, event: &ClientEvent) {
         let process = match self.reader {
             Some(process) => process,
             None => {
@@ -390,8 +392,8 @@ impl Export {
                 self.processes += 1;
                 self.reader = Some(process);
                 let topics: Vec<String> = self.written.iter().cloned().collect();
-                let keys = self.keys_of(&topics);
-                self.at_once(at, process, F::Assign, About::Keys(keys), Kind::Ok);
+                let keys = self.topic_keys(&topics);
+                self.record_instant_op(at, process, F::Assign, Payload::Keys(keys), Kind::Ok);
                 process
             }
         };
@@ -406,7 +408,13 @@ impl Export {
             }
             // The reader has reached the end, which an empty poll indicates.
             ClientEvent::ClientClosed => {
-                self.tell(at, process, Kind::Invoke, F::Poll, About::Mops(vec![Mop::Poll(Vec::new())]));
+                self.push_entry(
+                    at,
+                    process,
+                    Kind::Invoke,
+                    F::Poll,
+                    Payload::Mops(vec![Mop::Poll(Vec::new())]),
+                );
                 self.complete(at, process, Kind::Ok, F::Poll, vec![Mop::Poll(Vec::new())], None);
             }
             _ => {}
@@ -415,9 +423,9 @@ impl Export {
 
     // --- operations
 
-    fn tell(&mut self, at: u64, process: Process, kind: Kind, f: F, about: About) {
+    fn push_entry(&mut self, at: u64, process: Process, kind: Kind, f: F, payload: Payload) {
         let (error, rebalanced) = (None, BTreeSet::new());
-        self.entries.push(Entry { at, process, kind, f, about, error, rebalanced });
+        self.entries.push(Entry { at, process, kind, f, payload, error, rebalanced });
     }
 
     fn complete(
@@ -429,26 +437,29 @@ impl Export {
         mops: Vec<Mop>,
         error: Option<&'static str>,
     ) {
-        self.tell(at, process, kind, f, About::Mops(mops));
+        self.push_entry(at, process, kind, f, Payload::Mops(mops));
         self.entries.last_mut().expect("an entry was pushed above").error = error;
     }
 
     /// Records an operation that completes immediately.
-    fn at_once(&mut self, at: u64, process: Process, f: F, about: About, kind: Kind) {
-        self.tell(at, process, Kind::Invoke, f, about.clone());
-        self.tell(at, process, kind, f, about);
+    fn record_instant_op(&mut self, at: u64, process: Process, f: F, payload: Payload, kind: Kind) {
+        self.push_entry(at, process, Kind::Invoke, f, payload.clone());
+        self.push_entry(at, process, kind, f, payload);
     }
 }
 
 /// Returns the value of an original message, as opposed to a later copy.
-fn plain(producer: u32, number: u64) -> Value {
+fn original(producer: u32, number: u64) -> Value {
     Value { message: MessageId { client: producer, number: number as u32 }, copy: 0 }
 }
 
 /// Merges one partition's records into a poll.
-fn add(parts: &mut Vec<(usize, Vec<(i64, MessageId)>)>, (key, records): (usize, Vec<(i64, MessageId)>)) {
-    match parts.iter_mut().find(|(known, _)| *known == key) {
-        Some((_, known)) => known.extend(records),
+fn merge_into_poll(
+    parts: &mut Vec<(usize, Vec<(i64, MessageId)>)>,
+    (key, records): (usize, Vec<(i64, MessageId)>),
+) {
+    match parts.iter_mut().find(|(existing, _)| *existing == key) {
+        Some((_, existing)) => existing.extend(records),
         None => parts.push((key, records)),
     }
 }

@@ -2,13 +2,13 @@
 //! ends.
 
 use client::event::TransactionEnd;
-use client::{ClientEvent, Made, MessageId, TopicPartition};
+use client::{ClientEvent, MessageId, SubmittedMessage, TopicPartition};
 
-use super::{About, Export, Mop, Process, Transaction, Value, add};
+use super::{Export, Mop, Payload, Process, Transaction, Value, merge_into_poll};
 use crate::checkers::jepsen::{F, Kind};
 
 impl Export {
-    pub(super) fn hear_copier(
+    pub(super) fn on_copier_event(
         &mut self,
         at: u64,
         process: Process,
@@ -17,7 +17,7 @@ impl Export {
     ) {
         match (event, open.as_mut()) {
             (ClientEvent::TransactionBegan { .. }, None) => {
-                self.tell(at, process, Kind::Invoke, F::Txn, About::Mops(Vec::new()));
+                self.push_entry(at, process, Kind::Invoke, F::Txn, Payload::Mops(Vec::new()));
                 *open = Some(Transaction { entry: self.entries.len() - 1, ..Transaction::default() });
             }
             (ClientEvent::TransactionEnded { end, .. }, Some(_)) => {
@@ -27,20 +27,20 @@ impl Export {
                     TransactionEnd::Aborted => (Kind::Fail, Some("aborted")),
                     TransactionEnd::Indefinite => (Kind::Info, Some("commit-in-doubt")),
                 };
-                self.end(at, process, transaction, kind, error);
+                self.end_transaction(at, process, transaction, kind, error);
             }
             (ClientEvent::MessagesMade { first, .. }, Some(transaction)) => transaction.next = *first,
             (ClientEvent::Polled(polled), Some(transaction)) => {
                 for record in &polled.records {
-                    transaction.made.insert(transaction.next, record.message);
+                    transaction.sources.insert(transaction.next, record.message);
                     transaction.next += 1;
                 }
                 let part = self.part(polled);
                 match transaction.polls.last_mut() {
-                    Some((poll, Mop::Poll(parts))) if *poll == polled.poll => add(parts, part),
+                    Some((poll, Mop::Poll(parts))) if *poll == polled.poll => merge_into_poll(parts, part),
                     _ => {
                         let mut parts = Vec::new();
-                        add(&mut parts, part);
+                        merge_into_poll(&mut parts, part);
                         transaction.polls.push((polled.poll, Mop::Poll(parts)));
                     }
                 }
@@ -64,31 +64,36 @@ impl Export {
         }
     }
 
-    fn copy_sent(&mut self, transaction: &mut Transaction, partition: &TopicPartition, records: &[Made]) {
+    fn copy_sent(
+        &mut self,
+        transaction: &mut Transaction,
+        partition: &TopicPartition,
+        records: &[SubmittedMessage],
+    ) {
         let key = self.key(&partition.topic, partition.partition);
-        for made in records {
-            let Some(&message) = transaction.made.get(&made.number) else { continue };
-            if message.client == MessageId::FOREIGN || transaction.sends.contains_key(&made.number) {
+        for record in records {
+            let Some(&message) = transaction.sources.get(&record.number) else { continue };
+            if message.client == MessageId::FOREIGN || transaction.sends.contains_key(&record.number) {
                 continue;
             }
             let copies = self.copies.entry((key, message)).or_insert(0);
             let value = Value { message, copy: *copies };
             *copies += 1;
-            transaction.sends.insert(made.number, Mop::Send { key, offset: None, value });
+            transaction.sends.insert(record.number, Mop::Send { key, offset: None, value });
         }
     }
 
-    fn copy_acked(&mut self, transaction: &mut Transaction, base: i64, records: &[Made]) {
-        for (i, made) in records.iter().enumerate().filter(|_| base >= 0) {
-            if let Some(Mop::Send { key, offset, value }) = transaction.sends.get_mut(&made.number) {
+    fn copy_acked(&mut self, transaction: &mut Transaction, base: i64, records: &[SubmittedMessage]) {
+        for (i, record) in records.iter().enumerate().filter(|_| base >= 0) {
+            if let Some(Mop::Send { key, offset, value }) = transaction.sends.get_mut(&record.number) {
                 *offset = Some(base + i as i64);
-                self.placed.insert((*key, base + i as i64), *value);
+                self.copy_at_offset.insert((*key, base + i as i64), *value);
             }
         }
     }
 
     /// Completes a transaction. Its contents are known only now, so this also fills in the invocation.
-    pub(super) fn end(
+    pub(super) fn end_transaction(
         &mut self,
         at: u64,
         process: Process,
@@ -98,11 +103,11 @@ impl Export {
     ) {
         let polls = transaction.polls.into_iter().map(|(_, poll)| poll);
         let mops: Vec<Mop> = polls.chain(transaction.sends.into_values()).collect();
-        let asked = mops.iter().map(|mop| match *mop {
+        let invocation = mops.iter().map(|mop| match *mop {
             Mop::Send { key, value, .. } => Mop::Send { key, offset: None, value },
             Mop::Poll(_) => Mop::Poll(Vec::new()),
         });
-        self.entries[transaction.entry].about = About::Mops(asked.collect());
+        self.entries[transaction.entry].payload = Payload::Mops(invocation.collect());
         self.complete(at, process, kind, F::Txn, mops, error);
         self.entries.last_mut().expect("an entry was pushed above").rebalanced = transaction.rebalanced;
     }

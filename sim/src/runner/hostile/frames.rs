@@ -9,7 +9,7 @@ use wire::ApiKey;
 use wire::schema::{Field, Schema, Type};
 
 use crate::scenario::Attack;
-use crate::world::chance::Chance;
+use crate::world::rng::SimRng;
 
 /// APIs whose requests may be well-formed: they only read, or write data that no other client uses.
 const HARMLESS: [ApiKey; 24] = [
@@ -47,70 +47,70 @@ const DEPTH: u32 = 4;
 
 /// Generator of hostile frames.
 #[derive(Clone, Debug)]
-pub struct Frames {
-    chance: Chance,
+pub struct FrameGenerator {
+    rng: SimRng,
     /// Names of existing topics.
     topics: Vec<String>,
     correlation: i32,
 }
 
-impl Frames {
-    pub fn new(chance: Chance, topics: Vec<String>) -> Frames {
-        Frames { chance, topics, correlation: 0 }
+impl FrameGenerator {
+    pub fn new(rng: SimRng, topics: Vec<String>) -> FrameGenerator {
+        FrameGenerator { rng, topics, correlation: 0 }
     }
 
     /// Returns a random number in `0..bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
-        self.chance.below(bound)
+        self.rng.below(bound)
     }
 
     /// Generates a frame for `attack`, including its size prefix.
     pub fn frame(&mut self, attack: Attack) -> BytesMut {
         match attack {
             Attack::Garbage => {
-                let len = self.chance.below(2_048) as usize;
+                let len = self.rng.below(2_048) as usize;
                 let body = self.random(len);
                 prefixed(body.len() as i32, &body)
             }
             Attack::Huge => {
                 let sizes = [i32::MAX, i32::MIN, -1, 104_857_601, 1 << 30];
-                let size = sizes[self.chance.below(sizes.len() as u64) as usize];
+                let size = sizes[self.rng.below(sizes.len() as u64) as usize];
                 let body = self.random(64);
                 prefixed(size, &body)
             }
             Attack::Unfinished => {
                 let api = self.any_version();
-                let body = self.whole(api);
-                let more = 1 + self.chance.below(1 << 20) as i32;
+                let body = self.well_formed(api);
+                let more = 1 + self.rng.below(1 << 20) as i32;
                 prefixed(body.len() as i32 + more, &body)
             }
             Attack::Truncated => {
                 let api = self.any_version();
-                let mut body = self.whole(api);
-                let keep = self.chance.below(body.len() as u64) as usize;
+                let mut body = self.well_formed(api);
+                let keep = self.rng.below(body.len() as u64) as usize;
                 body.truncate(keep);
                 prefixed(body.len() as i32, &body)
             }
             Attack::OldVersion => self.old_version(),
             Attack::Counts => {
                 let api = self.any_version();
-                let nth = 1 + self.chance.below(3) as u32;
+                let nth = 1 + self.rng.below(3) as u32;
                 let body = self.body(api, Some(nth), 0);
                 prefixed(body.len() as i32, &body)
             }
             Attack::Damaged => {
                 let api = self.any_version();
-                let mut body = self.whole(api);
+                let mut body = self.well_formed(api);
                 // Leave the API key intact, so that the request cannot turn into one that is not harmless.
-                for _ in 0..=self.chance.below(4) {
-                    let at = 2 + self.chance.below(body.len() as u64 - 2) as usize;
-                    body[at] ^= 1 << self.chance.below(8);
+                for _ in 0..=self.rng.below(4) {
+                    let at = 2 + self.rng.below(body.len() as u64 - 2) as usize;
+                    body[at] ^= 1 << self.rng.below(8);
                 }
                 prefixed(body.len() as i32, &body)
             }
             Attack::Stale => {
                 let api = self.any_version();
-                let body = self.whole(api);
+                let body = self.well_formed(api);
                 prefixed(body.len() as i32, &body)
             }
             Attack::Large => {
@@ -122,36 +122,36 @@ impl Frames {
     }
 
     fn any_version(&mut self) -> (ApiKey, i16) {
-        let key = HARMLESS[self.chance.below(HARMLESS.len() as u64) as usize];
+        let key = HARMLESS[self.rng.below(HARMLESS.len() as u64) as usize];
         let versions = Schema::request(key).versions;
         let span = (versions.max - versions.min) as u64 + 1;
-        (key, versions.min + self.chance.below(span) as i16)
+        (key, versions.min + self.rng.below(span) as i16)
     }
 
     fn old_version(&mut self) -> BytesMut {
         let (key, version) = self.any_version();
-        let mut body = self.whole((key, version));
-        if self.chance.below(2) == 0 {
-            let key = self.chance.below(1 << 16) as i16;
+        let mut body = self.well_formed((key, version));
+        if self.rng.below(2) == 0 {
+            let key = self.rng.below(1 << 16) as i16;
             // Even if the random key is a known API, the version below is not supported.
             body[..2].copy_from_slice(&key.to_be_bytes());
         }
-        let version = match self.chance.below(3) {
+        let version = match self.rng.below(3) {
             0 => -1,
             1 => i16::MAX,
-            _ => Schema::request(key).versions.max + 1 + self.chance.below(50) as i16,
+            _ => Schema::request(key).versions.max + 1 + self.rng.below(50) as i16,
         };
         body[2..4].copy_from_slice(&version.to_be_bytes());
         prefixed(body.len() as i32, &body)
     }
 
-    fn whole(&mut self, api: (ApiKey, i16)) -> BytesMut {
+    fn well_formed(&mut self, api: (ApiKey, i16)) -> BytesMut {
         self.body(api, None, 0)
     }
 
     /// Generates a request header and body. `oversized_list` is the 1-based index of a list that claims to be
     /// longer than any frame. `large` is the size of the first string or byte field.
-    fn body(&mut self, (key, version): (ApiKey, i16), lie: Option<u32>, large: usize) -> BytesMut {
+    fn body(&mut self, (key, version): (ApiKey, i16), oversized_list: Option<u32>, large: usize) -> BytesMut {
         let mut out = BytesMut::new();
         self.correlation = self.correlation.wrapping_add(1);
         out.put_i16(key as i16);
@@ -165,29 +165,29 @@ impl Frames {
             out.put_u8(0);
         }
         let flexible = key.is_flexible(version);
-        let mut writing = Writing { frames: self, out: &mut out, version, flexible, lie, large };
-        writing.fields(Schema::request(key).fields, DEPTH);
+        let mut writer = BodyWriter { frames: self, out: &mut out, version, flexible, oversized_list, large };
+        writer.fields(Schema::request(key).fields, DEPTH);
         out
     }
 
     fn random(&mut self, len: usize) -> Vec<u8> {
-        (0..len).map(|_| self.chance.below(256) as u8).collect()
+        (0..len).map(|_| self.rng.below(256) as u8).collect()
     }
 }
 
 /// State for writing one request body.
-struct Writing<'a> {
-    frames: &'a mut Frames,
+struct BodyWriter<'a> {
+    frames: &'a mut FrameGenerator,
     out: &'a mut BytesMut,
     version: i16,
     flexible: bool,
-    lie: Option<u32>,
+    oversized_list: Option<u32>,
     large: usize,
 }
 
-impl Writing<'_> {
+impl BodyWriter<'_> {
     fn below(&mut self, bound: u64) -> u64 {
-        self.frames.chance.below(bound)
+        self.frames.rng.below(bound)
     }
 
     fn fields(&mut self, fields: &[Field], depth: u32) {
@@ -204,8 +204,8 @@ impl Writing<'_> {
     fn value(&mut self, name: &str, ty: Type, depth: u32) {
         match ty {
             Type::Bool => {
-                let truth = self.below(2) as u8;
-                self.out.put_u8(truth);
+                let flag = self.below(2) as u8;
+                self.out.put_u8(flag);
             }
             Type::Int8 => {
                 let n = self.number(name) as i8;
@@ -249,10 +249,10 @@ impl Writing<'_> {
     }
 
     fn list(&mut self, name: &str, element: Type, depth: u32) {
-        if let Some(nth) = &mut self.lie {
+        if let Some(nth) = &mut self.oversized_list {
             *nth -= 1;
             if *nth == 0 {
-                self.lie = None;
+                self.oversized_list = None;
                 if self.flexible {
                     put_varint(self.out, u32::MAX);
                 } else {
@@ -337,16 +337,16 @@ fn put_varint(out: &mut BytesMut, mut n: u32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::chance::derive;
+    use crate::world::rng::derive;
 
     /// The generator and the decoders agree on the format of well-formed requests.
     #[test]
-    fn stale_requests_can_be_read() {
-        let mut frames = Frames::new(derive(1, "test"), vec!["orders".to_owned()]);
+    fn well_formed_requests_decode() {
+        let mut frames = FrameGenerator::new(derive(1, "test"), vec!["orders".to_owned()]);
         let mut seen = wire::sorted::SortedSet::new();
         for _ in 0..2_000 {
             let api = frames.any_version();
-            let body = frames.whole(api);
+            let body = frames.well_formed(api);
             let rope = wire::Rope::from(body.freeze());
             let mut reader = wire::Reader::new(&rope);
             wire::frame::RequestHeader::decode(&mut reader).unwrap();

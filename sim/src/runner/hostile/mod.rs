@@ -12,18 +12,18 @@ use std::any::Any;
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use wire::Rope;
-use wire::drive::{ConnId, Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 
 use crate::scenario::Attack;
-use crate::world::chance::Chance;
+use crate::world::rng::SimRng;
 use crate::world::{Boot, Machine};
-use frames::Frames;
+use frames::FrameGenerator;
 
 /// Maximum number of open connections.
-const CONNECTIONS: usize = 6;
+const MAX_CONNECTIONS: usize = 6;
 /// Maximum number of frames that are sent without reading a response.
-const BURST: u64 = 20;
+const MAX_BURST: u64 = 20;
 
 /// Configuration of a hostile client.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ pub struct HostileSpec {
 pub struct Counts {
     /// Number of frames sent, by attack.
     pub sent: SortedMap<Attack, u64>,
-    pub answered: u64,
+    pub responses: u64,
     /// Connections closed by brokers.
     pub closed: u64,
     /// Connection attempts that failed.
@@ -54,9 +54,9 @@ pub struct Counts {
 #[derive(Clone)]
 pub struct Hostile {
     spec: HostileSpec,
-    frames: Frames,
+    frames: FrameGenerator,
     next_at: Instant,
-    left: u64,
+    remaining: u64,
     /// True for connections that are established.
     conns: SortedMap<ConnId, bool>,
     pub counts: Counts,
@@ -64,11 +64,11 @@ pub struct Hostile {
 
 impl Hostile {
     pub fn new(spec: HostileSpec, boot: &Boot<'_>) -> Hostile {
-        let frames = Frames::new(Chance::from_seed(boot.seed), spec.topics.clone());
+        let frames = FrameGenerator::new(SimRng::from_seed(boot.seed), spec.topics.clone());
         Hostile {
             frames,
             next_at: boot.now.mono,
-            left: spec.count.unwrap_or(u64::MAX),
+            remaining: spec.count.unwrap_or(u64::MAX),
             conns: SortedMap::new(),
             counts: Counts::default(),
             spec,
@@ -77,22 +77,23 @@ impl Hostile {
 
     fn act(&mut self, now: Now, out: &mut Outputs) {
         self.next_at = Instant(now.mono.0 + self.spec.every.0);
-        let standing: Vec<ConnId> = self.conns.iter().filter(|(_, up)| **up).map(|(conn, _)| *conn).collect();
-        if self.conns.len() < CONNECTIONS && (standing.is_empty() || self.frames.below(3) == 0) {
+        let established: Vec<ConnId> =
+            self.conns.iter().filter(|(_, up)| **up).map(|(conn, _)| *conn).collect();
+        if self.conns.len() < MAX_CONNECTIONS && (established.is_empty() || self.frames.below(3) == 0) {
             self.connect(out);
         }
-        if standing.is_empty() {
+        if established.is_empty() {
             return;
         }
-        let conn = standing[self.frames.below(standing.len() as u64) as usize];
-        let times = if self.frames.below(10) == 0 { 1 + self.frames.below(BURST) } else { 1 };
-        for _ in 0..times.min(self.left) {
+        let conn = established[self.frames.below(established.len() as u64) as usize];
+        let times = if self.frames.below(10) == 0 { 1 + self.frames.below(MAX_BURST) } else { 1 };
+        for _ in 0..times.min(self.remaining) {
             self.attack(conn, out);
         }
         // Sometimes disconnect before the response can arrive.
         if self.frames.below(8) == 0 {
             self.conns.remove(&conn);
-            out.items.push(Output::Close { conn, why: "had enough".to_owned() });
+            out.items.push(Output::Close { conn, reason: "had enough".to_owned() });
         }
     }
 
@@ -107,7 +108,7 @@ impl Hostile {
         let kinds: &[Attack] = if self.spec.attacks.is_empty() { &Attack::ALL } else { &self.spec.attacks };
         let attack = kinds[self.frames.below(kinds.len() as u64) as usize];
         let frame = self.frames.frame(attack);
-        self.left -= 1;
+        self.remaining -= 1;
         *self.counts.sent.entry(attack).or_default() += 1;
         out.items.push(Output::Send { conn, frame: Rope::from(frame.freeze()) });
     }
@@ -116,7 +117,7 @@ impl Hostile {
 impl Machine for Hostile {
     fn handle(&mut self, now: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
         match input {
-            Input::Timer if self.left > 0 && now.mono >= self.next_at => self.act(now, out),
+            Input::Timer if self.remaining > 0 && now.mono >= self.next_at => self.act(now, out),
             Input::Connected { conn } => {
                 if let Some(up) = self.conns.get_mut(&conn) {
                     *up = true;
@@ -130,14 +131,14 @@ impl Machine for Hostile {
                 self.conns.remove(&conn);
                 self.counts.closed += 1;
             }
-            Input::Frame { .. } => self.counts.answered += 1,
+            Input::Frame { .. } => self.counts.responses += 1,
             Input::Shutdown => out.items.push(Output::Stopped),
             _ => {}
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (self.left > 0).then_some(self.next_at)
+        (self.remaining > 0).then_some(self.next_at)
     }
 
     fn listeners(&self) -> Vec<(u16, Listener)> {

@@ -5,62 +5,62 @@ use client::ClientEvent;
 
 use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Role};
-use crate::checkers::judge::{Judge, Nodes};
+use crate::checkers::suite::{Checkers, Nodes};
 use crate::runner::damage::DamageEvents;
 use crate::runner::group_history::GroupHistory;
-use crate::world::{ProcEvent, SimTime, What};
+use crate::world::{ProcEvent, SimEventKind, SimTime};
 
-impl Subscriber for Judge {
+impl Subscriber for Checkers {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match (&event.happened.what, event.process.role) {
-            (What::Node(node_event), Role::Node(id)) => {
+        match (&event.happened.kind, event.process.role) {
+            (SimEventKind::Node(node_event), Role::Node(id)) => {
                 if let Some(world) = event.world.filter(|_| !event.of_deleted_topic) {
-                    self.node_event(Nodes { world, procs: &event.cluster.nodes }, id, node_event);
+                    self.on_node_event(Nodes { world, procs: &event.cluster.nodes }, id, node_event);
                 }
             }
-            (What::Client(client_event), Role::Reader) => self.reader_event(client_event),
-            (What::Client(client_event), Role::Other) => self.command_event(client_event),
-            (What::Proc(proc_event), _) => check_process_event(self, event, proc_event),
-            (What::BitFlipped { path, .. }, Role::Node(id)) => self.bit_flipped(id, path),
-            (What::Clock(_), _) => self.settings.clock_changed = true,
+            (SimEventKind::Client(client_event), Role::Reader) => self.on_final_reader_event(client_event),
+            (SimEventKind::Client(client_event), Role::Other) => self.on_command_event(client_event),
+            (SimEventKind::Proc(proc_event), _) => check_process_event(self, event, proc_event),
+            (SimEventKind::BitFlipped { path, .. }, Role::Node(id)) => self.bit_flipped(id, path),
+            (SimEventKind::Clock(_), _) => self.settings.clock_changed = true,
             _ => {}
         }
     }
 
     #[inline(always)]
     fn on_client_event(&mut self, _: SimTime, client: ClientRole, event: &ClientEvent) {
-        self.client_event(client.who, event);
+        self.on_client_event(client.identity, event);
     }
 
     fn on_change(&mut self, change: &ClusterChange<'_>) {
         match change {
             ClusterChange::Committed(at, update) => {
-                self.changed(*at, update.partition, update.before, update.after);
+                self.on_partition_change(*at, update.partition, update.before, update.after);
             }
-            ClusterChange::Loaded(update) => self.refreshed(update.partition, update.after),
+            ClusterChange::Loaded(update) => self.refresh_partition(update.partition, update.after),
             // The checkers detect deletions themselves.
             ClusterChange::Expired { .. } | ClusterChange::TopicDeleted(_) => {}
         }
     }
 }
 
-fn check_process_event(judge: &mut Judge, event: &Observed<'_>, proc_event: &ProcEvent) {
+fn check_process_event(judge: &mut Checkers, event: &Observed<'_>, proc_event: &ProcEvent) {
     // While a command that sets offsets runs, the offsets of its group may go back.
     if let Some(reset) = &event.process.offset_reset {
         match proc_event {
-            ProcEvent::Started { .. } => judge.groups.reset_begins(event.proc, reset.group.as_deref()),
-            ProcEvent::Halted { .. } => judge.groups.reset_ends(event.proc),
-            _ if proc_event.ends_client() => judge.groups.reset_ends(event.proc),
+            ProcEvent::Started { .. } => judge.groups.on_reset_start(event.proc, reset.group.as_deref()),
+            ProcEvent::Halted { .. } => judge.groups.on_reset_end(event.proc),
+            _ if proc_event.ends_client() => judge.groups.on_reset_end(event.proc),
             _ => {}
         }
     }
     match event.process.role {
         Role::Node(id) => {
             let process = event.world.zip(event.cluster.nodes.get(&id));
-            let lied = process.is_some_and(|(world, proc)| world.has_lied(world.host_of(*proc)));
-            judge.node_process(id, proc_event, lied);
+            let lied = process.is_some_and(|(world, proc)| world.has_faked_sync(world.host_of(*proc)));
+            judge.on_process_event(id, proc_event, lied);
         }
-        Role::Client(client) if proc_event.ends_client() => judge.client_gone(client.who.place),
+        Role::Client(client) if proc_event.ends_client() => judge.on_client_exit(client.identity.index),
         _ => {}
     }
 }
@@ -68,11 +68,12 @@ fn check_process_event(judge: &mut Judge, event: &Observed<'_>, proc_event: &Pro
 impl Subscriber for DamageEvents {
     fn on_event(&mut self, event: &Observed<'_>) {
         let Role::Node(id) = event.process.role else { return };
-        match &event.happened.what {
-            What::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. }) | What::BitFlipped { .. } => {
+        match &event.happened.kind {
+            SimEventKind::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. })
+            | SimEventKind::BitFlipped { .. } => {
                 self.disk_lost(id);
             }
-            What::Node(Event::TransactionStateChanged { transactional_id, producer_id, .. })
+            SimEventKind::Node(Event::TransactionStateChanged { transactional_id, producer_id, .. })
                 if event.is_checked() =>
             {
                 self.transaction_changed(*producer_id, transactional_id);

@@ -1,17 +1,17 @@
 //! Statistics of the scenario's clients.
 
 use client::event::TransactionEnd;
-use client::{ClientEvent, Fate};
+use client::{ClientEvent, FailureOutcome};
 use wire::sorted::SortedSet;
 
 use super::subscriber::{ClusterChange, Observed, Subscriber};
 use super::{ClientRole, Role};
 use crate::checkers::history::PartitionIndex;
-use crate::checkers::judge::Judge;
+use crate::checkers::suite::Checkers;
 use crate::runner::groups::Processing;
 use crate::runner::stats::ClientStats;
 use crate::scenario::Scenario;
-use crate::world::{ProcEvent, SimTime, What};
+use crate::world::{ProcEvent, SimEventKind, SimTime};
 
 /// The statistics of all clients and of their processes.
 #[derive(Clone)]
@@ -69,13 +69,13 @@ impl Clients {
     }
 
     pub(super) fn register(&mut self, role: ClientRole, group: Option<&str>) {
-        self.clients[role.who.place].parent = role.of;
-        self.processing.worker(role.who.place, group);
+        self.clients[role.identity.index].parent = role.parent;
+        self.processing.register(role.identity.index, group);
     }
 
     /// Returns the subscriber that updates these statistics.
     #[inline(always)]
-    pub(super) fn counter<'a>(&'a mut self, judge: &'a mut Judge) -> Counter<'a> {
+    pub(super) fn counter<'a>(&'a mut self, judge: &'a mut Checkers) -> Counter<'a> {
         Counter { clients: self, judge }
     }
 
@@ -90,7 +90,7 @@ impl Clients {
     #[inline(never)]
     fn count_processed(&mut self, now: SimTime) {
         let clients = &mut self.clients;
-        self.processing.pass_to(now.0, |index, count| {
+        self.processing.advance_to(now.0, |index, count| {
             clients[index].stats.processed += count;
             let parent = clients[index].parent;
             if parent != index {
@@ -100,40 +100,40 @@ impl Clients {
     }
 
     #[inline(always)]
-    pub(super) fn each_stats(&mut self, role: ClientRole, mut change: impl FnMut(&mut ClientStats)) {
-        if role.who.place != role.of {
-            change(&mut self.clients[role.who.place].stats);
+    pub(super) fn update_stats(&mut self, role: ClientRole, mut change: impl FnMut(&mut ClientStats)) {
+        if role.identity.index != role.parent {
+            change(&mut self.clients[role.identity.index].stats);
         }
-        change(&mut self.clients[role.of].stats);
+        change(&mut self.clients[role.parent].stats);
     }
 
     fn count_process_event(&mut self, at: SimTime, role: ClientRole, event: &ProcEvent) {
         if event.ends_client() {
             self.count_processed_until(at);
-            self.processing.gone(role.who.place);
-            self.clients[role.who.place].owned.clear();
+            self.processing.client_exited(role.identity.index);
+            self.clients[role.identity.index].owned.clear();
         }
         match event {
-            ProcEvent::Started { .. } => self.each_stats(role, |s| (s.started, s.killed) = (true, false)),
-            ProcEvent::Killed => self.each_stats(role, |s| (s.started, s.killed) = (true, true)),
-            ProcEvent::OpenFailed { why } => self.each_stats(role, |s| s.end(why, false)),
+            ProcEvent::Started { .. } => self.update_stats(role, |s| (s.started, s.killed) = (true, false)),
+            ProcEvent::Killed => self.update_stats(role, |s| (s.started, s.killed) = (true, true)),
+            ProcEvent::OpenFailed { reason } => self.update_stats(role, |s| s.end(reason, false)),
             _ => {}
         }
     }
 
     /// Updates the client's statistics.
     #[inline(always)]
-    fn count(&mut self, judge: &mut Judge, at: SimTime, role: ClientRole, event: &ClientEvent) {
-        let own = role.who.place;
+    fn count(&mut self, judge: &mut Checkers, at: SimTime, role: ClientRole, event: &ClientEvent) {
+        let index = role.identity.index;
         match event {
             ClientEvent::MessagesMade { first, count, .. } => {
-                self.clients[own].made = first + u64::from(*count);
-                self.each_stats(role, |s| s.sent += u64::from(*count));
+                self.clients[index].made = first + u64::from(*count);
+                self.update_stats(role, |s| s.sent += u64::from(*count));
             }
-            ClientEvent::TransactionBegan { number, .. } => self.clients[own].transactions = number + 1,
+            ClientEvent::TransactionBegan { number, .. } => self.clients[index].transactions = number + 1,
             ClientEvent::TransactionEnded { end, messages, .. } => {
                 let messages = messages.len() as u64;
-                self.each_stats(role, |s| match end {
+                self.update_stats(role, |s| match end {
                     TransactionEnd::Committed => {
                         s.committed += 1;
                         s.ack(at.0, messages);
@@ -142,52 +142,53 @@ impl Clients {
                     TransactionEnd::Indefinite => s.indefinite += messages,
                 });
             }
-            ClientEvent::BatchAcked { records, .. } if !role.who.transactional => {
-                self.each_stats(role, |s| {
+            ClientEvent::BatchAcked { records, .. } if !role.identity.transactional => {
+                self.update_stats(role, |s| {
                     s.ack(at.0, records.len() as u64);
-                    for together in records.chunk_by(|one, next| one.at == next.at) {
-                        let taken = at.0.saturating_sub(together[0].at.0);
-                        s.latency(at.0, taken, together.len() as u64);
+                    for same_time in records.chunk_by(|one, next| one.at == next.at) {
+                        let latency = at.0.saturating_sub(same_time[0].at.0);
+                        s.latency(at.0, latency, same_time.len() as u64);
                     }
                 });
             }
             ClientEvent::BatchFailed { error, fate, records, .. } => {
                 let (count, error) = (records.len() as u64, *error);
-                self.each_stats(role, |s| {
+                self.update_stats(role, |s| {
                     match fate {
-                        Fate::Failed => s.failed += count,
-                        Fate::Indefinite => s.indefinite += count,
+                        FailureOutcome::Failed => s.failed += count,
+                        FailureOutcome::Indefinite => s.indefinite += count,
                     }
                     s.last_error = Some(error);
                 });
             }
-            ClientEvent::BatchSent { .. } => self.each_stats(role, |s| s.has_sent_batch = true),
+            ClientEvent::BatchSent { .. } => self.update_stats(role, |s| s.has_sent_batch = true),
             ClientEvent::BatchRetried { error, .. } => {
                 let error = *error;
-                self.each_stats(role, |s| s.last_error = Some(error));
+                self.update_stats(role, |s| s.last_error = Some(error));
             }
-            ClientEvent::ConsumerFailed { message, .. } => self.each_stats(role, |s| s.end(message, false)),
+            ClientEvent::ConsumerFailed { message, .. } => self.update_stats(role, |s| s.end(message, false)),
             ClientEvent::ProducerFailed { message, illegal_state, .. } => {
-                self.each_stats(role, |s| s.end(message, *illegal_state));
+                self.update_stats(role, |s| s.end(message, *illegal_state));
             }
             ClientEvent::Polled(polled) => {
-                self.each_stats(role, |s| s.read(at.0, polled.records.len() as u64));
-                let place = judge.place(&polled.partition.topic, polled.partition.partition);
-                if self.processing.do_at_once(own, place, polled, at.0) {
-                    self.each_stats(role, |s| s.processed += polled.records.len() as u64);
+                self.update_stats(role, |s| s.read(at.0, polled.records.len() as u64));
+                let partition_index =
+                    judge.partition_index(&polled.partition.topic, polled.partition.partition);
+                if self.processing.try_process_immediately(index, partition_index, polled, at.0) {
+                    self.update_stats(role, |s| s.processed += polled.records.len() as u64);
                 } else {
-                    self.processing.begin(own, place, polled);
+                    self.processing.start(index, partition_index, polled);
                 }
             }
             ClientEvent::PartitionsAssigned { owned, .. } => {
-                let places = owned.iter().map(|p| judge.place(&p.topic, p.partition)).collect();
-                self.clients[own].owned = places;
+                let indexes = owned.iter().map(|p| judge.partition_index(&p.topic, p.partition)).collect();
+                self.clients[index].owned = indexes;
             }
             ClientEvent::PartitionsRevoked { partitions, .. }
             | ClientEvent::PartitionsLost { partitions, .. } => {
                 for p in partitions {
-                    let place = judge.place(&p.topic, p.partition);
-                    self.clients[own].owned.remove(&place);
+                    let partition_index = judge.partition_index(&p.topic, p.partition);
+                    self.clients[index].owned.remove(&partition_index);
                 }
             }
             _ => {}
@@ -198,12 +199,14 @@ impl Clients {
 /// Updates [`Clients`]. It borrows the checkers, whose history assigns the indexes of partitions.
 pub(super) struct Counter<'a> {
     clients: &'a mut Clients,
-    judge: &'a mut Judge,
+    judge: &'a mut Checkers,
 }
 
 impl Subscriber for Counter<'_> {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let (What::Proc(proc_event), Role::Client(client)) = (&event.happened.what, event.process.role) {
+        if let (SimEventKind::Proc(proc_event), Role::Client(client)) =
+            (&event.happened.kind, event.process.role)
+        {
             self.clients.count_process_event(event.happened.at, client, proc_event);
         }
     }

@@ -6,7 +6,7 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::Observer;
 use super::subscriber::{ClusterChange, PartitionUpdate, Subscriber, for_each_subscriber};
-use crate::checkers::judge::Nodes;
+use crate::checkers::suite::Nodes;
 use crate::world::{ProcId, SimTime, World};
 
 /// The nodes, partitions and rebalances of one cluster.
@@ -51,7 +51,7 @@ impl ClusterState {
 impl Observer {
     /// Records the cluster's current feature levels.
     pub fn features(&mut self, image: &MetadataImage) {
-        self.judge.features(image);
+        self.checkers.features(image);
     }
 
     /// Applies the deletion of a topic or of records that an event of a node implies. Returns true if the event is about
@@ -59,7 +59,7 @@ impl Observer {
     ///
     /// This precedes [`Subscriber::on_event`], in which the checkers forget the deleted records.
     pub(super) fn apply_deletions(&mut self, node: i32, event: &Event) -> bool {
-        let (of_deleted_topic, deleted) = self.judge.speaks_of(node, event);
+        let (of_deleted_topic, deleted) = self.checkers.track_incarnation(node, event);
         if let Some(topic) = deleted {
             self.delete_topic(&topic);
         }
@@ -105,7 +105,8 @@ impl Observer {
 
     fn load_image(&mut self, world: &World, image: &MetadataImage) {
         self.cluster.partitions_version += 1;
-        for deleted in self.judge.controller_activated(Nodes { world, procs: &self.cluster.nodes }, image) {
+        for deleted in self.checkers.controller_activated(Nodes { world, procs: &self.cluster.nodes }, image)
+        {
             self.delete_topic(&deleted);
         }
         for topic in image.topics.iter() {

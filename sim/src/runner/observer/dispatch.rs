@@ -4,41 +4,41 @@ use broker_core::event::Event;
 use reports::{CHECKER, Tone};
 
 use super::subscriber::{Observed, Subscriber, for_each_subscriber};
-use super::{Known, Observer, Role};
-use crate::checkers::judge::Nodes;
-use crate::world::{Happened, ProcId, SimTime, What, World};
+use super::{Observer, ProcessInfo, Role};
+use crate::checkers::suite::Nodes;
+use crate::world::{ProcId, SimEvent, SimEventKind, SimTime, World};
 
 impl Observer {
     /// Dispatches the world's pending events. Returns true if there was one besides traffic.
     pub fn observe(&mut self, world: &mut World) -> bool {
         let any = self.dispatch_pending(world);
-        self.pass_to(world.now());
+        self.advance_to(world.now());
         any
     }
 
     /// Handles an event from real nodes, whose internal state cannot be inspected.
-    pub fn hear_outside(&mut self, happened: &Happened) {
-        self.judge.on_real_nodes();
-        self.dispatch(None, happened);
-        self.pass_to(happened.at);
+    pub fn on_live_event(&mut self, sim_event: &SimEvent) {
+        self.checkers.set_real_nodes();
+        self.dispatch(None, sim_event);
+        self.advance_to(sim_event.at);
     }
 
     fn dispatch_pending(&mut self, world: &mut World) -> bool {
         // Most steps of the world produce no event.
-        let any = world.has_happened();
-        if let Some((proc, at)) = world.traffic().of
+        let any = world.has_events();
+        if let Some((proc, at)) = world.traffic().source
             && self.dispatch_traffic(world, proc, at)
         {
-            world.forget_traffic();
+            world.clear_traffic();
         }
-        if world.has_happened() {
+        if world.has_events() {
             self.dispatch_events(world);
         }
-        if self.judge.compare_isrs(Nodes { world, procs: &self.cluster.nodes }) {
-            self.settle(world.now());
+        if self.checkers.compare_isrs(Nodes { world, procs: &self.cluster.nodes }) {
+            self.collect_findings(world.now());
         }
-        if let Some(reel) = self.camera.reel() {
-            reel.silence();
+        if let Some(builder) = self.recorder.builder() {
+            builder.clear_current_event();
         }
         any
     }
@@ -49,22 +49,26 @@ impl Observer {
         for_each_subscriber!(self, |subscriber| if subscriber.needs_traffic() {
             return false;
         });
-        self.judge.set_time(at);
+        self.checkers.set_time(at);
         match self.roles.get(proc.0 as usize) {
             // Appends and high watermarks matter only to coverage and to the invariants of replicas.
-            Some(&Some(Known { role: Role::Node(id), .. })) => {
-                for event in world.traffic().of_node() {
-                    self.coverage.kind(event.into());
-                    if self.judge.replication(Nodes { world, procs: &self.cluster.nodes }, id, event) {
-                        self.settle(at);
+            Some(&Some(ProcessInfo { role: Role::Node(id), .. })) => {
+                for event in world.traffic().node_events() {
+                    self.coverage.record_kind(event.into());
+                    if self.checkers.on_replication_event(
+                        Nodes { world, procs: &self.cluster.nodes },
+                        id,
+                        event,
+                    ) {
+                        self.collect_findings(at);
                     }
                 }
             }
-            Some(&Some(Known { role: Role::Client(client), .. })) => {
-                for event in world.traffic().of_client() {
+            Some(&Some(ProcessInfo { role: Role::Client(client), .. })) => {
+                for event in world.traffic().client_events() {
                     for_each_subscriber!(self, |subscriber| subscriber.on_client_event(at, client, event));
                 }
-                self.settle(at);
+                self.collect_findings(at);
             }
             _ => return false,
         }
@@ -73,24 +77,28 @@ impl Observer {
 
     #[inline(never)]
     fn dispatch_events(&mut self, world: &mut World) {
-        let mut happened = std::mem::take(&mut self.happened);
-        world.swap_happened(&mut happened);
-        for one in &happened {
-            self.dispatch(Some(world), one);
+        let mut events = std::mem::take(&mut self.sim_event);
+        world.swap_events(&mut events);
+        for event in &events {
+            self.dispatch(Some(world), event);
         }
-        self.happened = happened;
+        self.sim_event = events;
     }
 
     #[inline(never)]
-    fn dispatch(&mut self, world: Option<&World>, happened: &Happened) {
+    fn dispatch(&mut self, world: Option<&World>, happened: &SimEvent) {
         let at = happened.at;
-        self.judge.set_time(at);
+        self.checkers.set_time(at);
         let known = happened.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
         // Events of the network have no process; the step that causes them writes their timeline entry.
         let Some((proc, process)) = known else { return };
-        let of_deleted_topic = match (&happened.what, process.role, world) {
-            (What::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
-            (What::Node(Event::LogStartOffsetAdvanced { partition, from, to, expired: true }), _, None) => {
+        let of_deleted_topic = match (&happened.kind, process.role, world) {
+            (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
+            (
+                SimEventKind::Node(Event::LogStartOffsetAdvanced { partition, from, to, expired: true }),
+                _,
+                None,
+            ) => {
                 self.on_records_expired(partition, *from, *to);
                 false
             }
@@ -103,16 +111,16 @@ impl Observer {
         for_each_subscriber!(self, |subscriber| subscriber.on_event(&observed));
         self.film_entries(at, first_entry);
 
-        match (&happened.what, process.role, world) {
-            (What::Node(event), Role::Node(_), Some(world)) => {
+        match (&happened.kind, process.role, world) {
+            (SimEventKind::Node(event), Role::Node(_), Some(world)) => {
                 if !of_deleted_topic {
                     self.apply_metadata(at, world, proc, event);
                 }
-                self.settle(at);
+                self.collect_findings(at);
             }
-            (What::Client(event), Role::Client(client), _) => {
+            (SimEventKind::Client(event), Role::Client(client), _) => {
                 for_each_subscriber!(self, |subscriber| subscriber.on_client_event(at, client, event));
-                self.settle(at);
+                self.collect_findings(at);
             }
             _ => {}
         }
@@ -120,7 +128,7 @@ impl Observer {
 
     /// Adds the timeline entries from index `first` on to the film, if one is made.
     pub(super) fn film_entries(&mut self, at: SimTime, first: usize) {
-        let Some(reel) = self.camera.reel() else { return };
+        let Some(reel) = self.recorder.builder() else { return };
         for (index, entry) in self.timeline.entries.iter().enumerate().skip(first) {
             reel.line(at, entry.tone, index);
         }
@@ -128,20 +136,20 @@ impl Observer {
 
     /// Turns the checkers' new violations into findings, and adds them to the timeline.
     #[inline]
-    pub(super) fn settle(&mut self, at: SimTime) {
-        if self.judge.is_broken() {
-            let known = self.judge.settle(at);
-            self.tell_findings(at, known);
+    pub(super) fn collect_findings(&mut self, at: SimTime) {
+        if self.checkers.has_violations() {
+            let first_new = self.checkers.collect_findings(at);
+            self.add_finding_entries(at, first_new);
         }
     }
 
     /// Adds a timeline entry for each finding from index `from` on.
     #[cold]
     #[inline(never)]
-    pub(super) fn tell_findings(&mut self, at: SimTime, from: usize) {
-        for finding in &self.judge.findings[from..] {
+    pub(super) fn add_finding_entries(&mut self, at: SimTime, from: usize) {
+        for finding in &self.checkers.findings[from..] {
             let entry = self.timeline.push(at, CHECKER, finding.headline(), Tone::Bad);
-            if let Some((reel, index)) = self.camera.reel().zip(entry) {
+            if let Some((reel, index)) = self.recorder.builder().zip(entry) {
                 reel.violation(at, index);
             }
         }

@@ -23,16 +23,16 @@ use wire::sorted::SortedSet;
 use super::damage::DamageEvents;
 use super::export::Export;
 use super::group_history::GroupHistory;
-use super::logs::Content;
+use super::logs::LogContent;
 use super::session_log::SessionLog;
 use super::stats::ClientStats;
 use crate::checkers::history::{FinalRead, PartitionIndex};
-use crate::checkers::judge::{Judge, Who};
-use crate::checkers::transactions::Hanging;
+use crate::checkers::suite::{Checkers, ClientInfo};
+use crate::checkers::transactions::OpenTransactions;
 use crate::coverage::Coverage;
-use crate::film::{Camera, Film};
+use crate::film::{Film, Recorder};
 use crate::scenario::Scenario;
-use crate::world::{Happened, ProcId, SimTime, World};
+use crate::world::{ProcId, SimEvent, SimTime, World};
 pub use clients::Clients;
 pub use cluster::ClusterState;
 use recorders::{Consoles, NodeEvents};
@@ -41,7 +41,7 @@ pub use timeline::Timeline;
 
 /// A process's name and its role in the scenario.
 #[derive(Clone, Debug)]
-struct Known {
+struct ProcessInfo {
     name: Arc<str>,
     role: Role,
     offset_reset: Option<OffsetReset>,
@@ -73,10 +73,10 @@ impl Role {
 #[derive(Clone, Copy, Debug)]
 struct ClientRole {
     /// The process's identity for the checkers, including its own client index.
-    who: Who,
+    identity: ClientInfo,
     /// Index of the client that this process is an instance of; equal to its own index if it is the only
     /// instance.
-    of: usize,
+    parent: usize,
 }
 
 /// Output of a process.
@@ -90,18 +90,18 @@ pub struct Console {
 #[derive(Clone)]
 pub struct Observer {
     /// Indexed by process id.
-    roles: Vec<Option<Known>>,
+    roles: Vec<Option<ProcessInfo>>,
     /// Commands that remove a voter from the quorum.
-    voters_leave: Vec<ProcId>,
+    voter_removals: Vec<ProcId>,
     /// The instant that reports show as 0.0 s.
     pub origin: SimTime,
     pub cluster: ClusterState,
     /// The events being dispatched; kept to reuse the allocation.
-    happened: Vec<Happened>,
+    sim_event: Vec<SimEvent>,
 
     // Subscribers.
     /// The checkers, with the guarantees and the findings.
-    pub judge: Judge,
+    pub checkers: Checkers,
     pub clients: Clients,
     pub timeline: Timeline,
     pub coverage: Coverage,
@@ -115,7 +115,7 @@ pub struct Observer {
     /// History for external checkers, if requested.
     export: Option<Box<Export>>,
     /// Records the film, if requested.
-    pub(crate) camera: Camera,
+    pub(crate) recorder: Recorder,
     /// Events captured for explanations, when a run with findings is replayed.
     recordings: Vec<Recording>,
     /// Collects warnings and rates for the interactive shell.
@@ -126,11 +126,11 @@ impl Observer {
     pub fn new(scenario: &Scenario) -> Observer {
         Observer {
             roles: Vec::new(),
-            voters_leave: Vec::new(),
+            voter_removals: Vec::new(),
             origin: SimTime::ZERO,
             cluster: ClusterState::default(),
-            happened: Vec::new(),
-            judge: Judge::new(scenario),
+            sim_event: Vec::new(),
+            checkers: Checkers::new(scenario),
             clients: Clients::new(scenario),
             timeline: Timeline::new(scenario),
             coverage: Coverage::default(),
@@ -139,14 +139,14 @@ impl Observer {
             damage: DamageEvents::default(),
             group_history: None,
             export: None,
-            camera: Camera::default(),
+            recorder: Recorder::default(),
             recordings: Vec::new(),
             session_log: None,
         }
     }
 
     /// Starts capturing the events that are relevant to the given findings.
-    pub fn keep_recordings(&mut self, recordings: Vec<Recording>) {
+    pub fn start_recordings(&mut self, recordings: Vec<Recording>) {
         self.recordings = recordings;
     }
 
@@ -155,14 +155,14 @@ impl Observer {
     }
 
     /// Finishes the film and returns it, if one was recorded.
-    pub fn develop(&mut self, world: &mut World) -> Option<Film> {
-        let reel = self.camera.take()?;
-        let subjects = self.judge.findings.iter().map(|finding| &finding.breach.subject);
-        Some(reel.develop(world, self.judge.lost_messages().into_iter(), subjects))
+    pub fn finish_film(&mut self, world: &mut World) -> Option<Film> {
+        let builder = self.recorder.take()?;
+        let subjects = self.checkers.findings.iter().map(|finding| &finding.violation.subject);
+        Some(builder.finish(world, self.checkers.lost_messages().into_iter(), subjects))
     }
 
     /// Starts recording the clients' history for export.
-    pub fn keep_history(&mut self, export: Export) {
+    pub fn start_export(&mut self, export: Export) {
         self.export = Some(Box::new(export));
     }
 
@@ -182,7 +182,7 @@ impl Observer {
     }
 
     /// Returns the number of messages that a producer process has created.
-    pub fn made(&self, process: &str) -> u64 {
+    pub fn messages_created(&self, process: &str) -> u64 {
         self.clients.get(process).map_or(0, |client| client.made)
     }
 
@@ -193,8 +193,8 @@ impl Observer {
 
     /// Returns true if a partition is assigned to a consumer process by its group.
     pub fn owns(&self, process: &str, topic: &str, partition: i32) -> bool {
-        let known = self.clients.get(process).zip(self.judge.find(topic, partition));
-        known.is_some_and(|(client, place)| client.owned.contains(&place))
+        let known = self.clients.get(process).zip(self.checkers.find(topic, partition));
+        known.is_some_and(|(client, index)| client.owned.contains(&index))
     }
 
     /// Converts an instant to seconds since the start of the scenario.
@@ -203,25 +203,25 @@ impl Observer {
     }
 
     /// Starts the timeline, with `origin` as time zero.
-    pub fn begin(&mut self, origin: SimTime) {
+    pub fn start(&mut self, origin: SimTime) {
         self.origin = origin;
-        self.judge.begin(origin);
+        self.checkers.set_origin(origin);
         self.timeline.begin(origin);
-        if let Some(reel) = self.camera.reel() {
-            reel.begin(origin);
+        if let Some(builder) = self.recorder.builder() {
+            builder.set_origin(origin);
         }
     }
 
     /// Counts the records whose processing has finished by `now`.
     #[inline]
-    pub fn pass_to(&mut self, now: SimTime) {
+    pub fn advance_to(&mut self, now: SimTime) {
         self.clients.count_processed_until(now);
     }
 
     /// Adds an entry to the timeline, if the timeline has started.
-    pub fn tell(&mut self, at: SimTime, who: &str, text: String, tone: Tone) {
+    pub fn add_entry(&mut self, at: SimTime, source: &str, text: String, tone: Tone) {
         let first = self.timeline.entries.len();
-        self.timeline.push(at, who, text, tone);
+        self.timeline.push(at, source, text, tone);
         self.film_entries(at, first);
     }
 
@@ -231,30 +231,30 @@ impl Observer {
     }
 
     /// Returns a partition's index in the history, if it has one.
-    pub fn place(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
-        self.judge.find(topic, partition)
+    pub fn partition_index(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
+        self.checkers.find(topic, partition)
     }
 
     /// Passes the content of a leader's log to the checkers, as if the final reader had read it.
-    pub fn finally_holds(&mut self, topic: &str, partition: i32, log: &Content, names: &Names) {
+    pub fn set_final_log(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
         let read = FinalRead { start: log.start, end: log.end, complete: log.complete };
-        self.judge.finally_holds(topic, partition, &log.messages(names), read);
+        self.checkers.set_final_contents(topic, partition, &log.messages(names), read);
     }
 
     /// Returns true if the final reader has read a partition completely.
-    pub fn finally_complete(&self, topic: &str, partition: i32) -> bool {
-        self.judge.finally_read(topic, partition).is_some_and(|read| read.complete)
+    pub fn is_final_read_complete(&self, topic: &str, partition: i32) -> bool {
+        self.checkers.final_read_progress(topic, partition).is_some_and(|read| read.complete)
     }
 
     /// Checks the history against the records that the final reader found.
-    pub fn judge(&mut self, at: SimTime) {
-        self.judge.judge_history();
-        self.settle(at);
+    pub fn check_history(&mut self, at: SimTime) {
+        self.checkers.check_history();
+        self.collect_findings(at);
         for at in 0..self.roles.len() {
-            let Some(Known { role: Role::Client(role), .. }) = self.roles[at] else { continue };
-            let Some(producer) = role.who.producer else { continue };
-            let (lost, duplicated) = self.judge.lost_and_duplicated(producer);
-            self.clients.each_stats(role, |s| {
+            let Some(ProcessInfo { role: Role::Client(role), .. }) = self.roles[at] else { continue };
+            let Some(producer) = role.identity.producer else { continue };
+            let (lost, duplicated) = self.checkers.lost_and_duplicated(producer);
+            self.clients.update_stats(role, |s| {
                 s.lost += lost;
                 s.duplicated += duplicated;
             });
@@ -263,24 +263,24 @@ impl Observer {
 
     /// Marks a partition's final read as incomplete because it did not reach the high watermark, regardless
     /// of what the reader could see.
-    pub fn finally_cut_short(&mut self, topic: &str, partition: i32) {
-        self.judge.finally_cut_short(topic, partition);
+    pub fn mark_final_read_incomplete(&mut self, topic: &str, partition: i32) {
+        self.checkers.mark_final_read_incomplete(topic, partition);
     }
 
     /// Returns the offset that the final read has reached in a partition.
-    pub fn finally_read_to(&self, topic: &str, partition: i32) -> Option<i64> {
-        self.judge.finally_read(topic, partition).map(|read| read.end)
+    pub fn final_read_offset(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.checkers.final_read_progress(topic, partition).map(|read| read.end)
     }
 
     /// Reports transactions that are open in a log although no coordinator will end them.
-    pub fn hanging(&mut self, at: SimTime, hanging: &Hanging) {
-        let known = self.judge.findings.len();
-        self.judge.hanging(at, hanging);
-        self.tell_findings(at, known);
+    pub fn hanging(&mut self, at: SimTime, hanging: &OpenTransactions) {
+        let first_new = self.checkers.findings.len();
+        self.checkers.hanging(at, hanging);
+        self.add_finding_entries(at, first_new);
     }
 
     /// Returns the names of all checkers that have findings.
-    pub fn found_names(&self) -> SortedSet<String> {
-        self.judge.findings.iter().map(|f| f.breach.checker.name().to_owned()).collect()
+    pub fn finding_names(&self) -> SortedSet<String> {
+        self.checkers.findings.iter().map(|f| f.violation.checker.name().to_owned()).collect()
     }
 }

@@ -17,7 +17,7 @@ impl Observer {
         partitions: &SortedMap<(String, i32), PartitionState>,
         write_timeline: bool,
     ) {
-        self.judge.on_real_nodes();
+        self.checkers.set_real_nodes();
         self.cluster.partitions_version += 1;
         self.cluster.partitions.retain(|key, _| partitions.contains_key(key));
         for (key, after) in partitions {
@@ -27,11 +27,12 @@ impl Observer {
                 continue;
             }
             let partition = TopicPartition::new(key.0.as_str(), key.1);
-            self.judge.changed(now, &partition, before, after);
-            let entry =
-                before.and_then(|before| narrator::partition_seen(&partition.to_string(), before, after));
+            self.checkers.on_partition_change(now, &partition, before, after);
+            let entry = before.and_then(|before| {
+                narrator::describe_partition_change(&partition.to_string(), before, after)
+            });
             if let Some((text, tone)) = entry.filter(|_| write_timeline && !key.0.starts_with("__")) {
-                self.tell(now, "cluster", text, tone);
+                self.add_entry(now, "cluster", text, tone);
             }
             self.cluster.partition_changes += 1;
             self.cluster.partitions.insert(key.clone(), after.clone());

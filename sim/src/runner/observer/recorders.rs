@@ -9,26 +9,26 @@ use super::recording::Recording;
 use super::subscriber::{Observed, Subscriber};
 use super::{ClientRole, Console, Role};
 use crate::coverage::Coverage;
-use crate::film::{Camera, Heard};
+use crate::film::{ProcessEvent, Recorder};
 use crate::runner::export::Export;
 use crate::runner::narrator;
 use crate::runner::session_log::SessionLog;
-use crate::world::{ProcEvent, ProcId, SimTime, What};
+use crate::world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
 pub type Consoles = SortedMap<ProcId, Console>;
 
 /// The names of events, each with its partition if it has one, by node.
 pub type NodeEvents = SortedMap<String, BTreeSet<(&'static str, Option<String>)>>;
 
-impl Subscriber for Camera {
+impl Subscriber for Recorder {
     fn on_event(&mut self, event: &Observed<'_>) {
-        let Some(reel) = self.reel() else { return };
+        let Some(reel) = self.builder() else { return };
         let role = event.process.role;
-        reel.hear(Heard {
-            happened: event.happened,
+        reel.on_event(ProcessEvent {
+            sim_event: event.happened,
             proc: event.proc.0,
             node: role.node_id(),
-            producer: if let Role::Client(client) = role { client.who.producer } else { None },
+            producer: if let Role::Client(client) = role { client.identity.producer } else { None },
             reader: matches!(role, Role::Reader),
         });
     }
@@ -43,7 +43,7 @@ impl Subscriber for Vec<Recording> {
     fn on_event(&mut self, event: &Observed<'_>) {
         let (happened, process) = (event.happened, event.process);
         for recording in self {
-            recording.hear(happened.at, &process.name, process.role.node_id(), &happened.what);
+            recording.on_event(happened.at, &process.name, process.role.node_id(), &happened.kind);
         }
     }
 
@@ -55,7 +55,7 @@ impl Subscriber for Vec<Recording> {
 
 impl Subscriber for SessionLog {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let What::Client(client_event) = &event.happened.what {
+        if let SimEventKind::Client(client_event) = &event.happened.kind {
             self.record(
                 event.happened.at,
                 event.proc,
@@ -74,13 +74,13 @@ impl Subscriber for SessionLog {
 impl Subscriber for Export {
     fn on_event(&mut self, event: &Observed<'_>) {
         let at = event.happened.at.0;
-        match (&event.happened.what, event.process.role) {
-            (What::Client(client_event), Role::Reader) => self.hear_reader(at, client_event),
-            (What::Proc(ProcEvent::Started { .. }), Role::Client(client)) => {
-                self.started(at, client.who.place)
+        match (&event.happened.kind, event.process.role) {
+            (SimEventKind::Client(client_event), Role::Reader) => self.on_reader_event(at, client_event),
+            (SimEventKind::Proc(ProcEvent::Started { .. }), Role::Client(client)) => {
+                self.started(at, client.identity.index)
             }
-            (What::Proc(proc_event), Role::Client(client)) if proc_event.ends_client() => {
-                self.gone(at, client.who.place);
+            (SimEventKind::Proc(proc_event), Role::Client(client)) if proc_event.ends_client() => {
+                self.exited(at, client.identity.index);
             }
             _ => {}
         }
@@ -88,16 +88,18 @@ impl Subscriber for Export {
 
     #[inline(always)]
     fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
-        self.hear(at.0, client.who.place, event);
+        self.on_client_event(at.0, client.identity.index, event);
     }
 }
 
 impl Subscriber for Coverage {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match (&event.happened.what, event.process.role) {
-            (What::Node(node_event), Role::Node(id)) if event.world.is_some() => self.node(id, node_event),
-            (What::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
-                self.process(&event.process.name, proc_event);
+        match (&event.happened.kind, event.process.role) {
+            (SimEventKind::Node(node_event), Role::Node(id)) if event.world.is_some() => {
+                self.on_node_event(id, node_event)
+            }
+            (SimEventKind::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
+                self.on_process_event(&event.process.name, proc_event);
             }
             _ => {}
         }
@@ -105,15 +107,15 @@ impl Subscriber for Coverage {
 
     #[inline(always)]
     fn on_client_event(&mut self, _: SimTime, _: ClientRole, event: &ClientEvent) {
-        self.client(event);
+        self.on_client_event(event);
     }
 }
 
 impl Subscriber for Consoles {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match &event.happened.what {
-            What::Stdout(text) => self.entry(event.proc).or_default().stdout.push_str(text),
-            What::Stderr(text) => self.entry(event.proc).or_default().stderr.push_str(text),
+        match &event.happened.kind {
+            SimEventKind::Stdout(text) => self.entry(event.proc).or_default().stdout.push_str(text),
+            SimEventKind::Stderr(text) => self.entry(event.proc).or_default().stderr.push_str(text),
             _ => {}
         }
     }
@@ -121,8 +123,8 @@ impl Subscriber for Consoles {
 
 impl Subscriber for NodeEvents {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let (What::Node(node_event), Role::Node(_)) = (&event.happened.what, event.process.role)
-            && let Some(named) = narrator::named(node_event)
+        if let (SimEventKind::Node(node_event), Role::Node(_)) = (&event.happened.kind, event.process.role)
+            && let Some(named) = narrator::event_name(node_event)
         {
             self.entry(event.process.name.to_string()).or_default().insert(named);
         }

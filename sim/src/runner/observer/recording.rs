@@ -9,7 +9,7 @@ use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState};
 use client::ClientEvent;
 
 use crate::checkers::Subject;
-use crate::world::{ProcEvent, SimTime, What};
+use crate::world::{ProcEvent, SimEventKind, SimTime};
 
 /// Selects the events that a recording keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,15 +25,15 @@ pub struct Watch {
 pub struct Fact {
     pub at: SimTime,
     /// The name of the node or client.
-    pub who: Arc<str>,
+    pub process: Arc<str>,
     /// The node id; `None` for a client.
     pub node: Option<i32>,
-    pub what: Told,
+    pub kind: FactKind,
 }
 
 /// The payload of a recorded event.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Told {
+pub enum FactKind {
     /// A batch that contains the watched offset was appended.
     Appended {
         /// False for a follower.
@@ -41,18 +41,15 @@ pub enum Told {
         mark: BatchMark,
     },
     /// A leader's high watermark passed the watched offset.
-    Passed {
-        from: i64,
-        to: i64,
-    },
+    HighWatermarkPassed { from: i64, to: i64 },
     /// A broker became leader.
-    Leads {
+    BecameLeader {
         epoch: i32,
         /// The leader's log end offset.
         start: i64,
     },
     /// A truncation removed the watched offset.
-    Cut {
+    Truncated {
         /// The log end offset before the truncation.
         from: i64,
         to: i64,
@@ -68,10 +65,7 @@ pub enum Told {
         to: i64,
     },
     /// The controller committed a partition state.
-    State {
-        after: PartitionState,
-        reason: ChangeReason,
-    },
+    State { after: PartitionState, reason: ChangeReason },
     /// A batch that contains the watched offset was acknowledged.
     Acked {
         /// The number of the message at that offset.
@@ -91,21 +85,15 @@ pub enum Told {
     /// An event of a node's disk.
     Disk(String),
     /// A node won an election of the quorum.
-    Won {
+    ElectionWon {
         epoch: i32,
         /// The winner's log end offset.
         start: i64,
     },
     /// A node granted its vote.
-    Voted {
-        epoch: i32,
-        candidate: i32,
-    },
+    Voted { epoch: i32, candidate: i32 },
     /// A group's coordinator committed an offset for the partition.
-    Committed {
-        group: Arc<str>,
-        offset: i64,
-    },
+    Committed { group: Arc<str>, offset: i64 },
     /// A member was assigned the partition (`true`), or gave it up (`false`).
     Owns(bool),
 }
@@ -119,33 +107,33 @@ pub struct Recording {
 }
 
 /// Maximum number of facts in a recording, which is more than an explanation needs. Later facts are dropped.
-const KEPT: usize = 10_000;
+const MAX_FACTS: usize = 10_000;
 
 impl Recording {
-    pub fn of(watch: Watch) -> Recording {
+    pub fn new(watch: Watch) -> Recording {
         Recording { watch, facts: Vec::new() }
     }
 
     /// Records an event if it concerns the finding.
-    pub fn hear(&mut self, at: SimTime, who: &Arc<str>, node: Option<i32>, what: &What) {
-        if self.facts.len() >= KEPT {
+    pub fn on_event(&mut self, at: SimTime, process: &Arc<str>, node: Option<i32>, payload: &SimEventKind) {
+        if self.facts.len() >= MAX_FACTS {
             return;
         }
-        let mut keep = |what| self.facts.push(Fact { at, who: who.clone(), node, what });
-        match what {
-            What::Node(event) => {
-                if let Some(told) = of_node(&self.watch, event) {
-                    keep(told);
+        let mut keep = |payload| self.facts.push(Fact { at, process: process.clone(), node, kind: payload });
+        match payload {
+            SimEventKind::Node(event) => {
+                if let Some(fact) = node_fact(&self.watch, event) {
+                    keep(fact);
                 }
             }
-            What::Client(event) => {
-                if let Some(told) = of_client(&self.watch, event) {
-                    keep(told);
+            SimEventKind::Client(event) => {
+                if let Some(fact) = client_fact(&self.watch, event) {
+                    keep(fact);
                 }
             }
-            What::Proc(event) if node.is_some() => keep(Told::Proc(event.clone())),
-            What::Disk(text) | What::BitFlipped { text, .. } if node.is_some() => {
-                keep(Told::Disk(text.clone()))
+            SimEventKind::Proc(event) if node.is_some() => keep(FactKind::Proc(event.clone())),
+            SimEventKind::Disk(text) | SimEventKind::BitFlipped { text, .. } if node.is_some() => {
+                keep(FactKind::Disk(text.clone()))
             }
             _ => {}
         }
@@ -153,83 +141,86 @@ impl Recording {
 }
 
 impl Watch {
-    fn is(&self, topic: &str, partition: i32) -> bool {
+    fn is_partition(&self, topic: &str, partition: i32) -> bool {
         matches!(&self.subject, Subject::Partition(t, p) if t == topic && *p == partition)
     }
 
-    fn holds(&self, from: i64, to: i64) -> bool {
+    fn offset_in(&self, from: i64, to: i64) -> bool {
         self.offset.is_some_and(|offset| (from..to).contains(&offset))
     }
 }
 
-fn of_node(watch: &Watch, event: &Event) -> Option<Told> {
-    let at = |p: &broker_core::event::TopicPartition| watch.is(&p.topic, p.partition);
+fn node_fact(watch: &Watch, event: &Event) -> Option<FactKind> {
+    let is_watched = |p: &broker_core::event::TopicPartition| watch.is_partition(&p.topic, p.partition);
     match event {
-        Event::RecordsAppended { partition, batches, as_leader, .. } if at(partition) => {
-            let mark = *batches.iter().find(|mark| watch.holds(mark.base_offset, mark.last_offset + 1))?;
-            Some(Told::Appended { as_leader: *as_leader, mark })
+        Event::RecordsAppended { partition, batches, as_leader, .. } if is_watched(partition) => {
+            let mark =
+                *batches.iter().find(|mark| watch.offset_in(mark.base_offset, mark.last_offset + 1))?;
+            Some(FactKind::Appended { as_leader: *as_leader, mark })
         }
-        Event::HighWatermarkAdvanced { partition, from, to, as_leader: true } if at(partition) => {
-            watch.holds(*from, *to).then_some(Told::Passed { from: *from, to: *to })
+        Event::HighWatermarkAdvanced { partition, from, to, as_leader: true } if is_watched(partition) => {
+            watch.offset_in(*from, *to).then_some(FactKind::HighWatermarkPassed { from: *from, to: *to })
         }
-        Event::BecameLeader { partition, epoch, start_offset, .. } if at(partition) => {
-            Some(Told::Leads { epoch: *epoch, start: *start_offset })
+        Event::BecameLeader { partition, epoch, start_offset, .. } if is_watched(partition) => {
+            Some(FactKind::BecameLeader { epoch: *epoch, start: *start_offset })
         }
-        Event::LogTruncated { partition, from, to, .. } if at(partition) => {
-            watch.holds(*to, *from).then_some(Told::Cut { from: *from, to: *to })
+        Event::LogTruncated { partition, from, to, .. } if is_watched(partition) => {
+            watch.offset_in(*to, *from).then_some(FactKind::Truncated { from: *from, to: *to })
         }
-        Event::LogOpened { partition, log_end_offset, .. } if at(partition) => {
-            Some(Told::Opened { end: *log_end_offset })
+        Event::LogOpened { partition, log_end_offset, .. } if is_watched(partition) => {
+            Some(FactKind::Opened { end: *log_end_offset })
         }
-        Event::LogStartOffsetAdvanced { partition, from, to, .. } if at(partition) => {
-            watch.holds(*from, *to).then_some(Told::Deleted { to: *to })
+        Event::LogStartOffsetAdvanced { partition, from, to, .. } if is_watched(partition) => {
+            watch.offset_in(*from, *to).then_some(FactKind::Deleted { to: *to })
         }
-        Event::PartitionChanged { partition, after, reason, .. } if at(partition) => {
-            Some(Told::State { after: PartitionState::clone(after), reason: *reason })
+        Event::PartitionChanged { partition, after, reason, .. } if is_watched(partition) => {
+            Some(FactKind::State { after: PartitionState::clone(after), reason: *reason })
         }
         Event::OffsetsCommitted { group, offsets } => {
-            let (_, offset) = offsets.iter().find(|(partition, _)| at(partition))?;
-            Some(Told::Committed { group: group.clone(), offset: *offset })
+            let (_, offset) = offsets.iter().find(|(partition, _)| is_watched(partition))?;
+            Some(FactKind::Committed { group: group.clone(), offset: *offset })
         }
         Event::ElectionWon { epoch, start_offset, .. } if watch.subject == Subject::Quorum => {
-            Some(Told::Won { epoch: *epoch, start: *start_offset })
+            Some(FactKind::ElectionWon { epoch: *epoch, start: *start_offset })
         }
         Event::VoteGranted { epoch, candidate, pre_vote: false } if watch.subject == Subject::Quorum => {
-            Some(Told::Voted { epoch: *epoch, candidate: *candidate })
+            Some(FactKind::Voted { epoch: *epoch, candidate: *candidate })
         }
         Event::MetadataTruncated { from, to } if watch.subject == Subject::Quorum => {
-            Some(Told::Cut { from: *from, to: *to })
+            Some(FactKind::Truncated { from: *from, to: *to })
         }
         _ => None,
     }
 }
 
-fn of_client(watch: &Watch, event: &ClientEvent) -> Option<Told> {
-    let at = |p: &broker_core::event::TopicPartition| watch.is(&p.topic, p.partition);
+fn client_fact(watch: &Watch, event: &ClientEvent) -> Option<FactKind> {
+    let at = |p: &broker_core::event::TopicPartition| watch.is_partition(&p.topic, p.partition);
     match event {
         ClientEvent::BatchAcked { partition, base_offset, records }
-            if watch.is(&partition.topic, partition.partition)
-                && watch.holds(*base_offset, base_offset + records.len() as i64) =>
+            if watch.is_partition(&partition.topic, partition.partition)
+                && watch.offset_in(*base_offset, base_offset + records.len() as i64) =>
         {
             let at = (watch.offset? - base_offset) as usize;
-            Some(Told::Acked { number: records[at].number })
+            Some(FactKind::Acked { number: records[at].number })
         }
         ClientEvent::BatchRetried { partition, error, records }
-            if watch.is(&partition.topic, partition.partition) =>
+            if watch.is_partition(&partition.topic, partition.partition) =>
         {
             let numbers = (records.first()?.number, records.last()?.number);
-            Some(Told::Retried { error, numbers })
+            Some(FactKind::Retried { error, numbers })
         }
-        ClientEvent::Polled(polled) if watch.is(&polled.partition.topic, polled.partition.partition) => {
+        ClientEvent::Polled(polled)
+            if watch.is_partition(&polled.partition.topic, polled.partition.partition) =>
+        {
             let (first, last) = (polled.records.first()?.offset, polled.records.last()?.offset);
-            watch.holds(first, last + 1).then_some(Told::Read)
+            watch.offset_in(first, last + 1).then_some(FactKind::Read)
         }
-        ClientEvent::PartitionsAssigned { owned, .. } if owned.iter().any(at) => Some(Told::Owns(true)),
+        ClientEvent::PartitionsAssigned { owned, .. } if owned.iter().any(at) => Some(FactKind::Owns(true)),
         ClientEvent::PartitionsRevoked { partitions, .. }
         | ClientEvent::PartitionsLost { partitions, .. }
             if partitions.iter().any(at) =>
         {
-            Some(Told::Owns(false))
+            Some(FactKind::Owns(false))
         }
         _ => None,
     }

@@ -1,43 +1,45 @@
 //! Registers the role of each process with the observer.
 
-use super::{ClientRole, Known, Observer, OffsetReset, Role};
-use crate::checkers::judge::Who;
+use super::{ClientRole, Observer, OffsetReset, ProcessInfo, Role};
+use crate::checkers::suite::ClientInfo;
 use crate::scenario::{Client, ClientKind};
 use crate::world::{ProcId, ProcState, World};
 
 impl Observer {
-    fn know(&mut self, proc: ProcId, name: &str, role: Role, offset_reset: Option<OffsetReset>) {
+    fn register(&mut self, proc: ProcId, name: &str, role: Role, offset_reset: Option<OffsetReset>) {
         let at = proc.0 as usize;
         if self.roles.len() <= at {
             self.roles.resize(at + 1, None);
         }
         let offset_reset = offset_reset.or_else(|| self.roles[at].take()?.offset_reset);
-        self.roles[at] = Some(Known { name: name.into(), role, offset_reset });
+        self.roles[at] = Some(ProcessInfo { name: name.into(), role, offset_reset });
     }
 
-    pub fn node(&mut self, proc: ProcId, name: &str, id: i32) {
+    pub fn register_node(&mut self, proc: ProcId, name: &str, id: i32) {
         self.cluster.nodes.insert(id, proc);
-        self.know(proc, name, Role::Node(id), None);
+        self.register(proc, name, Role::Node(id), None);
     }
 
     pub fn client(&mut self, proc: ProcId, name: &str, client: &Client) {
         let producer = self.clients.producers.iter().position(|p| p == name).map(|i| i as u32);
-        let place = |name| self.clients.index_of(name).expect("every client of the scenario was registered at construction");
+        let index_of = |name| {
+            self.clients.index_of(name).expect("every client of the scenario was registered at construction")
+        };
         let transactional = matches!(client.kind, ClientKind::Transactional { .. });
         let isolation = client.config.get("isolation.level");
-        let who = Who {
-            place: place(name),
+        let identity = ClientInfo {
+            index: index_of(name),
             producer,
             transactional,
             reads_committed: transactional || isolation.is_some_and(|level| level == "read_committed"),
         };
-        let role = ClientRole { who, of: place(&client.name) };
+        let role = ClientRole { identity, parent: index_of(&client.name) };
         let mut offset_reset = None;
         if let ClientKind::Admin { words, .. } = &client.kind {
             offset_reset = OffsetReset::of(words);
-            self.judge.settings.command(words);
+            self.checkers.settings.command(words);
         }
-        self.judge.groups.register(who.place, client);
+        self.checkers.groups.register(identity.index, client);
         let group = match &client.kind {
             ClientKind::Consumer { group, .. } => group.as_deref(),
             ClientKind::Transactional { group, .. } => Some(group.as_str()),
@@ -45,27 +47,27 @@ impl Observer {
         };
         self.clients.register(role, group);
         if let Some(export) = &mut self.export {
-            export.client(role.who.place, name, client);
+            export.client(role.identity.index, name, client);
         }
-        self.know(proc, name, Role::Client(role), offset_reset);
+        self.register(proc, name, Role::Client(role), offset_reset);
     }
 
-    pub fn reader(&mut self, proc: ProcId) {
-        self.know(proc, "final-reader", Role::Reader, None);
+    pub fn register_reader(&mut self, proc: ProcId) {
+        self.register(proc, "final-reader", Role::Reader, None);
     }
 
-    pub fn command(&mut self, proc: ProcId, name: &str, words: &[String]) {
-        self.judge.settings.command(words);
+    pub fn register_command(&mut self, proc: ProcId, name: &str, words: &[String]) {
+        self.checkers.settings.command(words);
         if words.iter().any(|word| word == "remove-controller") {
-            self.voters_leave.push(proc);
+            self.voter_removals.push(proc);
         }
-        self.know(proc, name, Role::Other, OffsetReset::of(words));
+        self.register(proc, name, Role::Other, OffsetReset::of(words));
     }
 
     /// Returns the number of running commands that remove a voter from the quorum.
-    pub fn removes_voters(&self, world: &World) -> usize {
+    pub fn pending_voter_removals(&self, world: &World) -> usize {
         let runs = |proc: &&ProcId| !matches!(world.state(**proc), ProcState::Down | ProcState::Halted);
-        self.voters_leave.iter().filter(runs).count()
+        self.voter_removals.iter().filter(runs).count()
     }
 }
 

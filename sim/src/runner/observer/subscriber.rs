@@ -4,10 +4,10 @@ use broker_core::event::{PartitionState, TopicPartition};
 use client::ClientEvent;
 
 use super::cluster::ClusterState;
-use super::{ClientRole, Known};
-use crate::checkers::judge::Nodes;
+use super::{ClientRole, ProcessInfo};
+use crate::checkers::suite::Nodes;
 use crate::runner::damage::PartitionKey;
-use crate::world::{Happened, ProcId, SimTime, World};
+use crate::world::{ProcId, SimEvent, SimTime, World};
 
 /// A consumer of the events of a run. It never changes the world.
 ///
@@ -35,9 +35,9 @@ pub(super) trait Subscriber {
 
 /// An event with its context.
 pub(super) struct Observed<'a> {
-    pub happened: &'a Happened,
+    pub happened: &'a SimEvent,
     pub proc: ProcId,
-    pub process: &'a Known,
+    pub process: &'a ProcessInfo,
     /// `None` if the event comes from real nodes, whose state cannot be inspected.
     pub world: Option<&'a World>,
     pub cluster: &'a ClusterState,
@@ -108,15 +108,15 @@ impl<S: Subscriber> Subscriber for Option<Box<S>> {
 macro_rules! for_each_subscriber {
     ($observer:ident, |$subscriber:ident| $call:expr) => {
         for_each_subscriber!(@each $subscriber, $call;
-            $observer.camera,
+            $observer.recorder,
             $observer.recordings,
             $observer.session_log,
             $observer.group_history,
             $observer.damage,
             $observer.export,
             $observer.coverage,
-            $observer.judge,
-            $observer.clients.counter(&mut $observer.judge),
+            $observer.checkers,
+            $observer.clients.counter(&mut $observer.checkers),
             $observer.consoles,
             $observer.node_events,
             $observer.timeline

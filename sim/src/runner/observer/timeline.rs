@@ -9,10 +9,10 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::Role;
 use super::subscriber::{Observed, Subscriber};
-use crate::runner::groups::Coordinated;
+use crate::runner::groups::CoordinatorKeys;
 use crate::runner::narrator;
 use crate::scenario::Scenario;
-use crate::world::{ProcEvent, SimTime, What};
+use crate::world::{ProcEvent, SimEventKind, SimTime};
 
 /// The timeline of a run, and the state that suppresses repeated entries.
 #[derive(Clone)]
@@ -21,7 +21,7 @@ pub struct Timeline {
     /// The start of the first step. While it is `None`, the cluster is starting and entries are dropped.
     origin: Option<SimTime>,
     /// Groups and transactional ids whose coordinator changes appear in the timeline.
-    coordinated: Coordinated,
+    coordinator_keys: CoordinatorKeys,
     internal: Vec<InternalChanges>,
     /// Warnings of each client since the last step that changed something, so that repeats appear only once.
     warned: SortedSet<(String, String)>,
@@ -41,14 +41,14 @@ struct InternalChanges {
 }
 
 /// Maximum number of commits per transactional id that appear in the timeline.
-const COMMITS_TOLD: u32 = 200;
+const MAX_COMMIT_ENTRIES: u32 = 200;
 
 /// Maximum length of a timeline text, in characters. A hostile client sends names of many KiB.
-const LONGEST_TEXT: usize = 400;
+const MAX_TEXT_CHARS: usize = 400;
 
-fn shortened(mut text: String) -> String {
-    if let Some((cut, _)) = text.char_indices().nth(LONGEST_TEXT) {
-        text.truncate(cut);
+fn truncated(mut text: String) -> String {
+    if let Some((end, _)) = text.char_indices().nth(MAX_TEXT_CHARS) {
+        text.truncate(end);
         text.push('…');
     }
     text
@@ -57,15 +57,19 @@ fn shortened(mut text: String) -> String {
 impl Subscriber for Timeline {
     fn on_event(&mut self, event: &Observed<'_>) {
         let (at, name) = (event.happened.at, &*event.process.name);
-        let entry = match (&event.happened.what, event.process.role) {
-            (What::Node(node_event), Role::Node(_)) => return self.push_node_event(event, node_event),
-            (What::Client(client_event), Role::Client(_)) => narrator::client_event(client_event)
+        let entry = match (&event.happened.kind, event.process.role) {
+            (SimEventKind::Node(node_event), Role::Node(_)) => {
+                return self.push_node_event(event, node_event);
+            }
+            (SimEventKind::Client(client_event), Role::Client(_)) => narrator::client_event(client_event)
                 .filter(|(text, _)| self.warned.insert((name.to_owned(), text.clone()))),
-            (What::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
+            (SimEventKind::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
                 process_tone(proc_event).map(|tone| (proc_event.to_string(), tone))
             }
-            (What::BitFlipped { text, .. } | What::Disk(text), _) => Some((text.clone(), Tone::Bad)),
-            (What::Clock(text), _) => Some((text.clone(), Tone::Plain)),
+            (SimEventKind::BitFlipped { text, .. } | SimEventKind::Disk(text), _) => {
+                Some((text.clone(), Tone::Bad))
+            }
+            (SimEventKind::Clock(text), _) => Some((text.clone(), Tone::Plain)),
             _ => None,
         };
         if let Some((text, tone)) = entry {
@@ -91,7 +95,7 @@ impl Timeline {
         Timeline {
             entries: Vec::new(),
             origin: None,
-            coordinated: Coordinated::of(scenario),
+            coordinator_keys: CoordinatorKeys::new(scenario),
             internal: Vec::new(),
             warned: SortedSet::new(),
             commits: SortedMap::new(),
@@ -103,12 +107,12 @@ impl Timeline {
     }
 
     /// Adds an entry and returns its index, or `None` before the first step.
-    pub(super) fn push(&mut self, at: SimTime, who: &str, text: String, tone: Tone) -> Option<usize> {
+    pub(super) fn push(&mut self, at: SimTime, source: &str, text: String, tone: Tone) -> Option<usize> {
         let origin = self.origin?;
         self.entries.push(TimelineEntry {
             at_seconds: (at.0 as f64 - origin.0 as f64) / 1e9,
-            who: shortened(who.to_owned()),
-            text: if matches!(tone, Tone::Plain | Tone::Bad) { shortened(text) } else { text },
+            actor: truncated(source.to_owned()),
+            text: if matches!(tone, Tone::Plain | Tone::Bad) { truncated(text) } else { text },
             tone,
         });
         Some(self.entries.len() - 1)
@@ -122,38 +126,45 @@ impl Timeline {
             let topic = partition.topic.to_string();
             let count =
                 observed.cluster.partitions.range((topic.clone(), 0)..=(topic, i32::MAX)).len() as i32;
-            for text in self.coordinated.by(partition, count) {
+            for text in self.coordinator_keys.describe_for(partition, count) {
                 self.push(at, name, text, Tone::Plain);
             }
         }
         // Events without a name are too frequent for the timeline.
-        if narrator::named(event).is_none() {
+        if narrator::event_name(event).is_none() {
             return;
         }
         if let Some((topic, reason)) = narrator::internal_change(event) {
-            self.tell_internal(at, name, &topic, reason);
+            self.add_internal_change(at, name, &topic, reason);
         } else if let Some((text, tone)) = narrator::node_event(event) {
-            self.tell_unless_routine(at, name, event, text, tone);
+            self.add_entry_unless_routine(at, name, event, text, tone);
         }
     }
 
     /// Adds an entry, but only for the first commits of a transactional id: a copier may commit every second
     /// for a day.
-    fn tell_unless_routine(&mut self, at: SimTime, who: &str, event: &Event, mut text: String, tone: Tone) {
+    fn add_entry_unless_routine(
+        &mut self,
+        at: SimTime,
+        source: &str,
+        event: &Event,
+        mut text: String,
+        tone: Tone,
+    ) {
         if let Event::TransactionStateChanged { transactional_id, to: "CompleteCommit", .. } = event {
             let commits = self.commits.entry(transactional_id.clone()).or_default();
             *commits += 1;
-            match (*commits).cmp(&COMMITS_TOLD) {
+            match (*commits).cmp(&MAX_COMMIT_ENTRIES) {
                 Ordering::Less => {}
                 Ordering::Equal => text.push_str("; later commits of it are not told here"),
                 Ordering::Greater => return,
             }
         }
-        self.push(at, who, text, tone);
+        self.push(at, source, text, tone);
     }
 
     /// Adds or updates the single entry for all partitions of an internal topic that change together.
-    fn tell_internal(&mut self, at: SimTime, who: &str, topic: &str, reason: &'static str) {
+    fn add_internal_change(&mut self, at: SimTime, source: &str, topic: &str, reason: &'static str) {
         if self.origin.is_none() {
             return;
         }
@@ -161,16 +172,17 @@ impl Timeline {
             let partitions = if count == 1 { "partition" } else { "partitions" };
             format!("{topic}: {count} {partitions} changed ({reason})")
         };
-        self.internal.retain(|known| known.at == at);
-        let known = self.internal.iter_mut().find(|known| known.topic == topic && known.reason == reason);
-        if let Some(known) = known {
-            known.count += 1;
-            self.entries[known.line].text = text(known.count);
+        self.internal.retain(|existing| existing.at == at);
+        let existing =
+            self.internal.iter_mut().find(|existing| existing.topic == topic && existing.reason == reason);
+        if let Some(existing) = existing {
+            existing.count += 1;
+            self.entries[existing.line].text = text(existing.count);
             return;
         }
         let line = self.entries.len();
         self.internal.push(InternalChanges { at, topic: topic.to_owned(), reason, count: 1, line });
-        self.push(at, who, text(1), Tone::Plain);
+        self.push(at, source, text(1), Tone::Plain);
     }
 
     pub(super) fn forget_warnings(&mut self) {

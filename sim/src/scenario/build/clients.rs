@@ -2,17 +2,17 @@
 
 use wire::sorted::SortedSet;
 
-use crate::problem::Problem;
+use crate::diagnostic::Diagnostic;
 use crate::scenario::format::CLIENT_KINDS;
 use crate::scenario::names::{Names, RESERVED};
 use crate::scenario::nearest::suggestion;
-use crate::scenario::settings::{Whose, client_starts, settings};
+use crate::scenario::settings::{ConfigScope, check_client_config, settings};
 use crate::scenario::tree::Tree;
-use crate::scenario::values::{partition_of, texts_of};
+use crate::scenario::values::{parse_partition, strings};
 use crate::scenario::verbs::command;
-use crate::scenario::{Attack, Client, ClientKind, Cluster, Commit, Duration, From, read, units};
+use crate::scenario::{Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, read, units};
 
-pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Problem> {
+pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Diagnostic> {
     let mut clients = Vec::new();
     let mut processes = SortedSet::new();
     for entry in root.field("clients").map_or(&[][..], Tree::entries) {
@@ -20,14 +20,17 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Pro
             || cluster.nodes.iter().any(|n| n.name == entry.key)
             || entry.key.is_empty()
         {
-            return Err(Problem::new(
+            return Err(Diagnostic::new(
                 entry.key_span.clone(),
-                format!("\"{}\" cannot be a client's name: it is empty, reserved, or the name of a node", entry.key),
+                format!(
+                    "\"{}\" cannot be a client's name: it is empty, reserved, or the name of a node",
+                    entry.key
+                ),
             ));
         }
         let kinds = entry.value.entries();
         let [kind] = kinds else {
-            return Err(Problem::new(
+            return Err(Diagnostic::new(
                 entry.value.span.clone(),
                 format!(
                     "found {} kinds of client, expected exactly one of {}",
@@ -40,7 +43,7 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Pro
         for process in client.processes() {
             if let Some(process) = processes.replace(process) {
                 let text = format!("two clients have a process named \"{process}\"");
-                return Err(Problem::new(entry.key_span.clone(), text)
+                return Err(Diagnostic::new(entry.key_span.clone(), text)
                     .help("the instances of a client are called NAME.1, NAME.2, …"));
             }
         }
@@ -49,49 +52,50 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Pro
     Ok(clients)
 }
 
-fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Client, Problem> {
+fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Client, Diagnostic> {
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
-    let processing = tree.maybe("processing", read::duration)?.unwrap_or(Duration(0));
+    let processing = tree.optional("processing", read::duration)?.unwrap_or(Duration(0));
     if let Some(rate) = tree.field("rate")
         && rate.text().and_then(units::rate) == Some(0.0)
     {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             rate.span.clone(),
             "a client with a rate of 0 sends nothing, expected a rate such as \"100/s\"",
         )
         .help("to start a client later, use \"start\": \"later\" and a step that starts it"));
     }
-    let whose = match kind {
+    let scope = match kind {
         "consumer" => client::config::ClientKind::Consumer,
         "admin" => client::config::ClientKind::Admin,
         _ => client::config::ClientKind::Producer,
     };
-    let whose = if kind == "transactional" { Whose::Both } else { Whose::Client(whose) };
-    let config = settings(tree.field("config"), whose)?;
+    let scope =
+        if kind == "transactional" { ConfigScope::ProducerAndConsumer } else { ConfigScope::Client(scope) };
+    let config = settings(tree.field("config"), scope)?;
     let kind = match kind {
         "producer" => ClientKind::Producer {
-            topic: read::string(tree.need("topic")?)?,
-            rate: tree.maybe("rate", read::rate)?.unwrap_or(10.0),
-            count: tree.maybe("count", read::whole)?,
-            keys: tree.maybe("keys", read::whole)?.unwrap_or(0),
-            size: tree.maybe("size", read::size)?.map_or(100, |s| s.min(u64::from(u32::MAX)) as u32),
-            partition: tree.maybe("partition", read::whole)?,
+            topic: read::string(tree.required("topic")?)?,
+            rate: tree.optional("rate", read::rate)?.unwrap_or(10.0),
+            count: tree.optional("count", read::integer)?,
+            keys: tree.optional("keys", read::integer)?.unwrap_or(0),
+            size: tree.optional("size", read::size)?.map_or(100, |s| s.min(u64::from(u32::MAX)) as u32),
+            partition: tree.optional("partition", read::integer)?,
         },
         "consumer" => consumer(tree, processing)?,
         "transactional" => ClientKind::Transactional {
-            from: read::string(tree.need("from")?)?,
-            to: read::string(tree.need("to")?)?,
-            group: read::sendable(tree.need("group")?)?,
-            transaction_size: tree.maybe("transaction_size", read::whole)?.unwrap_or(1),
-            abort_every: tree.maybe("abort_every", read::whole)?.unwrap_or(0),
+            from: read::string(tree.required("from")?)?,
+            to: read::string(tree.required("to")?)?,
+            group: read::protocol_string(tree.required("group")?)?,
+            transaction_size: tree.optional("transaction_size", read::integer)?.unwrap_or(1),
+            abort_every: tree.optional("abort_every", read::integer)?.unwrap_or(0),
             processing,
         },
         "hostile" => hostile(tree, cluster)?,
         _ => {
-            let line = tree.need("command")?;
+            let line = tree.required("command")?;
             let nodes: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
             ClientKind::Admin {
-                every: read::durations(tree.need("every")?)?,
+                every: read::duration_range(tree.required("every")?)?,
                 command: read::string(line)?,
                 words: command::client_words(line, &nodes)?,
             }
@@ -100,16 +104,16 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
     let client = Client {
         name: name.to_owned(),
         config,
-        later: text("start").as_deref() == Some("later"),
-        instances: tree.maybe("instances", read::whole)?.unwrap_or(1),
-        rack: tree.maybe("rack", read::sendable)?,
+        starts_later: text("start").as_deref() == Some("later"),
+        instances: tree.optional("instances", read::integer)?.unwrap_or(1),
+        rack: tree.optional("rack", read::protocol_string)?,
         kind,
     };
-    client_starts(tree, &client)?;
+    check_client_config(tree, &client)?;
     Ok(client)
 }
 
-fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Problem> {
+fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Diagnostic> {
     let mut targets = Vec::new();
     for target in tree.field("targets").map_or(&[][..], Tree::one_or_many) {
         let name = read::text(target)?;
@@ -122,10 +126,10 @@ fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Problem> {
         targets.extend(nodes.map(|n| n.name.clone()));
         if targets.len() == before {
             let known: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
-            let problem = Problem::new(target.span.clone(), format!("there is no node \"{name}\""));
+            let diagnostic = Diagnostic::new(target.span.clone(), format!("there is no node \"{name}\""));
             return Err(match suggestion(name, &known) {
-                Some(help) => problem.help(help),
-                None => problem,
+                Some(help) => diagnostic.help(help),
+                None => diagnostic,
             });
         }
     }
@@ -135,49 +139,49 @@ fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Problem> {
     let attack = |t: &Tree| Attack::ALL.into_iter().find(|attack| Some(attack.word()) == t.text());
     let sends = tree.field("sends").map_or(&[][..], Tree::one_or_many);
     Ok(ClientKind::Hostile {
-        rate: tree.maybe("rate", read::rate)?.unwrap_or(20.0),
-        count: tree.maybe("count", read::whole)?,
+        rate: tree.optional("rate", read::rate)?.unwrap_or(20.0),
+        count: tree.optional("count", read::integer)?,
         targets,
         sends: sends.iter().filter_map(attack).collect(),
     })
 }
 
-fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Problem> {
+fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Diagnostic> {
     let mut partitions = Vec::new();
     for p in tree.field("partitions").map_or(&[][..], Tree::one_or_many) {
-        partitions.push(partition_of(read::text(p)?, &p.span)?);
+        partitions.push(parse_partition(read::text(p)?, &p.span)?);
     }
-    let topics = texts_of(tree.field("topics"));
+    let topics = strings(tree.field("topics"));
     if topics.is_empty() == partitions.is_empty() {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             tree.span.start..tree.span.start + 1,
             "a consumer needs either topics and group, or partitions",
         ));
     }
     if !topics.is_empty() && tree.field("group").is_none() {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             tree.span.start..tree.span.start + 1,
             "a consumer with topics needs a group",
         )
         .help("or give it partitions such as \"purchases-0\""));
     }
     let from = match tree.field("from") {
-        None => From::Reset,
+        None => StartPosition::Reset,
         Some(from) if partitions.is_empty() => {
-            return Err(Problem::new(
+            return Err(Diagnostic::new(
                 from.span.clone(),
                 "\"from\" can only be used with partitions: a group starts at its committed offsets",
             )
             .help("for a new group, set auto.offset.reset in config"));
         }
         Some(from) => match from.text() {
-            Some("beginning") => From::Beginning,
-            Some(_) => From::End,
-            None => From::Offsets(
+            Some("beginning") => StartPosition::Beginning,
+            Some(_) => StartPosition::End,
+            None => StartPosition::Offsets(
                 from.entries()
                     .iter()
-                    .map(|e| Ok((partition_of(&e.key, &e.key_span)?, read::whole(&e.value)?)))
-                    .collect::<Result<_, Problem>>()?,
+                    .map(|e| Ok((parse_partition(&e.key, &e.key_span)?, read::integer(&e.value)?)))
+                    .collect::<Result<_, Diagnostic>>()?,
             ),
         },
     };
@@ -187,23 +191,23 @@ fn consumer(tree: &Tree, processing: Duration) -> Result<ClientKind, Problem> {
         Some("none") => Commit::None,
         _ => Commit::Auto,
     };
-    let group = tree.maybe("group", read::sendable)?;
+    let group = tree.optional("group", read::protocol_string)?;
     Ok(ClientKind::Consumer { topics, group, partitions, from, processing, commit })
 }
 
 /// Checks the names of the topics that clients refer to.
-pub(super) fn topics_used(root: &Tree, names: &mut Names<'_>) -> Result<(), Problem> {
+pub(super) fn check_topic_references(root: &Tree, names: &mut Names<'_>) -> Result<(), Diagnostic> {
     for entry in root.field("clients").map_or(&[][..], Tree::entries) {
         for kind in entry.value.entries() {
             let named = |key: &str| kind.value.field(key).map_or(&[][..], Tree::one_or_many);
             // `from` is a start position for a consumer, but a topic for a transactional client.
             let from = if kind.key == "transactional" { named("from") } else { &[] };
             for tree in named("topic").iter().chain(named("topics")).chain(from).chain(named("to")) {
-                names.topic_used(read::text(tree)?, &tree.span)?;
+                names.check_topic(read::text(tree)?, &tree.span)?;
             }
             for tree in named("partitions") {
-                let (topic, _) = partition_of(read::text(tree)?, &tree.span)?;
-                names.topic_used(&topic, &tree.span)?;
+                let (topic, _) = parse_partition(read::text(tree)?, &tree.span)?;
+                names.check_topic(&topic, &tree.span)?;
             }
         }
     }

@@ -3,19 +3,19 @@
 
 mod clients;
 mod cluster;
-mod sum;
 mod topics;
+mod totals;
 
 use super::names::Names;
 use super::nearest::nearest;
 use super::step::steps;
 use super::tree::Tree;
-use super::values::texts_of;
+use super::values::strings;
 use super::verbs::expect;
 use super::{Duration, Scenario, end, read};
 use crate::coverage;
-use crate::problem::Problem;
-pub(super) use topics::topic_name;
+use crate::diagnostic::Diagnostic;
+pub(super) use topics::check_topic_name;
 
 /// Builds a scenario from a tree that has passed the schema check.
 pub(super) fn scenario(
@@ -24,25 +24,25 @@ pub(super) fn scenario(
     text: &str,
     variant: Option<&str>,
     variants: &[String],
-) -> Result<Scenario, Problem> {
-    let cluster = cluster::cluster(root.need("cluster")?)?;
+) -> Result<Scenario, Diagnostic> {
+    let cluster = cluster::cluster(root.required("cluster")?)?;
     let topics = topics::topics(root, &cluster)?;
     let clients = clients::clients(root, &cluster)?;
     let mut names = Names::new(&cluster, &topics, &clients, text, variants);
-    clients::topics_used(root, &mut names)?;
-    let trees = root.need("steps")?.one_or_many();
+    clients::check_topic_references(root, &mut names)?;
+    let trees = root.required("steps")?.one_or_many();
     let steps = steps(trees, &mut names, variant)?;
-    expect::windows(&steps, trees, &mut 0)?;
-    let limit = root.maybe("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
-    sum::check(trees, &steps, limit)?;
+    expect::check_rate_windows(&steps, trees, &mut 0)?;
+    let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
+    totals::check(trees, &steps, limit)?;
     let finally = end::finally(root.field("finally"), &mut names)?;
-    let words = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
+    let optional_text = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
     Ok(Scenario {
         name: name.to_owned(),
         variant: variant.map(str::to_owned),
-        title: read::string(root.need("title")?)?,
-        about: words("about"),
-        from: words("from"),
+        title: read::string(root.required("title")?)?,
+        about: optional_text("about"),
+        from: optional_text("from"),
         cluster,
         topics,
         clients,
@@ -57,20 +57,21 @@ pub(super) fn scenario(
 }
 
 /// Parses `sometimes`, a list of domain event names.
-fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Problem> {
+fn sometimes(tree: Option<&Tree>) -> Result<Vec<String>, Diagnostic> {
     let known = coverage::kinds();
     for name in tree.map_or(&[][..], Tree::one_or_many) {
         let text = read::text(name)?;
         if !known.contains(&text) {
-            let problem = Problem::new(name.span.clone(), format!("there is no domain event \"{text}\""));
+            let diagnostic =
+                Diagnostic::new(name.span.clone(), format!("there is no domain event \"{text}\""));
             let help = match nearest(text, known.iter().copied()) {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None => {
                     "a sweep lists the domain events that it saw and those that it did not see".to_owned()
                 }
             };
-            return Err(problem.help(help));
+            return Err(diagnostic.help(help));
         }
     }
-    Ok(texts_of(tree))
+    Ok(strings(tree))
 }

@@ -1,25 +1,25 @@
 //! Builds the `topics` section: the topics that exist at 0.0 s.
 
-use crate::problem::Problem;
-use crate::scenario::settings::{Whose, settings};
+use crate::diagnostic::Diagnostic;
+use crate::scenario::settings::{ConfigScope, settings};
 use crate::scenario::tree::Tree;
 use crate::scenario::{Cluster, Topic, read};
 
-pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Problem> {
+pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagnostic> {
     let brokers = cluster.brokers();
     let mut topics: Vec<Topic> = Vec::new();
     for tree in root.field("topics").map_or(&[][..], Tree::one_or_many) {
-        let name_tree = tree.need("name")?;
+        let name_tree = tree.required("name")?;
         let name = read::string(name_tree)?;
-        topic_name(&name).map_err(|why| Problem::new(name_tree.span.clone(), why))?;
+        check_topic_name(&name).map_err(|message| Diagnostic::new(name_tree.span.clone(), message))?;
         if topics.iter().any(|t| t.name == name) {
-            return Err(Problem::new(name_tree.span.clone(), format!("two topics are called \"{name}\"")));
+            return Err(Diagnostic::new(name_tree.span.clone(), format!("two topics are called \"{name}\"")));
         }
         let assignment = tree.field("assignment").map(|a| assignment(a, &brokers)).transpose()?;
         if let (Some(_), Some(other)) =
             (&assignment, tree.field("partitions").or_else(|| tree.field("replication_factor")))
         {
-            return Err(Problem::new(
+            return Err(Diagnostic::new(
                 other.span.clone(),
                 "this cannot be combined with assignment, which already determines it",
             )
@@ -27,7 +27,7 @@ pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Probl
         }
         let factor = match (&assignment, tree.field("replication_factor")) {
             (Some(assignment), _) => assignment[0].len() as i64,
-            (None, Some(factor)) => read::whole(factor)?,
+            (None, Some(factor)) => read::integer(factor)?,
             (None, None) => cluster_default(cluster, "default.replication.factor"),
         };
         if factor > brokers.len() as i64 {
@@ -36,19 +36,19 @@ pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Probl
                 "replication factor {factor} of \"{name}\" is higher than the number of brokers, {}",
                 brokers.len()
             );
-            return Err(Problem::new(span, text).help(format!("expected at most {}", brokers.len())));
+            return Err(Diagnostic::new(span, text).help(format!("expected at most {}", brokers.len())));
         }
         topics.push(Topic {
             partitions: match &assignment {
                 Some(assignment) => assignment.len() as i32,
                 None => match tree.field("partitions") {
-                    Some(partitions) => read::whole(partitions)?,
+                    Some(partitions) => read::integer(partitions)?,
                     None => cluster_default(cluster, "num.partitions") as i32,
                 },
             },
             replication_factor: factor as i16,
             assignment,
-            config: settings(tree.field("config"), Whose::Topic)?,
+            config: settings(tree.field("config"), ConfigScope::Topic)?,
             name,
         });
     }
@@ -61,7 +61,7 @@ fn cluster_default(cluster: &Cluster, setting: &str) -> i64 {
 }
 
 /// Checks a topic name against Kafka's rules.
-pub(in crate::scenario) fn topic_name(name: &str) -> Result<(), String> {
+pub(in crate::scenario) fn check_topic_name(name: &str) -> Result<(), String> {
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.is_empty() || name == "." || name == ".." || name.len() > 249 || !name.chars().all(legal) {
         return Err(format!(
@@ -71,19 +71,19 @@ pub(in crate::scenario) fn topic_name(name: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn assignment(tree: &Tree, brokers: &[i32]) -> Result<Vec<Vec<i32>>, Problem> {
+fn assignment(tree: &Tree, brokers: &[i32]) -> Result<Vec<Vec<i32>>, Diagnostic> {
     let mut all: Vec<Vec<i32>> = Vec::new();
     for row in tree.one_or_many() {
         let mut replicas: Vec<i32> = Vec::new();
         for id in row.one_or_many() {
-            let broker: i32 = read::whole(id)?;
+            let broker: i32 = read::integer(id)?;
             if !brokers.contains(&broker) {
                 let known: Vec<String> = brokers.iter().map(i32::to_string).collect();
-                return Err(Problem::new(id.span.clone(), format!("there is no broker {broker}"))
+                return Err(Diagnostic::new(id.span.clone(), format!("there is no broker {broker}"))
                     .help(format!("brokers: {}", known.join(", "))));
             }
             if replicas.contains(&broker) {
-                return Err(Problem::new(
+                return Err(Diagnostic::new(
                     id.span.clone(),
                     format!("broker {broker} appears twice in the replicas of a partition"),
                 ));
@@ -91,7 +91,7 @@ fn assignment(tree: &Tree, brokers: &[i32]) -> Result<Vec<Vec<i32>>, Problem> {
             replicas.push(broker);
         }
         if replicas.is_empty() || all.first().is_some_and(|first| first.len() != replicas.len()) {
-            return Err(Problem::new(
+            return Err(Diagnostic::new(
                 row.span.clone(),
                 "expected the same number of replicas, at least one, for every partition",
             ));
@@ -99,7 +99,7 @@ fn assignment(tree: &Tree, brokers: &[i32]) -> Result<Vec<Vec<i32>>, Problem> {
         all.push(replicas);
     }
     if all.is_empty() {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             tree.span.clone(),
             "found no partition, expected at least one such as [1, 2, 3]",
         ));

@@ -1,28 +1,28 @@
 //! Syntax of the `chaos` verb. `runner::chaos` generates and schedules the faults.
 
-use super::Form;
-use crate::problem::Problem;
-use crate::scenario::shape::{Field, Object, ObjectId, Shape, opt, req};
+use super::VerbSpec;
+use crate::diagnostic::Diagnostic;
+use crate::scenario::schema::{Field, Object, ObjectId, Schema, opt, req};
 use crate::scenario::tree::Tree;
 use crate::scenario::units::{Duration, DurationRange};
 use crate::scenario::{Verb, read};
 
-pub(super) static CHAOS: Form = Form {
-    key: opt("chaos", CHAOS_SHAPE, "Inject random faults, drawn from the seed."),
-    beside: &[],
-    read: |verb, _| Ok(Verb::Chaos(Box::new(chaos(verb.value)?))),
+pub(super) static CHAOS: VerbSpec = VerbSpec {
+    key: opt("chaos", CHAOS_SCHEMA, "Inject random faults, drawn from the seed."),
+    extra_keys: &[],
+    parse: |verb, _| Ok(Verb::Chaos(Box::new(chaos(verb.value)?))),
 };
 
-const CHAOS_SHAPE: Shape = Shape::Object(&Object {
+const CHAOS_SCHEMA: Schema = Schema::Object(&Object {
     id: ObjectId::Chaos,
     name: "chaos",
     doc: "Random faults, drawn from the seed. They never break the properties listed in keep.",
     fields: &[
-        req("for", Shape::Duration, "How long chaos lasts."),
-        opt("every", Shape::DurationRange, "The interval between faults. Default: 2s..10s."),
+        req("for", Schema::Duration, "How long chaos lasts."),
+        opt("every", Schema::DurationRange, "The interval between faults. Default: 2s..10s."),
         opt(
             "faults",
-            Shape::Object(&Object {
+            Schema::Object(&Object {
                 id: ObjectId::FaultWeights,
                 name: "fault weights",
                 doc: "How often each kind is drawn, relative to the others. faults.md describes the kinds.",
@@ -32,21 +32,25 @@ const CHAOS_SHAPE: Shape = Shape::Object(&Object {
         ),
         opt(
             "keep",
-            Shape::Object(&Object {
+            Schema::Object(&Object {
                 id: ObjectId::ChaosKeep,
                 name: "what chaos keeps",
                 doc: "Properties that the faults never break, not even briefly.",
                 fields: &[
-                    opt("quorum", Shape::Bool, "If true, a majority of the controllers stays available."),
-                    opt("min_isr", Shape::Bool, "If true, every partition keeps min.insync.replicas replicas in sync."),
-                    opt("brokers", Shape::Int(0, 1000), "Minimum number of running brokers."),
+                    opt("quorum", Schema::Bool, "If true, a majority of the controllers stays available."),
+                    opt(
+                        "min_isr",
+                        Schema::Bool,
+                        "If true, every partition keeps min.insync.replicas replicas in sync.",
+                    ),
+                    opt("brokers", Schema::Int(0, 1000), "Minimum number of running brokers."),
                 ],
             }),
             "Properties that the faults never break. Default: none.",
         ),
         opt(
             "swarm",
-            Shape::Bool,
+            Schema::Bool,
             "If true, each seed draws its own subset of the kinds, its own weights and its own rate. \
              Default: true.",
         ),
@@ -54,7 +58,7 @@ const CHAOS_SHAPE: Shape = Shape::Object(&Object {
 });
 
 const fn weight(name: &'static str) -> Field {
-    opt(name, Shape::Int(0, 1_000_000), "The weight of this kind. Default: 0, which means never.")
+    opt(name, Schema::Int(0, 1_000_000), "The weight of this kind. Default: 0, which means never.")
 }
 
 const CHAOS_KINDS: [Field; 19] = [
@@ -203,12 +207,12 @@ pub struct Chaos {
     pub swarm: bool,
 }
 
-fn chaos(tree: &Tree) -> Result<Chaos, Problem> {
-    let seldom = DurationRange { low: Duration(2_000_000_000), high: Duration(10_000_000_000) };
-    let every = tree.maybe("every", read::durations)?.unwrap_or(seldom);
+fn chaos(tree: &Tree) -> Result<Chaos, Diagnostic> {
+    let default_interval = DurationRange { low: Duration(2_000_000_000), high: Duration(10_000_000_000) };
+    let every = tree.optional("every", read::duration_range)?.unwrap_or(default_interval);
     if every.high.0 == 0 {
         let at = tree.field("every").map_or(tree.span.clone(), |t| t.span.clone());
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             at,
             "the interval between faults is zero, expected one such as \"2s..10s\"",
         ));
@@ -224,18 +228,18 @@ fn chaos(tree: &Tree) -> Result<Chaos, Problem> {
         .collect();
     if faults.is_empty() {
         let at = tree.field("faults").map_or(tree.span.clone(), |t| t.span.clone());
-        return Err(Problem::new(at, "chaos has no kind of fault, expected at least one weight above 0")
+        return Err(Diagnostic::new(at, "chaos has no kind of fault, expected at least one weight above 0")
             .help("without \"faults\", every kind that \"keep\" can cover has the weight 1"));
     }
     let keep = tree.field("keep");
-    let truth = |key: &str| keep.and_then(|k| k.field(key)).and_then(Tree::boolean).unwrap_or(false);
+    let flag = |key: &str| keep.and_then(|k| k.field(key)).and_then(Tree::boolean).unwrap_or(false);
     Ok(Chaos {
-        span: read::duration(tree.need("for")?)?,
+        span: read::duration(tree.required("for")?)?,
         every,
         faults,
         keep: Keep {
-            quorum: truth("quorum"),
-            min_isr: truth("min_isr"),
+            quorum: flag("quorum"),
+            min_isr: flag("min_isr"),
             brokers: keep.and_then(|k| k.field("brokers")).and_then(Tree::integer).unwrap_or(0) as usize,
         },
         swarm: tree.field("swarm").and_then(Tree::boolean).unwrap_or(true),

@@ -1,47 +1,47 @@
 //! Syntax of the `clock` verb, which changes a host's wall clock.
 
-use super::Form;
-use crate::problem::Problem;
-use crate::scenario::names::{Names, WHO, who};
-use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
+use super::VerbSpec;
+use crate::diagnostic::Diagnostic;
+use crate::scenario::names::{Names, TARGET, target};
+use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
 use crate::scenario::tree::Tree;
-use crate::scenario::{Verb, Who, read, units};
+use crate::scenario::{Target, Verb, read, units};
 
-pub(super) static CLOCK: Form = Form {
-    key: opt("clock", CLOCK_SHAPE, "Change a wall clock."),
-    beside: &[],
-    read: |verb, names| Ok(Verb::Clock(clock(verb.value, names)?)),
+pub(super) static CLOCK: VerbSpec = VerbSpec {
+    key: opt("clock", CLOCK_SCHEMA, "Change a wall clock."),
+    extra_keys: &[],
+    parse: |verb, names| Ok(Verb::Clock(clock(verb.value, names)?)),
 };
 
 /// A change to a wall clock.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Clock {
-    pub node: Who,
+    pub node: Target,
     /// Step in nanoseconds; negative values move the clock back.
     pub step: Option<i64>,
     /// Drift in microseconds per second.
     pub drift_ppm: Option<i64>,
     /// If true, the clock is reset to the true time first.
-    pub right: bool,
+    pub reset: bool,
 }
 
-const CLOCK_SHAPE: Shape = Shape::Object(&Object {
+const CLOCK_SCHEMA: Schema = Schema::Object(&Object {
     id: ObjectId::ClockChange,
     name: "a clock change",
     doc: "Changes the wall clock only. The monotonic clock is not affected.",
     fields: &[
-        req("node", WHO, "The node or client whose clock changes."),
-        opt("step", Shape::Text, "Move the clock forward by this duration, or back if it is negative, as in \"-2h\"."),
+        req("node", TARGET, "The node or client whose clock changes."),
         opt(
-            "drift_ppm",
-            Shape::Int(-1_000_000, 1_000_000),
-            "Drift, in microseconds gained per second.",
+            "step",
+            Schema::Text,
+            "Move the clock forward by this duration, or back if it is negative, as in \"-2h\".",
         ),
-        opt("default", Shape::Bool, "If true, reset the clock to the true time."),
+        opt("drift_ppm", Schema::Int(-1_000_000, 1_000_000), "Drift, in microseconds gained per second."),
+        opt("default", Schema::Bool, "If true, reset the clock to the true time."),
     ],
 });
 
-fn clock(tree: &Tree, names: &mut Names<'_>) -> Result<Clock, Problem> {
+fn clock(tree: &Tree, names: &mut Names<'_>) -> Result<Clock, Diagnostic> {
     let step = match tree.field("step") {
         None => None,
         Some(step) => {
@@ -49,7 +49,7 @@ fn clock(tree: &Tree, names: &mut Names<'_>) -> Result<Clock, Problem> {
             let (sign, rest) =
                 text.strip_prefix('-').map_or((1, text.strip_prefix('+').unwrap_or(text)), |rest| (-1, rest));
             let size = units::duration(rest).ok_or_else(|| {
-                Problem::new(
+                Diagnostic::new(
                     step.span.clone(),
                     format!("\"{text}\" is not a clock step, expected a duration such as \"2h\" or \"-2h\""),
                 )
@@ -58,12 +58,12 @@ fn clock(tree: &Tree, names: &mut Names<'_>) -> Result<Clock, Problem> {
         }
     };
     let drift_ppm = tree.field("drift_ppm").and_then(Tree::integer);
-    let right = tree.field("default").and_then(Tree::boolean) == Some(true);
-    if right == (step.is_some() || drift_ppm.is_some()) {
-        return Err(Problem::new(
+    let reset = tree.field("default").and_then(Tree::boolean) == Some(true);
+    if reset == (step.is_some() || drift_ppm.is_some()) {
+        return Err(Diagnostic::new(
             tree.span.start..tree.span.start + 1,
             "a clock change needs either step or drift_ppm, or \"default\": true",
         ));
     }
-    Ok(Clock { node: who(tree.need("node")?, names)?, step, drift_ppm, right })
+    Ok(Clock { node: target(tree.required("node")?, names)?, step, drift_ppm, reset })
 }

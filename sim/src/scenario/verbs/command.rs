@@ -4,22 +4,22 @@ use client::command::{CommandProcess, CommandSpec};
 use client::{Input, Output, Outputs, Rng};
 use codecs::StdCodecs;
 use rand_core::SeedableRng;
-use wire::drive::Now;
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
-use super::{Form, Written};
-use crate::problem::Problem;
+use super::{VerbInput, VerbSpec};
+use crate::diagnostic::Diagnostic;
 use crate::scenario::names::{LAB, Names, RESERVED};
 use crate::scenario::nearest::suggestion;
-use crate::scenario::shape::{Field, Shape, opt};
+use crate::scenario::schema::{Field, Schema, opt};
 use crate::scenario::tree::{Kind, Tree};
 use crate::scenario::{Duration, Verb, read};
 
-const TEXTS: Shape = Shape::List(&Shape::Text);
+const TEXTS: Schema = Schema::List(&Schema::Text);
 
-pub(super) static COMMAND: Form = Form {
-    key: opt("command", Shape::Text, "Run a kafka-* command line on the lab host."),
-    beside: &[
+pub(super) static COMMAND: VerbSpec = VerbSpec {
+    key: opt("command", Schema::Text, "Run a kafka-* command line on the lab host."),
+    extra_keys: &[
         "prints",
         "prints_error",
         "lacks",
@@ -30,21 +30,21 @@ pub(super) static COMMAND: Form = Form {
         "timeout",
         "background",
     ],
-    read: |verb, names| Ok(Verb::Command(Box::new(command(verb, names)?))),
+    parse: |verb, names| Ok(Verb::Command(Box::new(command(verb, names)?))),
 };
 
-pub(super) static TYPE: Form = Form {
+pub(super) static TYPE: VerbSpec = VerbSpec {
     key: opt(
         "type",
-        Shape::Either(&[Shape::Text, TEXTS], "a string or a list of lines"),
+        Schema::Either(&[Schema::Text, TEXTS], "a string or a list of lines"),
         "Write to the standard input of a command that runs in the background with stdin_open.",
     ),
-    beside: &["into", "end_of_input"],
-    read: |verb, names| Ok(Verb::Type(typed(verb, names)?)),
+    extra_keys: &["into", "end_of_input"],
+    parse: |verb, names| Ok(Verb::Type(typed(verb, names)?)),
 };
 
 /// Keys that can accompany `command` and `type`.
-pub(super) const BESIDE: [Field; 11] = [
+pub(super) const EXTRA_KEYS: [Field; 11] = [
     opt(
         "prints",
         TEXTS,
@@ -56,20 +56,24 @@ pub(super) const BESIDE: [Field; 11] = [
         "command: standard error must contain these, in this order. Each is a string or a /regex/.",
     ),
     opt("lacks", TEXTS, "command: neither output may contain these. Each is a string or a /regex/."),
-    opt("exit", Shape::Int(0, 255), "command: the expected exit status. Default: 0."),
+    opt("exit", Schema::Int(0, 255), "command: the expected exit status. Default: 0."),
     opt(
         "stdin",
-        Shape::Either(&[Shape::Text, TEXTS], "a string or a list of lines"),
+        Schema::Either(&[Schema::Text, TEXTS], "a string or a list of lines"),
         "command: its standard input.",
     ),
-    opt("stdin_open", Shape::Bool, "command: keep standard input open for later type steps. Default: false."),
-    opt("into", Shape::Text, "type: the name of the background command to write to."),
-    opt("end_of_input", Shape::Bool, "type: close standard input afterwards (^D). Default: false."),
-    opt("files", Shape::Map(&Shape::Json), "command: files that it can read, by path."),
-    opt("timeout", Shape::Duration, "command: the maximum time that it may take. Default: 120s."),
+    opt(
+        "stdin_open",
+        Schema::Bool,
+        "command: keep standard input open for later type steps. Default: false.",
+    ),
+    opt("into", Schema::Text, "type: the name of the background command to write to."),
+    opt("end_of_input", Schema::Bool, "type: close standard input afterwards (^D). Default: false."),
+    opt("files", Schema::Map(&Schema::Json), "command: files that it can read, by path."),
+    opt("timeout", Schema::Duration, "command: the maximum time that it may take. Default: 120s."),
     opt(
         "background",
-        Shape::Text,
+        Schema::Text,
         "command: keep it running in the background under this name. Later steps can stop it.",
     ),
 ];
@@ -105,13 +109,13 @@ pub struct Command {
 
 /// Input for a command that runs in the background.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Typed {
+pub struct TypedInput {
     /// Name of the command.
     pub into: String,
     /// The text, including line breaks.
     pub text: String,
     /// If true, standard input is closed after the text.
-    pub ends: bool,
+    pub end_of_input: bool,
 }
 
 /// A pattern to search for in a command's output.
@@ -156,10 +160,10 @@ pub fn tools() -> Vec<&'static str> {
     client::command::names().collect()
 }
 
-fn command(verb: &Written<'_>, names: &mut Names<'_>) -> Result<Command, Problem> {
+fn command(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Command, Diagnostic> {
     let (value, step) = (verb.value, verb.step);
     let line = read::string(value)?;
-    let Line { on, words } = tool_line(value)?;
+    let CommandLine { on, words } = tool_line(value)?;
     let nodes: Vec<&str> = names.nodes.iter().map(String::as_str).collect();
     check_node(value, on.as_deref(), &nodes)?;
     let background = step.field("background").map(|tree| background(tree, names)).transpose()?;
@@ -170,7 +174,7 @@ fn command(verb: &Written<'_>, names: &mut Names<'_>) -> Result<Command, Problem
         prints: patterns(step.field("prints"))?,
         prints_error: patterns(step.field("prints_error"))?,
         lacks: patterns(step.field("lacks"))?,
-        exit: step.maybe("exit", read::whole)?.unwrap_or(0),
+        exit: step.optional("exit", read::integer)?.unwrap_or(0),
         stdin: step.field("stdin").map(lines),
         stdin_open: open_input(step)?,
         files: step
@@ -185,7 +189,7 @@ fn command(verb: &Written<'_>, names: &mut Names<'_>) -> Result<Command, Problem
                 (e.key.clone(), content)
             })
             .collect(),
-        timeout: step.maybe("timeout", read::duration)?.unwrap_or(Duration(120_000_000_000)),
+        timeout: step.optional("timeout", read::duration)?.unwrap_or(Duration(120_000_000_000)),
         background,
     })
 }
@@ -200,61 +204,65 @@ fn lines(tree: &Tree) -> String {
 
 /// Parses `stdin_open`. It requires `background`, since no later step can run while this one waits for its
 /// command.
-fn open_input(step: &Tree) -> Result<bool, Problem> {
+fn open_input(step: &Tree) -> Result<bool, Diagnostic> {
     let Some(open) = step.field("stdin_open").filter(|open| open.boolean() == Some(true)) else {
         return Ok(false);
     };
     if step.field("background").is_none() {
         let text = "this command waits for input that no later step can give it";
-        return Err(Problem::new(open.span.clone(), text).help("add \"background\", a name for \"type\""));
+        return Err(Diagnostic::new(open.span.clone(), text).help("add \"background\", a name for \"type\""));
     }
     Ok(true)
 }
 
-fn typed(verb: &Written<'_>, names: &Names<'_>) -> Result<Typed, Problem> {
+fn typed(verb: &VerbInput<'_>, names: &Names<'_>) -> Result<TypedInput, Diagnostic> {
     let Some(into) = verb.step.field("into") else {
-        let problem = Problem::new(verb.value.span.clone(), "\"type\" needs \"into\", the name of a command");
-        return Err(problem.help("a command in the background with \"stdin_open\": true"));
+        let diagnostic =
+            Diagnostic::new(verb.value.span.clone(), "\"type\" needs \"into\", the name of a command");
+        return Err(diagnostic.help("a command in the background with \"stdin_open\": true"));
     };
     let name = read::text(into)?;
     if !names.background.contains(name) {
-        let problem =
-            Problem::new(into.span.clone(), format!("no command runs in the background as \"{name}\""));
+        let diagnostic =
+            Diagnostic::new(into.span.clone(), format!("no command runs in the background as \"{name}\""));
         let known: Vec<&str> = names.background.iter().map(String::as_str).collect();
         return Err(match suggestion(name, &known) {
-            Some(help) => problem.help(help),
-            None => problem,
+            Some(help) => diagnostic.help(help),
+            None => diagnostic,
         });
     }
-    let ends = verb.step.field("end_of_input").and_then(Tree::boolean).unwrap_or(false);
-    Ok(Typed { into: name.to_owned(), text: lines(verb.value), ends })
+    let end_of_input = verb.step.field("end_of_input").and_then(Tree::boolean).unwrap_or(false);
+    Ok(TypedInput { into: name.to_owned(), text: lines(verb.value), end_of_input })
 }
 
 /// Parses the name of a background command, which must not be in use for anything else.
-fn background(tree: &Tree, names: &mut Names<'_>) -> Result<String, Problem> {
+fn background(tree: &Tree, names: &mut Names<'_>) -> Result<String, Diagnostic> {
     let name = read::string(tree)?;
     if names.nodes.contains(&name) || names.clients.contains(&name) || RESERVED.contains(&name.as_str()) {
-        let text = format!("\"{name}\" cannot be the name of a command: it is reserved, or the name of a node or client");
-        return Err(Problem::new(tree.span.clone(), text).help("later steps stop the command by this name"));
+        let text = format!(
+            "\"{name}\" cannot be the name of a command: it is reserved, or the name of a node or client"
+        );
+        return Err(
+            Diagnostic::new(tree.span.clone(), text).help("later steps stop the command by this name")
+        );
     }
     names.background.insert(name.clone());
     Ok(name)
 }
 
 /// Parses an admin client's command line into arguments.
-pub(in crate::scenario) fn client_words(value: &Tree, nodes: &[&str]) -> Result<Vec<String>, Problem> {
-    let Line { on, words } = tool_line(value)?;
+pub(in crate::scenario) fn client_words(value: &Tree, nodes: &[&str]) -> Result<Vec<String>, Diagnostic> {
+    let CommandLine { on, words } = tool_line(value)?;
     check_node(value, on.as_deref(), nodes)?;
     // An admin client runs repeatedly on its own host, even while the named node is down.
     if on.is_some() && words.iter().any(|w| w.contains("localhost")) {
         let text = "an admin client runs on its own host: no broker listens on localhost there";
-        return Err(
-            Problem::new(value.span.clone(), text).help("use the name of a broker, as in \"broker-1:9092\"")
-        );
+        return Err(Diagnostic::new(value.span.clone(), text)
+            .help("use the name of a broker, as in \"broker-1:9092\""));
     }
     match error_at_start(&words, nodes) {
         Some(error) => {
-            Err(Problem::new(value.span.clone(), format!("this command fails each time: {error}"))
+            Err(Diagnostic::new(value.span.clone(), format!("this command fails each time: {error}"))
                 .help("check its options, and use the name of a broker, as in \"broker-1:9092\""))
         }
         None => Ok(words),
@@ -280,14 +288,14 @@ fn error_at_start(words: &[String], nodes: &[&str]) -> Option<String> {
     Some(cause.or(lines.first().copied()).unwrap_or_default().to_owned())
 }
 
-fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Problem> {
+fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Diagnostic> {
     match on {
         Some(name) if name != LAB && !nodes.contains(&name) => {
-            let problem =
-                Problem::new(value.span.clone(), format!("there is no node \"{name}\" to run this on"));
+            let diagnostic =
+                Diagnostic::new(value.span.clone(), format!("there is no node \"{name}\" to run this on"));
             Err(match suggestion(name, nodes) {
-                Some(help) => problem.help(help),
-                None => problem,
+                Some(help) => diagnostic.help(help),
+                None => diagnostic,
             })
         }
         _ => Ok(()),
@@ -295,24 +303,24 @@ fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Prob
 }
 
 /// Splits a command line, and checks that it starts with a known tool.
-fn tool_line(value: &Tree) -> Result<Line, Problem> {
-    let line = split(read::text(value)?).map_err(|why| Problem::new(value.span.clone(), why))?;
+fn tool_line(value: &Tree) -> Result<CommandLine, Diagnostic> {
+    let line = split(read::text(value)?).map_err(|message| Diagnostic::new(value.span.clone(), message))?;
     let words = &line.words;
     if tools().contains(&words[0].as_str()) {
         return Ok(line);
     }
-    let problem = Problem::new(value.span.clone(), format!("there is no tool \"{}\"", words[0]));
+    let diagnostic = Diagnostic::new(value.span.clone(), format!("there is no tool \"{}\"", words[0]));
     Err(match suggestion(&words[0], &tools()) {
-        Some(help) => problem.help(help),
-        None => problem,
+        Some(help) => diagnostic.help(help),
+        None => diagnostic,
     })
 }
 
-fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Problem> {
+fn patterns(tree: Option<&Tree>) -> Result<Vec<Pattern>, Diagnostic> {
     tree.map_or(&[][..], Tree::one_or_many).iter().map(pattern).collect()
 }
 
-fn pattern(tree: &Tree) -> Result<Pattern, Problem> {
+fn pattern(tree: &Tree) -> Result<Pattern, Diagnostic> {
     let text = read::text(tree)?;
     match text.strip_prefix('/').and_then(|t| t.strip_suffix('/')).filter(|t| !t.is_empty()) {
         None => Ok(Pattern::Text(text.to_owned())),
@@ -321,16 +329,17 @@ fn pattern(tree: &Tree) -> Result<Pattern, Problem> {
         Some(source) => match regex::RegexBuilder::new(source).multi_line(true).build() {
             Ok(regex) => Ok(Pattern::Regex(regex)),
             Err(e) => {
-                let why = e.to_string();
-                let last = why.lines().last().unwrap_or("").trim().trim_start_matches("error: ").to_owned();
-                Err(Problem::new(tree.span.clone(), format!("{text} is not a regular expression: {last}")))
+                let message = e.to_string();
+                let last =
+                    message.lines().last().unwrap_or("").trim().trim_start_matches("error: ").to_owned();
+                Err(Diagnostic::new(tree.span.clone(), format!("{text} is not a regular expression: {last}")))
             }
         },
     }
 }
 
 /// Rejects characters that word processors substitute, since no shell would split such a line as intended.
-fn pasted(line: &str) -> Result<(), String> {
+fn reject_typographic_characters(line: &str) -> Result<(), String> {
     if line.contains('\u{a0}') {
         return Err(
             "found a no-break space in this command line, expected spaces; word processors insert them"
@@ -359,15 +368,15 @@ fn pasted(line: &str) -> Result<(), String> {
 
 /// A parsed command line.
 #[derive(Debug, PartialEq, Eq)]
-struct Line {
+struct CommandLine {
     /// The node that `docker compose exec` names.
     on: Option<String>,
     words: Vec<String>,
 }
 
 /// Splits a command line and strips `docker compose exec [-it] NODE`, the tool's directory and `.sh`.
-fn split(line: &str) -> Result<Line, String> {
-    pasted(line)?;
+fn split(line: &str) -> Result<CommandLine, String> {
+    reject_typographic_characters(line)?;
     let mut on = None;
     let mut words = shlex::split(line).ok_or("a quotation mark in this command line is not closed")?;
     if let Some(unsupported) =
@@ -400,7 +409,7 @@ fn split(line: &str) -> Result<Line, String> {
     };
     let name = first.rsplit('/').next().unwrap_or(first);
     *first = name.strip_suffix(".sh").unwrap_or(name).to_owned();
-    Ok(Line { on, words })
+    Ok(CommandLine { on, words })
 }
 
 #[cfg(test)]
@@ -408,8 +417,8 @@ mod tests {
     use super::split;
 
     #[test]
-    fn lines_are_split_as_a_shell_does() {
-        for (line, on, want) in [
+    fn command_lines_are_split_as_in_a_shell() {
+        for (line, on, expected) in [
             ("kafka-topics --list", None, vec!["kafka-topics", "--list"]),
             ("/opt/kafka/bin/kafka-topics.sh --list", None, vec!["kafka-topics", "--list"]),
             (
@@ -424,7 +433,10 @@ mod tests {
             ),
         ] {
             let line = split(line).unwrap();
-            assert_eq!((line.on.as_deref(), line.words), (on, want.into_iter().map(str::to_owned).collect()));
+            assert_eq!(
+                (line.on.as_deref(), line.words),
+                (on, expected.into_iter().map(str::to_owned).collect())
+            );
         }
         assert!(split("kafka-topics --list | grep x").unwrap_err().contains("pipes"));
         assert!(split("kafka-topics 'x").is_err());

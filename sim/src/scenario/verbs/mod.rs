@@ -12,18 +12,18 @@ mod repeat;
 
 pub use chaos::{Chaos, ChaosKind, Keep};
 pub use clock::Clock;
-pub use command::{Command, Pattern, Typed, tools};
-pub use disks::{DiskFault, Restore, Snapshot, Source};
-pub use expect::{Expect, ExpectField, Quantile, Subject, Want};
+pub use command::{Command, Pattern, TypedInput, tools};
+pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
+pub use expect::{Expect, ExpectField, Matcher, Quantile, Subject};
 pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;
 pub use reports::VerbKind;
 
 use super::names::Names;
-use super::shape::{Field, Shape, opt};
+use super::schema::{Field, Schema, opt};
 use super::tree::Tree;
-use super::{Duration, DurationRange, Unsynced, Who};
-use crate::problem::Problem;
+use super::{Duration, DurationRange, Target, Unsynced};
+use crate::diagnostic::Diagnostic;
 
 /// The action of a step.
 #[derive(Clone, Debug, PartialEq)]
@@ -33,21 +33,21 @@ pub enum Verb {
     /// Runs a kafka-* command.
     Command(Box<Command>),
     /// Writes to the standard input of a background command.
-    Type(Typed),
+    Type(TypedInput),
     /// kill -9
-    Kill(Vec<Who>),
+    Kill(Vec<Target>),
     /// SIGTERM. The flag is true if the step waits for the process to exit.
-    Stop(Vec<Who>, bool),
+    Stop(Vec<Target>, bool),
     /// Cuts the power, so that the page cache is lost.
-    PowerOff(Vec<Who>, Unsynced),
+    PowerOff(Vec<Target>, Unsynced),
     /// SIGSTOP
-    Pause(Vec<Who>),
+    Pause(Vec<Target>),
     /// SIGCONT
-    Resume(Vec<Who>),
+    Resume(Vec<Target>),
     /// Starts a new incarnation of a process.
-    Start(Vec<Who>),
+    Start(Vec<Target>),
     /// Replaces a node's disk with an empty one.
-    Wipe(Who),
+    Wipe(Target),
     /// Saves the content of a node's disk under a name.
     Snapshot(Snapshot),
     /// Replaces a node's disk with saved or copied content.
@@ -120,15 +120,15 @@ impl Verb {
 }
 
 /// The syntax of a verb in scenario files.
-pub struct Form {
+pub struct VerbSpec {
     /// The verb's key, with the schema of its value and its documentation.
     key: Field,
     /// Keys that can accompany the verb, in addition to those that every step accepts.
-    pub(super) beside: &'static [&'static str],
-    pub(super) read: fn(&Written<'_>, &mut Names<'_>) -> Result<Verb, Problem>,
+    pub(super) extra_keys: &'static [&'static str],
+    pub(super) parse: fn(&VerbInput<'_>, &mut Names<'_>) -> Result<Verb, Diagnostic>,
 }
 
-impl Form {
+impl VerbSpec {
     /// Returns the verb's key in scenario files.
     pub fn word(&self) -> &'static str {
         self.key.name
@@ -136,7 +136,7 @@ impl Form {
 }
 
 /// Input to a verb's parser.
-pub(super) struct Written<'a> {
+pub(super) struct VerbInput<'a> {
     /// Value of the verb's key.
     pub value: &'a Tree,
     /// The enclosing step.
@@ -146,7 +146,7 @@ pub(super) struct Written<'a> {
 }
 
 /// All verbs, in the order of the manual.
-pub static VERBS: [&Form; 22] = [
+pub static VERBS: [&VerbSpec; 22] = [
     &processes::WAIT,
     &command::COMMAND,
     &command::TYPE,
@@ -173,7 +173,7 @@ pub static VERBS: [&Form; 22] = [
 
 const COVERED: Field = opt(
     "covered",
-    Shape::Bool,
+    Schema::Bool,
     "power_off, wipe, restore: if true, the data loss exempts no violation, provided that enough other nodes \
      hold the lost data at that moment. Default: false.",
 );
@@ -181,29 +181,29 @@ const COVERED: Field = opt(
 /// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
 /// verbs.
 pub(super) const fn keys<const ALL: usize>(verbs: [Field; 22], common: &[Field]) -> [Field; ALL] {
-    let beside: [&[Field]; 6] =
-        [&verbs, common, &expect::BESIDE, &command::BESIDE, &processes::BESIDE, &[COVERED]];
+    let groups: [&[Field]; 6] =
+        [&verbs, common, &expect::EXTRA_KEYS, &command::EXTRA_KEYS, &processes::EXTRA_KEYS, &[COVERED]];
     let mut keys = [COVERED; ALL];
-    let (mut at, mut part) = (0, 0);
-    while part < beside.len() {
+    let (mut index, mut part) = (0, 0);
+    while part < groups.len() {
         let mut i = 0;
-        while i < beside[part].len() {
-            keys[at] = beside[part][i];
-            (at, i) = (at + 1, i + 1);
+        while i < groups[part].len() {
+            keys[index] = groups[part][i];
+            (index, i) = (index + 1, i + 1);
         }
         part += 1;
     }
-    assert!(at == ALL, "ALL must equal the total number of keys");
+    assert!(index == ALL, "ALL must equal the total number of keys");
     keys
 }
 
 /// The key of each verb.
 pub(super) static VERB_KEYS: [Field; 22] = {
     let mut keys = [COVERED; 22];
-    let mut at = 0;
-    while at < keys.len() {
-        keys[at] = VERBS[at].key;
-        at += 1;
+    let mut index = 0;
+    while index < keys.len() {
+        keys[index] = VERBS[index].key;
+        index += 1;
     }
     keys
 };
@@ -215,6 +215,6 @@ mod tests {
     #[test]
     fn verb_kinds_match_the_format_in_order() {
         let kinds: Vec<&str> = VerbKind::ALL.iter().map(|kind| kind.word()).collect();
-        assert_eq!(kinds, VERBS.map(Form::word));
+        assert_eq!(kinds, VERBS.map(VerbSpec::word));
     }
 }

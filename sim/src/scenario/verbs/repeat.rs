@@ -1,17 +1,21 @@
 //! Syntax of the `repeat` verb.
 
-use super::Form;
-use crate::problem::Problem;
-use crate::scenario::names::{Names, WHO, whom};
-use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
+use super::VerbSpec;
+use crate::diagnostic::Diagnostic;
+use crate::scenario::names::{Names, TARGET, targets};
+use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
 use crate::scenario::step::{STEP, steps};
 use crate::scenario::tree::Tree;
-use crate::scenario::{Step, Verb, Who, read};
+use crate::scenario::{Step, Target, Verb, read};
 
-pub(super) static REPEAT: Form = Form {
-    key: opt("repeat", Shape::Object(&REPEATED), "Run steps several times, or once for each item of a list."),
-    beside: &[],
-    read: |verb, names| Ok(Verb::Repeat(repeat(verb.value, names, verb.variant)?)),
+pub(super) static REPEAT: VerbSpec = VerbSpec {
+    key: opt(
+        "repeat",
+        Schema::Object(&REPEAT_SCHEMA),
+        "Run steps several times, or once for each item of a list.",
+    ),
+    extra_keys: &[],
+    parse: |verb, names| Ok(Verb::Repeat(repeat(verb.value, names, verb.variant)?)),
 };
 
 /// A loop over steps.
@@ -20,50 +24,50 @@ pub struct Repeat {
     /// Number of iterations if `each` is empty.
     pub times: u32,
     /// Targets to iterate over.
-    pub each: Vec<Who>,
+    pub each: Vec<Target>,
     /// Alias of the current target within the steps.
     pub name: Option<String>,
     pub steps: Vec<Step>,
 }
 
-static REPEATED: Object = Object {
+static REPEAT_SCHEMA: Object = Object {
     id: ObjectId::Repeat,
     name: "a repetition",
     doc: "A repetition has either times, or each and as.",
     fields: &[
-        opt("times", Shape::Int(1, 100_000), "How many times to run the steps."),
-        opt("each", Shape::List(&WHO), "Run the steps once for each of these."),
-        opt("as", Shape::Text, "The name that the steps use for the current item of each."),
-        req("steps", Shape::List(&STEP), "The steps to repeat."),
+        opt("times", Schema::Int(1, 100_000), "How many times to run the steps."),
+        opt("each", Schema::List(&TARGET), "Run the steps once for each of these."),
+        opt("as", Schema::Text, "The name that the steps use for the current item of each."),
+        req("steps", Schema::List(&STEP), "The steps to repeat."),
     ],
 };
 
-fn repeat(tree: &Tree, names: &mut Names<'_>, variant: Option<&str>) -> Result<Repeat, Problem> {
+fn repeat(tree: &Tree, names: &mut Names<'_>, variant: Option<&str>) -> Result<Repeat, Diagnostic> {
     let each = match tree.field("each") {
-        Some(each) => whom(each, names)?,
+        Some(each) => targets(each, names)?,
         None => Vec::new(),
     };
-    let times = tree.maybe("times", read::whole)?;
+    let times = tree.optional("times", read::integer)?;
     if times.is_some() != each.is_empty() {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             tree.span.start..tree.span.start + 1,
             "a repetition needs either times, or each and as",
         ));
     }
     let name = tree.field("as").and_then(Tree::text).map(str::to_owned);
     if each.is_empty() == name.is_some() {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             tree.span.start..tree.span.start + 1,
             "each and as must be used together: as is the name that the steps use",
         ));
     }
     if let Some(name) = &name {
-        names.kept.insert(name.clone());
+        names.aliases.insert(name.clone());
     }
     Ok(Repeat {
         times: times.unwrap_or(1),
         each,
         name,
-        steps: steps(tree.need("steps")?.one_or_many(), names, variant)?,
+        steps: steps(tree.required("steps")?.one_or_many(), names, variant)?,
     })
 }

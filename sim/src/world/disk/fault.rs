@@ -7,10 +7,10 @@
 use std::fmt;
 
 use broker_core::disk::DiskError;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
-use super::super::agenda::{Agenda, Kind};
 use super::super::chunks::ChunkStore;
+use super::super::queue::{EventQueue, Kind};
 use super::super::time::{Between, SimTime};
 use super::{Body, InodeId, ROOT, SimDisk};
 
@@ -29,7 +29,7 @@ pub enum FaultKind {
     /// All operations fail, as if the directory had disappeared.
     Offline,
     /// Flips this many bits, once.
-    BitFlip(u32, Rot),
+    BitFlip(u32, CorruptionTarget),
 }
 
 impl fmt::Display for FaultKind {
@@ -48,15 +48,15 @@ impl fmt::Display for FaultKind {
                 write!(f, "every operation takes {} to {} ms longer", ms(*low), ms(*high))
             }
             FaultKind::Offline => f.write_str("the disk is gone"),
-            FaultKind::BitFlip(1, rot) => write!(f, "a bit flips {rot}"),
-            FaultKind::BitFlip(bits, rot) => write!(f, "{bits} bits flip {rot}"),
+            FaultKind::BitFlip(1, target) => write!(f, "a bit flips {target}"),
+            FaultKind::BitFlip(bits, target) => write!(f, "{bits} bits flip {target}"),
         }
     }
 }
 
 /// The copy of the data in which a bit flips.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum Rot {
+pub enum CorruptionTarget {
     /// On the medium and in the page cache, as if the page had been read again. Visible immediately.
     #[default]
     Both,
@@ -66,12 +66,12 @@ pub enum Rot {
     Cache,
 }
 
-impl fmt::Display for Rot {
+impl fmt::Display for CorruptionTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Rot::Both => "on the disk and in the page cache",
-            Rot::Medium => "on the disk, below the page cache",
-            Rot::Cache => "in the page cache",
+            CorruptionTarget::Both => "on the disk and in the page cache",
+            CorruptionTarget::Medium => "on the disk, below the page cache",
+            CorruptionTarget::Cache => "in the page cache",
         })
     }
 }
@@ -113,16 +113,16 @@ impl fmt::Display for DiskFault {
 
 /// A fault that has been added to a disk. It may not have started yet.
 #[derive(Clone, Debug)]
-pub(super) struct Lasting {
+pub(super) struct ActiveFault {
     id: u32,
     pub fault: DiskFault,
-    begun: bool,
+    started: bool,
     bytes_left: u64,
 }
 
 /// Classification of an operation, for matching it against faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Does {
+pub(super) enum Operation {
     Read,
     /// Writes this many bytes.
     Write(u64),
@@ -133,12 +133,12 @@ pub(super) enum Does {
 
 impl FaultKind {
     /// Returns the error that this fault causes for an operation, or `None` if the operation is unaffected.
-    fn error(self, does: Does) -> Option<DiskError> {
-        match (self, does) {
-            (FaultKind::Full, Does::Write(_)) => Some(DiskError::Full),
-            (FaultKind::ReadError, Does::Read)
-            | (FaultKind::WriteError, Does::Write(_) | Does::Free)
-            | (FaultKind::SyncError, Does::Sync)
+    fn error(self, operation: Operation) -> Option<DiskError> {
+        match (self, operation) {
+            (FaultKind::Full, Operation::Write(_)) => Some(DiskError::Full),
+            (FaultKind::ReadError, Operation::Read)
+            | (FaultKind::WriteError, Operation::Write(_) | Operation::Free)
+            | (FaultKind::SyncError, Operation::Sync)
             | (FaultKind::Offline, _) => Some(DiskError::Io),
             _ => None,
         }
@@ -155,47 +155,47 @@ fn is_under(path: &str, under: &[String]) -> bool {
 
 impl SimDisk {
     /// Adds a fault and returns its id. A delayed fault gets an event in the queue for when it starts.
-    pub fn add_fault(&mut self, agenda: &mut Agenda, now: SimTime, host: u32, fault: DiskFault) -> u32 {
+    pub fn add_fault(&mut self, queue: &mut EventQueue, now: SimTime, host: u32, fault: DiskFault) -> u32 {
         self.next_fault += 1;
         let id = self.next_fault;
-        self.has_lied |= fault.kind == FaultKind::LyingSync;
+        self.has_faked_sync |= fault.kind == FaultKind::LyingSync;
         let bytes_left = if let After::Bytes(bytes) = fault.after { bytes } else { 0 };
         if let After::Time(time) = fault.after {
-            agenda.push(now + time, Kind::FaultBegins, host, id);
+            queue.push(now + time, Kind::FaultStarts, host, id);
         }
-        let begun = matches!(fault.after, After::Now | After::Bytes(0));
-        self.faults.push(Lasting { id, fault, begun, bytes_left });
+        let started = matches!(fault.after, After::Now | After::Bytes(0));
+        self.faults.push(ActiveFault { id, fault, started, bytes_left });
         id
     }
 
     /// Returns true if this disk has ever had a `LyingSync` fault.
-    pub fn has_lied(&self) -> bool {
-        self.has_lied
+    pub fn has_faked_sync(&self) -> bool {
+        self.has_faked_sync
     }
 
     /// Starts a delayed fault whose time or byte count has been reached. Returns `None` if it has been
     /// removed.
-    pub fn fault_begins(&mut self, id: u32) -> Option<DiskFault> {
-        let lasting = self.faults.iter_mut().find(|f| f.id == id)?;
-        lasting.begun = true;
-        Some(DiskFault { after: After::Now, ..lasting.fault.clone() })
+    pub fn start_fault(&mut self, id: u32) -> Option<DiskFault> {
+        let active = self.faults.iter_mut().find(|f| f.id == id)?;
+        active.started = true;
+        Some(DiskFault { after: After::Now, ..active.fault.clone() })
     }
 
     /// Returns the fault with this id, if it has started.
-    pub fn begun(&self, id: u32) -> Option<DiskFault> {
-        self.faults.iter().find(|f| f.id == id && f.begun).map(|f| f.fault.clone())
+    pub fn started_fault(&self, id: u32) -> Option<DiskFault> {
+        self.faults.iter().find(|f| f.id == id && f.started).map(|f| f.fault.clone())
     }
 
-    pub fn end_fault(&mut self, id: u32) {
+    pub fn remove_fault(&mut self, id: u32) {
         self.faults.retain(|f| f.id != id);
     }
 
     /// Removes the faults that are confined to the paths `under`, or all faults if `under` is empty.
-    pub fn end_faults(&mut self, under: &[String]) {
+    pub fn remove_faults(&mut self, under: &[String]) {
         let ends = |path: &String| is_under(path, under);
         self.faults.retain(|f| {
-            let here = !f.fault.under.is_empty() && f.fault.under.iter().all(ends);
-            !(under.is_empty() || here)
+            let is_confined = !f.fault.under.is_empty() && f.fault.under.iter().all(ends);
+            !(under.is_empty() || is_confined)
         });
     }
 
@@ -205,87 +205,88 @@ impl SimDisk {
     }
 
     /// Applies the faults on `path` to an operation. Returns its extra latency or its error.
-    pub(super) fn strike(
+    pub(super) fn apply_faults(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         host: u32,
         path: &str,
-        does: Does,
+        operation: Operation,
     ) -> Result<Nanos, DiskError> {
-        let mut longer = 0;
-        let SimDisk { faults, slow_chance, .. } = self;
-        for lasting in faults {
-            let fault = &lasting.fault;
+        let mut extra_latency = 0;
+        let SimDisk { faults, slow_rng, .. } = self;
+        for active in faults {
+            let fault = &active.fault;
             if !is_under(path, &fault.under) {
                 continue;
             }
-            if !lasting.begun {
-                let (Does::Write(bytes), After::Bytes(_)) = (does, fault.after) else { continue };
-                if bytes < lasting.bytes_left {
-                    lasting.bytes_left -= bytes;
+            if !active.started {
+                let (Operation::Write(bytes), After::Bytes(_)) = (operation, fault.after) else { continue };
+                if bytes < active.bytes_left {
+                    active.bytes_left -= bytes;
                     continue;
                 }
-                lasting.begun = true;
-                agenda.push(now, Kind::FaultBegins, host, lasting.id);
+                active.started = true;
+                queue.push(now, Kind::FaultStarts, host, active.id);
             }
             if let FaultKind::Slow(stall) = fault.kind {
-                longer += slow_chance.between(stall).0;
-            } else if let Some(error) = fault.kind.error(does) {
+                extra_latency += slow_rng.between(stall).0;
+            } else if let Some(error) = fault.kind.error(operation) {
                 return Err(error);
             }
         }
-        Ok(Nanos(longer))
+        Ok(Nanos(extra_latency))
     }
 
     /// Returns true if `path` is on an offline disk.
-    pub(super) fn is_gone(&self, path: &str) -> bool {
-        let gone =
-            |f: &Lasting| f.begun && f.fault.kind == FaultKind::Offline && is_under(path, &f.fault.under);
-        self.faults.iter().any(gone)
+    pub(super) fn is_offline(&self, path: &str) -> bool {
+        let offline = |f: &ActiveFault| {
+            f.started && f.fault.kind == FaultKind::Offline && is_under(path, &f.fault.under)
+        };
+        self.faults.iter().any(offline)
     }
 
     /// Returns true if syncs of `path` are faked.
-    pub(super) fn lies_about(&self, path: &str) -> bool {
-        let lies =
-            |f: &Lasting| f.begun && f.fault.kind == FaultKind::LyingSync && is_under(path, &f.fault.under);
-        self.faults.iter().any(lies)
+    pub(super) fn fakes_sync(&self, path: &str) -> bool {
+        let is_lying = |f: &ActiveFault| {
+            f.started && f.fault.kind == FaultKind::LyingSync && is_under(path, &f.fault.under)
+        };
+        self.faults.iter().any(is_lying)
     }
 
     /// Returns true if an inode's dirty data cannot reach the medium because its syncs are faked.
-    pub(super) fn keeps_from_medium(&self, inode: InodeId) -> bool {
-        let lying = |f: &&Lasting| f.begun && f.fault.kind == FaultKind::LyingSync;
-        self.faults
-            .iter()
-            .filter(lying)
-            .any(|f| f.fault.under.is_empty() || f.fault.under.iter().any(|top| self.lies_below(top, inode)))
+    pub(super) fn blocks_writeback(&self, inode: InodeId) -> bool {
+        let lying = |f: &&ActiveFault| f.started && f.fault.kind == FaultKind::LyingSync;
+        self.faults.iter().filter(lying).any(|f| {
+            f.fault.under.is_empty() || f.fault.under.iter().any(|top| self.contains_inode(top, inode))
+        })
     }
 
-    fn lies_below(&self, top: &str, inode: InodeId) -> bool {
+    fn contains_inode(&self, top: &str, inode: InodeId) -> bool {
         let Some(top) = self.lookup(top) else { return false };
         let mut found = top == inode;
         self.walk_inodes(top, &mut |id| found |= id == inode);
         found
     }
 
-    fn walk_inodes(&self, dir: InodeId, see: &mut impl FnMut(InodeId)) {
+    fn walk_inodes(&self, dir: InodeId, visit: &mut impl FnMut(InodeId)) {
         let Body::Dir(body) = &self.inodes[dir as usize].body else { return };
         for inode in body.entries.values() {
-            see(*inode);
-            self.walk_inodes(*inode, see);
+            visit(*inode);
+            self.walk_inodes(*inode, visit);
         }
     }
 
     /// Picks a file, byte offset and bit below `under`, uniformly over all bytes. Returns `None` if there are
     /// no bytes.
-    pub fn draw_bit(&mut self, under: &[String], rot: Rot) -> Option<(String, u64, u8)> {
+    pub fn draw_bit(&mut self, under: &[String], target: CorruptionTarget) -> Option<(String, u64, u8)> {
         let mut files: Vec<(String, u64)> = Vec::new();
         self.walk(ROOT, "", &mut |path, body| {
             if let Body::File(file) = body
                 && is_under(path, under)
             {
                 // Bytes that never reached the medium cannot be corrupted there.
-                let len = if rot == Rot::Medium { file.durable_len() } else { file.len() };
+                let len = if target == CorruptionTarget::Medium { file.durable_len() } else { file.len() };
                 files.push((path.to_owned(), len));
             }
         });
@@ -293,8 +294,8 @@ impl SimDisk {
         if bytes == 0 {
             return None;
         }
-        let mut at = self.flip_chance.below(bytes);
-        let bit = self.flip_chance.below(8) as u8;
+        let mut at = self.flip_rng.below(bytes);
+        let bit = self.flip_rng.below(8) as u8;
         for (path, len) in files {
             if at < len {
                 return Some((path, at, bit));
@@ -311,14 +312,14 @@ impl SimDisk {
         path: &str,
         offset: u64,
         bit: u8,
-        rot: Rot,
+        target: CorruptionTarget,
     ) -> Result<(), DiskError> {
         let inode = self.lookup(path).ok_or(DiskError::NotFound)?;
         let Body::File(file) = &mut self.inodes[inode as usize].body else { return Err(DiskError::NotFound) };
         if offset >= file.len() {
             return Err(DiskError::Eof);
         }
-        file.flip(chunks, offset, 1 << (bit & 7), rot);
+        file.flip(chunks, offset, 1 << (bit & 7), target);
         Ok(())
     }
 

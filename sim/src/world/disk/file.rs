@@ -5,17 +5,17 @@ use wire::Rope;
 
 use super::super::chunks::{CHUNK, ChunkId, ChunkStore, Extent};
 use super::super::time::SimTime;
-use super::fault::Rot;
+use super::fault::CorruptionTarget;
 
 /// The medium writes sectors of this size atomically.
 pub const SECTOR: u64 = 512;
 
 /// A file of at least this size is likely to fill its next chunk too.
-const LARGE: u64 = 2 * CHUNK as u64;
+const LARGE_FILE_BYTES: u64 = 2 * CHUNK as u64;
 
 /// An extent and the file offset at which it ends.
 #[derive(Clone, Copy, Debug)]
-struct Placed {
+struct FileExtent {
     end: u64,
     extent: Extent,
 }
@@ -23,18 +23,18 @@ struct Placed {
 /// The content of a file: extents of chunks, in order.
 #[derive(Clone, Debug, Default)]
 struct Content {
-    placed: Vec<Placed>,
+    extents: Vec<FileExtent>,
 }
 
 impl Content {
     fn len(&self) -> u64 {
-        self.placed.last().map_or(0, |p| p.end)
+        self.extents.last().map_or(0, |p| p.end)
     }
 
     #[inline(always)]
     fn push(&mut self, chunks: &mut ChunkStore, extent: Extent) {
         let end = self.len() + u64::from(extent.len);
-        if let Some(last) = self.placed.last_mut()
+        if let Some(last) = self.extents.last_mut()
             && last.extent.chunk == extent.chunk
             && last.extent.from + last.extent.len == extent.from
         {
@@ -44,14 +44,14 @@ impl Content {
         }
         chunks.retain(extent.chunk);
         // Most files of a large cluster never have a second extent.
-        if self.placed.capacity() == 0 {
-            self.placed.reserve_exact(1);
+        if self.extents.capacity() == 0 {
+            self.extents.reserve_exact(1);
         }
-        self.placed.push(Placed { end, extent });
+        self.extents.push(FileExtent { end, extent });
     }
 
     fn truncate(&mut self, chunks: &mut ChunkStore, len: u64) {
-        while let Some(last) = self.placed.last_mut() {
+        while let Some(last) = self.extents.last_mut() {
             let start = last.end - u64::from(last.extent.len);
             if last.end <= len {
                 return;
@@ -62,27 +62,27 @@ impl Content {
                 return;
             }
             chunks.release(last.extent.chunk);
-            self.placed.pop();
+            self.extents.pop();
         }
     }
 
     /// Calls `visit` with each extent of a range, which must be within the file.
     #[inline(always)]
-    fn each(&self, from: u64, len: u64, mut take: impl FnMut(Extent)) {
+    fn for_each_extent(&self, from: u64, len: u64, mut visit: impl FnMut(Extent)) {
         let (mut at, end) = (from, from + len);
         if len == 0 {
             return;
         }
-        let mut i = match self.placed.last() {
+        let mut i = match self.extents.last() {
             // Most reads are at the end of the file.
-            Some(last) if last.end - u64::from(last.extent.len) <= from => self.placed.len() - 1,
-            _ => self.placed.partition_point(|p| p.end <= from),
+            Some(last) if last.end - u64::from(last.extent.len) <= from => self.extents.len() - 1,
+            _ => self.extents.partition_point(|p| p.end <= from),
         };
         while at < end {
-            let Placed { end: until, extent } = self.placed[i];
+            let FileExtent { end: until, extent } = self.extents[i];
             let skip = (at - (until - u64::from(extent.len))) as u32;
             let len = (end.min(until) - at) as u32;
-            take(Extent { from: extent.from + skip, len, ..extent });
+            visit(Extent { from: extent.from + skip, len, ..extent });
             at += u64::from(len);
             i += 1;
         }
@@ -90,36 +90,36 @@ impl Content {
 
     fn prefix(&self, chunks: &mut ChunkStore, len: u64) -> Content {
         let mut prefix = Content::default();
-        self.each(0, len, |extent| prefix.push(chunks, extent));
+        self.for_each_extent(0, len, |extent| prefix.push(chunks, extent));
         prefix
     }
 
     fn clear(&mut self, chunks: &mut ChunkStore) {
-        for placed in self.placed.drain(..) {
-            chunks.release(placed.extent.chunk);
+        for entry in self.extents.drain(..) {
+            chunks.release(entry.extent.chunk);
         }
     }
 }
 
 /// A sync in progress.
 #[derive(Clone, Debug)]
-struct Flushing {
+struct PendingFlush {
     ticket: u32,
     /// Length of the prefix of the current content that the sync covers.
     covers: u64,
     /// Content of the medium once the sync completes.
-    writes: Writes,
+    writes: SyncContent,
 }
 
 /// The content that a sync writes to the medium.
 #[derive(Clone, Debug)]
-enum Writes {
+enum SyncContent {
     /// A prefix of the current content.
-    Beginning,
+    Prefix,
     /// The content from when the sync started; the file has been truncated since.
-    BeforeCut(Content),
+    BeforeTruncation(Content),
     /// Nothing, because newer content has already reached the medium.
-    Overtaken,
+    Superseded,
 }
 
 /// The part of a file that survives a power loss.
@@ -137,9 +137,9 @@ pub struct File {
     /// Length of the durable prefix of `content`, unless `pre_truncation` is set.
     durable: u64,
     /// The durable content if it is not a prefix of `content`, because a truncation is not durable yet.
-    differs: Option<Content>,
+    pre_truncation: Option<Content>,
     open_chunk: Option<ChunkId>,
-    flushing: Vec<Flushing>,
+    pending_flushes: Vec<PendingFlush>,
     /// Time at which the kernel writes back the dirty data.
     pub writeback_at: Option<SimTime>,
     /// Offset and mask of each byte in which a bit flip made the medium differ from the page cache.
@@ -164,7 +164,7 @@ impl File {
 
     /// Returns true if any change is not durable yet.
     pub fn is_dirty(&self) -> bool {
-        self.durable < self.len() || self.differs.is_some()
+        self.durable < self.len() || self.pre_truncation.is_some()
     }
 
     /// Appends bytes: by reference if they are already in a chunk, otherwise by copying them into the file's
@@ -175,7 +175,7 @@ impl File {
             self.content.push(chunks, extent);
             return;
         }
-        match self.open_chunk.and_then(|chunk| chunks.pack_if_roomy(chunk, bytes)) {
+        match self.open_chunk.and_then(|chunk| chunks.try_pack_fast(chunk, bytes)) {
             Some(extent) => self.content.push(chunks, extent),
             None => self.pack(chunks, bytes),
         }
@@ -184,10 +184,10 @@ impl File {
     #[inline(never)]
     fn pack(&mut self, chunks: &mut ChunkStore, mut rest: &[u8]) {
         while !rest.is_empty() {
-            let is_large = self.len() >= LARGE;
+            let is_large = self.len() >= LARGE_FILE_BYTES;
             let chunk = *self
                 .open_chunk
-                .get_or_insert_with(|| if is_large { chunks.open_whole() } else { chunks.open() });
+                .get_or_insert_with(|| if is_large { chunks.open_preallocated() } else { chunks.open() });
             let take = chunks.room(chunk).min(rest.len());
             if take > 0 {
                 let extent = chunks.pack(chunk, &rest[..take]);
@@ -206,16 +206,16 @@ impl File {
         if len >= self.len() {
             return;
         }
-        if len < self.durable && self.differs.is_none() {
-            self.differs = Some(self.content.prefix(chunks, self.durable));
+        if len < self.durable && self.pre_truncation.is_none() {
+            self.pre_truncation = Some(self.content.prefix(chunks, self.durable));
         }
         self.durable = self.durable.min(len);
-        for flushing in &mut self.flushing {
-            if len < flushing.covers {
-                if let Writes::Beginning = flushing.writes {
-                    flushing.writes = Writes::BeforeCut(self.content.prefix(chunks, flushing.covers));
+        for flush in &mut self.pending_flushes {
+            if len < flush.covers {
+                if let SyncContent::Prefix = flush.writes {
+                    flush.writes = SyncContent::BeforeTruncation(self.content.prefix(chunks, flush.covers));
                 }
-                flushing.covers = len;
+                flush.covers = len;
             }
         }
         self.flips.retain(|(offset, _)| *offset < len);
@@ -225,27 +225,27 @@ impl File {
     /// Appends a range of the file to `out` without copying. The range must be within the file.
     #[inline(always)]
     pub fn read(&self, chunks: &mut ChunkStore, from: u64, len: u64, out: &mut Rope) {
-        match self.content.placed.last() {
+        match self.content.extents.last() {
             // Fast path for readers that are caught up and read the end of the file.
-            Some(&Placed { end, extent })
+            Some(&FileExtent { end, extent })
                 if from + len == end && (1..=u64::from(extent.len)).contains(&len) =>
             {
                 let len = len as u32;
                 chunks.read(Extent { from: extent.from + extent.len - len, len, ..extent }, out);
             }
-            _ => self.read_anywhere(chunks, from, len, out),
+            _ => self.read_general(chunks, from, len, out),
         }
     }
 
     #[inline(never)]
-    fn read_anywhere(&self, chunks: &mut ChunkStore, from: u64, len: u64, out: &mut Rope) {
-        self.content.each(from, len, |extent| chunks.read(extent, out));
+    fn read_general(&self, chunks: &mut ChunkStore, from: u64, len: u64, out: &mut Rope) {
+        self.content.for_each_extent(from, len, |extent| chunks.read(extent, out));
     }
 
     /// Copies a range, which must be within the file.
     pub fn copy(&self, chunks: &ChunkStore, from: u64, out: &mut [u8]) {
         let mut done = 0;
-        self.content.each(from, out.len() as u64, |extent| {
+        self.content.for_each_extent(from, out.len() as u64, |extent| {
             let next = done + extent.len as usize;
             chunks.copy(extent, &mut out[done..next]);
             done = next;
@@ -253,33 +253,34 @@ impl File {
     }
 
     /// Starts a sync. The current content will be durable when it completes.
-    pub fn begin_flush(&mut self, ticket: u32) {
-        self.flushing.push(Flushing { ticket, covers: self.len(), writes: Writes::Beginning });
+    pub fn start_flush(&mut self, ticket: u32) {
+        self.pending_flushes.push(PendingFlush { ticket, covers: self.len(), writes: SyncContent::Prefix });
     }
 
     /// Completes a sync. Its content becomes durable only if `done` is true.
-    pub fn end_flush(&mut self, chunks: &mut ChunkStore, ticket: u32, done: bool) {
-        let Some(place) = self.flushing.iter().position(|f| f.ticket == ticket) else { return };
-        let Flushing { covers, writes, .. } = self.flushing.remove(place);
+    pub fn finish_flush(&mut self, chunks: &mut ChunkStore, ticket: u32, done: bool) {
+        let Some(index) = self.pending_flushes.iter().position(|f| f.ticket == ticket) else { return };
+        let PendingFlush { covers, writes, .. } = self.pending_flushes.remove(index);
         match writes {
-            Writes::Beginning if done => self.drop_old(chunks),
-            Writes::BeforeCut(content) if done => {
-                self.drop_old(chunks);
-                self.differs = Some(content);
+            SyncContent::Prefix if done => self.drop_pre_truncation(chunks),
+            SyncContent::BeforeTruncation(content) if done => {
+                self.drop_pre_truncation(chunks);
+                self.pre_truncation = Some(content);
             }
-            Writes::BeforeCut(mut content) => content.clear(chunks),
-            Writes::Beginning | Writes::Overtaken => {}
+            SyncContent::BeforeTruncation(mut content) => content.clear(chunks),
+            SyncContent::Prefix | SyncContent::Superseded => {}
         }
         if done {
-            self.overtake(chunks, place);
+            self.supersede(chunks, index);
             self.durable = self.durable.max(covers);
         }
     }
 
     /// Marks the `first` oldest syncs in progress as superseded by newer content on the medium.
-    fn overtake(&mut self, chunks: &mut ChunkStore, first: usize) {
-        for flushing in &mut self.flushing[..first] {
-            if let Writes::BeforeCut(mut content) = std::mem::replace(&mut flushing.writes, Writes::Overtaken)
+    fn supersede(&mut self, chunks: &mut ChunkStore, first: usize) {
+        for flush in &mut self.pending_flushes[..first] {
+            if let SyncContent::BeforeTruncation(mut content) =
+                std::mem::replace(&mut flush.writes, SyncContent::Superseded)
             {
                 content.clear(chunks);
             }
@@ -289,20 +290,20 @@ impl File {
     /// Makes all dirty data durable, as the kernel's write-back does.
     pub fn write_back(&mut self, chunks: &mut ChunkStore) {
         self.writeback_at = None;
-        self.overtake(chunks, self.flushing.len());
-        self.drop_old(chunks);
+        self.supersede(chunks, self.pending_flushes.len());
+        self.drop_pre_truncation(chunks);
         self.durable = self.len();
     }
 
-    fn drop_old(&mut self, chunks: &mut ChunkStore) {
-        if let Some(mut old) = self.differs.take() {
+    fn drop_pre_truncation(&mut self, chunks: &mut ChunkStore) {
+        if let Some(mut old) = self.pre_truncation.take() {
             old.clear(chunks);
         }
     }
 
     /// Flips the bits of `mask` in the byte at `offset`, which must be within the file.
-    pub fn flip(&mut self, chunks: &mut ChunkStore, offset: u64, mask: u8, rot: Rot) {
-        if rot != Rot::Medium {
+    pub fn flip(&mut self, chunks: &mut ChunkStore, offset: u64, mask: u8, target: CorruptionTarget) {
+        if target != CorruptionTarget::Medium {
             let mut byte = [0];
             self.copy(chunks, offset, &mut byte);
             let flipped = Bytes::from(vec![byte[0] ^ mask]);
@@ -310,14 +311,14 @@ impl File {
         }
         // A dirty page is later written back with the flipped bit, so it does not differ from the medium.
         let on_medium = offset < self.durable;
-        if (rot == Rot::Medium || rot == Rot::Cache) && on_medium {
+        if (target == CorruptionTarget::Medium || target == CorruptionTarget::Cache) && on_medium {
             self.flips.push((offset, mask));
         }
     }
 
     /// Reduces the file to the content that reached the medium.
     pub fn after_power_loss(&mut self, chunks: &mut ChunkStore, survives: Survives) {
-        match (survives, self.differs.take()) {
+        match (survives, self.pre_truncation.take()) {
             (Survives::Durable, Some(old)) => {
                 self.content.clear(chunks);
                 self.content = old;
@@ -332,12 +333,12 @@ impl File {
         }
         for (offset, mask) in std::mem::take(&mut self.flips) {
             if offset < self.len() {
-                self.flip(chunks, offset, mask, Rot::Both);
+                self.flip(chunks, offset, mask, CorruptionTarget::Both);
             }
         }
         self.durable = self.len();
-        self.overtake(chunks, self.flushing.len());
-        self.flushing.clear();
+        self.supersede(chunks, self.pending_flushes.len());
+        self.pending_flushes.clear();
         self.writeback_at = None;
     }
 
@@ -352,8 +353,8 @@ impl File {
     }
 
     /// Returns true if the medium still holds bytes that were truncated.
-    pub fn has_undead_tail(&self) -> bool {
-        self.differs.is_some()
+    pub fn has_unsynced_truncation(&self) -> bool {
+        self.pre_truncation.is_some()
     }
 
     /// Overwrites a range within the file, both in the page cache and on the medium.
@@ -373,7 +374,7 @@ impl File {
             new.push(chunks, extent);
         }
         let rest = self.len() - from - len;
-        self.content.each(from + len, rest, |extent| new.push(chunks, extent));
+        self.content.for_each_extent(from + len, rest, |extent| new.push(chunks, extent));
         self.content.clear(chunks);
         self.content = new;
     }
@@ -381,8 +382,8 @@ impl File {
     /// Releases the file's chunks.
     pub fn free(mut self, chunks: &mut ChunkStore) {
         self.content.clear(chunks);
-        self.drop_old(chunks);
-        self.overtake(chunks, self.flushing.len());
+        self.drop_pre_truncation(chunks);
+        self.supersede(chunks, self.pending_flushes.len());
         if let Some(chunk) = self.open_chunk.take() {
             chunks.close(chunk);
         }

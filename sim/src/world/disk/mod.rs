@@ -22,17 +22,17 @@ use broker_core::disk::DiskError;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::path::Path;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 use wire::sorted::DueSet;
 
-pub use fault::{After, DiskFault, FaultKind, Rot};
+pub use fault::{After, CorruptionTarget, DiskFault, FaultKind};
 pub use port::DiskPort;
 pub use power::Unsynced;
 
-use super::chance::{Chance, derive};
 use super::chunks::ChunkStore;
+use super::rng::{SimRng, derive};
 use super::time::{Between, SimTime};
-use fault::Lasting;
+use fault::ActiveFault;
 use file::File;
 
 /// Behaviour of a healthy disk.
@@ -110,7 +110,7 @@ struct Handle {
 
 /// The data that a sync makes durable.
 #[derive(Clone, Debug)]
-enum Pending {
+enum SyncTarget {
     File(InodeId),
     /// The changes to these directories, up to a change number.
     Dirs(Vec<InodeId>, u64),
@@ -119,13 +119,13 @@ enum Pending {
 
 /// A sync or replace in progress.
 #[derive(Clone, Debug)]
-struct Syncing {
+struct PendingSync {
     proc: u32,
     incarnation: u32,
-    pending: Pending,
+    target: SyncTarget,
     result: Result<(), DiskError>,
     /// True if the sync reports success without making anything durable.
-    lies: bool,
+    faked: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -135,7 +135,7 @@ pub struct SimDisk {
     free_inodes: Vec<InodeId>,
     handles: Vec<Handle>,
     free_handles: Vec<u32>,
-    syncing: BTreeMap<u32, Syncing>,
+    syncing: BTreeMap<u32, PendingSync>,
     next_ticket: u32,
     next_change: u64,
     /// Scheduled write-backs, earliest first.
@@ -143,16 +143,16 @@ pub struct SimDisk {
     /// Cache of the last directory lookup, since a log's files are opened one after another. Cleared when a
     /// name disappears.
     recent_dir: Option<(String, InodeId)>,
-    faults: Vec<Lasting>,
+    faults: Vec<ActiveFault>,
     next_fault: u32,
     /// True if the disk has ever had a `LyingSync` fault.
-    has_lied: bool,
+    has_faked_sync: bool,
     used: u64,
-    sync_chance: Chance,
-    writeback_chance: Chance,
-    power_chance: Chance,
-    slow_chance: Chance,
-    flip_chance: Chance,
+    sync_rng: SimRng,
+    writeback_rng: SimRng,
+    power_rng: SimRng,
+    slow_rng: SimRng,
+    flip_rng: SimRng,
 }
 
 /// The completion of a sync, to be delivered to a process.
@@ -181,13 +181,13 @@ impl SimDisk {
             recent_dir: None,
             faults: Vec::new(),
             next_fault: 0,
-            has_lied: false,
+            has_faked_sync: false,
             used: 0,
-            sync_chance: derive(seed, &format!("disk/{host}/sync")),
-            writeback_chance: derive(seed, &format!("disk/{host}/writeback")),
-            power_chance: derive(seed, &format!("disk/{host}/power")),
-            slow_chance: derive(seed, &format!("disk/{host}/slow")),
-            flip_chance: derive(seed, &format!("disk/{host}/bit_flip")),
+            sync_rng: derive(seed, &format!("disk/{host}/sync")),
+            writeback_rng: derive(seed, &format!("disk/{host}/writeback")),
+            power_rng: derive(seed, &format!("disk/{host}/power")),
+            slow_rng: derive(seed, &format!("disk/{host}/slow")),
+            flip_rng: derive(seed, &format!("disk/{host}/bit_flip")),
         }
     }
 
@@ -200,7 +200,7 @@ impl SimDisk {
         }
         self.inodes.push(Inode { refs: 1, body: Body::Dir(Dir::default()) });
         self.free_inodes.clear();
-        self.close_all_handles_of_a_dead_disk();
+        self.invalidate_handles();
         self.syncing.clear();
         self.writeback.clear();
         self.recent_dir = None;
@@ -208,7 +208,7 @@ impl SimDisk {
         self.used = 0;
     }
 
-    fn close_all_handles_of_a_dead_disk(&mut self) {
+    fn invalidate_handles(&mut self) {
         for (at, handle) in self.handles.iter_mut().enumerate() {
             if handle.inode.take().is_some() {
                 handle.generation += 1;
@@ -218,7 +218,7 @@ impl SimDisk {
     }
 
     /// Closes the open files of a process that has exited. Syncs in progress still complete.
-    pub fn process_gone(&mut self, chunks: &mut ChunkStore) {
+    pub fn close_all_files(&mut self, chunks: &mut ChunkStore) {
         for at in 0..self.handles.len() {
             if let Some(inode) = self.handles[at].inode.take() {
                 self.handles[at].generation += 1;
@@ -235,33 +235,33 @@ impl SimDisk {
 
     /// Completes a sync. Returns `None` if a power loss has discarded it.
     pub fn sync_done(&mut self, chunks: &mut ChunkStore, now: SimTime, ticket: u32) -> Option<Synced> {
-        self.settle(chunks, now);
-        let Syncing { proc, incarnation, pending, result, lies } = self.syncing.remove(&ticket)?;
-        let durable = result.is_ok() && !lies;
-        match pending {
-            Pending::File(inode) => {
+        self.poll_writeback(chunks, now);
+        let PendingSync { proc, incarnation, target, result, faked } = self.syncing.remove(&ticket)?;
+        let durable = result.is_ok() && !faked;
+        match target {
+            SyncTarget::File(inode) => {
                 if let Body::File(file) = &mut self.inodes[inode as usize].body {
-                    file.end_flush(chunks, ticket, durable);
-                    self.cleaned(inode);
+                    file.finish_flush(chunks, ticket, durable);
+                    self.cancel_writeback_if_clean(inode);
                 }
                 self.release(chunks, inode);
             }
-            Pending::Dirs(dirs, up_to) => {
+            SyncTarget::Dirs(dirs, up_to) => {
                 for dir in dirs {
                     if durable {
-                        self.changes_durable(chunks, dir, up_to);
+                        self.commit_changes(chunks, dir, up_to);
                     }
                     self.release(chunks, dir);
                 }
             }
-            Pending::Nothing => {}
+            SyncTarget::Nothing => {}
         }
         Some(Synced { proc, incarnation, result })
     }
 
     /// Performs the write-backs that are due.
     #[inline(always)]
-    fn settle(&mut self, chunks: &mut ChunkStore, now: SimTime) {
+    fn poll_writeback(&mut self, chunks: &mut ChunkStore, now: SimTime) {
         if self.writeback.first().is_some_and(|(at, _)| *at <= now) {
             self.write_back_due(chunks, now);
         }
@@ -271,15 +271,15 @@ impl SimDisk {
     fn write_back_due(&mut self, chunks: &mut ChunkStore, now: SimTime) {
         while self.writeback.first().is_some_and(|(at, _)| *at <= now) {
             let (at, inode) = self.writeback.pop_first().expect("the loop condition found a due write-back");
-            if self.keeps_from_medium(inode) {
-                self.write_back_at(inode, at + WRITEBACK_RETRY);
+            if self.blocks_writeback(inode) {
+                self.reschedule_writeback(inode, at + WRITEBACK_RETRY);
                 continue;
             }
             match &mut self.inodes[inode as usize].body {
                 Body::File(file) => file.write_back(chunks),
                 Body::Dir(dir) => {
                     dir.writeback_at = None;
-                    self.changes_durable(chunks, inode, u64::MAX);
+                    self.commit_changes(chunks, inode, u64::MAX);
                 }
                 Body::Free => unreachable!("a freed inode is not written back"),
             }
@@ -287,7 +287,7 @@ impl SimDisk {
     }
 
     /// Reschedules an inode's write-back.
-    fn write_back_at(&mut self, inode: InodeId, at: SimTime) {
+    fn reschedule_writeback(&mut self, inode: InodeId, at: SimTime) {
         match &mut self.inodes[inode as usize].body {
             Body::File(file) => file.writeback_at = Some(at),
             Body::Dir(dir) => dir.writeback_at = Some(at),
@@ -298,21 +298,21 @@ impl SimDisk {
 
     /// Schedules a write-back for an inode that has become dirty.
     #[inline]
-    fn dirtied(&mut self, now: SimTime, inode: InodeId) {
+    fn schedule_writeback(&mut self, now: SimTime, inode: InodeId) {
         let writeback_at = match &mut self.inodes[inode as usize].body {
             Body::File(file) => &mut file.writeback_at,
             Body::Dir(dir) => &mut dir.writeback_at,
             Body::Free => unreachable!("a freed inode is not written"),
         };
         if writeback_at.is_none() {
-            let at = now + self.writeback_chance.between(self.spec.writeback);
+            let at = now + self.writeback_rng.between(self.spec.writeback);
             *writeback_at = Some(at);
             self.writeback.insert((at, inode));
         }
     }
 
     /// Cancels an inode's write-back if it has become clean.
-    fn cleaned(&mut self, inode: InodeId) {
+    fn cancel_writeback_if_clean(&mut self, inode: InodeId) {
         let (dirty, writeback_at) = match &mut self.inodes[inode as usize].body {
             Body::File(file) => (file.is_dirty(), &mut file.writeback_at),
             Body::Dir(dir) => (!dir.changes.is_empty(), &mut dir.writeback_at),
@@ -323,7 +323,7 @@ impl SimDisk {
         }
     }
 
-    fn changes_durable(&mut self, chunks: &mut ChunkStore, dir: InodeId, up_to: u64) {
+    fn commit_changes(&mut self, chunks: &mut ChunkStore, dir: InodeId, up_to: u64) {
         let Body::Dir(body) = &mut self.inodes[dir as usize].body else { return };
         let durable = body.changes.partition_point(|(number, _)| *number <= up_to);
         let hidden: Vec<InodeId> =
@@ -331,7 +331,7 @@ impl SimDisk {
         for inode in hidden {
             self.release(chunks, inode);
         }
-        self.cleaned(dir);
+        self.cancel_writeback_if_clean(dir);
     }
 
     fn alloc(&mut self, body: Body) -> InodeId {
@@ -423,7 +423,7 @@ impl SimDisk {
     }
 
     /// Returns the ancestor directories of a path, starting at the root.
-    fn dirs_above(&self, path: &str) -> Vec<InodeId> {
+    fn ancestors(&self, path: &str) -> Vec<InodeId> {
         let mut dirs = Vec::with_capacity(4);
         dirs.push(ROOT);
         for name in split_last_name(path).0.split('/').filter(|name| !name.is_empty()) {
@@ -438,7 +438,7 @@ impl SimDisk {
         self.next_change += 1;
         let number = self.next_change;
         self.dir(dir).changes.push((number, change));
-        self.dirtied(now, dir);
+        self.schedule_writeback(now, dir);
     }
 
     /// Links an inode under a name. The name takes over the caller's reference.
@@ -466,20 +466,20 @@ impl SimDisk {
         Some(content_of(file, chunks))
     }
 
-    fn walk(&self, dir: InodeId, prefix: &str, see: &mut impl FnMut(&str, &Body)) {
+    fn walk(&self, dir: InodeId, prefix: &str, visit: &mut impl FnMut(&str, &Body)) {
         let Body::Dir(body) = &self.inodes[dir as usize].body else { return };
         for (name, inode) in &body.entries {
             let path = if prefix.is_empty() { name.clone() } else { format!("{prefix}/{name}") };
             let body = &self.inodes[*inode as usize].body;
-            see(&path, body);
+            visit(&path, body);
             if matches!(body, Body::Dir(_)) {
-                self.walk(*inode, &path, see);
+                self.walk(*inode, &path, visit);
             }
         }
     }
 
     /// Writes all files and directories to the real directory `below`.
-    pub fn keep(&self, chunks: &ChunkStore, below: &Path) -> std::io::Result<()> {
+    pub fn export(&self, chunks: &ChunkStore, below: &Path) -> std::io::Result<()> {
         std::fs::create_dir_all(below)?;
         let mut result = Ok(());
         self.walk(ROOT, "", &mut |path, body| {

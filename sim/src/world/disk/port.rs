@@ -3,15 +3,15 @@
 use broker_core::disk::{Disk, DiskError, FileId, Ticket};
 use bytes::Bytes;
 use wire::Rope;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 
-use super::super::agenda::{Agenda, Kind};
 use super::super::chunks::ChunkStore;
 use super::super::digest::{Digest, ItemKind};
+use super::super::queue::{EventQueue, Kind};
 use super::super::time::{Between, SimTime};
-use super::fault::Does;
+use super::fault::Operation;
 use super::file::File;
-use super::{Body, Change, Dir, Handle, InodeId, Pending, SimDisk, Syncing};
+use super::{Body, Change, Dir, Handle, InodeId, PendingSync, SimDisk, SyncTarget};
 
 /// Implements `Disk` by borrowing the parts of the world that a disk operation touches.
 pub struct DiskPort<'a> {
@@ -19,7 +19,7 @@ pub struct DiskPort<'a> {
     /// Storage for the bytes of all disks.
     pub chunks: &'a mut ChunkStore,
     /// Receives the completion events of syncs.
-    pub agenda: &'a mut Agenda,
+    pub queue: &'a mut EventQueue,
     /// Receives every operation.
     pub digest: &'a mut Digest,
     /// Time of the input that is being handled.
@@ -33,47 +33,47 @@ pub struct DiskPort<'a> {
 
 impl DiskPort<'_> {
     #[inline(always)]
-    fn begin(&mut self, kind: ItemKind, a: u64, len: u64) {
+    fn start_op(&mut self, kind: ItemKind, a: u64, len: u64) {
         self.digest.item(kind, self.now, self.proc, a, len);
-        self.disk.settle(self.chunks, self.now);
+        self.disk.poll_writeback(self.chunks, self.now);
     }
 
-    fn begin_path(&mut self, kind: ItemKind, a: u64, path: &str) {
+    fn start_path_op(&mut self, kind: ItemKind, a: u64, path: &str) {
         self.digest.text(kind, self.now, self.proc, a, path);
-        self.disk.settle(self.chunks, self.now);
+        self.disk.poll_writeback(self.chunks, self.now);
     }
 
     /// Applies the faults on `path` to an operation, and adds its extra latency to `cost`.
-    fn strike(&mut self, path: &str, does: Does) -> Result<(), DiskError> {
+    fn apply_faults(&mut self, path: &str, operation: Operation) -> Result<(), DiskError> {
         if self.disk.faults.is_empty() {
             return Ok(());
         }
-        let longer = self.disk.strike(self.agenda, self.now, self.host, path, does)?;
-        self.cost = Nanos(self.cost.0 + longer.0);
+        let extra_latency = self.disk.apply_faults(self.queue, self.now, self.host, path, operation)?;
+        self.cost = Nanos(self.cost.0 + extra_latency.0);
         Ok(())
     }
 
     /// Applies the faults on `path` to a sync. The extra latency delays the sync, not the process.
-    fn strike_sync(&mut self, path: &str) -> Result<Nanos, DiskError> {
+    fn apply_sync_faults(&mut self, path: &str) -> Result<Nanos, DiskError> {
         if self.disk.faults.is_empty() {
             return Ok(Nanos::ZERO);
         }
-        self.disk.strike(self.agenda, self.now, self.host, path, Does::Sync)
+        self.disk.apply_faults(self.queue, self.now, self.host, path, Operation::Sync)
     }
 
     #[inline]
-    fn strike_file(&mut self, file: FileId, does: Does) -> Result<(), DiskError> {
+    fn apply_file_faults(&mut self, file: FileId, operation: Operation) -> Result<(), DiskError> {
         if self.disk.faults.is_empty() {
             return Ok(());
         }
-        self.strike_path_of(file, does)
+        self.apply_file_faults_slow(file, operation)
     }
 
     #[cold]
     #[inline(never)]
-    fn strike_path_of(&mut self, file: FileId, does: Does) -> Result<(), DiskError> {
+    fn apply_file_faults_slow(&mut self, file: FileId, operation: Operation) -> Result<(), DiskError> {
         let path = self.handle(file).path.clone();
-        self.strike(&path, does)
+        self.apply_faults(&path, operation)
     }
 
     #[inline(always)]
@@ -98,24 +98,24 @@ impl DiskPort<'_> {
 
     /// Starts a sync of `path`. `result` is the outcome of applying the faults: an error, or the extra
     /// latency.
-    fn start_sync(&mut self, path: &str, pending: Pending, result: Result<Nanos, DiskError>) -> Ticket {
+    fn start_sync(&mut self, path: &str, target: SyncTarget, result: Result<Nanos, DiskError>) -> Ticket {
         self.disk.next_ticket += 1;
         let ticket = self.disk.next_ticket;
-        for inode in pending.inodes() {
+        for inode in target.inodes() {
             self.disk.retain(inode);
         }
-        if let Pending::File(inode) = pending {
-            self.file(inode).begin_flush(ticket);
+        if let SyncTarget::File(inode) = target {
+            self.file(inode).start_flush(ticket);
         }
-        let takes = self.disk.sync_chance.between(self.disk.spec.fsync);
-        let takes = Nanos(takes.0 + result.map_or(0, |longer| longer.0));
-        let lies = !self.disk.faults.is_empty() && self.disk.lies_about(path);
+        let duration = self.disk.sync_rng.between(self.disk.spec.fsync);
+        let duration = Nanos(duration.0 + result.map_or(0, |extra_latency| extra_latency.0));
+        let faked = !self.disk.faults.is_empty() && self.disk.fakes_sync(path);
         let result = result.map(|_| ());
         let Between { low, .. } = self.disk.spec.fsync;
-        assert!(takes >= low, "a sync takes at least the minimum fsync time");
+        assert!(duration >= low, "a sync takes at least the minimum fsync time");
         let (proc, incarnation) = (self.proc, self.incarnation);
-        self.disk.syncing.insert(ticket, Syncing { proc, incarnation, pending, result, lies });
-        self.agenda.push(self.now + takes, Kind::SyncDone, self.host, ticket);
+        self.disk.syncing.insert(ticket, PendingSync { proc, incarnation, target, result, faked });
+        self.queue.push(self.now + duration, Kind::SyncDone, self.host, ticket);
         Ticket(u64::from(ticket))
     }
 
@@ -126,8 +126,8 @@ impl DiskPort<'_> {
     /// Starts a read. Returns the file and the chunk store if the range is within the file.
     #[inline(always)]
     fn range(&mut self, file: FileId, offset: u64, len: u64) -> Result<(&File, &mut ChunkStore), DiskError> {
-        self.begin(ItemKind::DiskRead, offset << 16 | (file.0 & 0xffff), len);
-        self.strike_file(file, Does::Read)?;
+        self.start_op(ItemKind::DiskRead, offset << 16 | (file.0 & 0xffff), len);
+        self.apply_file_faults(file, Operation::Read)?;
         let Body::File(file) = &self.disk.inodes[self.inode(file) as usize].body else {
             unreachable!("an open handle refers to a file inode")
         };
@@ -139,26 +139,26 @@ impl DiskPort<'_> {
     }
 }
 
-impl Pending {
+impl SyncTarget {
     pub(super) fn inodes(&self) -> Vec<InodeId> {
         match self {
-            Pending::File(inode) => vec![*inode],
-            Pending::Dirs(dirs, _) => dirs.clone(),
-            Pending::Nothing => Vec::new(),
+            SyncTarget::File(inode) => vec![*inode],
+            SyncTarget::Dirs(dirs, _) => dirs.clone(),
+            SyncTarget::Nothing => Vec::new(),
         }
     }
 }
 
 impl Disk for DiskPort<'_> {
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
-        self.begin_path(ItemKind::DiskOpen, u64::from(create), path);
-        self.strike(path, Does::Read)?;
+        self.start_path_op(ItemKind::DiskOpen, u64::from(create), path);
+        self.apply_faults(path, Operation::Read)?;
         let (dir, name) = self.disk.parent(path)?;
         let inode = match self.disk.dir(dir).entries.get(name).copied() {
             Some(inode) if self.disk.is_dir(inode) => return Err(DiskError::Exists),
             Some(inode) => inode,
             None if create => {
-                self.strike(path, Does::Write(0))?;
+                self.apply_faults(path, Operation::Write(0))?;
                 let inode = self.disk.alloc(Body::File(File::default()));
                 self.disk.link(self.now, dir, name, inode);
                 inode
@@ -179,7 +179,7 @@ impl Disk for DiskPort<'_> {
     }
 
     fn close(&mut self, file: FileId) {
-        self.begin(ItemKind::DiskClose, file.0, 0);
+        self.start_op(ItemKind::DiskClose, file.0, 0);
         let inode = self.inode(file);
         let at = file.0 as u32;
         let handle = &mut self.disk.handles[at as usize];
@@ -190,10 +190,10 @@ impl Disk for DiskPort<'_> {
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.begin_path(ItemKind::DiskMkdir, 0, path);
+        self.start_path_op(ItemKind::DiskMkdir, 0, path);
         if !self.disk.faults.is_empty() {
-            let there = self.disk.lookup(path).is_some_and(|dir| self.disk.is_dir(dir));
-            self.strike(path, if there { Does::Read } else { Does::Write(0) })?;
+            let exists = self.disk.lookup(path).is_some_and(|dir| self.disk.is_dir(dir));
+            self.apply_faults(path, if exists { Operation::Read } else { Operation::Write(0) })?;
         }
         let mut at = super::ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {
@@ -212,24 +212,24 @@ impl Disk for DiskPort<'_> {
     }
 
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        self.begin_path(ItemKind::DiskList, 0, path);
-        self.strike(path, Does::Read)?;
+        self.start_path_op(ItemKind::DiskList, 0, path);
+        self.apply_faults(path, Operation::Read)?;
         let inode = self.disk.lookup_dir(path)?;
         Ok(self.disk.dir(inode).entries.keys().cloned().collect())
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.begin_path(ItemKind::DiskRename, 0, from);
+        self.start_path_op(ItemKind::DiskRename, 0, from);
         self.digest.text(ItemKind::DiskRename, self.now, self.proc, 1, to);
-        self.strike(from, Does::Write(0))?;
+        self.apply_faults(from, Operation::Write(0))?;
         let (from_dir, from_name) = self.disk.parent(from)?;
         let (to_dir, to_name) = self.disk.parent(to)?;
         let inode = *self.disk.dir(from_dir).entries.get(from_name).ok_or(DiskError::NotFound)?;
         if (from_dir, from_name) == (to_dir, to_name) {
             return Ok(());
         }
-        let over = self.disk.dir(to_dir).entries.get(to_name).copied();
-        if over.is_some_and(|over| self.disk.is_dir(over) || self.disk.is_dir(inode)) {
+        let replaced = self.disk.dir(to_dir).entries.get(to_name).copied();
+        if replaced.is_some_and(|replaced| self.disk.is_dir(replaced) || self.disk.is_dir(inode)) {
             return Err(DiskError::Exists);
         }
         self.disk.recent_dir = None;
@@ -250,8 +250,8 @@ impl Disk for DiskPort<'_> {
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.begin_path(ItemKind::DiskRemove, 0, path);
-        self.strike(path, Does::Free)?;
+        self.start_path_op(ItemKind::DiskRemove, 0, path);
+        self.apply_faults(path, Operation::Free)?;
         let (dir, name) = self.disk.parent(path)?;
         let hidden = self.disk.dir(dir).entries.remove(name).ok_or(DiskError::NotFound)?;
         self.disk.change(self.now, dir, Change::Unlinked { name: name.to_owned(), hidden });
@@ -259,8 +259,8 @@ impl Disk for DiskPort<'_> {
     }
 
     fn len(&mut self, file: FileId) -> Result<u64, DiskError> {
-        self.begin(ItemKind::DiskLen, file.0, 0);
-        self.strike_file(file, Does::Read)?;
+        self.start_op(ItemKind::DiskLen, file.0, 0);
+        self.apply_file_faults(file, Operation::Read)?;
         let inode = self.inode(file);
         Ok(self.file(inode).len())
     }
@@ -282,9 +282,9 @@ impl Disk for DiskPort<'_> {
             [one] => one.len() as u64,
             _ => pieces.iter().map(|p| p.len() as u64).sum(),
         };
-        self.digest.counted_bytes(ItemKind::DiskAppend, self.now, self.proc, file.0, len, pieces);
-        self.disk.settle(self.chunks, self.now);
-        self.strike_file(file, Does::Write(len))?;
+        self.digest.bytes_with_len(ItemKind::DiskAppend, self.now, self.proc, file.0, len, pieces);
+        self.disk.poll_writeback(self.chunks, self.now);
+        self.apply_file_faults(file, Operation::Write(len))?;
         if !self.has_room(len) {
             return Err(DiskError::Full);
         }
@@ -297,14 +297,14 @@ impl Disk for DiskPort<'_> {
         }
         self.disk.used += len;
         if file.writeback_at.is_none() {
-            self.disk.dirtied(self.now, inode);
+            self.disk.schedule_writeback(self.now, inode);
         }
         Ok(())
     }
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
-        self.begin(ItemKind::DiskTruncate, file.0, len);
-        self.strike_file(file, Does::Free)?;
+        self.start_op(ItemKind::DiskTruncate, file.0, len);
+        self.apply_file_faults(file, Operation::Free)?;
         let inode = self.inode(file);
         let Body::File(file) = &mut self.disk.inodes[inode as usize].body else {
             unreachable!("an open handle refers to a file inode")
@@ -312,22 +312,23 @@ impl Disk for DiskPort<'_> {
         let before = file.len();
         file.truncate(self.chunks, len);
         self.disk.used -= before - file.len();
-        self.disk.dirtied(self.now, inode);
+        self.disk.schedule_writeback(self.now, inode);
         Ok(())
     }
 
     fn replace(&mut self, path: &str, content: Bytes) -> Ticket {
-        self.begin_path(ItemKind::DiskReplace, content.len() as u64, path);
+        self.start_path_op(ItemKind::DiskReplace, content.len() as u64, path);
         self.digest.bytes(ItemKind::DiskReplace, self.now, self.proc, 0, std::slice::from_ref(&content));
         let len = content.len() as u64;
-        let mut may = self.strike(path, Does::Write(len)).and_then(|()| self.strike_sync(path));
+        let mut allowed =
+            self.apply_faults(path, Operation::Write(len)).and_then(|()| self.apply_sync_faults(path));
         if !self.has_room(len) {
-            may = may.and(Err(DiskError::Full));
+            allowed = allowed.and(Err(DiskError::Full));
         }
-        let place = may.and_then(|longer| Ok((longer, self.disk.parent(path)?)));
-        match place {
-            Err(error) => self.start_sync(path, Pending::Nothing, Err(error)),
-            Ok((longer, (dir, name))) => {
+        let resolved = allowed.and_then(|extra_latency| Ok((extra_latency, self.disk.parent(path)?)));
+        match resolved {
+            Err(error) => self.start_sync(path, SyncTarget::Nothing, Err(error)),
+            Ok((extra_latency, (dir, name))) => {
                 // The bytes reach the medium before the name does, so the name never refers to partial
                 // content.
                 let file = File::with(self.chunks, content);
@@ -335,38 +336,38 @@ impl Disk for DiskPort<'_> {
                 self.disk.used += len;
                 self.disk.link(self.now, dir, name, inode);
                 let up_to = self.disk.next_change;
-                self.start_sync(path, Pending::Dirs(self.disk.dirs_above(path), up_to), Ok(longer))
+                self.start_sync(path, SyncTarget::Dirs(self.disk.ancestors(path), up_to), Ok(extra_latency))
             }
         }
     }
 
     fn sync(&mut self, file: FileId) -> Ticket {
-        self.begin(ItemKind::DiskSync, file.0, 0);
+        self.start_op(ItemKind::DiskSync, file.0, 0);
         // The path is needed only to match faults.
         let path = if self.disk.faults.is_empty() { "".into() } else { self.handle(file).path.clone() };
-        let result = self.strike_sync(&path);
+        let result = self.apply_sync_faults(&path);
         let inode = self.inode(file);
-        self.start_sync(&path, Pending::File(inode), result)
+        self.start_sync(&path, SyncTarget::File(inode), result)
     }
 
     fn sync_dir(&mut self, path: &str) -> Ticket {
-        self.begin_path(ItemKind::DiskSyncDir, 0, path);
-        let result = self.strike_sync(path);
-        let mut dirs = self.disk.dirs_above(path);
+        self.start_path_op(ItemKind::DiskSyncDir, 0, path);
+        let result = self.apply_sync_faults(path);
+        let mut dirs = self.disk.ancestors(path);
         match self.disk.lookup(path) {
             Some(dir) if self.disk.is_dir(dir) => {
                 if dir != super::ROOT {
                     dirs.push(dir);
                 }
                 let up_to = self.disk.next_change;
-                self.start_sync(path, Pending::Dirs(dirs, up_to), result)
+                self.start_sync(path, SyncTarget::Dirs(dirs, up_to), result)
             }
-            _ => self.start_sync(path, Pending::Nothing, Err(DiskError::NotFound)),
+            _ => self.start_sync(path, SyncTarget::Nothing, Err(DiskError::NotFound)),
         }
     }
 
     fn exists(&mut self, path: &str) -> bool {
-        self.begin_path(ItemKind::DiskLen, 0, path);
-        !self.disk.is_gone(path) && self.disk.lookup(path).is_some()
+        self.start_path_op(ItemKind::DiskLen, 0, path);
+        !self.disk.is_offline(path) && self.disk.lookup(path).is_some()
     }
 }

@@ -21,12 +21,12 @@ impl SimDisk {
     /// Simulates a power loss: discards open files and syncs in progress, and resets the page cache to the
     /// medium's content.
     pub fn power_loss(&mut self, chunks: &mut ChunkStore, now: SimTime, unsynced: Unsynced) {
-        self.settle(chunks, now);
-        self.process_gone(chunks);
+        self.poll_writeback(chunks, now);
+        self.close_all_files(chunks);
         let tickets: Vec<u32> = self.syncing.keys().copied().collect();
         for ticket in tickets {
             let syncing = self.syncing.remove(&ticket).expect("the ticket was collected from this map above");
-            for inode in syncing.pending.inodes() {
+            for inode in syncing.target.inodes() {
                 self.release(chunks, inode);
             }
         }
@@ -50,7 +50,7 @@ impl SimDisk {
             Unsynced::Kept => count,
             Unsynced::Lost => 0,
             Unsynced::ByChance if count == 0 => 0,
-            Unsynced::ByChance => self.power_chance.below(count as u64 + 1) as usize,
+            Unsynced::ByChance => self.power_rng.below(count as u64 + 1) as usize,
         };
         let changes = std::mem::take(&mut dir.changes);
         for (number, (_, change)) in changes.into_iter().enumerate().rev() {
@@ -75,8 +75,8 @@ impl SimDisk {
                 self.release(chunks, linked);
             }
             Change::Unlinked { name, hidden } => {
-                let over = entries.insert(name, hidden);
-                assert!(over.is_none(), "changes are undone last to first");
+                let replaced = entries.insert(name, hidden);
+                assert!(replaced.is_none(), "changes are undone last to first");
             }
             Change::Renamed { from, to, hidden } => {
                 let renamed = entries.remove(&to).expect("changes are undone last to first");
@@ -93,13 +93,13 @@ impl SimDisk {
         let before = file.len();
         let (start, at_risk) = (before - file.at_risk(), file.at_risk());
         let dirty = file.is_dirty();
-        let chance = &mut self.power_chance;
+        let rng = &mut self.power_rng;
         let survives = match unsynced {
             Unsynced::Kept => Survives::AndMore(at_risk),
             Unsynced::Lost => Survives::Durable,
             Unsynced::ByChance if !dirty => Survives::Durable,
-            Unsynced::ByChance if file.has_undead_tail() && chance.below(2) == 0 => Survives::Durable,
-            Unsynced::ByChance => Survives::AndMore(match chance.below(4) {
+            Unsynced::ByChance if file.has_unsynced_truncation() && rng.below(2) == 0 => Survives::Durable,
+            Unsynced::ByChance => Survives::AndMore(match rng.below(4) {
                 0 => 0,
                 1 => at_risk,
                 _ => {
@@ -107,7 +107,7 @@ impl SimDisk {
                     // the end of the file.
                     let first = start / SECTOR;
                     let sectors = (start + at_risk).div_ceil(SECTOR) - first;
-                    let end = (first + chance.below(sectors + 1)) * SECTOR;
+                    let end = (first + rng.below(sectors + 1)) * SECTOR;
                     end.clamp(start, start + at_risk) - start
                 }
             }),
@@ -115,11 +115,13 @@ impl SimDisk {
         file.after_power_loss(chunks, survives);
         if let (Unsynced::ByChance, Survives::AndMore(kept)) = (unsynced, survives)
             && kept > 0
-            && chance.below(4) == 0
+            && rng.below(4) == 0
         {
             self.leave_holes(chunks, id, start, kept);
         }
-        let Body::File(file) = &self.inodes[id as usize].body else { unreachable!("the inode was matched as a file above") };
+        let Body::File(file) = &self.inodes[id as usize].body else {
+            unreachable!("the inode was matched as a file above")
+        };
         self.used = self.used + file.len() - before;
     }
 
@@ -128,8 +130,8 @@ impl SimDisk {
     fn leave_holes(&mut self, chunks: &mut ChunkStore, id: InodeId, start: u64, kept: u64) {
         let Body::File(file) = &mut self.inodes[id as usize].body else { return };
         let (first, last) = (start / SECTOR, (start + kept - 1) / SECTOR);
-        for _ in 0..=self.power_chance.below(3) {
-            let sector = first + self.power_chance.below(last - first + 1);
+        for _ in 0..=self.power_rng.below(3) {
+            let sector = first + self.power_rng.below(last - first + 1);
             let from = (sector * SECTOR).max(start);
             let until = ((sector + 1) * SECTOR).min(start + kept);
             file.overwrite(chunks, from, until - from, |chunks| chunks.zeros((until - from) as u32));

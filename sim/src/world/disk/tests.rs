@@ -4,36 +4,36 @@ use broker_core::disk::{Disk, DiskError, FileId};
 use proptest::prelude::*;
 use wire::Rope;
 
-use super::super::agenda::Agenda;
 use super::super::digest::Digest;
+use super::super::queue::EventQueue;
 use super::*;
 
 /// A disk with the parts of the world that its operations touch.
 #[derive(Clone)]
-struct Bench {
+struct Fixture {
     disk: SimDisk,
     chunks: ChunkStore,
-    agenda: Agenda,
+    queue: EventQueue,
     digest: Digest,
     now: SimTime,
 }
 
-impl Bench {
-    fn new(seed: u64) -> Bench {
-        Bench::with(seed, DiskSpec::default())
+impl Fixture {
+    fn new(seed: u64) -> Fixture {
+        Fixture::with(seed, DiskSpec::default())
     }
 
-    fn with(seed: u64, spec: DiskSpec) -> Bench {
+    fn with(seed: u64, spec: DiskSpec) -> Fixture {
         let disk = SimDisk::new(seed, "h", spec);
-        let (agenda, digest) = (Agenda::default(), Digest::default());
-        Bench { disk, chunks: ChunkStore::default(), agenda, digest, now: SimTime::ZERO }
+        let (queue, digest) = (EventQueue::default(), Digest::default());
+        Fixture { disk, chunks: ChunkStore::default(), queue, digest, now: SimTime::ZERO }
     }
 
     fn port(&mut self) -> DiskPort<'_> {
         DiskPort {
             disk: &mut self.disk,
             chunks: &mut self.chunks,
-            agenda: &mut self.agenda,
+            queue: &mut self.queue,
             digest: &mut self.digest,
             now: self.now,
             host: 0,
@@ -44,9 +44,9 @@ impl Bench {
     }
 
     /// Completes all syncs in progress.
-    fn sync_ends(&mut self) -> Vec<Result<(), DiskError>> {
+    fn complete_syncs(&mut self) -> Vec<Result<(), DiskError>> {
         let mut results = Vec::new();
-        while let Some(key) = self.agenda.pop() {
+        while let Some(key) = self.queue.pop() {
             self.now = self.now.max(key.at());
             if let Some(synced) = self.disk.sync_done(&mut self.chunks, self.now, key.b) {
                 results.push(synced.result);
@@ -55,13 +55,13 @@ impl Bench {
         results
     }
 
-    fn pass(&mut self, seconds: u64) {
+    fn advance(&mut self, seconds: u64) {
         self.now = self.now + Nanos::from_secs(seconds);
     }
 
     fn power_loss(&mut self, unsynced: Unsynced) {
         self.disk.power_loss(&mut self.chunks, self.now, unsynced);
-        self.agenda = Agenda::default();
+        self.queue = EventQueue::default();
     }
 
     fn content(&self, path: &str) -> Option<Vec<u8>> {
@@ -76,23 +76,23 @@ impl Bench {
     }
 
     /// Creates `d/a` with durable content and a durable name.
-    fn synced(seed: u64, text: &[u8]) -> (Bench, FileId) {
-        let mut bench = Bench::new(seed);
-        bench.port().mkdir("d").unwrap();
-        let file = bench.write("d/a", text);
-        bench.port().sync(file);
-        bench.port().sync_dir("d");
-        assert_eq!(bench.sync_ends(), [Ok(()), Ok(())]);
-        (bench, file)
+    fn synced(seed: u64, text: &[u8]) -> (Fixture, FileId) {
+        let mut fixture = Fixture::new(seed);
+        fixture.port().mkdir("d").unwrap();
+        let file = fixture.write("d/a", text);
+        fixture.port().sync(file);
+        fixture.port().sync_dir("d");
+        assert_eq!(fixture.complete_syncs(), [Ok(()), Ok(())]);
+        (fixture, file)
     }
 }
 
 #[test]
-fn files_are_appended_read_cut_and_listed() {
-    let mut bench = Bench::new(1);
-    bench.port().mkdir("data/t-0").unwrap();
-    let file = bench.write("data/t-0/b", b"hello ");
-    let mut port = bench.port();
+fn files_are_appended_read_truncated_and_listed() {
+    let mut fixture = Fixture::new(1);
+    fixture.port().mkdir("data/t-0").unwrap();
+    let file = fixture.write("data/t-0/b", b"hello ");
+    let mut port = fixture.port();
     port.append(file, &[Bytes::from_static(b"wor"), Bytes::from_static(b"ld")]).unwrap();
     assert_eq!(port.len(file), Ok(11));
     let mut rope = Rope::new();
@@ -119,37 +119,37 @@ fn files_are_appended_read_cut_and_listed() {
     assert!(!port.exists("data/t-0.deleted"));
     assert_eq!(port.len(file), Ok(6), "an open file stays");
     port.close(file);
-    assert_eq!(bench.disk.files(), [""; 0]);
+    assert_eq!(fixture.disk.files(), [""; 0]);
 }
 
 #[test]
-fn a_directory_that_was_just_used_is_gone_with_the_one_above_it() {
-    let mut bench = Bench::new(1);
+fn cached_directory_is_removed_with_its_parent() {
+    let mut fixture = Fixture::new(1);
     for way in ["renamed", "removed", "never durable"] {
-        bench.port().mkdir("data/t-0").unwrap();
-        bench.write("data/t-0/a", b"x");
+        fixture.port().mkdir("data/t-0").unwrap();
+        fixture.write("data/t-0/a", b"x");
         match way {
-            "renamed" => bench.port().rename("data", "other").unwrap(),
-            "removed" => bench.port().remove("data").unwrap(),
-            _ => bench.disk.power_loss(&mut bench.chunks, SimTime::ZERO, Unsynced::Lost),
+            "renamed" => fixture.port().rename("data", "other").unwrap(),
+            "removed" => fixture.port().remove("data").unwrap(),
+            _ => fixture.disk.power_loss(&mut fixture.chunks, SimTime::ZERO, Unsynced::Lost),
         }
-        assert_eq!(bench.port().open("data/t-0/a", true), Err(DiskError::NotFound), "{way}");
+        assert_eq!(fixture.port().open("data/t-0/a", true), Err(DiskError::NotFound), "{way}");
     }
 }
 
 #[test]
 #[should_panic(expected = "is not open")]
-fn a_closed_file_is_not_used() {
-    let mut bench = Bench::new(1);
-    let file = bench.write("a", b"x");
-    bench.port().close(file);
-    bench.write("b", b"y");
-    let _ = bench.port().len(file);
+fn using_a_closed_file_panics() {
+    let mut fixture = Fixture::new(1);
+    let file = fixture.write("a", b"x");
+    fixture.port().close(file);
+    fixture.write("b", b"y");
+    let _ = fixture.port().len(file);
 }
 
 #[test]
 fn followers_share_the_leaders_chunks() {
-    let mut leader = Bench::new(1);
+    let mut leader = Fixture::new(1);
     let mut follower = SimDisk::new(1, "f", DiskSpec::default());
     let file = leader.write("log", b"");
     let mut theirs = None;
@@ -168,303 +168,303 @@ fn followers_share_the_leaders_chunks() {
     let produced = 904_000;
     assert!(leader.chunks.bytes_held() < produced + 2_000, "{}", leader.chunks.bytes_held());
     // A bit flip affects only the leader's copy.
-    leader.disk.flip_bit(&mut leader.chunks, "log", 500_000, 3, Rot::Both).unwrap();
+    leader.disk.flip_bit(&mut leader.chunks, "log", 500_000, 3, CorruptionTarget::Both).unwrap();
     let (ours, theirs) = (leader.content("log").unwrap(), follower.content(&leader.chunks, "log").unwrap());
     let differ: Vec<usize> = (0..produced).filter(|&i| ours[i] != theirs[i]).collect();
     assert_eq!((differ, ours[500_000] ^ theirs[500_000]), (vec![500_000], 8));
 }
 
 #[test]
-fn a_crash_keeps_the_page_cache_and_a_sync_under_way_ends() {
-    let (mut bench, file) = Bench::synced(1, b"one");
-    bench.port().append(file, &[Bytes::from_static(b"two")]).unwrap();
-    bench.port().sync(file);
-    bench.disk.process_gone(&mut bench.chunks);
-    assert_eq!(bench.content("d/a").unwrap(), b"onetwo");
-    assert_eq!(bench.sync_ends(), [Ok(())]);
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"onetwo");
+fn crash_keeps_the_page_cache_and_pending_syncs_complete() {
+    let (mut fixture, file) = Fixture::synced(1, b"one");
+    fixture.port().append(file, &[Bytes::from_static(b"two")]).unwrap();
+    fixture.port().sync(file);
+    fixture.disk.close_all_files(&mut fixture.chunks);
+    assert_eq!(fixture.content("d/a").unwrap(), b"onetwo");
+    assert_eq!(fixture.complete_syncs(), [Ok(())]);
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"onetwo");
 }
 
 #[test]
 fn names_need_their_directory_synced() {
-    let mut bench = Bench::new(1);
-    bench.port().mkdir("d/e").unwrap();
-    let a = bench.write("d/e/a", b"a");
-    bench.port().sync(a);
-    bench.sync_ends();
-    let mut nameless = bench.clone();
+    let mut fixture = Fixture::new(1);
+    fixture.port().mkdir("d/e").unwrap();
+    let a = fixture.write("d/e/a", b"a");
+    fixture.port().sync(a);
+    fixture.complete_syncs();
+    let mut nameless = fixture.clone();
     nameless.power_loss(Unsynced::Lost);
     assert_eq!(nameless.disk.files(), [""; 0]);
-    bench.port().sync_dir("d/e");
-    bench.sync_ends();
-    bench.write("d/e/b", b"b");
-    bench.port().rename("d/e/a", "d/e/c").unwrap();
-    bench.port().remove("d/e/c").unwrap();
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.disk.files(), ["d/e/a"]);
-    assert_eq!(bench.content("d/e/a").unwrap(), b"a");
+    fixture.port().sync_dir("d/e");
+    fixture.complete_syncs();
+    fixture.write("d/e/b", b"b");
+    fixture.port().rename("d/e/a", "d/e/c").unwrap();
+    fixture.port().remove("d/e/c").unwrap();
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.disk.files(), ["d/e/a"]);
+    assert_eq!(fixture.content("d/e/a").unwrap(), b"a");
 }
 
 #[test]
 fn replace_is_all_or_nothing() {
-    let (mut bench, _) = Bench::synced(1, b"old");
-    bench.port().replace("d/a", Bytes::from_static(b"new"));
-    assert_eq!(bench.content("d/a").unwrap(), b"new");
+    let (mut fixture, _) = Fixture::synced(1, b"old");
+    fixture.port().replace("d/a", Bytes::from_static(b"new"));
+    assert_eq!(fixture.content("d/a").unwrap(), b"new");
     let mut by_chance = [0; 2];
     for seed in 0..40 {
-        let mut other = bench.clone();
-        other.disk.power_chance = derive(seed, "test");
+        let mut other = fixture.clone();
+        other.disk.power_rng = derive(seed, "test");
         other.power_loss(Unsynced::ByChance);
         let new = other.content("d/a").unwrap() == b"new";
         assert!(new || other.content("d/a").unwrap() == b"old");
         by_chance[usize::from(new)] += 1;
     }
     assert!(by_chance[0] > 5 && by_chance[1] > 5, "{by_chance:?}");
-    assert_eq!(bench.sync_ends(), [Ok(())]);
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"new");
-    bench.port().replace("nowhere/a", Bytes::new());
-    assert_eq!(bench.sync_ends(), [Err(DiskError::NotFound)]);
+    assert_eq!(fixture.complete_syncs(), [Ok(())]);
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"new");
+    fixture.port().replace("nowhere/a", Bytes::new());
+    assert_eq!(fixture.complete_syncs(), [Err(DiskError::NotFound)]);
 }
 
 #[test]
 fn the_kernel_writes_back_after_5_to_35_seconds() {
-    let (mut bench, file) = Bench::synced(1, b"one");
-    bench.port().append(file, &[Bytes::from_static(b"two")]).unwrap();
-    bench.write("d/b", b"b");
-    bench.pass(4);
-    let mut early = bench.clone();
+    let (mut fixture, file) = Fixture::synced(1, b"one");
+    fixture.port().append(file, &[Bytes::from_static(b"two")]).unwrap();
+    fixture.write("d/b", b"b");
+    fixture.advance(4);
+    let mut early = fixture.clone();
     early.power_loss(Unsynced::Lost);
     assert_eq!((early.content("d/a").unwrap(), early.disk.files().len()), (b"one".to_vec(), 1));
-    bench.pass(31);
-    bench.port().append(file, &[Bytes::from_static(b"three")]).unwrap();
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"onetwo", "what came later is dirty anew");
-    assert_eq!(bench.content("d/b").unwrap(), b"b");
-    assert_eq!(bench.disk.used(), 7);
+    fixture.advance(31);
+    fixture.port().append(file, &[Bytes::from_static(b"three")]).unwrap();
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"onetwo", "what came later is dirty anew");
+    assert_eq!(fixture.content("d/b").unwrap(), b"b");
+    assert_eq!(fixture.disk.used(), 7);
 }
 
 #[test]
 fn a_truncation_may_be_undone_by_a_power_loss() {
-    let (mut bench, file) = Bench::synced(1, b"0123456789");
-    bench.port().truncate(file, 4).unwrap();
-    bench.port().append(file, &[Bytes::from_static(b"new")]).unwrap();
-    let mut lost = bench.clone();
+    let (mut fixture, file) = Fixture::synced(1, b"0123456789");
+    fixture.port().truncate(file, 4).unwrap();
+    fixture.port().append(file, &[Bytes::from_static(b"new")]).unwrap();
+    let mut lost = fixture.clone();
     lost.power_loss(Unsynced::Lost);
     assert_eq!(lost.content("d/a").unwrap(), b"0123456789");
-    let mut kept = bench.clone();
+    let mut kept = fixture.clone();
     kept.power_loss(Unsynced::Kept);
     assert_eq!(kept.content("d/a").unwrap(), b"0123new");
-    bench.port().sync(file);
-    bench.sync_ends();
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"0123new");
+    fixture.port().sync(file);
+    fixture.complete_syncs();
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"0123new");
 }
 
 /// Adds a fault that is delayed by `after`.
-fn breaks_later(bench: &mut Bench, kind: FaultKind, under: &[&str], after: After) -> u32 {
+fn add_delayed_fault(fixture: &mut Fixture, kind: FaultKind, under: &[&str], after: After) -> u32 {
     let under = under.iter().map(|u| (*u).to_owned()).collect();
-    bench.disk.add_fault(&mut bench.agenda, bench.now, 0, DiskFault { kind, under, after })
+    fixture.disk.add_fault(&mut fixture.queue, fixture.now, 0, DiskFault { kind, under, after })
 }
 
-fn breaks(bench: &mut Bench, kind: FaultKind, under: &[&str]) {
-    breaks_later(bench, kind, under, After::Now);
+fn add_fault(fixture: &mut Fixture, kind: FaultKind, under: &[&str]) {
+    add_delayed_fault(fixture, kind, under, After::Now);
 }
 
 #[test]
-fn faults_strike_where_they_lie_and_end() {
-    let (mut bench, file) = Bench::synced(1, b"x");
-    breaks(&mut bench, FaultKind::Full, &["d/a"]);
-    assert_eq!(bench.port().append(file, &[Bytes::from_static(b"z")]), Err(DiskError::Full));
-    bench.write("d/ab", b"not below d/a");
-    bench.port().truncate(file, 1).expect("a full disk allows operations that free space");
-    bench.disk.end_faults(&[]);
-    assert_eq!(bench.port().append(file, &[Bytes::from_static(b"z")]), Ok(()));
-    breaks(&mut bench, FaultKind::ReadError, &[]);
-    assert_eq!(bench.port().read_at(file, 0, &mut [0]), Err(DiskError::Io));
-    bench.disk.end_faults(&[]);
-    breaks(&mut bench, FaultKind::SyncError, &["d"]);
-    bench.port().sync(file);
-    assert_eq!(bench.sync_ends(), [Err(DiskError::Io)]);
-    bench.disk.end_faults(&[]);
-    breaks(&mut bench, FaultKind::Offline, &["e", "d"]);
-    assert_eq!(bench.port().list("d"), Err(DiskError::Io));
-    assert!(!bench.port().exists("d/a"));
-    bench.disk.end_faults(&["d".to_owned()]);
-    assert_eq!(bench.port().list("d"), Err(DiskError::Io), "it lies elsewhere, too");
-    bench.disk.end_faults(&["d".to_owned(), "e".to_owned()]);
+fn faults_affect_only_their_paths_until_removed() {
+    let (mut fixture, file) = Fixture::synced(1, b"x");
+    add_fault(&mut fixture, FaultKind::Full, &["d/a"]);
+    assert_eq!(fixture.port().append(file, &[Bytes::from_static(b"z")]), Err(DiskError::Full));
+    fixture.write("d/ab", b"not below d/a");
+    fixture.port().truncate(file, 1).expect("a full disk allows operations that free space");
+    fixture.disk.remove_faults(&[]);
+    assert_eq!(fixture.port().append(file, &[Bytes::from_static(b"z")]), Ok(()));
+    add_fault(&mut fixture, FaultKind::ReadError, &[]);
+    assert_eq!(fixture.port().read_at(file, 0, &mut [0]), Err(DiskError::Io));
+    fixture.disk.remove_faults(&[]);
+    add_fault(&mut fixture, FaultKind::SyncError, &["d"]);
+    fixture.port().sync(file);
+    assert_eq!(fixture.complete_syncs(), [Err(DiskError::Io)]);
+    fixture.disk.remove_faults(&[]);
+    add_fault(&mut fixture, FaultKind::Offline, &["e", "d"]);
+    assert_eq!(fixture.port().list("d"), Err(DiskError::Io));
+    assert!(!fixture.port().exists("d/a"));
+    fixture.disk.remove_faults(&["d".to_owned()]);
+    assert_eq!(fixture.port().list("d"), Err(DiskError::Io), "it lies elsewhere, too");
+    fixture.disk.remove_faults(&["d".to_owned(), "e".to_owned()]);
     let stall = Between::exactly(Nanos::from_millis(3));
-    breaks(&mut bench, FaultKind::Slow(stall), &[]);
-    let mut port = bench.port();
+    add_fault(&mut fixture, FaultKind::Slow(stall), &[]);
+    let mut port = fixture.port();
     port.append(file, &[Bytes::from_static(b"z")]).unwrap();
     assert_eq!(port.cost, Nanos::from_millis(3));
     port.sync(file);
     assert_eq!(port.cost, Nanos::from_millis(3), "a process does not wait for a sync");
-    let begun = bench.now;
-    assert_eq!(bench.sync_ends(), [Ok(())]);
-    assert!(bench.now.since(begun) > Nanos::from_millis(3));
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"xzz");
+    let begun = fixture.now;
+    assert_eq!(fixture.complete_syncs(), [Ok(())]);
+    assert!(fixture.now.since(begun) > Nanos::from_millis(3));
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"xzz");
 }
 
 #[test]
-fn a_fault_begins_after_bytes_or_after_a_time() {
-    let (mut bench, file) = Bench::synced(1, b"x");
-    let id = breaks_later(&mut bench, FaultKind::WriteError, &["d"], After::Bytes(10));
-    let mut port = bench.port();
+fn delayed_fault_starts_after_bytes_or_time() {
+    let (mut fixture, file) = Fixture::synced(1, b"x");
+    let id = add_delayed_fault(&mut fixture, FaultKind::WriteError, &["d"], After::Bytes(10));
+    let mut port = fixture.port();
     port.append(file, &[Bytes::from_static(b"12345")]).unwrap();
     port.append(file, &[Bytes::from_static(b"6789")]).unwrap();
     assert_eq!(port.append(file, &[Bytes::from_static(b"ten")]), Err(DiskError::Io));
-    let key = bench.agenda.pop().expect("the start of the fault is queued");
+    let key = fixture.queue.pop().expect("the start of the fault is queued");
     assert_eq!((key.a, key.b), (0, id));
-    bench.disk.end_faults(&[]);
+    fixture.disk.remove_faults(&[]);
 
-    let id = breaks_later(&mut bench, FaultKind::WriteError, &[], After::Time(Nanos::from_secs(3)));
-    let append = |bench: &mut Bench| bench.port().append(file, &[Bytes::from_static(b"x")]);
-    assert_eq!(append(&mut bench), Ok(()));
-    let key = bench.agenda.pop().expect("the start of the fault is scheduled");
-    assert_eq!(key.at(), bench.now + Nanos::from_secs(3));
-    assert!(bench.disk.fault_begins(id).is_some());
-    assert_eq!(append(&mut bench), Err(DiskError::Io));
+    let id = add_delayed_fault(&mut fixture, FaultKind::WriteError, &[], After::Time(Nanos::from_secs(3)));
+    let append = |fixture: &mut Fixture| fixture.port().append(file, &[Bytes::from_static(b"x")]);
+    assert_eq!(append(&mut fixture), Ok(()));
+    let key = fixture.queue.pop().expect("the start of the fault is scheduled");
+    assert_eq!(key.at(), fixture.now + Nanos::from_secs(3));
+    assert!(fixture.disk.start_fault(id).is_some());
+    assert_eq!(append(&mut fixture), Err(DiskError::Io));
 }
 
 #[test]
-fn a_sync_that_lies_keeps_nothing_and_neither_does_the_kernel() {
-    let (mut bench, file) = Bench::synced(1, b"x");
-    breaks(&mut bench, FaultKind::LyingSync, &["d"]);
-    bench.port().append(file, &[Bytes::from_static(b"y")]).unwrap();
-    bench.port().sync(file);
-    bench.port().replace("d/b", Bytes::from_static(b"new"));
-    assert_eq!(bench.sync_ends(), [Ok(()), Ok(())]);
-    bench.pass(100);
-    assert!(bench.port().exists("d/b"));
-    let mut lost = bench.clone();
+fn lying_sync_blocks_both_syncs_and_writeback() {
+    let (mut fixture, file) = Fixture::synced(1, b"x");
+    add_fault(&mut fixture, FaultKind::LyingSync, &["d"]);
+    fixture.port().append(file, &[Bytes::from_static(b"y")]).unwrap();
+    fixture.port().sync(file);
+    fixture.port().replace("d/b", Bytes::from_static(b"new"));
+    assert_eq!(fixture.complete_syncs(), [Ok(()), Ok(())]);
+    fixture.advance(100);
+    assert!(fixture.port().exists("d/b"));
+    let mut lost = fixture.clone();
     lost.power_loss(Unsynced::Lost);
     assert_eq!((lost.content("d/a").unwrap(), lost.content("d/b")), (b"x".to_vec(), None));
     // Once the fault has ended, the next write-back makes the data durable.
-    bench.disk.end_faults(&[]);
-    bench.pass(10);
-    assert!(bench.port().exists("d/b"));
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"xy");
-    assert_eq!(bench.content("d/b").unwrap(), b"new");
+    fixture.disk.remove_faults(&[]);
+    fixture.advance(10);
+    assert!(fixture.port().exists("d/b"));
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"xy");
+    assert_eq!(fixture.content("d/b").unwrap(), b"new");
 }
 
 #[test]
 fn a_bit_flips_on_the_medium_or_in_the_page_cache() {
-    let flip = |rot| {
-        let (mut bench, file) = Bench::synced(1, b"abc");
-        bench.port().append(file, &[Bytes::from_static(b"def")]).unwrap();
-        bench.disk.flip_bit(&mut bench.chunks, "d/a", 1, 0, rot).unwrap();
-        let seen = bench.content("d/a").unwrap();
-        bench.power_loss(Unsynced::Kept);
-        (seen, bench.content("d/a").unwrap())
+    let flip = |target| {
+        let (mut fixture, file) = Fixture::synced(1, b"abc");
+        fixture.port().append(file, &[Bytes::from_static(b"def")]).unwrap();
+        fixture.disk.flip_bit(&mut fixture.chunks, "d/a", 1, 0, target).unwrap();
+        let seen = fixture.content("d/a").unwrap();
+        fixture.power_loss(Unsynced::Kept);
+        (seen, fixture.content("d/a").unwrap())
     };
-    assert_eq!(flip(Rot::Both), (b"accdef".to_vec(), b"accdef".to_vec()));
-    assert_eq!(flip(Rot::Medium), (b"abcdef".to_vec(), b"accdef".to_vec()));
-    assert_eq!(flip(Rot::Cache), (b"accdef".to_vec(), b"abcdef".to_vec()));
+    assert_eq!(flip(CorruptionTarget::Both), (b"accdef".to_vec(), b"accdef".to_vec()));
+    assert_eq!(flip(CorruptionTarget::Medium), (b"abcdef".to_vec(), b"accdef".to_vec()));
+    assert_eq!(flip(CorruptionTarget::Cache), (b"accdef".to_vec(), b"abcdef".to_vec()));
 }
 
 #[test]
-fn the_place_of_a_bit_is_drawn_among_all_bytes_that_are_there() {
-    let (mut bench, _) = Bench::synced(1, &[0; 900]);
-    bench.write("d/b", &[0; 100]);
+fn flipped_bit_is_drawn_from_all_existing_bytes() {
+    let (mut fixture, _) = Fixture::synced(1, &[0; 900]);
+    fixture.write("d/b", &[0; 100]);
     let mut in_b = 0;
     for _ in 0..1_000 {
-        let (path, offset, bit) = bench.disk.draw_bit(&["d".to_owned()], Rot::Cache).unwrap();
+        let (path, offset, bit) = fixture.disk.draw_bit(&["d".to_owned()], CorruptionTarget::Cache).unwrap();
         assert!(bit < 8 && offset < if path == "d/a" { 900 } else { 100 });
         in_b += u32::from(path == "d/b");
-        let (path, ..) = bench.disk.draw_bit(&[], Rot::Medium).unwrap();
+        let (path, ..) = fixture.disk.draw_bit(&[], CorruptionTarget::Medium).unwrap();
         assert_eq!(path, "d/a", "the other never reached the medium");
     }
     assert!((60..140).contains(&in_b), "{in_b}");
-    assert_eq!(bench.disk.draw_bit(&["d/b".to_owned()], Rot::Medium), None);
-    assert_eq!(bench.disk.dirs_named("d"), ["d"]);
-    assert_eq!(["/d", "d/a", "e"].map(|path| bench.disk.has_dir(path)), [true, false, false]);
+    assert_eq!(fixture.disk.draw_bit(&["d/b".to_owned()], CorruptionTarget::Medium), None);
+    assert_eq!(fixture.disk.dirs_named("d"), ["d"]);
+    assert_eq!(["/d", "d/a", "e"].map(|path| fixture.disk.has_dir(path)), [true, false, false]);
 }
 
 #[test]
-fn a_fault_leaves_the_draws_of_all_others_as_they_were() {
+fn fault_does_not_change_other_random_streams() {
     let run = |slow: bool| {
-        let (mut bench, file) = Bench::synced(1, b"x");
+        let (mut fixture, file) = Fixture::synced(1, b"x");
         if slow {
             let stall = Between { low: Nanos::ZERO, high: Nanos::from_secs(9) };
-            breaks(&mut bench, FaultKind::Slow(stall), &[]);
+            add_fault(&mut fixture, FaultKind::Slow(stall), &[]);
         }
         for _ in 0..5 {
-            bench.port().append(file, &[Bytes::from_static(b"y")]).unwrap();
-            bench.port().sync(file);
-            bench.sync_ends();
+            fixture.port().append(file, &[Bytes::from_static(b"y")]).unwrap();
+            fixture.port().sync(file);
+            fixture.complete_syncs();
         }
-        let next = |chance: &mut Chance| chance.below(1 << 40);
-        let SimDisk { sync_chance, writeback_chance, power_chance, flip_chance, .. } = &mut bench.disk;
-        [sync_chance, writeback_chance, power_chance, flip_chance].map(next)
+        let next = |chance: &mut SimRng| chance.below(1 << 40);
+        let SimDisk { sync_rng, writeback_rng, power_rng, flip_rng, .. } = &mut fixture.disk;
+        [sync_rng, writeback_rng, power_rng, flip_rng].map(next)
     };
     assert_eq!(run(true), run(false));
 }
 
 #[test]
-fn a_disk_is_restored_from_what_one_held() {
-    let (mut bench, file) = Bench::synced(1, b"old");
-    let image = bench.disk.image(&bench.chunks);
-    bench.port().append(file, &[Bytes::from_static(b"er")]).unwrap();
-    bench.write("d/new", b"new");
-    bench.disk.process_gone(&mut bench.chunks);
-    bench.disk.restore(&mut bench.chunks, &image).unwrap();
-    assert_eq!((bench.disk.files(), bench.disk.used()), (vec!["d/a".to_owned()], 3));
-    bench.power_loss(Unsynced::Lost);
-    assert_eq!(bench.content("d/a").unwrap(), b"old", "it is durable");
+fn disk_is_restored_from_an_image() {
+    let (mut fixture, file) = Fixture::synced(1, b"old");
+    let image = fixture.disk.image(&fixture.chunks);
+    fixture.port().append(file, &[Bytes::from_static(b"er")]).unwrap();
+    fixture.write("d/new", b"new");
+    fixture.disk.close_all_files(&mut fixture.chunks);
+    fixture.disk.restore(&mut fixture.chunks, &image).unwrap();
+    assert_eq!((fixture.disk.files(), fixture.disk.used()), (vec!["d/a".to_owned()], 3));
+    fixture.power_loss(Unsynced::Lost);
+    assert_eq!(fixture.content("d/a").unwrap(), b"old", "it is durable");
 }
 
 #[test]
-fn a_disk_has_an_end() {
-    let mut bench = Bench::with(1, DiskSpec { capacity: Some(10), ..DiskSpec::default() });
-    let file = bench.write("a", b"123456");
-    assert_eq!(bench.port().append(file, &[Bytes::from_static(b"12345")]), Err(DiskError::Full));
-    bench.port().truncate(file, 5).unwrap();
-    assert_eq!(bench.port().append(file, &[Bytes::from_static(b"12345")]), Ok(()));
-    bench.port().replace("b", Bytes::from_static(b"1"));
-    assert_eq!(bench.sync_ends(), [Err(DiskError::Full)]);
+fn writes_beyond_the_capacity_fail() {
+    let mut fixture = Fixture::with(1, DiskSpec { capacity: Some(10), ..DiskSpec::default() });
+    let file = fixture.write("a", b"123456");
+    assert_eq!(fixture.port().append(file, &[Bytes::from_static(b"12345")]), Err(DiskError::Full));
+    fixture.port().truncate(file, 5).unwrap();
+    assert_eq!(fixture.port().append(file, &[Bytes::from_static(b"12345")]), Ok(()));
+    fixture.port().replace("b", Bytes::from_static(b"1"));
+    assert_eq!(fixture.complete_syncs(), [Err(DiskError::Full)]);
 }
 
 #[test]
-fn a_wiped_disk_is_empty_and_gives_its_memory_back() {
-    let (mut bench, _) = Bench::synced(1, &[7; 100_000]);
-    bench.disk.process_gone(&mut bench.chunks);
-    bench.disk.wipe(&mut bench.chunks);
-    assert_eq!((bench.disk.files().len(), bench.disk.used(), bench.chunks.bytes_held()), (0, 0, 0));
-    bench.write("a", b"new");
-    assert_eq!(bench.content("a").unwrap(), b"new");
+fn wiped_disk_is_empty_and_frees_its_chunks() {
+    let (mut fixture, _) = Fixture::synced(1, &[7; 100_000]);
+    fixture.disk.close_all_files(&mut fixture.chunks);
+    fixture.disk.wipe(&mut fixture.chunks);
+    assert_eq!((fixture.disk.files().len(), fixture.disk.used(), fixture.chunks.bytes_held()), (0, 0, 0));
+    fixture.write("a", b"new");
+    assert_eq!(fixture.content("a").unwrap(), b"new");
 }
 
 #[test]
-fn a_disk_is_kept_as_real_files() {
+fn disk_is_exported_as_real_files() {
     let dir = std::env::temp_dir().join("highwater-keep-disk-test");
-    let (bench, _) = Bench::synced(1, b"content");
-    bench.disk.keep(&bench.chunks, &dir).unwrap();
+    let (fixture, _) = Fixture::synced(1, b"content");
+    fixture.disk.export(&fixture.chunks, &dir).unwrap();
     assert_eq!(std::fs::read(dir.join("d/a")).unwrap(), b"content");
     std::fs::remove_dir_all(&dir).unwrap();
 }
 
 #[test]
-fn a_sync_keeps_what_it_covers_though_the_file_was_cut_before_it_ended() {
-    let mut bench = Bench::new(1);
-    bench.port().mkdir("d").unwrap();
-    let file = bench.write("d/a", b"x");
-    bench.port().sync_dir("d");
-    bench.port().sync(file);
-    bench.sync_ends();
+fn sync_persists_its_data_despite_a_concurrent_truncation() {
+    let mut fixture = Fixture::new(1);
+    fixture.port().mkdir("d").unwrap();
+    let file = fixture.write("d/a", b"x");
+    fixture.port().sync_dir("d");
+    fixture.port().sync(file);
+    fixture.complete_syncs();
     // The medium receives an "x" that is then truncated, followed by the data written over it.
-    bench.port().truncate(file, 0).unwrap();
-    bench.port().append(file, &[Bytes::from_static(b"twelve bytes")]).unwrap();
-    bench.port().sync(file);
-    bench.port().truncate(file, 6).unwrap();
-    bench.sync_ends();
+    fixture.port().truncate(file, 0).unwrap();
+    fixture.port().append(file, &[Bytes::from_static(b"twelve bytes")]).unwrap();
+    fixture.port().sync(file);
+    fixture.port().truncate(file, 6).unwrap();
+    fixture.complete_syncs();
     let after = |unsynced| {
-        let mut bench = bench.clone();
-        bench.power_loss(unsynced);
-        bench.content("d/a").unwrap()
+        let mut fixture = fixture.clone();
+        fixture.power_loss(unsynced);
+        fixture.content("d/a").unwrap()
     };
     assert_eq!(after(Unsynced::Lost), b"twelve bytes", "the cut was not synced");
     assert_eq!(after(Unsynced::Kept), b"twelve");
@@ -476,8 +476,8 @@ enum Op {
     Append(usize, u16),
     Truncate(usize, u16),
     Sync(usize),
-    SyncEnds,
-    Pass(u8),
+    CompleteSyncs,
+    Advance(u8),
     Replace(usize),
 }
 
@@ -486,8 +486,8 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
         4 => (0..3usize, 1..3_000u16).prop_map(|(f, n)| Op::Append(f, n)),
         1 => (0..3usize, any::<u16>()).prop_map(|(f, n)| Op::Truncate(f, n)),
         2 => (0..3usize).prop_map(Op::Sync),
-        2 => Just(Op::SyncEnds),
-        1 => (0..9u8).prop_map(Op::Pass),
+        2 => Just(Op::CompleteSyncs),
+        1 => (0..9u8).prop_map(Op::Advance),
         1 => (0..3usize).prop_map(Op::Replace),
     ];
     prop::collection::vec(op, 1..60)
@@ -495,7 +495,7 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
 
 /// Model of a file: its content, and the length of the prefix that is certainly durable.
 #[derive(Clone, Default)]
-struct Known {
+struct FileModel {
     content: Vec<u8>,
     durable: usize,
     /// Length covered by each sync in progress.
@@ -509,50 +509,50 @@ proptest! {
     /// data appears.
     #[test]
     fn synced_data_survives_any_power_loss(ops in ops(), seed in any::<u64>()) {
-        let mut bench = Bench::new(seed);
-        bench.port().mkdir("d").unwrap();
-        let mut known: Vec<Known> = vec![Known::default(); 3];
-        let files: Vec<FileId> = (0..3).map(|f| bench.write(&format!("d/{f}"), b"")).collect();
-        bench.port().sync_dir("d");
-        bench.sync_ends();
+        let mut fixture = Fixture::new(seed);
+        fixture.port().mkdir("d").unwrap();
+        let mut known: Vec<FileModel> = vec![FileModel::default(); 3];
+        let files: Vec<FileId> = (0..3).map(|f| fixture.write(&format!("d/{f}"), b"")).collect();
+        fixture.port().sync_dir("d");
+        fixture.complete_syncs();
         let mut next = 0u8;
         for op in ops {
             match op {
                 Op::Append(f, n) => {
                     next = next % 250 + 1;
                     let bytes = vec![next; usize::from(n)];
-                    bench.port().append(files[f], &[Bytes::from(bytes.clone())]).unwrap();
+                    fixture.port().append(files[f], &[Bytes::from(bytes.clone())]).unwrap();
                     known[f].content.extend(bytes);
                 }
                 Op::Truncate(f, n) => {
                     // Truncate only unsynced data; another test covers the rest.
                     let at = known[f].durable.max(known[f].content.len().saturating_sub(usize::from(n)));
-                    bench.port().truncate(files[f], at as u64).unwrap();
+                    fixture.port().truncate(files[f], at as u64).unwrap();
                     known[f].content.truncate(at);
                     known[f].covers.iter_mut().for_each(|c| *c = (*c).min(at));
                 }
                 Op::Sync(f) => {
-                    bench.port().sync(files[f]);
+                    fixture.port().sync(files[f]);
                     let len = known[f].content.len();
                     known[f].covers.push(len);
                 }
-                Op::SyncEnds => {
-                    bench.sync_ends();
+                Op::CompleteSyncs => {
+                    fixture.complete_syncs();
                     for file in &mut known {
                         file.durable = file.covers.drain(..).fold(file.durable, usize::max);
                     }
                 }
-                Op::Pass(seconds) => bench.pass(u64::from(seconds)),
+                Op::Advance(seconds) => fixture.advance(u64::from(seconds)),
                 Op::Replace(f) => {
-                    bench.port().replace(&format!("d/r{f}"), Bytes::from(vec![next; 700]));
+                    fixture.port().replace(&format!("d/r{f}"), Bytes::from(vec![next; 700]));
                 }
             }
             for (f, file) in known.iter().enumerate() {
-                prop_assert_eq!(&bench.content(&format!("d/{f}")).unwrap(), &file.content);
+                prop_assert_eq!(&fixture.content(&format!("d/{f}")).unwrap(), &file.content);
             }
         }
         for (unsynced, exactly) in [(Unsynced::Lost, false), (Unsynced::ByChance, false), (Unsynced::Kept, true)] {
-            let mut after = bench.clone();
+            let mut after = fixture.clone();
             after.power_loss(unsynced);
             for (f, file) in known.iter().enumerate() {
                 let left = after.content(&format!("d/{f}")).unwrap();
@@ -564,7 +564,7 @@ proptest! {
                 if exactly {
                     prop_assert_eq!(&left, &file.content);
                 }
-                if unsynced == Unsynced::ByChance && !known_cut(&bench, f) {
+                if unsynced == Unsynced::ByChance && !has_unsynced_truncation(&fixture, f) {
                     prop_assert!(left.len() <= file.content.len());
                     let sectors = left.chunks(512).zip(file.content.chunks(512));
                     for (sector, (ours, before)) in sectors.enumerate() {
@@ -583,10 +583,10 @@ proptest! {
 }
 
 /// Returns true if the medium may still hold truncated bytes.
-fn known_cut(bench: &Bench, f: usize) -> bool {
-    let inode = bench.disk.lookup(&format!("d/{f}")).unwrap();
-    match &bench.disk.inodes[inode as usize].body {
-        Body::File(file) => file.has_undead_tail(),
+fn has_unsynced_truncation(fixture: &Fixture, f: usize) -> bool {
+    let inode = fixture.disk.lookup(&format!("d/{f}")).unwrap();
+    match &fixture.disk.inodes[inode as usize].body {
+        Body::File(file) => file.has_unsynced_truncation(),
         _ => unreachable!(),
     }
 }

@@ -2,56 +2,56 @@
 
 use std::collections::VecDeque;
 
-use wire::drive::{ConnError, ConnId};
+use wire::sans_io::{ConnError, ConnId};
 
-use super::super::agenda::{Agenda, Kind};
+use super::super::queue::{EventQueue, Kind};
 use super::super::time::SimTime;
-use super::{Arrival, EndRef, Leaving, Load, Net, State};
+use super::{Arrival, EndRef, ExitKind, Net, Payload, State};
 
 impl Net {
     /// Closes a connection after the data already sent. Data that a cut is holding back is dropped.
-    pub fn close(&mut self, agenda: &mut Agenda, now: SimTime, proc: u32, id: ConnId) {
+    pub fn close(&mut self, queue: &mut EventQueue, now: SimTime, proc: u32, id: ConnId) {
         let Some(end) = self.find(proc, id) else { return };
         self.unlist(end);
-        self.leave(agenda, now, end, Leaving::Exit);
+        self.close_end(queue, now, end, ExitKind::Exit);
     }
 
     /// Removes the listeners and connection ends of a process that has exited.
-    pub fn process_left(&mut self, agenda: &mut Agenda, now: SimTime, proc: u32, how: Leaving) {
+    pub fn process_exited(&mut self, queue: &mut EventQueue, now: SimTime, proc: u32, exit_kind: ExitKind) {
         self.stop_listening(proc);
         for (_, packed) in std::mem::take(&mut self.by_proc[proc as usize]) {
             let generation = self.conns[(packed >> 1) as usize].generation;
-            self.leave(agenda, now, EndRef { packed, generation }, how);
+            self.close_end(queue, now, EndRef { packed, generation }, exit_kind);
         }
     }
 
-    fn leave(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, how: Leaving) {
+    fn close_end(&mut self, queue: &mut EventQueue, now: SimTime, end: EndRef, exit_kind: ExitKind) {
         let conn = &mut self.conns[end.conn()];
         let side = end.side();
-        let was = conn.ends[side].state;
+        let previous = conn.ends[side].state;
         conn.ends[side].state = State::Gone;
         conn.ends[side].held.clear();
-        let never_stood = was == State::Opening && side == 0;
-        if never_stood || conn.ends[1 - side].state == State::Gone {
+        let never_established = previous == State::Opening && side == 0;
+        if never_established || conn.ends[1 - side].state == State::Gone {
             self.release(end);
             return;
         }
         let pipe = &mut conn.pipes[side];
         if pipe.stall.is_some() {
-            pipe.queue.clear();
+            pipe.packets.clear();
         }
-        if how != Leaving::Exit || pipe.stall.is_some() {
+        if exit_kind != ExitKind::Exit || pipe.stall.is_some() {
             pipe.backlog.clear();
             pipe.backlog_bytes = 0;
         }
         if pipe.stall.is_some() {
             return;
         }
-        match how {
-            Leaving::Exit if !pipe.backlog.is_empty() => pipe.backlog.push_back(Load::Fin),
-            Leaving::Exit => self.transmit(agenda, now, end, Load::Fin),
-            Leaving::Killed => self.transmit(agenda, now, end, Load::Reset),
-            Leaving::PowerLost => {}
+        match exit_kind {
+            ExitKind::Exit if !pipe.backlog.is_empty() => pipe.backlog.push_back(Payload::Fin),
+            ExitKind::Exit => self.transmit(queue, now, end, Payload::Fin),
+            ExitKind::Killed => self.transmit(queue, now, end, Payload::Reset),
+            ExitKind::PowerLost => {}
         }
     }
 
@@ -65,7 +65,7 @@ impl Net {
     }
 
     /// Marks an end as closed after it has detected that its peer is gone.
-    pub(super) fn lost(&mut self, end: EndRef) {
+    pub(super) fn peer_gone(&mut self, end: EndRef) {
         self.unlist(end);
         let conn = &mut self.conns[end.conn()];
         conn.ends[end.side()].state = State::Gone;
@@ -75,43 +75,43 @@ impl Net {
     }
 
     /// Sends a reset in response to data for a connection that the host does not know.
-    pub(super) fn reset_back(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef) {
+    pub(super) fn send_reset(&mut self, queue: &mut EventQueue, now: SimTime, sender: EndRef) {
         let conn = &mut self.conns[sender.conn()];
         if conn.ends[sender.side()].state == State::Gone {
             self.release(sender);
             return;
         }
-        let (here, there) = (conn.ends[1 - sender.side()].host, conn.ends[sender.side()].host);
-        if conn.reset_back || self.links.cut(here, there) {
+        let (local, remote) = (conn.ends[1 - sender.side()].host, conn.ends[sender.side()].host);
+        if conn.reset_pending || self.links.cut(local, remote) {
             return;
         }
-        conn.reset_back = true;
+        conn.reset_pending = true;
         // The reset must not overtake data that the other end has already sent.
-        let at = self.links.packet(now, here, there).max(conn.pipes[1 - sender.side()].last_arrival);
-        agenda.push(at, Kind::ResetBack, sender.packed, sender.generation);
+        let at = self.links.packet(now, local, remote).max(conn.pipes[1 - sender.side()].last_arrival);
+        queue.push(at, Kind::ResetBack, sender.packed, sender.generation);
     }
 
-    pub(super) fn reset_back_arrives(&mut self, end: EndRef) -> Option<(u32, u32, Arrival)> {
+    pub(super) fn on_reset(&mut self, end: EndRef) -> Option<(u32, u32, Arrival)> {
         let conn = &mut self.conns[end.conn()];
-        conn.reset_back = false;
-        let (here, there) = (conn.ends[1 - end.side()].host, conn.ends[end.side()].host);
-        if self.links.cut(here, there) || conn.ends[end.side()].state == State::Gone {
+        conn.reset_pending = false;
+        let (local, remote) = (conn.ends[1 - end.side()].host, conn.ends[end.side()].host);
+        if self.links.cut(local, remote) || conn.ends[end.side()].state == State::Gone {
             return None;
         }
-        self.broken(end, ConnError::Reset)
+        self.fail(end, ConnError::Reset)
     }
 
     /// Fails an open end, and returns the notification for its process.
-    pub(super) fn broken(&mut self, end: EndRef, why: ConnError) -> Option<(u32, u32, Arrival)> {
+    pub(super) fn fail(&mut self, end: EndRef, error: ConnError) -> Option<(u32, u32, Arrival)> {
         let at = &mut self.conns[end.conn()].ends[end.side()];
         at.held.clear();
         let (proc, incarnation, conn) = (at.proc, at.incarnation, at.conn);
-        self.lost(end);
-        Some((proc, incarnation, Arrival::Closed { conn, why }))
+        self.peer_gone(end);
+        Some((proc, incarnation, Arrival::Closed { conn, error }))
     }
 
     /// Resets all connections between two hosts. Both ends are notified immediately.
-    pub fn reset_between(&mut self, a: u32, b: u32, mut heard: impl FnMut(u32, u32, Arrival)) {
+    pub fn reset_between(&mut self, a: u32, b: u32, mut notify: impl FnMut(u32, u32, Arrival)) {
         for at in 0..self.conns.len() as u32 {
             let generation = self.conns[at as usize].generation;
             let hosts = [0, 1].map(|side| self.conns[at as usize].ends[side].host);
@@ -125,14 +125,14 @@ impl Net {
                 }
                 match self.conns[at as usize].ends[end.side()].state {
                     State::Open => {
-                        if let Some((proc, incarnation, arrival)) = self.broken(end, ConnError::Reset) {
-                            heard(proc, incarnation, arrival);
+                        if let Some((proc, incarnation, arrival)) = self.fail(end, ConnError::Reset) {
+                            notify(proc, incarnation, arrival);
                         }
                     }
                     State::Opening if side == 0 => {
                         if let Some((proc, incarnation, arrival)) = self.connect_failed(end, ConnError::Reset)
                         {
-                            heard(proc, incarnation, arrival);
+                            notify(proc, incarnation, arrival);
                         }
                     }
                     State::Opening => {

@@ -24,11 +24,11 @@ use std::sync::Arc;
 
 use broker_core::io::Listener;
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Nanos};
+use wire::sans_io::{ConnError, ConnId, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::agenda::{Agenda, Kind, Seq};
 use super::link::Links;
+use super::queue::{EventQueue, Kind, Seq};
 use super::time::SimTime;
 
 /// Combined size of both kernels' socket buffers, in bytes. Kafka requests 100 KiB on each side
@@ -70,7 +70,7 @@ impl EndRef {
 
     /// Returns the end's index among all ends, and the generation that distinguishes successive users of that
     /// index.
-    pub(super) fn place(self) -> (usize, u32) {
+    pub(super) fn slot(self) -> (usize, u32) {
         (self.packed as usize, self.generation)
     }
 }
@@ -85,7 +85,7 @@ pub enum Arrival {
     /// An outgoing connection was established.
     Connected { conn: ConnId },
     /// An outgoing connection could not be established.
-    ConnectFailed { conn: ConnId, why: ConnError },
+    ConnectFailed { conn: ConnId, error: ConnError },
     /// A frame, without its size prefix.
     Frame { conn: ConnId, end: EndRef, frame: Rope },
     /// A size prefix that exceeds the frame limit.
@@ -93,7 +93,7 @@ pub enum Arrival {
     /// Backpressure is easing: `bytes_left` bytes are still queued at the sender.
     Sent { conn: ConnId, bytes_left: usize },
     /// The connection was closed.
-    Closed { conn: ConnId, why: ConnError },
+    Closed { conn: ConnId, error: ConnError },
 }
 
 /// A frame that has reached its process.
@@ -109,7 +109,7 @@ pub struct Delivery {
 
 /// The way in which a process ends, which determines what its peers see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Leaving {
+pub enum ExitKind {
     /// Normal exit: sent data is still delivered, followed by an orderly close.
     Exit,
     /// Killed: peers see a reset.
@@ -131,7 +131,7 @@ pub struct Listening {
 }
 
 #[derive(Clone, Debug)]
-enum Load {
+enum Payload {
     Hello,
     Frame(Rope),
     Oversized(i32),
@@ -139,9 +139,9 @@ enum Load {
     Reset,
 }
 
-impl Load {
+impl Payload {
     fn len(&self) -> usize {
-        if let Load::Frame(frame) = self { frame.len() + 4 } else { 0 }
+        if let Payload::Frame(frame) = self { frame.len() + 4 } else { 0 }
     }
 }
 
@@ -149,7 +149,7 @@ impl Load {
 struct Packet {
     at: SimTime,
     seq: Seq,
-    load: Load,
+    payload: Payload,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -162,7 +162,7 @@ struct Stall {
 #[derive(Clone, Debug, Default)]
 struct Pipe {
     /// Packets in flight, in order.
-    queue: VecDeque<Packet>,
+    packets: VecDeque<Packet>,
     /// True if the head of `packets` has an entry in the event queue.
     armed: bool,
     last_arrival: SimTime,
@@ -175,7 +175,7 @@ struct Pipe {
     ack_stall: Option<Stall>,
     drain_armed: bool,
     /// Data that did not fit into the window.
-    backlog: VecDeque<Load>,
+    backlog: VecDeque<Payload>,
     backlog_bytes: usize,
     /// Bytes of an incomplete frame. Only senders other than Kafka processes leave any.
     partial: Rope,
@@ -192,7 +192,7 @@ enum State {
 }
 
 #[derive(Clone, Debug)]
-struct End {
+struct ConnEnd {
     proc: u32,
     incarnation: u32,
     host: u32,
@@ -202,17 +202,17 @@ struct End {
     frame_limit: i32,
     /// True while the process takes no frames; they accumulate in `held`.
     paused: bool,
-    held: VecDeque<Load>,
+    held: VecDeque<Payload>,
 }
 
 #[derive(Clone, Debug)]
 struct Conn {
     generation: u32,
-    ends: [End; 2],
+    ends: [ConnEnd; 2],
     pipes: [Pipe; 2],
     port: u16,
     attempt: u32,
-    reset_back: bool,
+    reset_pending: bool,
 }
 
 /// A host and a port number.
@@ -325,10 +325,10 @@ impl Net {
         let conns = &self.by_proc[proc as usize];
         // Ids are consecutive, so the distance from the last id gives the exact index unless a connection in
         // between has been closed.
-        let behind = conns.last()?.0.0.wrapping_sub(id.0);
-        let guess = (conns.len() - 1).wrapping_sub(behind as usize);
+        let distance = conns.last()?.0.0.wrapping_sub(id.0);
+        let guess = (conns.len() - 1).wrapping_sub(distance as usize);
         let at = match conns.get(guess) {
-            Some((there, _)) if *there == id => guess,
+            Some((found, _)) if *found == id => guess,
             _ => conns.binary_search_by_key(&id, |(id, _)| *id).ok()?,
         };
         let packed = conns[at].1;
@@ -336,7 +336,7 @@ impl Net {
     }
 
     /// Returns the peer's end of a connection, the peer process, and the destination port.
-    pub(super) fn across(&self, proc: u32, id: ConnId) -> Option<(EndRef, u32, u16)> {
+    pub(super) fn peer_of(&self, proc: u32, id: ConnId) -> Option<(EndRef, u32, u16)> {
         let end = self.find(proc, id)?.peer();
         Some((end, self.proc_at(end), self.conns[end.conn()].port))
     }
@@ -347,21 +347,22 @@ impl Net {
     }
 
     fn unlist(&mut self, end: EndRef) {
-        let at = &self.conns[end.conn()].ends[end.side()];
-        let conns = &mut self.by_proc[at.proc as usize];
-        if let Ok(place) = conns.binary_search_by_key(&at.conn, |(id, _)| *id) {
-            conns.remove(place);
+        let conn_end = &self.conns[end.conn()].ends[end.side()];
+        let conns = &mut self.by_proc[conn_end.proc as usize];
+        if let Ok(index) = conns.binary_search_by_key(&conn_end.conn, |(id, _)| *id) {
+            conns.remove(index);
         }
     }
 
     /// Assigns the process's connection id to an accepted connection.
     pub fn bind(&mut self, end: EndRef, id: ConnId) {
-        let at = &mut self.conns[end.conn()].ends[end.side()];
-        at.conn = id;
-        at.state = State::Open;
-        let conns = &mut self.by_proc[at.proc as usize];
-        let place = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is bound only once");
-        conns.insert(place, (id, end.packed));
+        let conn_end = &mut self.conns[end.conn()].ends[end.side()];
+        conn_end.conn = id;
+        conn_end.state = State::Open;
+        let conns = &mut self.by_proc[conn_end.proc as usize];
+        let index =
+            conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is bound only once");
+        conns.insert(index, (id, end.packed));
     }
 
     /// Stops delivering a connection's frames until [`Net::resume`].
@@ -376,29 +377,31 @@ impl Net {
     #[inline]
     pub fn hold_back(&mut self, end: EndRef, frame: Rope) -> Option<Rope> {
         let conn = &mut self.conns[end.conn()];
-        let at = &mut conn.ends[end.side()];
-        if conn.generation != end.generation || !at.paused {
+        let conn_end = &mut conn.ends[end.side()];
+        if conn.generation != end.generation || !conn_end.paused {
             return Some(frame);
         }
-        at.held.push_back(Load::Frame(frame));
+        conn_end.held.push_back(Payload::Frame(frame));
         None
     }
 
     /// Resumes a connection, and delivers in order what arrived while it was paused.
-    pub fn resume(&mut self, proc: u32, id: ConnId, mut arrived: impl FnMut(Arrival)) {
+    pub fn resume(&mut self, proc: u32, id: ConnId, mut deliver: impl FnMut(Arrival)) {
         let Some(end) = self.find(proc, id) else { return };
-        let at = &mut self.conns[end.conn()].ends[end.side()];
-        at.paused = false;
-        for load in std::mem::take(&mut at.held) {
-            match load {
-                Load::Frame(frame) => arrived(Arrival::Frame { conn: id, end, frame }),
-                Load::Oversized(announced) => arrived(Arrival::Oversized { conn: id, announced }),
-                Load::Fin => {
-                    self.lost(end);
-                    arrived(Arrival::Closed { conn: id, why: ConnError::Closed });
+        let conn_end = &mut self.conns[end.conn()].ends[end.side()];
+        conn_end.paused = false;
+        for payload in std::mem::take(&mut conn_end.held) {
+            match payload {
+                Payload::Frame(frame) => deliver(Arrival::Frame { conn: id, end, frame }),
+                Payload::Oversized(announced) => deliver(Arrival::Oversized { conn: id, announced }),
+                Payload::Fin => {
+                    self.peer_gone(end);
+                    deliver(Arrival::Closed { conn: id, error: ConnError::Closed });
                     return;
                 }
-                Load::Hello | Load::Reset => unreachable!("Hello and Reset are never held by a paused connection"),
+                Payload::Hello | Payload::Reset => {
+                    unreachable!("Hello and Reset are never held by a paused connection")
+                }
             }
         }
     }
@@ -406,21 +409,23 @@ impl Net {
     /// Fast path of [`Net::due`] for a [`Kind::Arrive`] of a frame that can be delivered. Returns `None`,
     /// without any effect, if it does not apply.
     #[inline(always)]
-    pub fn frame_due(&mut self, agenda: &mut Agenda, now: SimTime, a: u32, b: u32) -> Option<Delivery> {
+    pub fn frame_due(&mut self, queue: &mut EventQueue, now: SimTime, a: u32, b: u32) -> Option<Delivery> {
         let sender = EndRef { packed: a, generation: b };
         let Conn { generation, ends, pipes, .. } = &mut self.conns[sender.conn()];
         let (from, to, pipe) = (&ends[sender.side()], &ends[sender.peer().side()], &mut pipes[sender.side()]);
-        let is_taken = *generation == b && to.state == State::Open && !to.paused;
-        if !is_taken || self.links.blocked(from.host, to.host) || !self.host_on[to.host as usize] {
+        let deliverable = *generation == b && to.state == State::Open && !to.paused;
+        if !deliverable || self.links.blocked(from.host, to.host) || !self.host_on[to.host as usize] {
             return None;
         }
-        let Load::Frame(_) = pipe.queue.front()?.load else { return None };
-        let Load::Frame(frame) = pipe.queue.pop_front()?.load else { unreachable!("the head was matched as a frame above") };
+        let Payload::Frame(_) = pipe.packets.front()?.payload else { return None };
+        let Payload::Frame(frame) = pipe.packets.pop_front()?.payload else {
+            unreachable!("the head was matched as a frame above")
+        };
         let delivery =
             Delivery { proc: to.proc, incarnation: to.incarnation, conn: to.conn, end: sender.peer(), frame };
         pipe.armed = false;
-        if !pipe.queue.is_empty() {
-            self.arm(agenda, now, sender);
+        if !pipe.packets.is_empty() {
+            self.arm(queue, now, sender);
         }
         Some(delivery)
     }
@@ -430,7 +435,7 @@ impl Net {
     #[inline]
     pub fn due(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         kind: Kind,
         a: u32,
@@ -441,37 +446,42 @@ impl Net {
             return None;
         }
         match kind {
-            Kind::Arrive => self.arrive(agenda, now, end),
-            Kind::Syn => self.syn_arrives(agenda, now, end),
-            Kind::SynAck => self.syn_ack_arrives(agenda, now, end),
+            Kind::Arrive => self.arrive(queue, now, end),
+            Kind::Syn => self.on_syn(queue, now, end),
+            Kind::SynAck => self.on_syn_ack(queue, now, end),
             Kind::SynRefused => {
                 let known = self.conns[end.conn()].ends[1].host != u32::MAX;
                 self.connect_failed(end, if known { ConnError::Refused } else { ConnError::UnknownHost })
             }
-            Kind::SynRetry => self.retry_syn(agenda, now, end),
-            Kind::Retransmit => self.retransmit(agenda, now, end),
-            Kind::Drain => self.drain(agenda, now, end),
-            Kind::ResetBack => self.reset_back_arrives(end),
-            Kind::Wake | Kind::Timer | Kind::Boot | Kind::SyncDone | Kind::FaultBegins | Kind::Alarm => {
+            Kind::SynRetry => self.retry_syn(queue, now, end),
+            Kind::Retransmit => self.retransmit(queue, now, end),
+            Kind::Drain => self.drain(queue, now, end),
+            Kind::ResetBack => self.on_reset(end),
+            Kind::Wake | Kind::Timer | Kind::Boot | Kind::SyncDone | Kind::FaultStarts | Kind::Alarm => {
                 unreachable!("{kind:?} is not about a connection")
             }
         }
     }
 
     #[inline]
-    fn arrive(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef) -> Option<(u32, u32, Arrival)> {
+    fn arrive(
+        &mut self,
+        queue: &mut EventQueue,
+        now: SimTime,
+        sender: EndRef,
+    ) -> Option<(u32, u32, Arrival)> {
         let conn = &mut self.conns[sender.conn()];
         let side = sender.side();
         let (from, to) = (conn.ends[side].host, conn.ends[1 - side].host);
         conn.pipes[side].armed = false;
         if self.links.blocked(from, to) || !self.host_on[to as usize] {
-            self.stall(agenda, now, sender);
+            self.stall(queue, now, sender);
             return None;
         }
-        let packet = conn.pipes[side].queue.pop_front().expect("an armed direction has a packet in flight");
-        let arrival = self.received(agenda, now, sender, packet.load);
+        let packet = conn.pipes[side].packets.pop_front().expect("an armed direction has a packet in flight");
+        let arrival = self.received(queue, now, sender, packet.payload);
         if self.conns[sender.conn()].generation == sender.generation {
-            self.arm(agenda, now, sender);
+            self.arm(queue, now, sender);
         }
         arrival
     }
@@ -479,38 +489,38 @@ impl Net {
     #[inline]
     fn received(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         sender: EndRef,
-        load: Load,
+        payload: Payload,
     ) -> Option<(u32, u32, Arrival)> {
         let conn = &mut self.conns[sender.conn()];
         let end = sender.peer();
-        let at = &mut conn.ends[end.side()];
-        let (proc, incarnation, id) = (at.proc, at.incarnation, at.conn);
-        let arrival = match (load, at.state) {
-            (Load::Fin | Load::Reset, State::Gone) => {
+        let conn_end = &mut conn.ends[end.side()];
+        let (proc, incarnation, id) = (conn_end.proc, conn_end.incarnation, conn_end.conn);
+        let arrival = match (payload, conn_end.state) {
+            (Payload::Fin | Payload::Reset, State::Gone) => {
                 self.release(sender);
                 return None;
             }
             (_, State::Gone) => {
-                self.reset_back(agenda, now, sender);
+                self.send_reset(queue, now, sender);
                 return None;
             }
-            (Load::Hello, _) => return self.hello(agenda, now, sender),
-            (Load::Reset, _) => {
-                self.lost(end);
-                Arrival::Closed { conn: id, why: ConnError::Reset }
+            (Payload::Hello, _) => return self.on_hello(queue, now, sender),
+            (Payload::Reset, _) => {
+                self.peer_gone(end);
+                Arrival::Closed { conn: id, error: ConnError::Reset }
             }
-            (load, _) if at.paused => {
-                at.held.push_back(load);
+            (payload, _) if conn_end.paused => {
+                conn_end.held.push_back(payload);
                 return None;
             }
-            (Load::Frame(frame), _) => Arrival::Frame { conn: id, end, frame },
-            (Load::Oversized(announced), _) => Arrival::Oversized { conn: id, announced },
-            (Load::Fin, _) => {
-                self.lost(end);
-                Arrival::Closed { conn: id, why: ConnError::Closed }
+            (Payload::Frame(frame), _) => Arrival::Frame { conn: id, end, frame },
+            (Payload::Oversized(announced), _) => Arrival::Oversized { conn: id, announced },
+            (Payload::Fin, _) => {
+                self.peer_gone(end);
+                Arrival::Closed { conn: id, error: ConnError::Closed }
             }
         };
         Some((proc, incarnation, arrival))

@@ -1,59 +1,59 @@
 //! Retransmission of blocked frames and acknowledgements, until the sender gives up.
 
-use wire::drive::{ConnError, Nanos};
+use wire::sans_io::{ConnError, Nanos};
 
-use super::super::agenda::{Agenda, Kind};
-use super::super::link::{GIVE_UP, RTO_MAX, RTO_MIN};
+use super::super::link::{RETRANSMIT_TIMEOUT, RTO_MAX, RTO_MIN};
+use super::super::queue::{EventQueue, Kind};
 use super::super::time::SimTime;
 use super::{Arrival, EndRef, Net, Stall, State, WINDOW};
 
 impl Net {
     /// Acknowledges a frame of `len` bytes that a process has taken, which lets its peer send more.
     #[inline(always)]
-    pub fn taken(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, len: usize) {
+    pub fn taken(&mut self, queue: &mut EventQueue, now: SimTime, end: EndRef, len: usize) {
         let conn = &mut self.conns[end.conn()];
         if conn.generation != end.generation {
             return;
         }
         let sender = end.peer();
-        let (here, there) = (conn.ends[end.side()].host, conn.ends[sender.side()].host);
+        let (local, remote) = (conn.ends[end.side()].host, conn.ends[sender.side()].host);
         let pipe = &mut conn.pipes[sender.side()];
-        let blocked = self.links.cut(here, there);
+        let blocked = self.links.cut(local, remote);
         if !blocked && pipe.ack_stall.is_none() {
             pipe.outstanding -= len + 4;
             if pipe.backlog.is_empty() || pipe.drain_armed {
                 return;
             }
             pipe.drain_armed = true;
-            let at = self.links.packet(now, here, there);
-            return agenda.push(at, Kind::Drain, sender.packed, sender.generation);
+            let at = self.links.packet(now, local, remote);
+            return queue.push(at, Kind::Drain, sender.packed, sender.generation);
         }
-        self.acknowledge_later(agenda, now, sender, len);
+        self.acknowledge_later(queue, now, sender, len);
     }
 
     #[cold]
-    fn acknowledge_later(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef, len: usize) {
+    fn acknowledge_later(&mut self, queue: &mut EventQueue, now: SimTime, sender: EndRef, len: usize) {
         let pipe = &mut self.conns[sender.conn()].pipes[sender.side()];
         pipe.unacknowledged += len + 4;
         if pipe.ack_stall.is_none() {
             pipe.ack_stall = Some(Stall { since: now, timeout: RTO_MIN });
             if !pipe.drain_armed {
                 pipe.drain_armed = true;
-                agenda.push(now + RTO_MIN, Kind::Drain, sender.packed, sender.generation);
+                queue.push(now + RTO_MIN, Kind::Drain, sender.packed, sender.generation);
             }
         }
     }
 
     /// Stalls a blocked direction until its retransmission timer fires. If the sender is gone, its data is
     /// dropped instead.
-    pub(super) fn stall(&mut self, agenda: &mut Agenda, now: SimTime, sender: EndRef) {
+    pub(super) fn stall(&mut self, queue: &mut EventQueue, now: SimTime, sender: EndRef) {
         let conn = &mut self.conns[sender.conn()];
         let side = sender.side();
         let (sender_gone, receiver_gone) =
             (conn.ends[side].state == State::Gone, conn.ends[1 - side].state == State::Gone);
         let pipe = &mut conn.pipes[side];
         if sender_gone {
-            pipe.queue.clear();
+            pipe.packets.clear();
             pipe.backlog.clear();
             pipe.backlog_bytes = 0;
             if receiver_gone {
@@ -62,12 +62,12 @@ impl Net {
             return;
         }
         pipe.stall = Some(Stall { since: now, timeout: RTO_MIN });
-        agenda.push(now + RTO_MIN, Kind::Retransmit, sender.packed, sender.generation);
+        queue.push(now + RTO_MIN, Kind::Retransmit, sender.packed, sender.generation);
     }
 
     pub(super) fn retransmit(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         sender: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
@@ -80,21 +80,21 @@ impl Net {
             pipe.stall = None;
             return None;
         }
-        if now.since(stall.since) >= GIVE_UP {
-            return self.broken(sender, ConnError::TimedOut);
+        if now.since(stall.since) >= RETRANSMIT_TIMEOUT {
+            return self.fail(sender, ConnError::TimedOut);
         }
         if self.links.blocked(from, to) || !self.host_on[to as usize] {
             let timeout = Nanos((stall.timeout.0 * 2).min(RTO_MAX.0));
             pipe.stall = Some(Stall { timeout, ..stall });
-            agenda.push(now + timeout, Kind::Retransmit, sender.packed, sender.generation);
+            queue.push(now + timeout, Kind::Retransmit, sender.packed, sender.generation);
             return None;
         }
         pipe.stall = None;
-        if let Some(head) = pipe.queue.front_mut() {
+        if let Some(head) = pipe.packets.front_mut() {
             head.at = self.links.packet(now, from, to);
             pipe.last_arrival = pipe.last_arrival.max(head.at);
         }
-        self.arm(agenda, now, sender);
+        self.arm(queue, now, sender);
         None
     }
 
@@ -102,27 +102,27 @@ impl Net {
     /// blocked.
     pub(super) fn drain(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         sender: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
         let conn = &mut self.conns[sender.conn()];
         let side = sender.side();
-        let (here, there) = (conn.ends[1 - side].host, conn.ends[side].host);
+        let (local, remote) = (conn.ends[1 - side].host, conn.ends[side].host);
         let pipe = &mut conn.pipes[side];
         pipe.drain_armed = false;
         if let Some(stall) = pipe.ack_stall {
-            if self.links.cut(here, there) {
+            if self.links.cut(local, remote) {
                 if conn.ends[side].state == State::Gone {
                     return None;
                 }
-                if now.since(stall.since) >= GIVE_UP {
-                    return self.broken(sender, ConnError::TimedOut);
+                if now.since(stall.since) >= RETRANSMIT_TIMEOUT {
+                    return self.fail(sender, ConnError::TimedOut);
                 }
                 let timeout = Nanos((stall.timeout.0 * 2).min(RTO_MAX.0));
                 pipe.ack_stall = Some(Stall { timeout, ..stall });
                 pipe.drain_armed = true;
-                agenda.push(now + timeout, Kind::Drain, sender.packed, sender.generation);
+                queue.push(now + timeout, Kind::Drain, sender.packed, sender.generation);
                 return None;
             }
             pipe.ack_stall = None;
@@ -138,15 +138,15 @@ impl Net {
             }
             pipe.backlog_bytes -= len;
             let next = pipe.backlog.pop_front().expect("the front of the backlog was checked above");
-            self.transmit(agenda, now, sender, next);
+            self.transmit(queue, now, sender, next);
             moved = true;
         }
         let conn = &self.conns[sender.conn()];
-        let at = &conn.ends[side];
-        if !moved || at.state != State::Open {
+        let sender_end = &conn.ends[side];
+        if !moved || sender_end.state != State::Open {
             return None;
         }
         let bytes_left = conn.pipes[side].backlog_bytes;
-        Some((at.proc, at.incarnation, Arrival::Sent { conn: at.conn, bytes_left }))
+        Some((sender_end.proc, sender_end.incarnation, Arrival::Sent { conn: sender_end.conn, bytes_left }))
     }
 }

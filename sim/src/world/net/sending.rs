@@ -1,11 +1,11 @@
 //! Splits a sender's bytes into frames and transmits them within the window.
 
 use wire::Rope;
-use wire::drive::ConnId;
+use wire::sans_io::ConnId;
 
-use super::super::agenda::{Agenda, Kind};
+use super::super::queue::{EventQueue, Kind};
 use super::super::time::SimTime;
-use super::{Conn, EndRef, Links, Load, Net, Packet, Pipe, WINDOW};
+use super::{Conn, EndRef, Links, Net, Packet, Payload, Pipe, WINDOW};
 
 impl Net {
     /// Sends a frame, including its size prefix. If it does not fit into the window, returns the number of
@@ -13,7 +13,7 @@ impl Net {
     #[inline(always)]
     pub fn send(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         proc: u32,
         id: ConnId,
@@ -32,20 +32,26 @@ impl Net {
             if size >= 0 && size as usize == frame.len() - 4 && size <= limit && !pipe.broken {
                 frame.advance(4);
                 if !pipe.has_room(frame.len() + 4) {
-                    return self.offer(agenda, now, end, Load::Frame(frame));
+                    return self.offer(queue, now, end, Payload::Frame(frame));
                 }
-                conn.transmit(&mut self.links, agenda, now, end, Load::Frame(frame));
+                conn.transmit(&mut self.links, queue, now, end, Payload::Frame(frame));
                 return None;
             }
         }
-        self.send_stream(agenda, now, end, frame)
+        self.send_stream(queue, now, end, frame)
     }
 
     /// General path for bytes that are not exactly one frame: reassembles frames as a receiver would.
     #[cold]
     #[inline(never)]
-    fn send_stream(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, bytes: Rope) -> Option<usize> {
-        let mut left = None;
+    fn send_stream(
+        &mut self,
+        queue: &mut EventQueue,
+        now: SimTime,
+        end: EndRef,
+        bytes: Rope,
+    ) -> Option<usize> {
+        let mut queued = None;
         self.conns[end.conn()].pipes[end.side()].partial.append(bytes);
         loop {
             let conn = &mut self.conns[end.conn()];
@@ -53,53 +59,59 @@ impl Net {
             let pipe = &mut conn.pipes[end.side()];
             if pipe.broken {
                 pipe.partial = Rope::new();
-                return left;
+                return queued;
             }
             if pipe.partial.len() < 4 {
-                return left;
+                return queued;
             }
             let mut prefix = [0; 4];
             pipe.partial.copy_to(0, &mut prefix);
             let size = i32::from_be_bytes(prefix);
             if size < 0 || size > limit {
                 pipe.broken = true;
-                left = self.offer(agenda, now, end, Load::Oversized(size)).or(left);
+                queued = self.offer(queue, now, end, Payload::Oversized(size)).or(queued);
                 continue;
             }
             if pipe.partial.len() - 4 < size as usize {
-                return left;
+                return queued;
             }
             let frame = pipe.partial.slice(4, size as usize);
             pipe.partial.advance(4 + size as usize);
-            left = self.offer(agenda, now, end, Load::Frame(frame)).or(left);
+            queued = self.offer(queue, now, end, Payload::Frame(frame)).or(queued);
         }
     }
 
     #[inline(never)]
-    fn offer(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, load: Load) -> Option<usize> {
+    fn offer(
+        &mut self,
+        queue: &mut EventQueue,
+        now: SimTime,
+        end: EndRef,
+        payload: Payload,
+    ) -> Option<usize> {
         let pipe = &mut self.conns[end.conn()].pipes[end.side()];
-        let len = load.len();
+        let len = payload.len();
         if pipe.has_room(len) {
-            self.transmit(agenda, now, end, load);
+            self.transmit(queue, now, end, payload);
             return None;
         }
         pipe.backlog_bytes += len;
-        pipe.backlog.push_back(load);
+        pipe.backlog.push_back(payload);
         Some(pipe.backlog_bytes)
     }
 
-    pub(super) fn transmit(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef, load: Load) {
-        self.conns[end.conn()].transmit(&mut self.links, agenda, now, end, load);
+    pub(super) fn transmit(&mut self, queue: &mut EventQueue, now: SimTime, end: EndRef, payload: Payload) {
+        self.conns[end.conn()].transmit(&mut self.links, queue, now, end, payload);
     }
 
-    pub(super) fn arm(&mut self, agenda: &mut Agenda, now: SimTime, end: EndRef) {
+    pub(super) fn arm(&mut self, queue: &mut EventQueue, now: SimTime, end: EndRef) {
         let pipe = &mut self.conns[end.conn()].pipes[end.side()];
         if pipe.armed || pipe.stall.is_some() {
             return;
         }
-        if let Some(head) = pipe.queue.front() {
+        if let Some(head) = pipe.packets.front() {
             pipe.armed = true;
-            agenda.push_with(head.at.max(now), head.seq, Kind::Arrive, end.packed, end.generation);
+            queue.push_with(head.at.max(now), head.seq, Kind::Arrive, end.packed, end.generation);
         }
     }
 }
@@ -114,19 +126,26 @@ impl Pipe {
 
 impl Conn {
     #[inline(always)]
-    fn transmit(&mut self, links: &mut Links, agenda: &mut Agenda, now: SimTime, end: EndRef, load: Load) {
+    fn transmit(
+        &mut self,
+        links: &mut Links,
+        queue: &mut EventQueue,
+        now: SimTime,
+        end: EndRef,
+        payload: Payload,
+    ) {
         let side = end.side();
         let (from, to) = (self.ends[side].host, self.ends[1 - side].host);
         let pipe = &mut self.pipes[side];
-        let len = load.len();
+        let len = payload.len();
         pipe.outstanding += len;
         let at = links.transit(now, from, to, len).max(pipe.last_arrival);
         pipe.last_arrival = at;
-        let seq = agenda.take_seq();
-        pipe.queue.push_back(Packet { at, seq, load });
+        let seq = queue.take_seq();
+        pipe.packets.push_back(Packet { at, seq, payload });
         if !pipe.armed && pipe.stall.is_none() {
             pipe.armed = true;
-            agenda.push_with(at, seq, Kind::Arrive, end.packed, end.generation);
+            queue.push_with(at, seq, Kind::Arrive, end.packed, end.generation);
         }
     }
 }

@@ -3,21 +3,21 @@
 use std::collections::VecDeque;
 
 use broker_core::io::Listener;
-use wire::drive::{ConnError, ConnId, Endpoint, Nanos};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Nanos};
 
-use super::super::agenda::{Agenda, Kind};
+use super::super::queue::{EventQueue, Kind};
 use super::super::time::SimTime;
-use super::{Arrival, Conn, End, EndRef, Load, Net, State, is_localhost};
+use super::{Arrival, Conn, ConnEnd, EndRef, Net, Payload, State, is_localhost};
 
 const SYN_RETRIES: u32 = 6;
 const SYN_TIMEOUT: Nanos = Nanos::from_secs(1);
-const RESOLVER: Nanos = Nanos::from_micros(200);
+const RESOLVE_DELAY: Nanos = Nanos::from_micros(200);
 
 impl Net {
     /// Starts connecting. The result is delivered as an [`Arrival`].
     pub fn connect(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         (proc, incarnation, host): (u32, u32, u32),
         id: ConnId,
@@ -27,7 +27,7 @@ impl Net {
             Some(&(target, port)) if is_localhost(&to.host) => (Some(target), port),
             _ => (self.resolve(host, &to.host), to.port),
         };
-        let end = |proc, host, conn| End {
+        let end = |proc, host, conn| ConnEnd {
             proc,
             incarnation,
             host,
@@ -43,72 +43,72 @@ impl Net {
         let conns = &mut self.by_proc[proc as usize];
         // The id was allocated when the process requested the connection. It may have accepted others since,
         // while it was busy.
-        let place = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is used once");
-        conns.insert(place, (id, initiator.packed));
+        let index = conns.binary_search_by_key(&id, |(id, _)| *id).expect_err("a connection id is used once");
+        conns.insert(index, (id, initiator.packed));
         match target {
-            Some(_) => self.send_syn(agenda, now, initiator),
+            Some(_) => self.send_syn(queue, now, initiator),
             None => {
-                agenda.push(now + RESOLVER, Kind::SynRefused, initiator.packed, initiator.generation);
+                queue.push(now + RESOLVE_DELAY, Kind::SynRefused, initiator.packed, initiator.generation);
             }
         }
     }
 
-    pub(super) fn insert(&mut self, ends: [End; 2], port: u16) -> EndRef {
+    pub(super) fn insert(&mut self, ends: [ConnEnd; 2], port: u16) -> EndRef {
         let conn =
-            Conn { generation: 0, ends, pipes: Default::default(), port, attempt: 0, reset_back: false };
-        let (at, generation) = match self.free.pop() {
-            Some(at) => {
-                let generation = self.conns[at as usize].generation;
-                self.conns[at as usize] = Conn { generation, ..conn };
-                (at, generation)
+            Conn { generation: 0, ends, pipes: Default::default(), port, attempt: 0, reset_pending: false };
+        let (index, generation) = match self.free.pop() {
+            Some(index) => {
+                let generation = self.conns[index as usize].generation;
+                self.conns[index as usize] = Conn { generation, ..conn };
+                (index, generation)
             }
             None => {
                 self.conns.push(conn);
                 (self.conns.len() as u32 - 1, 0)
             }
         };
-        assert!(at < u32::MAX >> 1, "too many connections");
-        EndRef { packed: at << 1, generation }
+        assert!(index < u32::MAX >> 1, "too many connections");
+        EndRef { packed: index << 1, generation }
     }
 
-    fn send_syn(&mut self, agenda: &mut Agenda, now: SimTime, initiator: EndRef) {
+    fn send_syn(&mut self, queue: &mut EventQueue, now: SimTime, initiator: EndRef) {
         let conn = &self.conns[initiator.conn()];
         let (from, to) = (conn.ends[0].host, conn.ends[1].host);
         let retry = Nanos(SYN_TIMEOUT.0 << conn.attempt);
-        let arrives = self.links.transit(now, from, to, 64) + self.links.connect_takes(from, to);
-        agenda.push(arrives, Kind::Syn, initiator.packed, initiator.generation);
-        agenda.push(now + retry, Kind::SynRetry, initiator.packed, initiator.generation);
+        let arrives = self.links.transit(now, from, to, 64) + self.links.connect_delay(from, to);
+        queue.push(arrives, Kind::Syn, initiator.packed, initiator.generation);
+        queue.push(now + retry, Kind::SynRetry, initiator.packed, initiator.generation);
     }
 
     /// Delivers a new connection to the process that was listening when the SYN arrived, if that incarnation
     /// is still listening.
-    pub(super) fn hello(
+    pub(super) fn on_hello(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         sender: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
         let conn = &mut self.conns[sender.conn()];
         let end = sender.peer();
-        let at = &mut conn.ends[end.side()];
-        let lives = self
+        let acceptor = &mut conn.ends[end.side()];
+        let is_listening = self
             .listening
             .iter()
-            .any(|l| (l.proc, l.incarnation, l.port) == (at.proc, at.incarnation, conn.port));
-        if !lives {
-            at.state = State::Gone;
-            self.reset_back(agenda, now, sender);
+            .any(|l| (l.proc, l.incarnation, l.port) == (acceptor.proc, acceptor.incarnation, conn.port));
+        if !is_listening {
+            acceptor.state = State::Gone;
+            self.send_reset(queue, now, sender);
             return None;
         }
         let accepted =
-            Arrival::Accepted { end, listener: at.listener, from_host: conn.ends[sender.side()].host };
-        let at = &self.conns[end.conn()].ends[end.side()];
-        Some((at.proc, at.incarnation, accepted))
+            Arrival::Accepted { end, listener: acceptor.listener, from_host: conn.ends[sender.side()].host };
+        let acceptor = &self.conns[end.conn()].ends[end.side()];
+        Some((acceptor.proc, acceptor.incarnation, accepted))
     }
 
-    pub(super) fn syn_arrives(
+    pub(super) fn on_syn(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         end: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
@@ -118,53 +118,53 @@ impl Net {
             return None;
         }
         let listening = self.listening.iter().find(|l| (l.host, l.port) == (to, conn.port)).copied();
-        let back = self.links.transit(now, to, from, 64);
+        let reply_at = self.links.transit(now, to, from, 64);
         if self.links.cut(to, from) {
             return None;
         }
         let kind = match listening {
             None => Kind::SynRefused,
             Some(l) => {
-                let at = &mut conn.ends[1];
-                (at.proc, at.incarnation) = (l.proc, l.incarnation);
-                (at.listener, at.frame_limit) = (l.listener, l.frame_limit);
+                let acceptor = &mut conn.ends[1];
+                (acceptor.proc, acceptor.incarnation) = (l.proc, l.incarnation);
+                (acceptor.listener, acceptor.frame_limit) = (l.listener, l.frame_limit);
                 Kind::SynAck
             }
         };
-        agenda.push(back, kind, end.packed, end.generation);
+        queue.push(reply_at, kind, end.packed, end.generation);
         None
     }
 
-    pub(super) fn syn_ack_arrives(
+    pub(super) fn on_syn_ack(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         end: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
-        let at = &mut self.conns[end.conn()].ends[0];
-        if at.state != State::Opening {
+        let initiator = &mut self.conns[end.conn()].ends[0];
+        if initiator.state != State::Opening {
             return None;
         }
-        at.state = State::Open;
-        let (proc, incarnation, conn) = (at.proc, at.incarnation, at.conn);
-        self.transmit(agenda, now, end, Load::Hello);
+        initiator.state = State::Open;
+        let (proc, incarnation, conn) = (initiator.proc, initiator.incarnation, initiator.conn);
+        self.transmit(queue, now, end, Payload::Hello);
         Some((proc, incarnation, Arrival::Connected { conn }))
     }
 
-    pub(super) fn connect_failed(&mut self, end: EndRef, why: ConnError) -> Option<(u32, u32, Arrival)> {
-        let at = &self.conns[end.conn()].ends[0];
-        if at.state != State::Opening {
+    pub(super) fn connect_failed(&mut self, end: EndRef, error: ConnError) -> Option<(u32, u32, Arrival)> {
+        let initiator = &self.conns[end.conn()].ends[0];
+        if initiator.state != State::Opening {
             return None;
         }
-        let (proc, incarnation, conn) = (at.proc, at.incarnation, at.conn);
+        let (proc, incarnation, conn) = (initiator.proc, initiator.incarnation, initiator.conn);
         self.unlist(end);
         self.release(end);
-        Some((proc, incarnation, Arrival::ConnectFailed { conn, why }))
+        Some((proc, incarnation, Arrival::ConnectFailed { conn, error }))
     }
 
     pub(super) fn retry_syn(
         &mut self,
-        agenda: &mut Agenda,
+        queue: &mut EventQueue,
         now: SimTime,
         end: EndRef,
     ) -> Option<(u32, u32, Arrival)> {
@@ -176,7 +176,7 @@ impl Net {
             return self.connect_failed(end, ConnError::TimedOut);
         }
         conn.attempt += 1;
-        self.send_syn(agenda, now, end);
+        self.send_syn(queue, now, end);
         None
     }
 }

@@ -26,9 +26,9 @@ use madsim::time::TimeHandle;
 use wire::sorted::SortedMap;
 
 use super::super::World;
-use super::super::net::Leaving;
+use super::super::net::ExitKind;
 use super::super::process::ProcId;
-use super::{Bodies, Stage};
+use super::{Backend, Simulation};
 
 #[derive(Default)]
 struct Plugin {
@@ -41,9 +41,9 @@ struct Shared {
     world: Option<Box<World>>,
     procs: SortedMap<NodeId, ProcId>,
     /// The process whose madsim node is being created.
-    making: Option<ProcId>,
+    creating: Option<ProcId>,
     /// Exit kind of the next process that is reset.
-    leaving: Option<Leaving>,
+    exit_kind: Option<ExitKind>,
 }
 
 impl Plugin {
@@ -70,16 +70,16 @@ impl Simulator for Plugin {
 
     fn create_node(&self, id: NodeId) {
         let mut shared = self.shared();
-        if let Some(proc) = shared.making.take() {
+        if let Some(proc) = shared.creating.take() {
             shared.procs.insert(id, proc);
         }
     }
 
     fn reset_node(&self, id: NodeId) {
         let mut shared = self.shared();
-        let how = shared.leaving.unwrap_or(Leaving::Killed);
+        let exit_kind = shared.exit_kind.unwrap_or(ExitKind::Killed);
         if let Some(proc) = shared.procs.get(&id).copied() {
-            shared.world.as_mut().expect("a process is reset during a verb").reset(proc, how);
+            shared.world.as_mut().expect("a process is reset during a verb").reset(proc, exit_kind);
         }
     }
 }
@@ -93,15 +93,15 @@ pub(super) struct Nodes {
 }
 
 /// Runs `driver` in a new madsim runtime.
-pub(super) fn tell<T, F: AsyncFnOnce(&mut Stage) -> T>(world: World, story: F) -> (World, T) {
+pub(super) fn block_on<T, F: AsyncFnOnce(&mut Simulation) -> T>(world: World, driver: F) -> (World, T) {
     let runtime = Runtime::with_seed_and_config(world.seed(), madsim::Config::default());
     runtime.add_simulator::<Plugin>();
     runtime.block_on(async move {
         let mut world = Some(Box::new(world));
         let nodes = Nodes::enter(&mut world).await;
-        let mut stage = Stage { world, bodies: Bodies::Madsim(nodes) };
-        let told = story(&mut stage).await;
-        (stage.into_world(), told)
+        let mut sim = Simulation { world, backend: Backend::Madsim(nodes) };
+        let result = driver(&mut sim).await;
+        (sim.into_world(), result)
     })
 }
 
@@ -115,12 +115,12 @@ impl Nodes {
             nodes: Vec::new(),
         };
         let present = world.as_ref().expect("the world has not been lent to the plug-in yet");
-        let lives = |proc: &ProcId| present.must_run(*proc).is_ok();
-        let living: Vec<(ProcId, bool)> =
-            present.procs().filter(lives).map(|proc| (proc, present.is_paused(proc))).collect();
-        for (proc, paused) in living {
+        let is_alive = |proc: &ProcId| present.check_alive(*proc).is_ok();
+        let alive: Vec<(ProcId, bool)> =
+            present.procs().filter(is_alive).map(|proc| (proc, present.is_paused(proc))).collect();
+        for (proc, paused) in alive {
             nodes.lend(world);
-            nodes.make(proc);
+            nodes.create(proc);
             for _ in 0..2 {
                 madsim::task::yield_now().await;
             }
@@ -137,7 +137,7 @@ impl Nodes {
         self.lend(world);
         match self.find(proc) {
             Some(node) => self.handle.restart(node),
-            None => self.make(proc),
+            None => self.create(proc),
         }
         while !self.plugin.has_executed(proc) {
             madsim::task::yield_now().await;
@@ -146,14 +146,14 @@ impl Nodes {
     }
 
     /// Returns true if the process has a madsim node in this runtime.
-    pub(super) fn knows(&self, proc: ProcId) -> bool {
+    pub(super) fn has_node(&self, proc: ProcId) -> bool {
         self.find(proc).is_some()
     }
 
     /// Kills a process's node. The plug-in then updates the world.
-    pub(super) fn kill(&mut self, world: &mut Option<Box<World>>, proc: ProcId, how: Leaving) {
+    pub(super) fn kill(&mut self, world: &mut Option<Box<World>>, proc: ProcId, exit_kind: ExitKind) {
         let node = self.node(proc);
-        self.plugin.shared().leaving = Some(how);
+        self.plugin.shared().exit_kind = Some(exit_kind);
         self.lend(world);
         self.handle.kill(node);
         self.take_back(world);
@@ -175,10 +175,17 @@ impl Nodes {
         self.find(proc).expect("a process that runs has a node")
     }
 
-    fn make(&mut self, proc: ProcId) {
-        self.plugin.shared().making = Some(proc);
+    fn create(&mut self, proc: ProcId) {
+        self.plugin.shared().creating = Some(proc);
         let plugin = self.plugin.clone();
-        let name = self.plugin.shared().world.as_ref().expect("the world is lent to the plug-in while a node is created").name(proc).to_string();
+        let name = self
+            .plugin
+            .shared()
+            .world
+            .as_ref()
+            .expect("the world is lent to the plug-in while a node is created")
+            .name(proc)
+            .to_string();
         let node = self
             .handle
             .create_node()

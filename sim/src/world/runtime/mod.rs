@@ -17,7 +17,7 @@ use std::sync::Once;
 use std::task::{Context, Poll, Waker};
 
 use super::disk::Unsynced;
-use super::net::Leaving;
+use super::net::ExitKind;
 use super::process::ProcId;
 use super::step::{Step, WorldError};
 use super::time::SimTime;
@@ -48,60 +48,60 @@ impl Default for Runtime {
 }
 
 /// Runtime-specific state of the processes.
-enum Bodies {
+enum Backend {
     #[cfg(madsim)]
     Madsim(madsim::Nodes),
     Plain,
 }
 
 /// A world together with its runtime. All lifecycle verbs go through this type.
-pub struct Stage {
+pub struct Simulation {
     /// `None` only while a lifecycle verb passes through the runtime.
     world: Option<Box<World>>,
-    bodies: Bodies,
+    backend: Backend,
 }
 
 /// Runs `driver` on a world in this build's default runtime. Returns the world and the driver's result.
-pub fn run<T, F>(world: World, story: F) -> Result<(World, T), Crash>
+pub fn run<T, F>(world: World, driver: F) -> Result<(World, T), Crash>
 where
     T: Send + 'static,
-    F: AsyncFnOnce(&mut Stage) -> T + Send + 'static,
+    F: AsyncFnOnce(&mut Simulation) -> T + Send + 'static,
 {
-    run_in(Runtime::default(), world, story)
+    run_in(Runtime::default(), world, driver)
 }
 
 /// Like [`run`], but in the given runtime.
-pub fn run_in<T, F>(runtime: Runtime, world: World, story: F) -> Result<(World, T), Crash>
+pub fn run_in<T, F>(runtime: Runtime, world: World, driver: F) -> Result<(World, T), Crash>
 where
     T: Send + 'static,
-    F: AsyncFnOnce(&mut Stage) -> T + Send + 'static,
+    F: AsyncFnOnce(&mut Simulation) -> T + Send + 'static,
 {
-    quiet_assertions();
-    on_a_large_stack(move || {
+    install_panic_hook();
+    with_large_stack(move || {
         IN_WORLD.set(true);
-        let told = catch_unwind(AssertUnwindSafe(|| match runtime {
+        let result = catch_unwind(AssertUnwindSafe(|| match runtime {
             #[cfg(madsim)]
-            Runtime::Madsim => madsim::tell(world, story),
-            Runtime::Plain => tell(world, story),
+            Runtime::Madsim => madsim::block_on(world, driver),
+            Runtime::Plain => block_on(world, driver),
         }));
         IN_WORLD.set(false);
-        told.map_err(|panic| Crash(panic_text(&*panic)))
+        result.map_err(|panic| Crash(panic_text(&*panic)))
     })
 }
 
 /// Runs `driver` without a runtime. Its future must complete on the first poll.
-fn tell<T, F: AsyncFnOnce(&mut Stage) -> T>(world: World, story: F) -> (World, T) {
-    let mut stage = Stage { world: Some(Box::new(world)), bodies: Bodies::Plain };
-    let told = pin!(story(&mut stage)).poll(&mut Context::from_waker(Waker::noop()));
-    let Poll::Ready(told) = told else {
+fn block_on<T, F: AsyncFnOnce(&mut Simulation) -> T>(world: World, driver: F) -> (World, T) {
+    let mut sim = Simulation { world: Some(Box::new(world)), backend: Backend::Plain };
+    let result = pin!(driver(&mut sim)).poll(&mut Context::from_waker(Waker::noop()));
+    let Poll::Ready(result) = result else {
         unreachable!("a driver awaits only the verbs of its simulation, which complete immediately")
     };
-    (stage.into_world(), told)
+    (sim.into_world(), result)
 }
 
 /// Runs `body` on a new thread, because a run needs a large stack and madsim needs a fresh thread.
 #[cfg(not(target_family = "wasm"))]
-fn on_a_large_stack<T: Send + 'static>(
+fn with_large_stack<T: Send + 'static>(
     body: impl FnOnce() -> Result<T, Crash> + Send + 'static,
 ) -> Result<T, Crash> {
     let thread = std::thread::Builder::new().name("world".into()).stack_size(16 << 20).spawn(body);
@@ -115,7 +115,7 @@ fn on_a_large_stack<T>(body: impl FnOnce() -> Result<T, Crash>) -> Result<T, Cra
     body()
 }
 
-impl Stage {
+impl Simulation {
     pub fn world(&self) -> &World {
         self.world.as_ref().expect("the simulation owns the world between verbs")
     }
@@ -134,8 +134,8 @@ impl Stage {
     pub fn step(&mut self) -> Result<Option<Step>, WorldError> {
         let world = self.world_mut();
         let step = world.step();
-        if !world.ended.is_empty() {
-            self.bury();
+        if !world.exited.is_empty() {
+            self.reap();
         }
         step
     }
@@ -143,14 +143,14 @@ impl Stage {
     /// Processes events up to and including `limit`. Returns early once an event has been emitted, or after a
     /// step at or after `poll_at`, so a caller that polls on return misses nothing.
     #[inline(always)]
-    pub fn run_quietly(&mut self, limit: SimTime, look: SimTime) -> Result<(), WorldError> {
+    pub fn run_until_event(&mut self, limit: SimTime, poll_at: SimTime) -> Result<(), WorldError> {
         loop {
-            self.world_mut().step_quietly(limit, look);
-            if self.world().ended.is_empty() {
+            self.world_mut().step_until_event(limit, poll_at);
+            if self.world().exited.is_empty() {
                 return self.world().check_failure();
             }
-            self.bury();
-            if self.world().must_look(limit, look) {
+            self.reap();
+            if self.world().must_poll(limit, poll_at) {
                 return self.world().check_failure();
             }
         }
@@ -167,50 +167,50 @@ impl Stage {
 
     /// Starts a process.
     pub async fn start(&mut self, proc: ProcId) -> Result<(), VerbError> {
-        self.world().may_start(proc)?;
+        self.world().check_can_start(proc)?;
         if self.was_started(proc) {
-            self.end(proc, Leaving::Killed);
+            self.terminate(proc, ExitKind::Killed);
         }
-        self.world_mut().begin(proc);
-        match &mut self.bodies {
+        self.world_mut().start_incarnation(proc);
+        match &mut self.backend {
             #[cfg(madsim)]
-            Bodies::Madsim(nodes) => nodes.start(&mut self.world, proc).await,
-            Bodies::Plain => self.world_mut().executed(proc),
+            Backend::Madsim(nodes) => nodes.start(&mut self.world, proc).await,
+            Backend::Plain => self.world_mut().executed(proc),
         }
         Ok(())
     }
 
     /// kill -9.
     pub async fn kill(&mut self, proc: ProcId) -> Result<(), VerbError> {
-        self.world().must_run(proc)?;
+        self.world().check_alive(proc)?;
         self.world_mut().kill_verb(proc);
-        self.end(proc, Leaving::Killed);
+        self.terminate(proc, ExitKind::Killed);
         self.world_mut().killed(proc);
         Ok(())
     }
 
     /// SIGTERM: starts an orderly shutdown, which is complete when the process is down.
     pub async fn stop(&mut self, proc: ProcId) -> Result<(), VerbError> {
-        if self.world_mut().ask_to_stop(proc)? {
-            self.end(proc, Leaving::Exit);
+        if self.world_mut().request_stop(proc)? {
+            self.terminate(proc, ExitKind::Exit);
         }
-        if !self.world().ended.is_empty() {
-            self.bury();
+        if !self.world().exited.is_empty() {
+            self.reap();
         }
         Ok(())
     }
 
     /// SIGSTOP.
     pub async fn pause(&mut self, proc: ProcId) -> Result<(), VerbError> {
-        self.world().must_run(proc)?;
+        self.world().check_alive(proc)?;
         if self.world().is_paused(proc) {
             let name = self.world().name(proc).to_string();
             return Err(VerbError::NotRunning { name, state: ProcState::Paused });
         }
-        match &self.bodies {
+        match &self.backend {
             #[cfg(madsim)]
-            Bodies::Madsim(nodes) => nodes.pause(proc),
-            Bodies::Plain => {}
+            Backend::Madsim(nodes) => nodes.pause(proc),
+            Backend::Plain => {}
         }
         self.world_mut().paused(proc);
         Ok(())
@@ -221,10 +221,10 @@ impl Stage {
         if !self.world().is_paused(proc) {
             return Err(VerbError::NotPaused(self.world().name(proc).to_string()));
         }
-        match &self.bodies {
+        match &self.backend {
             #[cfg(madsim)]
-            Bodies::Madsim(nodes) => nodes.resume(proc),
-            Bodies::Plain => {}
+            Backend::Madsim(nodes) => nodes.resume(proc),
+            Backend::Plain => {}
         }
         self.world_mut().resumed(proc);
         Ok(())
@@ -232,42 +232,42 @@ impl Stage {
 
     /// Cuts the power of a host, which ends all its processes.
     pub async fn power_off(&mut self, host: u32, unsynced: Unsynced) -> Result<(), VerbError> {
-        let living = self.world().living_on(host);
-        if living.is_empty() {
+        let alive = self.world().alive_on(host);
+        if alive.is_empty() {
             let name = self.world().host_name(host).to_string();
             return Err(VerbError::NotRunning { name, state: ProcState::Down });
         }
-        for proc in &living {
-            self.end(*proc, Leaving::PowerLost);
+        for proc in &alive {
+            self.terminate(*proc, ExitKind::PowerLost);
         }
-        self.world_mut().power_lost(host, &living, unsynced);
+        self.world_mut().power_lost(host, &alive, unsynced);
         Ok(())
     }
 
     fn was_started(&self, proc: ProcId) -> bool {
-        match &self.bodies {
+        match &self.backend {
             #[cfg(madsim)]
-            Bodies::Madsim(nodes) => nodes.knows(proc),
-            Bodies::Plain => self.world().incarnation(proc) > 0,
+            Backend::Madsim(nodes) => nodes.has_node(proc),
+            Backend::Plain => self.world().incarnation(proc) > 0,
         }
     }
 
     /// Ends a process through the runtime, which then updates the world.
-    fn end(&mut self, proc: ProcId, how: Leaving) {
-        match &mut self.bodies {
+    fn terminate(&mut self, proc: ProcId, exit_kind: ExitKind) {
+        match &mut self.backend {
             #[cfg(madsim)]
-            Bodies::Madsim(nodes) => nodes.kill(&mut self.world, proc, how),
-            Bodies::Plain => self.world_mut().reset(proc, how),
+            Backend::Madsim(nodes) => nodes.kill(&mut self.world, proc, exit_kind),
+            Backend::Plain => self.world_mut().reset(proc, exit_kind),
         }
     }
 
     /// Removes the processes that have exited by themselves from the runtime.
     #[cold]
-    fn bury(&mut self) {
-        for proc in std::mem::take(&mut self.world_mut().ended) {
+    fn reap(&mut self) {
+        for proc in std::mem::take(&mut self.world_mut().exited) {
             // If the process is alive again, a verb has restarted it and has already updated the runtime.
-            if !self.world().procs[proc.0 as usize].lives() {
-                self.end(proc, Leaving::Exit);
+            if !self.world().procs[proc.0 as usize].is_alive() {
+                self.terminate(proc, ExitKind::Exit);
             }
         }
     }
@@ -275,26 +275,26 @@ impl Stage {
 
 thread_local! {
     static IN_WORLD: Cell<bool> = const { Cell::new(false) };
-    static WHERE: RefCell<Option<String>> = const { RefCell::new(None) };
+    static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// Installs a panic hook so that panics inside a world go into its report instead of to standard error.
 ///
 /// The hook of the host program still receives every panic outside a world. If the host sets a hook later, a run's
 /// assertions go to that one too, and its report lacks their location.
-fn quiet_assertions() {
+fn install_panic_hook() {
     static ONCE: Once = Once::new();
     // Changing the hook on a panicking thread, as from a destructor, would abort the process.
     if std::thread::panicking() {
         return;
     }
     ONCE.call_once(|| {
-        let before = panic::take_hook();
+        let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             if IN_WORLD.get() {
-                WHERE.set(info.location().map(|at| format!("{}:{}", at.file(), at.line())));
+                PANIC_LOCATION.set(info.location().map(|at| format!("{}:{}", at.file(), at.line())));
             } else {
-                before(info);
+                previous_hook(info);
             }
         }));
     });
@@ -307,7 +307,7 @@ pub(super) fn panic_text(panic: &(dyn Any + Send)) -> String {
         (None, Some(text)) => text.clone(),
         (None, None) => "a panic without a message".to_owned(),
     };
-    match WHERE.take() {
+    match PANIC_LOCATION.take() {
         Some(at) => format!("{text} ({at})"),
         None => text,
     }

@@ -5,8 +5,8 @@ use super::*;
 #[test]
 fn a_livelock_ends_with_the_last_events() {
     #[derive(Clone)]
-    struct Restless;
-    impl Machine for Restless {
+    struct BusyLoop;
+    impl Machine for BusyLoop {
         fn handle(&mut self, _: Now, _: Input, _: &mut dyn Disk, _: &mut Outputs) {}
         fn deadline(&self) -> Option<Instant> {
             Some(Instant(SECOND))
@@ -15,18 +15,18 @@ fn a_livelock_ends_with_the_last_events() {
             Vec::new()
         }
         fn box_clone(&self) -> Box<dyn Machine> {
-            Box::new(Restless)
+            Box::new(BusyLoop)
         }
         fn as_any(&self) -> &dyn Any {
             self
         }
     }
     let mut world = World::new(WorldSpec::default());
-    let r = world.add_proc(machine("restless", AT_ONCE, WorkCost::NONE, Restless));
-    let (_, failure) = run(world, async move |stage| {
-        stage.start(r).await.unwrap();
-        let failure = stage.run_until(at(2)).unwrap_err();
-        assert_eq!(stage.step().unwrap_err(), failure, "a world that failed does not go on");
+    let r = world.add_proc(machine("restless", AT_ONCE, WorkCost::NONE, BusyLoop));
+    let (_, failure) = run(world, async move |sim| {
+        sim.start(r).await.unwrap();
+        let failure = sim.run_until(at(2)).unwrap_err();
+        assert_eq!(sim.step().unwrap_err(), failure, "a world that failed does not go on");
         failure
     })
     .unwrap();
@@ -37,9 +37,9 @@ fn a_livelock_ends_with_the_last_events() {
 
 #[test]
 fn an_assertion_ends_the_world_and_names_the_process() {
-    let mut talks = every_10ms();
-    talks.size = 8;
-    let (mut world, s, _) = pair(7, Echo { assert_on: Some(b"12345678"), ..Echo::default() }, talks);
+    let mut talker_machine = every_10ms();
+    talker_machine.size = 8;
+    let (mut world, s, _) = pair(7, Echo { assert_on: Some(b"12345678"), ..Echo::default() }, talker_machine);
     #[derive(Clone)]
     struct Once(bool);
     impl Machine for Once {
@@ -70,10 +70,10 @@ fn an_assertion_ends_the_world_and_names_the_process() {
         }
     }
     let o = world.add_proc(machine("once", AT_ONCE, WorkCost::NONE, Once(false)));
-    let (_, failure) = run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(o).await.unwrap();
-        stage.run_until(at(2)).unwrap_err()
+    let (_, failure) = run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(o).await.unwrap();
+        sim.run_until(at(2)).unwrap_err()
     })
     .unwrap();
     let WorldError::Assertion { name, text, .. } = &failure else { panic!("{failure}") };

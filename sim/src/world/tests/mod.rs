@@ -1,8 +1,8 @@
 //! Tests of the world, using small state machines as processes.
 
+mod determinism;
 mod failures;
-mod quiet;
-mod same;
+mod polling;
 
 use std::any::Any;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use broker_core::event::Event;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use bytes::{BufMut, Bytes, BytesMut};
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 
 use super::process::Machine;
 use super::*;
@@ -75,7 +75,7 @@ impl Machine for Echo {
                     out.items.push(Output::Resume { conn });
                 }
             }
-            Input::Closed { why, .. } => self.log.push(format!("closed: {why}")),
+            Input::Closed { reason: error, .. } => self.log.push(format!("closed: {error}")),
             Input::Oversized { announced, .. } => self.log.push(format!("oversized {announced}")),
             Input::Shutdown => {
                 self.log.push("shutdown".into());
@@ -142,8 +142,8 @@ fn talker(to: &str, every: Nanos) -> Talker {
 }
 
 impl Talker {
-    fn lost(&mut self, now: Now, why: ConnError) {
-        self.log.push((now.mono.0, why.to_string()));
+    fn lost(&mut self, now: Now, error: ConnError) {
+        self.log.push((now.mono.0, error.to_string()));
         self.conn = None;
         self.next_at = self.retry.map_or(u64::MAX, |retry| now.mono.0 + retry);
     }
@@ -174,7 +174,9 @@ impl Machine for Talker {
                 self.log.push((now.mono.0, "connected".into()));
                 self.next_at = now.mono.0;
             }
-            Input::ConnectFailed { why, .. } | Input::Closed { why, .. } => self.lost(now, why),
+            Input::ConnectFailed { reason: error, .. } | Input::Closed { reason: error, .. } => {
+                self.lost(now, error)
+            }
             Input::Frame { frame, .. } => {
                 let mut sent = [0; 8];
                 frame.copy_to(0, &mut sent);
@@ -209,21 +211,21 @@ fn machine(
     cost: WorkCost,
     machine: impl Machine + Sync + Clone + 'static,
 ) -> ProcSpec {
-    let make: MachineMaker = Arc::new(move |boot| {
+    let make: MachineFactory = Arc::new(move |boot| {
         let _ = boot.seed;
         machine.box_clone()
     });
-    ProcSpec { name: name.into(), host: name.into(), start, cost, make: Make::Machine(make) }
+    ProcSpec { name: name.into(), host: name.into(), start, cost, factory: ProcessFactory::Machine(make) }
 }
 
 const AT_ONCE: Between = Between::exactly(Nanos::ZERO);
 
 /// Builds a world with a server `s` and a client `c` that sends to it every 10 ms.
-fn pair(seed: u64, echo: Echo, mut talks: Talker) -> (World, ProcId, ProcId) {
+fn pair(seed: u64, echo: Echo, mut client_machine: Talker) -> (World, ProcId, ProcId) {
     let mut world = World::new(WorldSpec { seed, ..WorldSpec::default() });
-    talks.to = Endpoint::new("s", 9092);
-    let s = world.add_proc(machine("s", NODE_START, WorkCost::NODE, echo));
-    let c = world.add_proc(machine("c", AT_ONCE, WorkCost::NONE, talks));
+    client_machine.to = Endpoint::new("s", 9092);
+    let s = world.add_proc(machine("s", NODE_START_TIME, WorkCost::NODE, echo));
+    let c = world.add_proc(machine("c", AT_ONCE, WorkCost::NONE, client_machine));
     (world, s, c)
 }
 
@@ -231,28 +233,28 @@ fn every_10ms() -> Talker {
     talker("s", Nanos::from_millis(10))
 }
 
-fn echo(stage: &Stage, s: ProcId) -> &Echo {
-    stage.world().machine(s).expect("the server runs")
+fn echo(sim: &Simulation, s: ProcId) -> &Echo {
+    sim.world().machine(s).expect("the server runs")
 }
 
-fn client(stage: &Stage, c: ProcId) -> &Talker {
-    stage.world().machine(c).expect("the client runs")
+fn client(sim: &Simulation, c: ProcId) -> &Talker {
+    sim.world().machine(c).expect("the client runs")
 }
 
-fn words(log: &[(u64, String)]) -> Vec<&str> {
+fn messages(log: &[(u64, String)]) -> Vec<&str> {
     log.iter().map(|(_, word)| word.as_str()).collect()
 }
 
 #[test]
-fn a_conversation_refused_until_the_server_listens() {
+fn connections_are_refused_until_the_server_listens() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    let (world, ()) = run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        assert_eq!(stage.world().state(s), ProcState::Starting);
-        stage.run_until(at(2)).unwrap();
-        let client = client(stage, c);
-        let refused = words(&client.log).iter().filter(|w| **w == "connection refused").count();
+    let (world, ()) = run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        assert_eq!(sim.world().state(s), ProcState::Starting);
+        sim.run_until(at(2)).unwrap();
+        let client = client(sim, c);
+        let refused = messages(&client.log).iter().filter(|w| **w == "connection refused").count();
         assert!((3..=6).contains(&refused), "300 to 600 ms of start, tried every 100 ms: {:?}", client.log);
         assert_eq!(client.log.last().unwrap().1, "connected");
         let started = client.log.last().unwrap().0;
@@ -263,8 +265,8 @@ fn a_conversation_refused_until_the_server_listens() {
             assert!((410_000..=1_211_000).contains(&took), "{took}");
         }
         assert!(client.round_trips.len() as u64 + 1 >= client.sent && client.sent > 100);
-        assert_eq!(echo(stage, s).log, ["accepted 10.0.0.2"]);
-        assert!(stage.step().unwrap().is_some());
+        assert_eq!(echo(sim, s).log, ["accepted 10.0.0.2"]);
+        assert!(sim.step().unwrap().is_some());
     })
     .unwrap();
     assert!(world.counts().frames > 200);
@@ -272,54 +274,54 @@ fn a_conversation_refused_until_the_server_listens() {
 }
 
 #[test]
-fn a_host_that_is_off_is_silent_until_the_time_out() {
+fn connecting_to_a_powered_off_host_times_out() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.run_until(at(1)).unwrap();
-        let host = stage.world().host("s").unwrap();
-        stage.power_off(host, Unsynced::ByChance).await.unwrap();
-        assert_eq!(stage.world().state(s), ProcState::Down);
-        stage.start(c).await.unwrap();
-        stage.run_until(at(127)).unwrap();
-        assert!(client(stage, c).log.is_empty());
-        stage.run_until(at(129)).unwrap();
-        assert_eq!(client(stage, c).log, [(128 * SECOND, "connection timed out".to_owned())]);
-        assert!(stage.power_off(host, Unsynced::ByChance).await.is_err());
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.run_until(at(1)).unwrap();
+        let host = sim.world().host("s").unwrap();
+        sim.power_off(host, Unsynced::ByChance).await.unwrap();
+        assert_eq!(sim.world().state(s), ProcState::Down);
+        sim.start(c).await.unwrap();
+        sim.run_until(at(127)).unwrap();
+        assert!(client(sim, c).log.is_empty());
+        sim.run_until(at(129)).unwrap();
+        assert_eq!(client(sim, c).log, [(128 * SECOND, "connection timed out".to_owned())]);
+        assert!(sim.power_off(host, Unsynced::ByChance).await.is_err());
     })
     .unwrap();
     let (mut world, _, _) = pair(7, Echo::default(), every_10ms());
     let mut lost = every_10ms();
     (lost.to, lost.retry) = (Endpoint::new("nowhere", 9092), None);
     let l = world.add_proc(machine("lost", AT_ONCE, WorkCost::NONE, lost));
-    run(world, async move |stage| {
-        stage.start(l).await.unwrap();
-        stage.run_until(at(1)).unwrap();
-        assert_eq!(words(&client(stage, l).log), ["unknown host"]);
+    run(world, async move |sim| {
+        sim.start(l).await.unwrap();
+        sim.run_until(at(1)).unwrap();
+        assert_eq!(messages(&client(sim, l).log), ["unknown host"]);
     })
     .unwrap();
 }
 
 #[test]
-fn what_a_cut_holds_back_arrives_after_the_heal() {
+fn frames_blocked_by_a_cut_arrive_after_the_heal() {
     for direction in [Direction::Both, Direction::Forth, Direction::Back] {
         let (world, s, c) = pair(7, Echo::default(), every_10ms());
-        run(world, async move |stage| {
-            stage.start(s).await.unwrap();
-            stage.start(c).await.unwrap();
-            stage.run_until(at(2)).unwrap();
-            let (hc, hs) = ([stage.world().host("c").unwrap()], [stage.world().host("s").unwrap()]);
-            stage.world_mut().cut(&hc, &hs, direction, false);
-            stage.run_until(at(3)).unwrap();
-            let (heard, answered) = (echo(stage, s).frames.len(), client(stage, c).round_trips.len());
-            stage.run_until(at(12)).unwrap();
-            let reached = echo(stage, s).frames.len() > heard;
+        run(world, async move |sim| {
+            sim.start(s).await.unwrap();
+            sim.start(c).await.unwrap();
+            sim.run_until(at(2)).unwrap();
+            let (hc, hs) = ([sim.world().host("c").unwrap()], [sim.world().host("s").unwrap()]);
+            sim.world_mut().cut(&hc, &hs, direction, false);
+            sim.run_until(at(3)).unwrap();
+            let (heard, answered) = (echo(sim, s).frames.len(), client(sim, c).round_trips.len());
+            sim.run_until(at(12)).unwrap();
+            let reached = echo(sim, s).frames.len() > heard;
             assert_eq!(reached, direction == Direction::Back, "only what c sends to s is cut with forth");
-            assert_eq!(client(stage, c).round_trips.len(), answered);
-            stage.world_mut().heal(&hc, &hs, direction);
-            stage.run_until(at(40)).unwrap();
-            let (client, echo) = (client(stage, c), echo(stage, s));
-            assert_eq!(words(&client.log).last(), Some(&"connected"), "nothing was reset");
+            assert_eq!(client(sim, c).round_trips.len(), answered);
+            sim.world_mut().heal(&hc, &hs, direction);
+            sim.run_until(at(40)).unwrap();
+            let (client, echo) = (client(sim, c), echo(sim, s));
+            assert_eq!(messages(&client.log).last(), Some(&"connected"), "nothing was reset");
             assert!(client.sent > 3_700);
             assert!(client.round_trips.len() as u64 >= client.sent - 2, "all of it was answered");
             assert!(
@@ -334,125 +336,125 @@ fn what_a_cut_holds_back_arrives_after_the_heal() {
 #[test]
 fn a_cut_with_reset_breaks_connections_and_new_ones_hang() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        stage.run_until(at(2)).unwrap();
-        let (hc, hs) = ([stage.world().host("c").unwrap()], [stage.world().host("s").unwrap()]);
-        let log = client(stage, c).log.len();
-        stage.world_mut().cut(&hc, &hs, Direction::Both, true);
-        assert_eq!(words(&client(stage, c).log[log..]), ["connection reset by peer"]);
-        assert_eq!(echo(stage, s).log.last().unwrap(), "closed: connection reset by peer");
-        stage.run_until(at(10)).unwrap();
-        assert_eq!(client(stage, c).log.len(), log + 1, "the new connection hangs");
-        stage.world_mut().heal_everything();
-        stage.run_until(at(18)).unwrap();
-        assert_eq!(words(&client(stage, c).log).last(), Some(&"connected"), "its request was sent again");
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        sim.run_until(at(2)).unwrap();
+        let (hc, hs) = ([sim.world().host("c").unwrap()], [sim.world().host("s").unwrap()]);
+        let log = client(sim, c).log.len();
+        sim.world_mut().cut(&hc, &hs, Direction::Both, true);
+        assert_eq!(messages(&client(sim, c).log[log..]), ["connection reset by peer"]);
+        assert_eq!(echo(sim, s).log.last().unwrap(), "closed: connection reset by peer");
+        sim.run_until(at(10)).unwrap();
+        assert_eq!(client(sim, c).log.len(), log + 1, "the new connection hangs");
+        sim.world_mut().heal_everything();
+        sim.run_until(at(18)).unwrap();
+        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connected"), "its request was sent again");
     })
     .unwrap();
 }
 
 #[test]
-fn a_jam_accepts_and_delivers_nothing() {
+fn jam_accepts_connections_but_delivers_nothing() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.run_until(at(1)).unwrap();
-        let (hc, hs) = ([stage.world().host("c").unwrap()], [stage.world().host("s").unwrap()]);
-        stage.world_mut().jam(&hc, &hs, Direction::Forth);
-        stage.start(c).await.unwrap();
-        stage.run_until(at(5)).unwrap();
-        assert_eq!(words(&client(stage, c).log), ["connected"]);
-        assert!(echo(stage, s).log.is_empty() && echo(stage, s).frames.is_empty());
-        stage.world_mut().heal(&hc, &hs, Direction::Forth);
-        stage.run_until(at(15)).unwrap();
-        assert!(client(stage, c).round_trips.len() > 1_000);
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.run_until(at(1)).unwrap();
+        let (hc, hs) = ([sim.world().host("c").unwrap()], [sim.world().host("s").unwrap()]);
+        sim.world_mut().jam(&hc, &hs, Direction::Forth);
+        sim.start(c).await.unwrap();
+        sim.run_until(at(5)).unwrap();
+        assert_eq!(messages(&client(sim, c).log), ["connected"]);
+        assert!(echo(sim, s).log.is_empty() && echo(sim, s).frames.is_empty());
+        sim.world_mut().heal(&hc, &hs, Direction::Forth);
+        sim.run_until(at(15)).unwrap();
+        assert!(client(sim, c).round_trips.len() > 1_000);
     })
     .unwrap();
 }
 
 #[test]
-fn a_dead_process_resets_and_a_dead_host_does_not() {
+fn killed_process_resets_connections_but_power_loss_does_not() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        stage.run_until(at(2)).unwrap();
-        stage.kill(s).await.unwrap();
-        assert_eq!(stage.world().state(s), ProcState::Down);
-        assert!(stage.world().machine::<Echo>(s).is_none());
-        assert!(stage.kill(s).await.is_err(), "killing what is down is refused");
-        stage.run_until(SimTime(2 * SECOND + SECOND / 20)).unwrap();
-        assert_eq!(words(&client(stage, c).log).last(), Some(&"connection reset by peer"));
-        stage.start(s).await.unwrap();
-        assert!(stage.start(s).await.is_err(), "starting what runs is refused");
-        assert_eq!(stage.world().incarnation(s), 2);
-        stage.run_until(at(4)).unwrap();
-        assert_eq!(words(&client(stage, c).log).last(), Some(&"connected"));
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        sim.run_until(at(2)).unwrap();
+        sim.kill(s).await.unwrap();
+        assert_eq!(sim.world().state(s), ProcState::Down);
+        assert!(sim.world().machine::<Echo>(s).is_none());
+        assert!(sim.kill(s).await.is_err(), "killing what is down is refused");
+        sim.run_until(SimTime(2 * SECOND + SECOND / 20)).unwrap();
+        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connection reset by peer"));
+        sim.start(s).await.unwrap();
+        assert!(sim.start(s).await.is_err(), "starting what runs is refused");
+        assert_eq!(sim.world().incarnation(s), 2);
+        sim.run_until(at(4)).unwrap();
+        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connected"));
 
         // A host without power sends nothing. Once it is back, it resets the connections that it does not
         // know.
-        let log = client(stage, c).log.len();
-        stage.power_off(stage.world().host("s").unwrap(), Unsynced::ByChance).await.unwrap();
-        stage.run_until(at(10)).unwrap();
-        assert_eq!(client(stage, c).log.len(), log);
-        stage.start(s).await.unwrap();
-        stage.run_until(at(30)).unwrap();
-        let mut told = words(&client(stage, c).log[log..]);
-        told.dedup();
-        assert_eq!(told, ["connection reset by peer", "connection refused", "connected"]);
+        let log = client(sim, c).log.len();
+        sim.power_off(sim.world().host("s").unwrap(), Unsynced::ByChance).await.unwrap();
+        sim.run_until(at(10)).unwrap();
+        assert_eq!(client(sim, c).log.len(), log);
+        sim.start(s).await.unwrap();
+        sim.run_until(at(30)).unwrap();
+        let mut events = messages(&client(sim, c).log[log..]);
+        events.dedup();
+        assert_eq!(events, ["connection reset by peer", "connection refused", "connected"]);
 
         // A server that exits closes its connections cleanly, after the data that it had sent.
-        let log = client(stage, c).log.len();
-        stage.stop(s).await.unwrap();
-        stage.run_until(SimTime(30 * SECOND + SECOND / 20)).unwrap();
-        assert_eq!(stage.world().state(s), ProcState::Down);
-        assert_eq!(stage.world().exit_code(s), Some(0));
-        assert_eq!(words(&client(stage, c).log[log..]), ["connection closed by peer"]);
+        let log = client(sim, c).log.len();
+        sim.stop(s).await.unwrap();
+        sim.run_until(SimTime(30 * SECOND + SECOND / 20)).unwrap();
+        assert_eq!(sim.world().state(s), ProcState::Down);
+        assert_eq!(sim.world().exit_code(s), Some(0));
+        assert_eq!(messages(&client(sim, c).log[log..]), ["connection closed by peer"]);
     })
     .unwrap();
 }
 
 #[test]
-fn a_process_that_dies_under_a_cut_is_found_out_by_the_next_frame() {
+fn death_during_a_cut_is_detected_by_the_next_frame() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        stage.run_until(at(2)).unwrap();
-        let (hc, hs) = ([stage.world().host("c").unwrap()], [stage.world().host("s").unwrap()]);
-        stage.world_mut().cut(&hc, &hs, Direction::Both, false);
-        stage.run_until(at(3)).unwrap();
-        stage.kill(s).await.unwrap();
-        stage.run_until(at(4)).unwrap();
-        assert_eq!(words(&client(stage, c).log).last(), Some(&"connected"));
-        stage.world_mut().heal_cuts();
-        stage.run_until(at(8)).unwrap();
-        assert_eq!(words(&client(stage, c).log).last(), Some(&"connection refused"));
-        assert!(words(&client(stage, c).log).contains(&"connection reset by peer"));
-        assert!(stage.world().connections() <= 1, "only the one that is being tried");
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        sim.run_until(at(2)).unwrap();
+        let (hc, hs) = ([sim.world().host("c").unwrap()], [sim.world().host("s").unwrap()]);
+        sim.world_mut().cut(&hc, &hs, Direction::Both, false);
+        sim.run_until(at(3)).unwrap();
+        sim.kill(s).await.unwrap();
+        sim.run_until(at(4)).unwrap();
+        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connected"));
+        sim.world_mut().heal_cuts();
+        sim.run_until(at(8)).unwrap();
+        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connection refused"));
+        assert!(messages(&client(sim, c).log).contains(&"connection reset by peer"));
+        assert!(sim.world().connections() <= 1, "only the one that is being tried");
     })
     .unwrap();
 }
 
 #[test]
-fn a_sender_hears_of_a_jam_and_of_its_draining() {
-    let mut talks = talker("s", Nanos::from_millis(1));
-    (talks.size, talks.until) = (10_000, 2 * SECOND);
+fn sender_is_notified_of_backpressure_and_draining() {
+    let mut client_machine = talker("s", Nanos::from_millis(1));
+    (client_machine.size, client_machine.until) = (10_000, 2 * SECOND);
     let paused = Echo { pause_after: Some(5), resume_at: Some(3 * SECOND), mute: true, ..Echo::default() };
-    let (world, s, c) = pair(7, paused, talks);
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        stage.run_until(at(2)).unwrap();
-        assert_eq!(echo(stage, s).frames.len(), 5, "the connection is paused");
-        let (sent, left) = (client(stage, c).sent, client(stage, c).left.clone());
+    let (world, s, c) = pair(7, paused, client_machine);
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        sim.run_until(at(2)).unwrap();
+        assert_eq!(echo(sim, s).frames.len(), 5, "the connection is paused");
+        let (sent, left) = (client(sim, c).sent, client(sim, c).left.clone());
         let fits = super::net::WINDOW as u64 / 10_004;
         assert_eq!(left.len() as u64, sent - 5 - fits, "each frame that does not fit is told of");
         assert!(left.windows(2).all(|w| w[0] < w[1]));
-        stage.run_until(at(4)).unwrap();
-        assert_eq!(echo(stage, s).frames.len() as u64, client(stage, c).sent);
-        let drained = &client(stage, c).left[left.len()..];
+        sim.run_until(at(4)).unwrap();
+        assert_eq!(echo(sim, s).frames.len() as u64, client(sim, c).sent);
+        let drained = &client(sim, c).left[left.len()..];
         assert_eq!(drained.last(), Some(&0));
         assert!(drained.windows(2).all(|w| w[0] > w[1]));
     })
@@ -460,58 +462,58 @@ fn a_sender_hears_of_a_jam_and_of_its_draining() {
 }
 
 #[test]
-fn a_stopped_process_takes_nothing_until_it_goes_on() {
+fn paused_process_takes_no_input_until_resumed() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        stage.run_until(at(2)).unwrap();
-        stage.pause(s).await.unwrap();
-        assert_eq!(stage.world().state(s), ProcState::Paused);
-        let taken = echo(stage, s).frames.len();
-        stage.run_until(at(5)).unwrap();
-        assert_eq!(echo(stage, s).frames.len(), taken);
-        assert!(stage.pause(s).await.is_err());
-        stage.resume(s).await.unwrap();
-        assert!(stage.resume(s).await.is_err());
-        stage.run_until(at(6)).unwrap();
-        assert!(echo(stage, s).frames.len() as u64 + 1 >= client(stage, c).sent);
-        assert_eq!(words(&client(stage, c).log).last(), Some(&"connected"));
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        sim.run_until(at(2)).unwrap();
+        sim.pause(s).await.unwrap();
+        assert_eq!(sim.world().state(s), ProcState::Paused);
+        let taken = echo(sim, s).frames.len();
+        sim.run_until(at(5)).unwrap();
+        assert_eq!(echo(sim, s).frames.len(), taken);
+        assert!(sim.pause(s).await.is_err());
+        sim.resume(s).await.unwrap();
+        assert!(sim.resume(s).await.is_err());
+        sim.run_until(at(6)).unwrap();
+        assert!(echo(sim, s).frames.len() as u64 + 1 >= client(sim, c).sent);
+        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connected"));
         // A process that is paused while it starts does not run until it is resumed.
-        stage.kill(s).await.unwrap();
-        stage.start(s).await.unwrap();
-        stage.pause(s).await.unwrap();
-        stage.run_until(at(8)).unwrap();
-        assert!(stage.world().machine::<Echo>(s).is_none());
-        stage.resume(s).await.unwrap();
-        stage.run_until(at(9)).unwrap();
-        assert!(!echo(stage, s).frames.is_empty());
+        sim.kill(s).await.unwrap();
+        sim.start(s).await.unwrap();
+        sim.pause(s).await.unwrap();
+        sim.run_until(at(8)).unwrap();
+        assert!(sim.world().machine::<Echo>(s).is_none());
+        sim.resume(s).await.unwrap();
+        sim.run_until(at(9)).unwrap();
+        assert!(!echo(sim, s).frames.is_empty());
         // SIGKILL ends a stopped process, too.
-        stage.pause(s).await.unwrap();
-        stage.kill(s).await.unwrap();
-        assert_eq!(stage.world().state(s), ProcState::Down);
+        sim.pause(s).await.unwrap();
+        sim.kill(s).await.unwrap();
+        assert_eq!(sim.world().state(s), ProcState::Down);
     })
     .unwrap();
 }
 
 #[test]
 fn work_takes_time() {
-    let mut talks = talker("s", Nanos::from_millis(100));
-    talks.size = 1 << 16;
-    let (world, s, c) = pair(7, Echo { mute: true, ..Echo::default() }, talks);
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(c).await.unwrap();
-        stage.run_until(at(2)).unwrap();
+    let mut client_machine = talker("s", Nanos::from_millis(100));
+    client_machine.size = 1 << 16;
+    let (world, s, c) = pair(7, Echo { mute: true, ..Echo::default() }, client_machine);
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(c).await.unwrap();
+        sim.run_until(at(2)).unwrap();
         let mut busy = 0;
-        while stage.world().now() < at(3) {
-            let frames = echo(stage, s).frames.len();
-            stage.step().unwrap();
-            if echo(stage, s).frames.len() > frames {
-                let ready = stage.world().procs[s.0 as usize].busy_until.unwrap();
+        while sim.world().now() < at(3) {
+            let frames = echo(sim, s).frames.len();
+            sim.step().unwrap();
+            if echo(sim, s).frames.len() > frames {
+                let ready = sim.world().procs[s.0 as usize].busy_until.unwrap();
                 busy += 1;
-                let size = client(stage, c).size as u64;
-                assert_eq!(ready.since(stage.world().now()).0, 10_000 + size * 1_000 / 1024);
+                let size = client(sim, c).size as u64;
+                assert_eq!(ready.since(sim.world().now()).0, 10_000 + size * 1_000 / 1024);
             }
         }
         assert_eq!(busy, 10);
@@ -520,10 +522,10 @@ fn work_takes_time() {
 }
 
 #[test]
-fn bytes_that_are_no_frames_are_put_together_and_oversized_ones_refused() {
+fn partial_frames_are_reassembled_and_oversized_ones_rejected() {
     #[derive(Clone)]
-    struct Odd(u32, Option<ConnId>);
-    impl Machine for Odd {
+    struct RawSender(u32, Option<ConnId>);
+    impl Machine for RawSender {
         fn handle(&mut self, _: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
             match input {
                 Input::Timer => {
@@ -560,60 +562,60 @@ fn bytes_that_are_no_frames_are_put_together_and_oversized_ones_refused() {
         }
     }
     let (mut world, s, _) = pair(7, Echo { mute: true, ..Echo::default() }, every_10ms());
-    let o = world.add_proc(machine("odd", AT_ONCE, WorkCost::NONE, Odd(0, None)));
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.start(o).await.unwrap();
-        stage.run_until(at(2)).unwrap();
-        let frames: Vec<&[u8]> = echo(stage, s).frames.iter().map(|(_, f)| &f[..]).collect();
+    let o = world.add_proc(machine("odd", AT_ONCE, WorkCost::NONE, RawSender(0, None)));
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.start(o).await.unwrap();
+        sim.run_until(at(2)).unwrap();
+        let frames: Vec<&[u8]> = echo(sim, s).frames.iter().map(|(_, f)| &f[..]).collect();
         assert_eq!(frames, [&b"one"[..], b"two", b"three"]);
-        assert_eq!(echo(stage, s).log[1..], ["oversized 2097152"]);
+        assert_eq!(echo(sim, s).log[1..], ["oversized 2097152"]);
     })
     .unwrap();
 }
 
 /// A sequence with every kind of fault, for the digest tests.
-async fn story(
-    stage: &mut Stage,
+async fn mixed_faults(
+    sim: &mut Simulation,
     s: ProcId,
     c: ProcId,
     cloned_at: Option<u64>,
 ) -> (DigestTrail, Option<World>) {
     let mut clone = None;
-    let mut pass = async |stage: &mut Stage, until: u64| {
-        stage.run_until(at(until)).unwrap();
+    let mut pass = async |sim: &mut Simulation, until: u64| {
+        sim.run_until(at(until)).unwrap();
         if cloned_at == Some(until) {
-            clone = Some(stage.world().clone());
+            clone = Some(sim.world().clone());
         }
     };
-    stage.start(s).await.unwrap();
-    stage.start(c).await.unwrap();
-    pass(stage, 2).await;
-    let (hc, hs) = ([stage.world().host("c").unwrap()], [stage.world().host("s").unwrap()]);
-    stage.world_mut().cut(&hc, &hs, Direction::Back, false);
-    pass(stage, 4).await;
-    stage.pause(s).await.unwrap();
-    pass(stage, 5).await;
-    finish(stage, s, c).await;
-    (stage.world().digest(), clone)
+    sim.start(s).await.unwrap();
+    sim.start(c).await.unwrap();
+    pass(sim, 2).await;
+    let (hc, hs) = ([sim.world().host("c").unwrap()], [sim.world().host("s").unwrap()]);
+    sim.world_mut().cut(&hc, &hs, Direction::Back, false);
+    pass(sim, 4).await;
+    sim.pause(s).await.unwrap();
+    pass(sim, 5).await;
+    finish(sim, s, c).await;
+    (sim.world().digest(), clone)
 }
 
 /// The rest of that sequence, from its fifth second on.
-async fn finish(stage: &mut Stage, s: ProcId, c: ProcId) {
-    stage.resume(s).await.unwrap();
-    stage.world_mut().heal_everything();
-    stage.run_until(at(7)).unwrap();
-    stage.power_off(stage.world().host("s").unwrap(), Unsynced::ByChance).await.unwrap();
-    stage.run_until(at(8)).unwrap();
-    stage.start(s).await.unwrap();
-    stage.run_until(at(20)).unwrap();
-    stage.kill(c).await.unwrap();
-    stage.start(c).await.unwrap();
-    stage.run_until(at(60)).unwrap();
+async fn finish(sim: &mut Simulation, s: ProcId, c: ProcId) {
+    sim.resume(s).await.unwrap();
+    sim.world_mut().heal_everything();
+    sim.run_until(at(7)).unwrap();
+    sim.power_off(sim.world().host("s").unwrap(), Unsynced::ByChance).await.unwrap();
+    sim.run_until(at(8)).unwrap();
+    sim.start(s).await.unwrap();
+    sim.run_until(at(20)).unwrap();
+    sim.kill(c).await.unwrap();
+    sim.start(c).await.unwrap();
+    sim.run_until(at(60)).unwrap();
 }
 
 #[test]
-fn alarms_come_after_what_was_made_for_the_same_instant() {
+fn alarms_fire_after_earlier_events_of_the_same_instant() {
     let mut world = World::new(WorldSpec::default());
     let first = world.alarm(at(1));
     let second = world.alarm(at(1));
@@ -623,56 +625,56 @@ fn alarms_come_after_what_was_made_for_the_same_instant() {
 }
 
 #[test]
-fn what_happens_is_told_in_order() {
+fn events_are_emitted_in_order() {
     let (world, s, c) = pair(7, Echo::default(), every_10ms());
-    run(world, async move |stage| {
-        stage.start(s).await.unwrap();
-        stage.run_until(at(1)).unwrap();
-        stage.kill(s).await.unwrap();
-        let told: Vec<String> = stage
+    run(world, async move |sim| {
+        sim.start(s).await.unwrap();
+        sim.run_until(at(1)).unwrap();
+        sim.kill(s).await.unwrap();
+        let events: Vec<String> = sim
             .world_mut()
-            .take_happened()
+            .take_events()
             .into_iter()
-            .map(|h| match h.what {
-                What::Proc(event) => format!("{} {event}", h.proc.unwrap().0),
+            .map(|h| match h.kind {
+                SimEventKind::Proc(event) => format!("{} {event}", h.proc.unwrap().0),
                 other => format!("{other:?}"),
             })
             .collect();
-        assert_eq!(told, ["0 started", "0 running", "0 killed"]);
-        stage.world_mut().set_events_wanted(false);
-        stage.start(c).await.unwrap();
-        assert!(stage.world_mut().take_happened().is_empty());
+        assert_eq!(events, ["0 started", "0 running", "0 killed"]);
+        sim.world_mut().set_events_wanted(false);
+        sim.start(c).await.unwrap();
+        assert!(sim.world_mut().take_events().is_empty());
     })
     .unwrap();
 }
 
 #[test]
-fn what_a_process_did_in_the_step_in_which_it_dies_is_told_and_not_sent() {
+fn dying_process_emits_its_last_events_but_sends_no_frames() {
     for power in [false, true] {
         let (world, s, c) = pair(7, Echo::default(), every_10ms());
-        run(world, async move |stage| {
-            stage.start(s).await.unwrap();
-            stage.start(c).await.unwrap();
-            stage.run_until(at(2)).unwrap();
-            stage.world_mut().take_happened();
-            let heard = echo(stage, s).frames.len();
-            while echo(stage, s).frames.len() == heard {
-                stage.step().unwrap();
+        run(world, async move |sim| {
+            sim.start(s).await.unwrap();
+            sim.start(c).await.unwrap();
+            sim.run_until(at(2)).unwrap();
+            sim.world_mut().take_events();
+            let heard = echo(sim, s).frames.len();
+            while echo(sim, s).frames.len() == heard {
+                sim.step().unwrap();
             }
-            assert!(stage.world_mut().take_happened().is_empty(), "it is still at work");
+            assert!(sim.world_mut().take_events().is_empty(), "it is still at work");
             match power {
                 true => {
-                    let host = stage.world().host("s").unwrap();
-                    stage.power_off(host, Unsynced::ByChance).await.unwrap();
+                    let host = sim.world().host("s").unwrap();
+                    sim.power_off(host, Unsynced::ByChance).await.unwrap();
                 }
-                false => stage.kill(s).await.unwrap(),
+                false => sim.kill(s).await.unwrap(),
             }
-            let told = stage.world_mut().take_happened();
-            let told: Vec<bool> = told.iter().map(|h| matches!(h.what, What::Node(_))).collect();
-            assert_eq!(told, [true, false], "what it did, and then its end");
-            let answered = client(stage, c).round_trips.len();
-            stage.run_until(at(3)).unwrap();
-            assert_eq!(client(stage, c).round_trips.len(), answered);
+            let events = sim.world_mut().take_events();
+            let events: Vec<bool> = events.iter().map(|h| matches!(h.kind, SimEventKind::Node(_))).collect();
+            assert_eq!(events, [true, false], "what it did, and then its end");
+            let answered = client(sim, c).round_trips.len();
+            sim.run_until(at(3)).unwrap();
+            assert_eq!(client(sim, c).round_trips.len(), answered);
         })
         .unwrap();
     }

@@ -20,8 +20,8 @@ impl Assignor {
     pub fn assign(self, group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
         match self {
             Assignor::Range => range(group),
-            Assignor::Uniform if group.is_homogeneous() => uniform(group),
-            Assignor::Uniform => uniform_of_different(group),
+            Assignor::Uniform if group.is_homogeneous() => uniform_homogeneous(group),
+            Assignor::Uniform => uniform_heterogeneous(group),
         }
     }
 }
@@ -62,7 +62,7 @@ impl GroupSpec<'_> {
         }
         (self.partitions.iter())
             .flat_map(|(topic, count)| (0..*count).map(|p| (*topic, p)))
-            .filter(|at| !taken.contains(at))
+            .filter(|partition| !taken.contains(partition))
             .collect()
     }
 
@@ -73,11 +73,11 @@ impl GroupSpec<'_> {
 
 /// Assigns a group whose members all subscribe to the same topics. Each member keeps its partitions up to its
 /// quota, and the rest go to members below their quota.
-fn uniform(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
+fn uniform_homogeneous(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
     let Some(first) = group.members.values().next() else { return SortedMap::new() };
     let topics = &first.topics;
-    let of_topics = topics.iter().map(|topic| group.partitions.get(topic).copied().unwrap_or(0) as usize);
-    let total: usize = of_topics.sum();
+    let counts = topics.iter().map(|topic| group.partitions.get(topic).copied().unwrap_or(0) as usize);
+    let total: usize = counts.sum();
     let quota = total / group.members.len();
     let mut extra = total % group.members.len();
     let mut free: Vec<(Uuid, i32)> =
@@ -119,7 +119,7 @@ fn uniform(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
 
 /// Assigns a group with different subscriptions. Each member keeps its partitions, the rest go to the least
 /// loaded subscriber, and then partitions move as long as that improves the balance.
-fn uniform_of_different(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
+fn uniform_heterogeneous(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
     let ids: Vec<&Arc<str>> = group.members.keys().collect();
     let mut subscribers: SortedMap<Uuid, Vec<usize>> = SortedMap::new();
     for (n, member) in group.members.values().enumerate() {
@@ -146,22 +146,26 @@ fn uniform_of_different(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions
         .collect();
     let share = |topic: &Uuid| (group.partitions[topic] as u64 * 1_000_000) / subscribers[topic].len() as u64;
     order.sort_by_key(|(topic, p)| (core::cmp::Reverse(share(topic)), subscribers[topic].len(), *p, *topic));
-    for at in &order {
-        if !owner.contains_key(at) {
-            let least = subscribers[&at.0].iter().copied().min_by_key(|n| (load[*n], *n));
+    for key in &order {
+        if !owner.contains_key(key) {
+            let least = subscribers[&key.0].iter().copied().min_by_key(|n| (load[*n], *n));
             let least = least.expect("every topic in the order has a subscriber");
-            owner.insert(*at, least);
+            owner.insert(*key, least);
             load[least] += 1;
         }
     }
     // Terminates because each move reduces the sum of the squared loads.
     loop {
         let mut moved = false;
-        for at in &order {
-            let from = owner[at];
-            let to = subscribers[&at.0].iter().copied().min_by_key(|n| (load[*n], *n)).expect("every topic in the order has a subscriber");
+        for key in &order {
+            let from = owner[key];
+            let to = subscribers[&key.0]
+                .iter()
+                .copied()
+                .min_by_key(|n| (load[*n], *n))
+                .expect("every topic in the order has a subscriber");
             if load[to] + 1 < load[from] {
-                owner.insert(*at, to);
+                owner.insert(*key, to);
                 load[to] += 1;
                 load[from] -= 1;
                 moved = true;
@@ -195,19 +199,19 @@ fn range(group: &GroupSpec<'_>) -> SortedMap<Arc<str>, Partitions> {
         let mut kept: SortedSet<i32> = SortedSet::new();
         let mut unfilled: Vec<(&Arc<str>, usize)> = Vec::new();
         for (id, member) in subscribers {
-            let had = member.target.get(topic);
-            let had: Vec<i32> = had.into_iter().flatten().copied().filter(|p| p < count).collect();
-            let mut keep = had.len().min(quota);
-            if had.len() > quota && extra > 0 {
+            let previous = member.target.get(topic);
+            let previous: Vec<i32> = previous.into_iter().flatten().copied().filter(|p| p < count).collect();
+            let mut keep = previous.len().min(quota);
+            if previous.len() > quota && extra > 0 {
                 extra -= 1;
                 keep += 1;
             } else {
                 unfilled.push((id, quota - keep));
             }
             if keep > 0 {
-                kept.extend(&had[..keep]);
+                kept.extend(&previous[..keep]);
                 let target = targets.get_mut(id).expect("every member has a target");
-                target.entry(*topic).or_default().extend(&had[..keep]);
+                target.entry(*topic).or_default().extend(&previous[..keep]);
             }
         }
         let mut free = (0..*count).filter(|p| !kept.contains(p));

@@ -13,7 +13,6 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use rand_core::Rng as _;
-use wire::drive::Nanos;
 use wire::framing::{decode_versioned_or_later, encode_versioned};
 use wire::messages::leave_group_response::MemberResponse;
 use wire::messages::*;
@@ -21,20 +20,21 @@ use wire::records::group::group_metadata_value::MemberMetadata;
 use wire::records::protocol::consumer_protocol_assignment::TopicPartition;
 use wire::records::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use wire::records::{GroupKey, GroupMetadataKey, GroupMetadataValue, GroupValue};
+use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
-use super::super::answers::{respond_join_error, respond_sync};
-use super::super::classic::Classic;
+use super::super::classic::ClassicGroup;
 use super::super::membership::Sender;
-use super::super::rebalance::uuid_text;
-use super::super::{GroupShard, Later};
+use super::super::rebalance::java_uuid_string;
+use super::super::responses::{respond_join_error, respond_sync};
+use super::super::{DeferredEvent, GroupShard};
 use super::assignor::Partitions;
-use super::heartbeat::{Answer, Change, check_size, push_replacement};
+use super::heartbeat::{DeferredResponse, MemberChange, check_size, push_replacement};
 use super::reconcile::Owned;
-use super::records::push_group_gone;
+use super::records::push_group_tombstones;
 use super::state::*;
-use super::{Cx, Pending};
+use super::{Cx, PendingWrite};
 use crate::coordinator::runtime::Records;
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
@@ -44,7 +44,7 @@ const CONSUMER: &str = "consumer";
 
 /// A JoinGroup waiting for its records to be committed.
 #[derive(Clone, Debug)]
-pub struct Joined {
+pub struct PendingJoin {
     token: RequestToken,
     member: Arc<str>,
     epoch: i32,
@@ -53,9 +53,9 @@ pub struct Joined {
     rebalance_timeout_ms: i32,
 }
 
-impl Joined {
-    fn of(token: RequestToken, request: &JoinGroupRequest<'_>, member: &Member, epoch: i32) -> Joined {
-        Joined {
+impl PendingJoin {
+    fn new(token: RequestToken, request: &JoinGroupRequest<'_>, member: &Member, epoch: i32) -> PendingJoin {
+        PendingJoin {
             token,
             member: member.id.clone(),
             epoch,
@@ -68,14 +68,14 @@ impl Joined {
 
 /// A SyncGroup waiting for earlier writes to be committed.
 #[derive(Clone, Debug)]
-pub struct Synced {
+pub struct PendingSync {
     token: RequestToken,
     member: Arc<str>,
 }
 
 /// A LeaveGroup waiting for its records to be committed.
 #[derive(Clone, Debug)]
-pub struct Left {
+pub struct PendingLeave {
     token: RequestToken,
     members: Vec<(String, Option<String>, ErrorCode)>,
 }
@@ -84,8 +84,8 @@ fn millis(ms: i32) -> Nanos {
     Nanos::from_millis(ms.max(0) as u64)
 }
 
-impl Joined {
-    pub(super) fn give(
+impl PendingJoin {
+    pub(super) fn complete(
         self,
         shard: &mut GroupShard,
         cx: &mut Cx<'_, '_>,
@@ -99,9 +99,9 @@ impl Joined {
         if let Some(known) = shard.consumer.groups.get_mut(group) {
             let (session, sync) =
                 (now + millis(self.session_timeout_ms), now + millis(self.rebalance_timeout_ms));
-            known.soft.joins.remove(&self.member);
-            known.soft.sessions.insert(self.member.clone(), session);
-            known.soft.syncs.insert(self.member.clone(), sync);
+            known.transient.joins.remove(&self.member);
+            known.transient.sessions.insert(self.member.clone(), session);
+            known.transient.syncs.insert(self.member.clone(), sync);
             shard.consumer.arm(group, session.min(sync));
         }
         let response = JoinGroupResponse {
@@ -115,8 +115,8 @@ impl Joined {
     }
 }
 
-impl Synced {
-    pub(super) fn give(
+impl PendingSync {
+    pub(super) fn complete(
         self,
         shard: &mut GroupShard,
         cx: &mut Cx<'_, '_>,
@@ -128,8 +128,8 @@ impl Synced {
             let member = known.members.get(&self.member).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?;
             let classic = member.classic.as_ref().ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?;
             let until = cx.now() + millis(classic.session_timeout_ms);
-            known.soft.syncs.remove(&self.member);
-            known.soft.sessions.insert(self.member.clone(), until);
+            known.transient.syncs.remove(&self.member);
+            known.transient.sessions.insert(self.member.clone(), until);
             let protocol = classic.protocols.first().map(|(name, _)| name.clone()).unwrap_or_default();
             Ok((protocol, classic_assignment(cx.image, classic, &owned_partitions(&member.assigned)), until))
         });
@@ -148,8 +148,8 @@ impl Synced {
     }
 }
 
-impl Left {
-    pub(super) fn give(self, cx: &mut Cx<'_, '_>, result: Result<(), ErrorCode>) {
+impl PendingLeave {
+    pub(super) fn complete(self, cx: &mut Cx<'_, '_>, result: Result<(), ErrorCode>) {
         let mut response = LeaveGroupResponse::default();
         if let Err(error) = result {
             response.error_code = error.0;
@@ -173,19 +173,23 @@ fn owned_partitions(owned: &Owned) -> Partitions {
 }
 
 /// Encodes an assignment for a classic member, in the version of its subscription.
-fn classic_assignment(image: &MetadataImage, classic: &ClassicPart, partitions: &Partitions) -> Bytes {
+fn classic_assignment(image: &MetadataImage, classic: &ClassicMemberState, partitions: &Partitions) -> Bytes {
     let metadata = classic.protocols.first().map(|(_, metadata)| metadata.clone()).unwrap_or_default();
-    let spoken = metadata.get(..2).map_or(0, |v| i16::from_be_bytes([v[0], v[1]]));
-    let version = spoken.clamp(0, <ConsumerProtocolAssignment as wire::codec::Record>::MAX_VERSION);
-    let of_topic = |(id, partitions): (&Uuid, &SortedSet<i32>)| {
+    let subscription_version = metadata.get(..2).map_or(0, |v| i16::from_be_bytes([v[0], v[1]]));
+    let version =
+        subscription_version.clamp(0, <ConsumerProtocolAssignment as wire::codec::Record>::MAX_VERSION);
+    let topic_partitions = |(id, partitions): (&Uuid, &SortedSet<i32>)| {
         let topic = image.topics.topic(*id)?.name.to_string();
         Some(TopicPartition { topic, partitions: partitions.iter().copied().collect() })
     };
     let assignment = ConsumerProtocolAssignment {
-        assigned_partitions: partitions.iter().filter_map(of_topic).collect(),
+        assigned_partitions: partitions.iter().filter_map(topic_partitions).collect(),
         user_data: None,
     };
-    Bytes::from(encode_versioned(&assignment, version).expect("topic names are short enough to be encoded in an assignment"))
+    Bytes::from(
+        encode_versioned(&assignment, version)
+            .expect("topic names are short enough to be encoded in an assignment"),
+    )
 }
 
 fn subscription(metadata: &[u8]) -> Option<ConsumerProtocolSubscription> {
@@ -209,12 +213,12 @@ fn policy_allows(cx: &Cx<'_, '_>, direction: &str) -> bool {
 }
 
 /// Converts a classic group into a consumer-protocol group, if that is allowed.
-pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGroup, Refusal> {
+pub(super) fn upgrade(cx: &Cx<'_, '_>, classic: &ClassicGroup) -> Result<ConsumerGroup, GroupError> {
     let limit = cx.ctx.config.static_number("group.consumer.max.size");
     let consumers = classic.protocol_type.as_deref() == Some(CONSUMER);
     if !policy_allows(cx, "upgrade") || !consumers || classic.members.len() as i64 > limit {
         let message = format!("Group {} is not a consumer group.", classic.id);
-        return Err(Refusal::new(ErrorCode::GROUP_ID_NOT_FOUND, message));
+        return Err(GroupError::new(ErrorCode::GROUP_ID_NOT_FOUND, message));
     }
     let mut group = ConsumerGroup::new(classic.id.clone());
     (group.epoch, group.target_epoch) = (classic.generation, classic.generation);
@@ -226,15 +230,15 @@ pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGro
                  malformed.",
                 classic.id
             );
-            Refusal::new(ErrorCode::GROUP_ID_NOT_FOUND, message)
+            GroupError::new(ErrorCode::GROUP_ID_NOT_FOUND, message)
         };
-        let asked = subscription(&member.metadata(&protocol)).ok_or_else(malformed)?;
-        let has = match member.assignment.is_empty() {
+        let subscribed = subscription(&member.metadata(&protocol)).ok_or_else(malformed)?;
+        let current = match member.assignment.is_empty() {
             true => ConsumerProtocolAssignment::default(),
             false => decode_versioned_or_later(&member.assignment).map_err(|_| malformed())?.0,
         };
         let mut target = Partitions::new();
-        for topic in &has.assigned_partitions {
+        for topic in &current.assigned_partitions {
             if let Some(id) = cx.image.topics.id_of(&topic.topic) {
                 // A partition gets one owner, even if the leader assigned it twice.
                 let free = topic.partitions.iter().filter(|p| !group.owners.contains_key(&(id, **p)));
@@ -243,10 +247,10 @@ pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGro
         }
         let mut new = Member::new(member.id.clone());
         new.instance = member.instance.clone();
-        new.rack = asked.rack_id.as_deref().map(Arc::from);
+        new.rack = subscribed.rack_id.as_deref().map(Arc::from);
         new.client_id = member.client_id.clone();
         new.client_host = member.client_host.clone();
-        new.topics = Arc::new(asked.topics.iter().map(|topic| Arc::from(topic.as_str())).collect());
+        new.topics = Arc::new(subscribed.topics.iter().map(|topic| Arc::from(topic.as_str())).collect());
         new.rebalance_timeout_ms = member.rebalance_timeout_ms;
         (new.epoch, new.previous_epoch) = (classic.generation, classic.generation);
         for (topic, partitions) in &target {
@@ -255,9 +259,9 @@ pub(super) fn upgraded(cx: &Cx<'_, '_>, classic: &Classic) -> Result<ConsumerGro
             group.owners.extend(partitions.iter().map(|p| ((*topic, *p), new.id.clone())));
         }
         let protocols = member.protocols.clone();
-        new.classic = Some(ClassicPart { session_timeout_ms: member.session_timeout_ms, protocols });
+        new.classic = Some(ClassicMemberState { session_timeout_ms: member.session_timeout_ms, protocols });
         if let Some(instance) = &new.instance {
-            group.statics.insert(instance.clone(), new.id.clone());
+            group.static_members.insert(instance.clone(), new.id.clone());
         }
         group.targets.insert(new.id.clone(), Arc::new(target));
         group.members.insert(new.id.clone(), new);
@@ -273,27 +277,27 @@ pub(super) fn push_downgrade(
     joining: Option<(&Member, &Arc<str>)>,
     records: &mut Records,
 ) {
-    push_group_gone(records, group);
-    let stay = group.members.values().filter(|m| !leaving.contains(&m.id)).map(|m| (m, &m.id));
+    push_group_tombstones(records, group);
+    let remaining = group.members.values().filter(|m| !leaving.contains(&m.id)).map(|m| (m, &m.id));
     // A member that replaces a static member inherits its target.
-    let all: Vec<(&Member, &Arc<str>)> = stay.chain(joining).collect();
+    let all: Vec<(&Member, &Arc<str>)> = remaining.chain(joining).collect();
     let parts = || all.iter().filter_map(|(m, target)| Some((*m, m.classic.as_ref()?, *target)));
-    let mut known: SortedMap<&Arc<str>, usize> = SortedMap::new();
+    let mut support_counts: SortedMap<&Arc<str>, usize> = SortedMap::new();
     for (_, classic, _) in parts() {
         for (name, _) in &classic.protocols {
-            *known.entry(name).or_default() += 1;
+            *support_counts.entry(name).or_default() += 1;
         }
     }
-    let of_all = |name: &&Arc<str>| known.get(name) == Some(&all.len());
+    let supported_by_all = |name: &&Arc<str>| support_counts.get(name) == Some(&all.len());
     let first = parts().next().map(|(_, classic, _)| classic);
-    let protocol = first.and_then(|c| c.protocols.iter().map(|(name, _)| name).find(of_all));
+    let protocol = first.and_then(|c| c.protocols.iter().map(|(name, _)| name).find(supported_by_all));
     let protocol: Arc<str> = protocol.cloned().unwrap_or_default();
-    let text = |text: &Arc<str>| String::from(&**text);
+    let to_string = |to_string: &Arc<str>| String::from(&**to_string);
     let members = parts().map(|(m, classic, target)| MemberMetadata {
-        member_id: text(&m.id),
-        group_instance_id: m.instance.as_ref().map(text),
-        client_id: text(&m.client_id),
-        client_host: text(&m.client_host),
+        member_id: to_string(&m.id),
+        group_instance_id: m.instance.as_ref().map(to_string),
+        client_id: to_string(&m.client_id),
+        client_host: to_string(&m.client_host),
         rebalance_timeout: m.rebalance_timeout_ms,
         session_timeout: classic.session_timeout_ms,
         subscription: (classic.protocols.iter())
@@ -305,12 +309,12 @@ pub(super) fn push_downgrade(
     let value = GroupValue::GroupMetadata(GroupMetadataValue {
         protocol_type: CONSUMER.to_string(),
         generation: group.epoch,
-        protocol: Some(text(&protocol)),
+        protocol: Some(to_string(&protocol)),
         leader: members.first().map(|m| m.member_id.clone()),
         current_state_timestamp: cx.now_ms(),
         members,
     });
-    let key = GroupKey::GroupMetadata(GroupMetadataKey { group: text(&group.id) });
+    let key = GroupKey::GroupMetadata(GroupMetadataKey { group: to_string(&group.id) });
     let (Ok(key), Ok(value)) = (key.encode(), value.encode(3)) else {
         unreachable!("strings from a request are short enough to be encoded in a record");
     };
@@ -320,33 +324,33 @@ pub(super) fn push_downgrade(
 impl GroupShard {
     /// Returns true if the group is downgraded to the classic protocol when these members leave.
     pub(super) fn may_downgrade(&self, cx: &Cx<'_, '_>, group: &ConsumerGroup, leaving: &[Arc<str>]) -> bool {
-        let stay = group.members.len().saturating_sub(leaving.len()) as i64;
+        let remaining = group.members.len().saturating_sub(leaving.len()) as i64;
         group.only_classic_without(leaving)
             && policy_allows(cx, "downgrade")
-            && stay <= cx.ctx.config.static_number("group.max.size")
+            && remaining <= cx.ctx.config.static_number("group.max.size")
     }
 
     /// Starts the session timers of the members of a group that was just upgraded.
-    pub(super) fn begin_sessions(&mut self, cx: &Cx<'_, '_>, id: &Arc<str>, members: Vec<(Arc<str>, i32)>) {
+    pub(super) fn start_sessions(&mut self, cx: &Cx<'_, '_>, id: &Arc<str>, members: Vec<(Arc<str>, i32)>) {
         for (member, timeout_ms) in members {
             let until = cx.now() + millis(timeout_ms);
-            self.consumer.get_or_create(id).soft.sessions.insert(member, until);
+            self.consumer.get_or_create(id).transient.sessions.insert(member, until);
             self.consumer.arm(id, until);
         }
     }
 
     /// Completes a downgrade. The classic group rebalances, unless the downgrade came from replacing a static
     /// member.
-    pub(super) fn downgraded(
+    pub(super) fn on_downgraded(
         &mut self,
         cx: &mut Cx<'_, '_>,
         group: &Arc<str>,
-        joined: Option<Joined>,
+        joined: Option<PendingJoin>,
         result: Result<(), ErrorCode>,
     ) {
-        self.classic.adopted(cx, group, joined.is_none());
+        self.classic.on_downgraded(cx, group, joined.is_none());
         if let Some(joined) = joined {
-            joined.give(self, cx, group, result);
+            joined.complete(self, cx, group, result);
         }
     }
 
@@ -364,14 +368,14 @@ impl GroupShard {
         if group.members.is_empty() {
             if request.member_id.is_empty() {
                 let mut records = cx.records();
-                push_group_gone(&mut records, group);
-                cx.write(records, Later::Expired);
+                push_group_tombstones(&mut records, group);
+                cx.write(records, DeferredEvent::Expired);
             }
             return true;
         }
         let id = group.id.clone();
-        if let Err(refusal) = self.join_consumer(cx, sender, request, &id) {
-            respond_join_error(cx, sender.token, &request.member_id, refusal.error);
+        if let Err(error) = self.join_consumer(cx, sender, request, &id) {
+            respond_join_error(cx, sender.token, &request.member_id, error.error);
         }
         false
     }
@@ -382,10 +386,10 @@ impl GroupShard {
         sender: Sender<'_>,
         request: &JoinGroupRequest<'_>,
         id: &Arc<str>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), GroupError> {
         let group = &self.consumer.groups[id];
         let unknown = request.member_id.is_empty();
-        let member_id = id_of(cx, request);
+        let member_id = member_id_or_random(cx, request);
         check_join(cx, group, &member_id, request)?;
         if unknown && sender.token.version >= 4 && request.group_instance_id.is_none() {
             // Since version 4, a member without an id is given one and must rejoin with it.
@@ -393,8 +397,9 @@ impl GroupShard {
             return Ok(());
         }
         let metadata = request.protocols.first().map(|p| &*p.metadata).unwrap_or_default();
-        let inconsistent = || Refusal::new(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, "malformed subscription");
-        let asked = subscription(metadata).ok_or_else(inconsistent)?;
+        let inconsistent =
+            || GroupError::new(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, "malformed subscription");
+        let subscribed = subscription(metadata).ok_or_else(inconsistent)?;
         let mut records = cx.records();
         let mut replaced: Option<Arc<str>> = None;
         let mut replacement: Option<Member> = None;
@@ -411,34 +416,44 @@ impl GroupShard {
                     Some(old)
                 }
             },
-            Some(instance) => Some(group.present_static(&member_id, instance)?),
+            Some(instance) => Some(group.current_static_member(&member_id, instance)?),
         };
         let before = replacement.as_ref().or(known);
-        let member = as_asked(before, &member_id, sender, request, &asked);
-        let mut joined = Joined::of(sender.token, request, &member, group.epoch);
-        let gone: Vec<Arc<str>> = replaced.iter().cloned().collect();
+        let member = member_from_join(before, &member_id, sender, request, &subscribed);
+        let mut joined = PendingJoin::new(sender.token, request, &member, group.epoch);
+        let removed: Vec<Arc<str>> = replaced.iter().cloned().collect();
         if let Some(old) = &replaced
-            && self.may_downgrade(cx, group, &gone)
+            && self.may_downgrade(cx, group, &removed)
         {
-            push_downgrade(cx, group, &gone, Some((&member, old)), &mut records);
-            let answer = Answer::Downgraded(Some(joined));
-            let left = alloc::vec![(old.clone(), TOOK_ITS_PLACE)];
-            self.write_consumer(cx, records, Pending { group: id.clone(), answer, joined: Vec::new(), left });
+            push_downgrade(cx, group, &removed, Some((&member, old)), &mut records);
+            let response = DeferredResponse::Downgraded(Some(joined));
+            let left = alloc::vec![(old.clone(), REPLACED_STATIC_MEMBER)];
+            self.write_consumer(
+                cx,
+                records,
+                PendingWrite { group: id.clone(), response, joined: Vec::new(), left },
+            );
             return Ok(());
         }
         if let (Some(old), Some(new)) = (known.filter(|_| replaced.is_some()), &replacement) {
             push_replacement(&mut records, group, old, new);
         }
-        let fresh = !group.members.contains_key(&member_id);
-        let reported = reported(cx.image, &asked);
-        let change = Change { group, before, replaces: replaced.as_ref(), member, reported: Some(&reported) };
-        let outcome = change.carry_out(cx, &mut records)?;
+        let is_new = !group.members.contains_key(&member_id);
+        let reported = reported(cx.image, &subscribed);
+        let change =
+            MemberChange { group, before, replaces: replaced.as_ref(), member, reported: Some(&reported) };
+        let outcome = change.apply(cx, &mut records)?;
         joined.epoch = outcome.member.epoch;
         let session = millis(request.session_timeout_ms);
-        self.heard_of_consumer(cx, id, &outcome, Some(session), replaced.as_ref());
-        let left = replaced.map(|old| (old, TOOK_ITS_PLACE)).into_iter().collect();
-        let joiners = if fresh { alloc::vec![member_id] } else { Vec::new() };
-        let pending = Pending { group: id.clone(), answer: Answer::Join(joined), joined: joiners, left };
+        self.renew_consumer_timers(cx, id, &outcome, Some(session), replaced.as_ref());
+        let left = replaced.map(|old| (old, REPLACED_STATIC_MEMBER)).into_iter().collect();
+        let joiners = if is_new { alloc::vec![member_id] } else { Vec::new() };
+        let pending = PendingWrite {
+            group: id.clone(),
+            response: DeferredResponse::Join(joined),
+            joined: joiners,
+            left,
+        };
         self.write_consumer(cx, records, pending);
         Ok(())
     }
@@ -474,8 +489,8 @@ impl GroupShard {
                 respond_sync(cx, token, None, Err(ErrorCode::REBALANCE_IN_PROGRESS));
             }
             Ok((member, None)) => {
-                let answer = Answer::Sync(Synced { token, member });
-                let pending = Pending { group: id, answer, joined: Vec::new(), left: Vec::new() };
+                let response = DeferredResponse::Sync(PendingSync { token, member });
+                let pending = PendingWrite { group: id, response, joined: Vec::new(), left: Vec::new() };
                 let none = cx.records();
                 self.write_consumer(cx, none, pending);
             }
@@ -498,7 +513,7 @@ impl GroupShard {
             Err(error) => return Some(error),
         };
         let classic = member.classic.as_ref().expect("check_classic returns only classic members");
-        let waits = || {
+        let is_blocked = || {
             (group.target(&member.id).iter()).any(|(topic, partitions)| {
                 let others =
                     |p: &i32| group.owners.get(&(*topic, *p)).is_some_and(|owner| *owner != member.id);
@@ -507,11 +522,11 @@ impl GroupShard {
         };
         let behind = member.epoch < group.target_epoch
             || member.state == MemberState::Unrevoked
-            || member.state == MemberState::Unreleased && !waits();
+            || member.state == MemberState::Unreleased && !is_blocked();
         let (member_id, timeout_ms) = (member.id.clone(), member.rebalance_timeout_ms);
         let until = cx.now() + millis(classic.session_timeout_ms);
         if let Some(group) = self.consumer.groups.get_mut(&id) {
-            group.soft.sessions.insert(member_id.clone(), until);
+            group.transient.sessions.insert(member_id.clone(), until);
         }
         self.consumer.arm(&id, until);
         if behind {
@@ -524,7 +539,7 @@ impl GroupShard {
     fn await_join(&mut self, cx: &Cx<'_, '_>, group: &Arc<str>, member: &Arc<str>, timeout_ms: i32) {
         let until = cx.now() + millis(timeout_ms);
         if let Some(known) = self.consumer.groups.get_mut(group) {
-            known.soft.joins.entry(member.clone()).or_insert(until);
+            known.transient.joins.entry(member.clone()).or_insert(until);
         }
         self.consumer.arm(group, until);
     }
@@ -538,20 +553,21 @@ impl GroupShard {
     ) -> bool {
         let Some(group) = self.consumer.get(&request.group_id) else { return true };
         let id = group.id.clone();
-        let who: Vec<(&str, Option<&str>)> = match token.version {
+        let identities: Vec<(&str, Option<&str>)> = match token.version {
             ..3 => alloc::vec![(&*request.member_id, None)],
             _ => request.members.iter().map(|m| (&*m.member_id, m.group_instance_id.as_deref())).collect(),
         };
-        let mut gone: Vec<(Arc<str>, &'static str)> = Vec::new();
+        let mut removed: Vec<(Arc<str>, &'static str)> = Vec::new();
         let mut members = Vec::new();
-        for (member, instance) in who {
+        for (member, instance) in identities {
             let found = match instance {
                 None => group.member(member),
                 Some(instance) if member.is_empty() => {
-                    let unknown = || Refusal::new(ErrorCode::UNKNOWN_MEMBER_ID, "the instance id is unknown");
+                    let unknown =
+                        || GroupError::new(ErrorCode::UNKNOWN_MEMBER_ID, "the instance id is unknown");
                     group.static_member(instance).ok_or_else(unknown)
                 }
-                Some(instance) => group.present_static(member, instance),
+                Some(instance) => group.current_static_member(member, instance),
             };
             let found = found.map_err(|refusal| refusal.error);
             let found = found.and_then(|m| m.classic.as_ref().map(|_| m).ok_or(ErrorCode::UNKNOWN_MEMBER_ID));
@@ -559,61 +575,65 @@ impl GroupShard {
             let name = found.as_ref().map_or(member, |m| &*m.id);
             members.push((name.to_string(), instance.map(ToString::to_string), error));
             if let Ok(found) = found
-                && !gone.iter().any(|(id, _)| *id == found.id)
+                && !removed.iter().any(|(id, _)| *id == found.id)
             {
-                gone.push((found.id.clone(), "the member left"));
+                removed.push((found.id.clone(), "the member left"));
             }
         }
-        let left = Left { token, members };
-        match gone.is_empty() {
-            true => left.give(cx, Ok(())),
-            false => self.fence(cx, &id, gone, Answer::Leave(left)),
+        let left = PendingLeave { token, members };
+        match removed.is_empty() {
+            true => left.complete(cx, Ok(())),
+            false => self.fence(cx, &id, removed, DeferredResponse::Leave(left)),
         }
         false
     }
 }
 
 /// Reason reported when a static member is replaced.
-const TOOK_ITS_PLACE: &str = "another one with its instance id took its place";
+const REPLACED_STATIC_MEMBER: &str = "another one with its instance id took its place";
 
 fn check_join(
     cx: &Cx<'_, '_>,
     group: &ConsumerGroup,
     member: &str,
     request: &JoinGroupRequest<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), GroupError> {
     let limit = |name: &str| cx.ctx.config.static_number(name);
     let session = i64::from(request.session_timeout_ms);
     let allowed = limit("group.min.session.timeout.ms")..=limit("group.max.session.timeout.ms");
     if !allowed.contains(&session) {
-        return Err(Refusal::new(ErrorCode::INVALID_SESSION_TIMEOUT, "the session timeout is out of bounds"));
+        return Err(GroupError::new(
+            ErrorCode::INVALID_SESSION_TIMEOUT,
+            "the session timeout is out of bounds",
+        ));
     }
     check_size(cx, group, member)?;
-    let knows = |name: &str| {
+    let all_support = |name: &str| {
         let classic = group.members.values().filter(|m| *m.id != *member).filter_map(|m| m.classic.as_ref());
         classic.into_iter().all(|classic| classic.protocols.iter().any(|(known, _)| **known == *name))
     };
-    let supported = *request.protocol_type == *CONSUMER && request.protocols.iter().any(|p| knows(&p.name));
+    let supported =
+        *request.protocol_type == *CONSUMER && request.protocols.iter().any(|p| all_support(&p.name));
     if !supported {
         let message = format!("Member {member}'s protocols are not supported.");
-        return Err(Refusal::new(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, message));
+        return Err(GroupError::new(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, message));
     }
     Ok(())
 }
 
 /// Returns the member updated from its JoinGroup request.
-fn as_asked(
+fn member_from_join(
     before: Option<&Member>,
     id: &Arc<str>,
     sender: Sender<'_>,
     request: &JoinGroupRequest<'_>,
-    asked: &ConsumerProtocolSubscription,
+    subscribed: &ConsumerProtocolSubscription,
 ) -> Member {
     let mut member = before.cloned().unwrap_or_else(|| Member::new(id.clone()));
     if let Some(instance) = request.group_instance_id.as_deref() {
         member.instance = Some(Arc::from(instance));
     }
-    if let Some(rack) = asked.rack_id.as_deref().filter(|rack| !rack.is_empty()) {
+    if let Some(rack) = subscribed.rack_id.as_deref().filter(|rack| !rack.is_empty()) {
         member.rack = Some(Arc::from(rack));
     }
     let timeout =
@@ -621,7 +641,8 @@ fn as_asked(
     if timeout != -1 {
         member.rebalance_timeout_ms = timeout;
     }
-    let names: SortedSet<Arc<str>> = asked.topics.iter().map(|topic| Arc::from(topic.as_str())).collect();
+    let names: SortedSet<Arc<str>> =
+        subscribed.topics.iter().map(|topic| Arc::from(topic.as_str())).collect();
     if *member.topics != names {
         member.topics = Arc::new(names);
     }
@@ -632,14 +653,14 @@ fn as_asked(
     let protocols = (request.protocols.iter())
         .map(|p| (Arc::from(&*p.name), Bytes::copy_from_slice(&p.metadata)))
         .collect();
-    member.classic = Some(ClassicPart { session_timeout_ms: request.session_timeout_ms, protocols });
+    member.classic = Some(ClassicMemberState { session_timeout_ms: request.session_timeout_ms, protocols });
     member
 }
 
 /// Returns the owned partitions that a subscription reports.
-fn reported(image: &MetadataImage, asked: &ConsumerProtocolSubscription) -> Partitions {
+fn reported(image: &MetadataImage, subscribed: &ConsumerProtocolSubscription) -> Partitions {
     let mut all = Partitions::new();
-    for topic in &asked.owned_partitions {
+    for topic in &subscribed.owned_partitions {
         if let Some(id) = image.topics.id_of(&topic.topic) {
             all.entry(id).or_default().extend(&topic.partitions);
         }
@@ -656,9 +677,9 @@ fn check_classic<'g>(
 ) -> Result<&'g Member, ErrorCode> {
     let known = match instance {
         None => group.member(member),
-        Some(instance) => group.present_static(member, instance),
+        Some(instance) => group.current_static_member(member, instance),
     };
-    let known = known.map_err(|refusal| refusal.error)?;
+    let known = known.map_err(|error| error.error)?;
     if known.classic.is_none() {
         return Err(ErrorCode::UNKNOWN_MEMBER_ID);
     }
@@ -669,11 +690,11 @@ fn check_classic<'g>(
 }
 
 /// Returns the id of a joining member, generating a random one if it has none.
-fn id_of(cx: &mut Cx<'_, '_>, request: &JoinGroupRequest<'_>) -> Arc<str> {
+fn member_id_or_random(cx: &mut Cx<'_, '_>, request: &JoinGroupRequest<'_>) -> Arc<str> {
     if !request.member_id.is_empty() {
         return Arc::from(&*request.member_id);
     }
     let mut bytes = [0; 16];
     cx.ctx.rng.fill_bytes(&mut bytes);
-    Arc::from(uuid_text(&Uuid::from_random(bytes)))
+    Arc::from(java_uuid_string(&Uuid::from_random(bytes)))
 }

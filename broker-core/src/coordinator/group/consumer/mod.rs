@@ -25,13 +25,13 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos};
 use wire::messages::consumer_group_describe_response as described;
 use wire::records::{GroupKey, GroupValue};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
-use super::{GroupShard, Later};
+use super::{DeferredEvent, GroupShard};
 use crate::config::{Dynamic, NodeConfig};
 use crate::coordinator::runtime::{Records, ShardCx};
 use crate::event::{Event, GroupAssignment, SESSION_EXPIRED, TopicPartition};
@@ -40,15 +40,15 @@ use assignor::{Assignor, Partitions};
 use reconcile::Owned;
 use state::{ConsumerGroup, Member};
 
-use heartbeat::Answer;
+use heartbeat::DeferredResponse;
 
-type Cx<'c, 'n> = ShardCx<'c, 'n, Later>;
+type Cx<'c, 'n> = ShardCx<'c, 'n, DeferredEvent>;
 
 /// Continuation of a write to a consumer-protocol group.
 #[derive(Clone, Debug)]
-pub struct Pending {
+pub struct PendingWrite {
     group: Arc<str>,
-    answer: Answer,
+    response: DeferredResponse,
     joined: Vec<Arc<str>>,
     left: Vec<(Arc<str>, &'static str)>,
 }
@@ -62,10 +62,10 @@ pub(super) fn is_enabled(config: &NodeConfig, image: &MetadataImage) -> bool {
 
 /// Returns a group's setting, falling back to the broker's.
 fn group_setting(config: &NodeConfig, image: &MetadataImage, group: &str, name: &str) -> i64 {
-    let own =
+    let group_value =
         image.configs.value(ResourceType::Group, group, name).and_then(|value| value.trim().parse().ok());
-    let of_broker = || Dynamic::of_broker(&image.configs, config.node_id);
-    own.unwrap_or_else(|| config.node_number(of_broker(), &format!("group.{name}")))
+    let broker_overrides = || Dynamic::for_broker(&image.configs, config.node_id);
+    group_value.unwrap_or_else(|| config.node_number(broker_overrides(), &format!("group.{name}")))
 }
 
 fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> Nanos {
@@ -75,7 +75,7 @@ fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> N
 /// Returns the broker's assignors, the default first.
 fn assignors(config: &NodeConfig) -> Vec<Assignor> {
     let names = config.node_value(Default::default(), "group.consumer.assignors").unwrap_or("uniform,range");
-    let known: Vec<Assignor> = names.split(',').filter_map(Assignor::configured).collect();
+    let known: Vec<Assignor> = names.split(',').filter_map(Assignor::from_config).collect();
     if known.is_empty() { alloc::vec![Assignor::Uniform, Assignor::Range] } else { known }
 }
 
@@ -108,7 +108,7 @@ impl ConsumerGroups {
 
     fn arm(&mut self, group: &str, at: Instant) {
         if let Some(group) = self.groups.get_mut(group) {
-            group.soft.arm(at);
+            group.transient.arm(at);
             self.due = Some(self.due.map_or(at, |due| due.min(at)));
         }
     }
@@ -183,35 +183,35 @@ impl ConsumerGroups {
     }
 
     /// Starts all members' session timers once loading is complete.
-    pub fn loaded(&mut self, cx: &mut Cx<'_, '_>) {
+    pub fn on_loaded(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         for group in self.groups.values_mut() {
             let session = session_timeout(cx.ctx.config, cx.image, &group.id);
             for member in group.members.values() {
                 // Classic members also get the group's session timeout until they make contact, and a static
                 // member that left temporarily must return within it.
-                group.soft.sessions.insert(member.id.clone(), now + session);
+                group.transient.sessions.insert(member.id.clone(), now + session);
                 if member.state == state::MemberState::Unrevoked {
                     let until = now + Nanos::from_millis(member.rebalance_timeout_ms.max(0) as u64);
-                    group.soft.revocations.insert(member.id.clone(), (member.epoch, until));
+                    group.transient.revocations.insert(member.id.clone(), (member.epoch, until));
                 }
             }
-            group.soft.stale = true;
-            group.soft.due = group.soft.next_due();
-            group.soft.told_state = Some(group.state());
-            group.soft.told_version = group.version;
+            group.transient.stale = true;
+            group.transient.due = group.transient.next_due();
+            group.transient.emitted_state = Some(group.state());
+            group.transient.emitted_version = group.version;
             if !group.members.is_empty() {
-                tell_assignments(cx, group);
+                emit_assignments(cx, group);
             }
         }
-        self.due = self.groups.values().filter_map(|group| group.soft.due).min();
+        self.due = self.groups.values().filter_map(|group| group.transient.due).min();
     }
 
     /// Marks all groups stale after a topic change, so that their next heartbeat checks their subscribed
     /// topics.
-    pub fn topics_changed(&mut self) {
+    pub fn on_topics_changed(&mut self) {
         for group in self.groups.values_mut() {
-            group.soft.stale = true;
+            group.transient.stale = true;
         }
     }
 }
@@ -226,7 +226,7 @@ fn replay_regex(
         Some(value) => {
             let topics: SortedSet<Arc<str>> =
                 value.topics.iter().map(|topic| Arc::from(topic.as_str())).collect();
-            let resolved = state::Resolved { topics: Arc::new(topics), version: value.version };
+            let resolved = state::ResolvedRegex { topics: Arc::new(topics), version: value.version };
             group.regexes.insert(Arc::from(regex), resolved);
         }
     }
@@ -234,35 +234,35 @@ fn replay_regex(
 
 impl GroupShard {
     /// Writes a group's records. `pending` completes when they are committed.
-    fn write_consumer(&mut self, cx: &mut Cx<'_, '_>, records: Records, pending: Pending) {
-        cx.write(records, Later::Consumer(Box::new(pending)));
+    fn write_consumer(&mut self, cx: &mut Cx<'_, '_>, records: Records, pending: PendingWrite) {
+        cx.write(records, DeferredEvent::Consumer(Box::new(pending)));
     }
 
     /// Completes a write that was committed or has failed.
-    pub(super) fn consumer_stored(
+    pub(super) fn on_consumer_write(
         &mut self,
         cx: &mut Cx<'_, '_>,
-        pending: Pending,
+        pending: PendingWrite,
         result: Result<(), ErrorCode>,
     ) {
-        let Pending { group: id, answer, joined, left } = pending;
+        let PendingWrite { group: id, response, joined, left } = pending;
         match result {
-            Ok(()) => self.tell_consumer(cx, &id, &joined, &left),
-            Err(_) => self.keep_watching(cx, &id),
+            Ok(()) => self.emit_consumer_events(cx, &id, &joined, &left),
+            Err(_) => self.restore_timers(cx, &id),
         }
-        answer.give(self, cx, &id, result);
+        response.complete(self, cx, &id, result);
     }
 
-    fn tell_consumer(
+    fn emit_consumer_events(
         &mut self,
         cx: &mut Cx<'_, '_>,
         id: &Arc<str>,
         joined: &[Arc<str>],
         left: &[(Arc<str>, &'static str)],
     ) {
-        for (member, why) in left {
+        for (member, reason) in left {
             let (group, member) = (id.clone(), member.clone());
-            cx.event(|| Event::GroupMemberLeft { group, member, why: Arc::from(*why) });
+            cx.event(|| Event::GroupMemberLeft { group, member, reason: Arc::from(*reason) });
         }
         let Some(group) = self.consumer.groups.get_mut(id) else { return };
         for member in joined.iter().filter_map(|member| group.members.get(member)) {
@@ -274,31 +274,31 @@ impl GroupShard {
             });
         }
         let state = group.state();
-        if group.soft.told_state != Some(state) {
-            let (from, generation) = (group.soft.told_state.replace(state), group.epoch);
+        if group.transient.emitted_state != Some(state) {
+            let (from, generation) = (group.transient.emitted_state.replace(state), group.epoch);
             cx.event(|| Event::GroupStateChanged { group: id.clone(), from, to: state, generation });
         }
-        if group.soft.told_version != group.version {
-            group.soft.told_version = group.version;
-            tell_assignments(cx, group);
+        if group.transient.emitted_version != group.version {
+            group.transient.emitted_version = group.version;
+            emit_assignments(cx, group);
         }
     }
 
     /// Repairs the timers after a failed write: members that it would have removed remain, and a group that
     /// it would have created does not exist.
-    fn keep_watching(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) {
+    fn restore_timers(&mut self, cx: &mut Cx<'_, '_>, id: &Arc<str>) {
         let Some(group) = self.consumer.groups.get_mut(id) else { return };
         if group.epoch == 0 && group.members.is_empty() {
             self.consumer.groups.remove(id);
             return;
         }
-        group.soft.stale = true;
+        group.transient.stale = true;
         let until = cx.now() + session_timeout(cx.ctx.config, cx.image, id);
         for member in group.members.keys() {
-            group.soft.sessions.entry(member.clone()).or_insert(until);
+            group.transient.sessions.entry(member.clone()).or_insert(until);
         }
         let members = &group.members;
-        group.soft.sessions.retain(|member, _| members.contains_key(member));
+        group.transient.sessions.retain(|member, _| members.contains_key(member));
         self.consumer.arm(id, until);
     }
 
@@ -306,70 +306,71 @@ impl GroupShard {
     pub(super) fn consumer_on_timer(&mut self, cx: &mut Cx<'_, '_>) {
         let now = cx.now();
         let due: Vec<Arc<str>> = (self.consumer.groups.values())
-            .filter(|group| group.soft.due.is_some_and(|at| at <= now))
+            .filter(|group| group.transient.due.is_some_and(|at| at <= now))
             .map(|group| group.id.clone())
             .collect();
         for id in due {
-            let group = self.consumer.groups.get_mut(&id).expect("the id was collected from the groups above");
-            let late = take_late(group, now);
-            if !late.is_empty() {
-                self.fence(cx, &id, late, Answer::Nobody);
+            let group =
+                self.consumer.groups.get_mut(&id).expect("the id was collected from the groups above");
+            let expired = take_expired(group, now);
+            if !expired.is_empty() {
+                self.fence(cx, &id, expired, DeferredResponse::None);
             }
             if let Some(group) = self.consumer.groups.get_mut(&id) {
-                group.soft.due = group.soft.next_due();
+                group.transient.due = group.transient.next_due();
             }
         }
-        self.consumer.due = self.consumer.groups.values().filter_map(|group| group.soft.due).min();
+        self.consumer.due = self.consumer.groups.values().filter_map(|group| group.transient.due).min();
     }
 }
 
 /// Removes the expired timers and returns their members, each with the reason.
-fn take_late(group: &mut ConsumerGroup, now: Instant) -> Vec<(Arc<str>, &'static str)> {
-    let mut late: SortedMap<Arc<str>, &'static str> = SortedMap::new();
+fn take_expired(group: &mut ConsumerGroup, now: Instant) -> Vec<(Arc<str>, &'static str)> {
+    let mut expired: SortedMap<Arc<str>, &'static str> = SortedMap::new();
     let members = &group.members;
-    let mut take = |timers: &mut SortedMap<Arc<str>, Instant>, why: &'static str| {
+    let mut take = |timers: &mut SortedMap<Arc<str>, Instant>, reason: &'static str| {
         timers.retain(|member, at| {
             if *at <= now && members.contains_key(member) {
-                late.insert(member.clone(), why);
+                expired.insert(member.clone(), reason);
             }
             *at > now
         });
     };
-    take(&mut group.soft.syncs, "it did not ask for its assignment in time");
-    take(&mut group.soft.joins, "it did not join again in time");
-    take(&mut group.soft.sessions, SESSION_EXPIRED);
-    group.soft.revocations.retain(|member, (epoch, at)| {
-        let waits = |m: &Member| m.state == state::MemberState::Unrevoked && m.epoch == *epoch;
-        if *at <= now && members.get(member).is_some_and(waits) {
-            late.entry(member.clone()).or_insert("it did not give partitions up in time");
+    take(&mut group.transient.syncs, "it did not ask for its assignment in time");
+    take(&mut group.transient.joins, "it did not join again in time");
+    take(&mut group.transient.sessions, SESSION_EXPIRED);
+    group.transient.revocations.retain(|member, (epoch, at)| {
+        let is_revoking = |m: &Member| m.state == state::MemberState::Unrevoked && m.epoch == *epoch;
+        if *at <= now && members.get(member).is_some_and(is_revoking) {
+            expired.entry(member.clone()).or_insert("it did not give partitions up in time");
         }
         *at > now
     });
-    late.into_iter().collect()
+    expired.into_iter().collect()
 }
 
 /// Resolves topic ids to names, omitting deleted topics.
-fn named(image: &MetadataImage, owned: &Owned) -> Vec<TopicPartition> {
-    let of_topic = |(id, partitions): (&Uuid, &SortedMap<i32, i32>)| {
+fn with_topic_names(image: &MetadataImage, owned: &Owned) -> Vec<TopicPartition> {
+    let topic_partitions = |(id, partitions): (&Uuid, &SortedMap<i32, i32>)| {
         let name = image.topics.topic(*id).map(|topic| topic.name.clone());
         let one = |(p, topic): (i32, Arc<str>)| TopicPartition { topic, partition: p };
         let all = partitions.keys().filter_map(|p| Some((*p, name.clone()?))).map(one);
         all.collect::<Vec<_>>()
     };
-    owned.iter().flat_map(of_topic).collect()
+    owned.iter().flat_map(topic_partitions).collect()
 }
 
 /// Returns the partitions assigned to each member.
 pub(super) fn assignments(image: &MetadataImage, group: &ConsumerGroup) -> Vec<GroupAssignment> {
-    let of_member = |m: &Member| GroupAssignment {
+    let member_assignment = |m: &Member| GroupAssignment {
         member: m.id.clone(),
         client_id: m.client_id.clone(),
-        partitions: named(image, &m.assigned),
+        partitions: with_topic_names(image, &m.assigned),
     };
-    group.members.values().map(of_member).collect()
+    group.members.values().map(member_assignment).collect()
 }
 
-fn tell_assignments(cx: &mut Cx<'_, '_>, group: &ConsumerGroup) {
+fn emit_assignments(cx: &mut Cx<'_, '_>, group: &ConsumerGroup) {
     let image = cx.image;
     cx.event(|| Event::GroupAssigned {
         group: group.id.clone(),
@@ -379,7 +380,7 @@ fn tell_assignments(cx: &mut Cx<'_, '_>, group: &ConsumerGroup) {
 }
 
 /// Returns the assignor that most members prefer, or the broker's default.
-fn preferred<'m>(config: &NodeConfig, members: impl Iterator<Item = &'m Member>) -> Assignor {
+fn preferred_assignor<'m>(config: &NodeConfig, members: impl Iterator<Item = &'m Member>) -> Assignor {
     let mut votes: SortedMap<&Arc<str>, usize> = SortedMap::new();
     for member in members {
         if let Some(name) = &member.assignor {
@@ -388,7 +389,7 @@ fn preferred<'m>(config: &NodeConfig, members: impl Iterator<Item = &'m Member>)
     }
     let most = votes.values().copied().max();
     let winner =
-        votes.into_iter().find(|(_, n)| Some(*n) == most).and_then(|(name, _)| Assignor::named(name));
+        votes.into_iter().find(|(_, n)| Some(*n) == most).and_then(|(name, _)| Assignor::from_name(name));
     winner.unwrap_or_else(|| assignors(config)[0])
 }
 
@@ -431,7 +432,7 @@ pub(super) fn describe<'s>(
         group_state: Cow::Borrowed(group.state()),
         group_epoch: group.epoch,
         assignment_epoch: group.target_epoch,
-        assignor_name: Cow::Owned(preferred(config, group.members.values()).name().to_string()),
+        assignor_name: Cow::Owned(preferred_assignor(config, group.members.values()).name().to_string()),
         members: group.members.values().map(member).collect(),
         ..described::DescribedGroup::default()
     }
@@ -457,15 +458,19 @@ impl ConsumerGroup {
         if !transactional && known.classic.is_none() && version < 9 {
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
-        let had_then = |(topic, partition): (Uuid, i32)| {
-            let of = |owned: &Owned| owned.get(&topic).and_then(|of_topic| of_topic.get(&partition)).copied();
-            of(&known.assigned).or_else(|| of(&known.revoking)).is_some_and(|since| since <= epoch)
+        let owned_since_epoch = |(topic, partition): (Uuid, i32)| {
+            let assigned_epoch = |owned: &Owned| {
+                owned.get(&topic).and_then(|topic_partitions| topic_partitions.get(&partition)).copied()
+            };
+            assigned_epoch(&known.assigned)
+                .or_else(|| assigned_epoch(&known.revoking))
+                .is_some_and(|since| since <= epoch)
         };
-        match epoch == known.epoch || epoch < known.epoch && partitions.all(had_then) {
+        match epoch == known.epoch || epoch < known.epoch && partitions.all(owned_since_epoch) {
             true => Ok(()),
             // TxnOffsetCommit has no error code for a stale member epoch.
             false if transactional => Err(ErrorCode::ILLEGAL_GENERATION),
-            false => Err(known.error_of_epoch()),
+            false => Err(known.epoch_mismatch_error()),
         }
     }
 
@@ -475,11 +480,11 @@ impl ConsumerGroup {
             return Ok(());
         }
         let known = self.members.get(member.unwrap_or("")).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?;
-        if known.epoch == epoch { Ok(()) } else { Err(known.error_of_epoch()) }
+        if known.epoch == epoch { Ok(()) } else { Err(known.epoch_mismatch_error()) }
     }
 
     /// Appends tombstones for the whole group.
-    pub(super) fn push_gone(&self, records: &mut Records) {
-        records::push_group_gone(records, self);
+    pub(super) fn push_tombstones(&self, records: &mut Records) {
+        records::push_group_tombstones(records, self);
     }
 }

@@ -20,7 +20,7 @@ use super::state::{Member, MemberState};
 pub type Owned = SortedMap<Uuid, SortedMap<i32, i32>>;
 
 /// The target that a member is reconciled with.
-pub struct Goal<'a> {
+pub struct ReconcileTarget<'a> {
     /// The epoch of the target assignment.
     pub epoch: i32,
     /// The member's target assignment.
@@ -36,58 +36,60 @@ pub struct Goal<'a> {
 impl Member {
     /// Returns the member after its next step, or unchanged if it must wait. Handles changes of both the
     /// target and the subscription.
-    pub fn reconciled(&self, goal: &Goal<'_>) -> Member {
+    pub fn reconciled(&self, goal: &ReconcileTarget<'_>) -> Member {
         match self.state {
-            MemberState::Stable if self.epoch == goal.epoch => self.only_subscribed(goal),
-            MemberState::Unrevoked if still_has(goal.reported, &self.revoking) => self.only_subscribed(goal),
+            MemberState::Stable if self.epoch == goal.epoch => self.revoke_unsubscribed(goal),
+            MemberState::Unrevoked if owns_revoked(goal.reported, &self.revoking) => {
+                self.revoke_unsubscribed(goal)
+            }
             MemberState::Stable | MemberState::Unrevoked | MemberState::Unreleased => self.next(goal),
         }
     }
 
     /// Revokes the partitions of topics that the member no longer subscribes to, without waiting for a new
     /// target.
-    fn only_subscribed(&self, goal: &Goal<'_>) -> Member {
+    fn revoke_unsubscribed(&self, goal: &ReconcileTarget<'_>) -> Member {
         if self.assigned.keys().all(|topic| goal.subscribed.contains(topic)) {
             return self.clone();
         }
         let mut member = self.clone();
-        let (assigned, gone): (Owned, Owned) =
+        let (assigned, unsubscribed): (Owned, Owned) =
             core::mem::take(&mut member.assigned).into_iter().partition(|(t, _)| goal.subscribed.contains(t));
         member.assigned = assigned;
         let mut revoking = self.revoking.clone();
-        for (topic, partitions) in gone {
+        for (topic, partitions) in unsubscribed {
             revoking.entry(topic).or_default().extend(partitions);
         }
-        if still_has(goal.reported, &revoking) {
+        if owns_revoked(goal.reported, &revoking) {
             member.state = MemberState::Unrevoked;
             member.revoking = revoking;
         }
         member.moved_to(self.epoch)
     }
 
-    fn next(&self, goal: &Goal<'_>) -> Member {
-        let nothing = SortedSet::new();
-        let target_of = |topic: &Uuid| match goal.subscribed.contains(topic) {
-            true => goal.target.get(topic).unwrap_or(&nothing),
-            false => &nothing,
+    fn next(&self, goal: &ReconcileTarget<'_>) -> Member {
+        let empty = SortedSet::new();
+        let topic_target = |topic: &Uuid| match goal.subscribed.contains(topic) {
+            true => goal.target.get(topic).unwrap_or(&empty),
+            false => &empty,
         };
         let (mut assigned, mut revoking) = (Owned::new(), Owned::new());
         for (topic, partitions) in &self.assigned {
-            let target = target_of(topic);
+            let target = topic_target(topic);
             for (partition, epoch) in partitions {
                 let into = if target.contains(partition) { &mut assigned } else { &mut revoking };
                 into.entry(*topic).or_default().insert(*partition, *epoch);
             }
         }
         let mut member = self.clone();
-        if !revoking.is_empty() && still_has(goal.reported, &revoking) {
+        if !revoking.is_empty() && owns_revoked(goal.reported, &revoking) {
             (member.state, member.assigned, member.revoking) = (MemberState::Unrevoked, assigned, revoking);
             return member.moved_to(self.epoch);
         }
         let mut unreleased = false;
         for topic in goal.target.keys() {
-            for partition in target_of(topic) {
-                if assigned.get(topic).is_some_and(|of_topic| of_topic.contains_key(partition)) {
+            for partition in topic_target(topic) {
+                if assigned.get(topic).is_some_and(|partitions| partitions.contains_key(partition)) {
                     continue;
                 }
                 if (goal.is_free)(*topic, *partition) {
@@ -112,9 +114,9 @@ impl Member {
 
 /// Returns true if the member still reports a partition that it must revoke. A member that reports nothing is
 /// assumed to own them.
-fn still_has(reported: Option<&Partitions>, revoking: &Owned) -> bool {
+fn owns_revoked(reported: Option<&Partitions>, revoking: &Owned) -> bool {
     let Some(reported) = reported else { return true };
     (revoking.iter()).any(|(topic, partitions)| {
-        reported.get(topic).is_some_and(|has| partitions.keys().any(|p| has.contains(p)))
+        reported.get(topic).is_some_and(|owned| partitions.keys().any(|p| owned.contains(p)))
     })
 }

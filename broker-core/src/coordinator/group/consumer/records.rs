@@ -12,7 +12,7 @@ use wire::sorted::SortedSet;
 
 use super::assignor::Partitions;
 use super::reconcile::Owned;
-use super::state::{ConsumerGroup, Member, Resolved};
+use super::state::{ConsumerGroup, Member, ResolvedRegex};
 use crate::coordinator::runtime::Records;
 
 fn text(text: &Arc<str>) -> String {
@@ -91,11 +91,11 @@ pub fn push_epoch(records: &mut Records, group: &str, epoch: i32, metadata_hash:
 
 /// Appends a member's target assignment.
 pub fn push_target(records: &mut Records, group: &str, member: &str, target: &Partitions) {
-    let of_topic = |(topic_id, partitions): (&wire::Uuid, &SortedSet<i32>)| TopicPartition {
+    let topic_partition = |(topic_id, partitions): (&wire::Uuid, &SortedSet<i32>)| TopicPartition {
         topic_id: *topic_id,
         partitions: partitions.iter().copied().collect(),
     };
-    let topic_partitions = target.iter().map(of_topic).collect();
+    let topic_partitions = target.iter().map(topic_partition).collect();
     let value = ConsumerGroupTargetAssignmentMemberValue { topic_partitions };
     let value = GroupValue::ConsumerGroupTargetAssignmentMember(value);
     push(records, &target_key(group, member), Some(&value));
@@ -136,7 +136,7 @@ pub fn push_current(records: &mut Records, group: &str, member: &Member) {
 }
 
 /// Appends the topics that a regular expression resolves to.
-pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &Resolved, now_ms: i64) {
+pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &ResolvedRegex, now_ms: i64) {
     let value = ConsumerGroupRegularExpressionValue {
         topics: resolved.topics.iter().map(text).collect(),
         version: resolved.version,
@@ -147,19 +147,19 @@ pub fn push_regex(records: &mut Records, group: &str, regex: &str, resolved: &Re
 }
 
 /// Appends the tombstone of a regular expression that is no longer used.
-pub fn push_regex_gone(records: &mut Records, group: &str, regex: &str) {
+pub fn push_regex_tombstone(records: &mut Records, group: &str, regex: &str) {
     push(records, &regex_key(group, regex), None);
 }
 
 /// Appends the tombstones of a member.
-pub fn push_member_gone(records: &mut Records, group: &str, member: &str) {
+pub fn push_member_tombstones(records: &mut Records, group: &str, member: &str) {
     push(records, &current_key(group, member), None);
     push(records, &target_key(group, member), None);
     push(records, &member_key(group, member), None);
 }
 
 /// Appends the tombstones of a group and everything in it.
-pub fn push_group_gone(records: &mut Records, group: &ConsumerGroup) {
+pub fn push_group_tombstones(records: &mut Records, group: &ConsumerGroup) {
     let id = &group.id;
     for member in group.members.keys() {
         push(records, &current_key(id, member), None);
@@ -193,7 +193,7 @@ pub fn push_group(records: &mut Records, group: &ConsumerGroup) {
 }
 
 /// Appends the tombstone of a classic group.
-pub fn push_classic_gone(records: &mut Records, group: &str) {
+pub fn push_classic_tombstone(records: &mut Records, group: &str) {
     let key = GroupKey::GroupMetadata(GroupMetadataKey { group: String::from(group) });
     push(records, &key, None);
 }

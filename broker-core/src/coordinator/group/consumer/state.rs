@@ -6,12 +6,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use wire::drive::Instant;
 use wire::records::group::consumer_group_current_member_assignment_value as current;
 use wire::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
     ConsumerGroupTargetAssignmentMemberValue,
 };
+use wire::sans_io::Instant;
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
@@ -20,11 +20,11 @@ use super::reconcile::Owned;
 use crate::metadata::MetadataImage;
 
 /// Member epoch of a static member that has left temporarily.
-pub const LEFT_FOR_A_WHILE: i32 = -2;
+pub const LEAVE_GROUP_STATIC_MEMBER_EPOCH: i32 = -2;
 /// Member epoch of a member that is leaving.
-pub const LEAVING: i32 = -1;
+pub const LEAVE_GROUP_MEMBER_EPOCH: i32 = -1;
 
-pub type Names = Arc<SortedSet<Arc<str>>>;
+pub type TopicNames = Arc<SortedSet<Arc<str>>>;
 
 /// Reconciliation state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl MemberState {
         }
     }
 
-    fn of(id: i8) -> MemberState {
+    fn from_id(id: i8) -> MemberState {
         match id {
             1 => MemberState::Unrevoked,
             2 => MemberState::Unreleased,
@@ -58,7 +58,7 @@ impl MemberState {
 
 /// Additional state of a member that uses the classic protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClassicPart {
+pub struct ClassicMemberState {
     pub session_timeout_ms: i32,
     /// Supported assignors, each with the subscription in that assignor's format.
     pub protocols: Vec<(Arc<str>, Bytes)>,
@@ -75,7 +75,7 @@ pub struct Member {
     /// Client address, with a leading slash as Java formats it.
     pub client_host: Arc<str>,
     /// Topics subscribed by name.
-    pub topics: Names,
+    pub topics: TopicNames,
     /// Subscribed regular expression; empty if there is none.
     pub regex: Arc<str>,
     /// Maximum time to revoke partitions, in milliseconds.
@@ -83,7 +83,7 @@ pub struct Member {
     /// Preferred server-side assignor.
     pub assignor: Option<Arc<str>>,
     /// Set if the member uses the classic protocol.
-    pub classic: Option<ClassicPart>,
+    pub classic: Option<ClassicMemberState>,
     pub epoch: i32,
     /// Still accepted, because the response with the new epoch may have been lost.
     pub previous_epoch: i32,
@@ -101,7 +101,7 @@ impl Member {
             rack: None,
             client_id: Arc::from(""),
             client_host: Arc::from(""),
-            topics: Names::default(),
+            topics: TopicNames::default(),
             regex: Arc::from(""),
             rebalance_timeout_ms: -1,
             assignor: None,
@@ -120,7 +120,7 @@ impl Member {
     }
 
     /// Returns the error for a request with the wrong epoch, which differs between the protocols.
-    pub fn error_of_epoch(&self) -> ErrorCode {
+    pub fn epoch_mismatch_error(&self) -> ErrorCode {
         match self.classic {
             None => ErrorCode::STALE_MEMBER_EPOCH,
             Some(_) => ErrorCode::ILLEGAL_GENERATION,
@@ -150,13 +150,13 @@ impl Member {
     }
 
     /// Validates the epoch in a request. Epoch 0 means joining or rejoining.
-    pub fn check_epoch(&self, epoch: i32, reported: Option<&Partitions>) -> Result<(), Refusal> {
-        let fenced = |how: &str| {
+    pub fn check_epoch(&self, epoch: i32, reported: Option<&Partitions>) -> Result<(), GroupError> {
+        let fenced = |comparison: &str| {
             let known = self.epoch;
-            Refusal::new(
+            GroupError::new(
                 ErrorCode::FENCED_MEMBER_EPOCH,
                 alloc::format!(
-                    "The consumer group member has a {how} member epoch ({epoch}) than the one known by the group \
+                    "The consumer group member has a {comparison} member epoch ({epoch}) than the one known by the group \
                      coordinator ({known}). The member must abandon all its partitions and rejoin."
                 ),
             )
@@ -168,13 +168,13 @@ impl Member {
             return Ok(());
         }
         // The response with the new epoch may have been lost.
-        let has_no_more = |reported: &Partitions| {
+        let owns_only_assigned = |reported: &Partitions| {
             (reported.iter()).all(|(topic, partitions)| {
                 let assigned = self.assigned.get(topic);
                 partitions.iter().all(|p| assigned.is_some_and(|assigned| assigned.contains_key(p)))
             })
         };
-        if epoch == self.previous_epoch && reported.is_some_and(has_no_more) {
+        if epoch == self.previous_epoch && reported.is_some_and(owns_only_assigned) {
             return Ok(());
         }
         Err(fenced("smaller"))
@@ -183,28 +183,28 @@ impl Member {
 
 /// Kafka's error code and message for a rejected request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct GroupError {
     pub error: ErrorCode,
     pub message: alloc::string::String,
 }
 
-impl Refusal {
-    pub fn new(error: ErrorCode, message: impl Into<alloc::string::String>) -> Refusal {
-        Refusal { error, message: message.into() }
+impl GroupError {
+    pub fn new(error: ErrorCode, message: impl Into<alloc::string::String>) -> GroupError {
+        GroupError { error, message: message.into() }
     }
 }
 
 /// The topics that a regular expression matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Resolved {
-    pub topics: Names,
+pub struct ResolvedRegex {
+    pub topics: TopicNames,
     /// Metadata offset at which the expression was resolved.
     pub version: i64,
 }
 
 /// Group state that is not persisted: timers, and the last emitted events.
 #[derive(Clone, Debug, Default)]
-pub struct Soft {
+pub struct TransientState {
     /// Session deadline of each member.
     pub sessions: SortedMap<Arc<str>, Instant>,
     /// Member epoch and revocation deadline of each member that must revoke partitions.
@@ -218,12 +218,12 @@ pub struct Soft {
     /// Lower bound on the earliest of these deadlines.
     pub due: Option<Instant>,
     /// Group state in the last emitted event.
-    pub told_state: Option<&'static str>,
+    pub emitted_state: Option<&'static str>,
     /// Assignment version in the last emitted event.
-    pub told_version: u64,
+    pub emitted_version: u64,
 }
 
-impl Soft {
+impl TransientState {
     /// Computes the exact next deadline.
     pub fn next_due(&self) -> Option<Instant> {
         let timers =
@@ -237,7 +237,7 @@ impl Soft {
     }
 
     /// Cancels all timers of a member.
-    pub fn forget(&mut self, member: &str) {
+    pub fn cancel_timers(&mut self, member: &str) {
         self.sessions.remove(member);
         self.revocations.remove(member);
         self.joins.remove(member);
@@ -255,7 +255,7 @@ pub struct ConsumerGroup {
     pub metadata_hash: i64,
     pub members: SortedMap<Arc<str>, Member>,
     /// Current member id of each `group.instance.id`.
-    pub statics: SortedMap<Arc<str>, Arc<str>>,
+    pub static_members: SortedMap<Arc<str>, Arc<str>>,
     /// The group epoch of the target assignment.
     pub target_epoch: i32,
     /// Wall-clock time at which the target was computed, in milliseconds; 0 if never.
@@ -265,10 +265,10 @@ pub struct ConsumerGroup {
     /// Owner of each partition, including partitions pending revocation.
     pub owners: SortedMap<(Uuid, i32), Arc<str>>,
     /// Resolved regular expressions of the members.
-    pub regexes: SortedMap<Arc<str>, Resolved>,
+    pub regexes: SortedMap<Arc<str>, ResolvedRegex>,
     /// Incremented whenever a member's current assignment changes.
     pub version: u64,
-    pub soft: Soft,
+    pub transient: TransientState,
 }
 
 impl ConsumerGroup {
@@ -278,14 +278,14 @@ impl ConsumerGroup {
             epoch: 0,
             metadata_hash: 0,
             members: SortedMap::new(),
-            statics: SortedMap::new(),
+            static_members: SortedMap::new(),
             target_epoch: 0,
             target_ms: 0,
             targets: SortedMap::new(),
             owners: SortedMap::new(),
             regexes: SortedMap::new(),
             version: 0,
-            soft: Soft::default(),
+            transient: TransientState::default(),
         }
     }
 
@@ -311,30 +311,30 @@ impl ConsumerGroup {
     }
 
     /// Looks up a member, failing with UNKNOWN_MEMBER_ID.
-    pub fn member(&self, id: &str) -> Result<&Member, Refusal> {
+    pub fn member(&self, id: &str) -> Result<&Member, GroupError> {
         self.members.get(id).ok_or_else(|| {
             let message = alloc::format!("Member {id} is not a member of group {}.", self.id);
-            Refusal::new(ErrorCode::UNKNOWN_MEMBER_ID, message)
+            GroupError::new(ErrorCode::UNKNOWN_MEMBER_ID, message)
         })
     }
 
     /// Looks up a member by `group.instance.id`.
     pub fn static_member(&self, instance: &str) -> Option<&Member> {
-        self.members.get(self.statics.get(instance)?)
+        self.members.get(self.static_members.get(instance)?)
     }
 
     /// Looks up a static member, failing unless `id` is its current member id.
-    pub fn present_static(&self, id: &str, instance: &str) -> Result<&Member, Refusal> {
+    pub fn current_static_member(&self, id: &str, instance: &str) -> Result<&Member, GroupError> {
         let member = self.static_member(instance).ok_or_else(|| {
             let message = alloc::format!("Instance id {instance} is unknown.");
-            Refusal::new(ErrorCode::UNKNOWN_MEMBER_ID, message)
+            GroupError::new(ErrorCode::UNKNOWN_MEMBER_ID, message)
         })?;
         if *member.id != *id {
             let message = alloc::format!(
                 "Static member {id} with instance id {instance} was fenced by member {}.",
                 member.id
             );
-            return Err(Refusal::new(ErrorCode::FENCED_INSTANCE_ID, message));
+            return Err(GroupError::new(ErrorCode::FENCED_INSTANCE_ID, message));
         }
         Ok(member)
     }
@@ -345,7 +345,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the topics that a member subscribes to, by name or by regular expression.
-    pub fn topics_of(&self, member: &Member) -> Names {
+    pub fn subscribed_topics(&self, member: &Member) -> TopicNames {
         match self.regexes.get(&member.regex).filter(|_| !member.regex.is_empty()) {
             None => member.topics.clone(),
             Some(resolved) if member.topics.is_empty() => resolved.topics.clone(),
@@ -371,12 +371,15 @@ impl ConsumerGroup {
     pub fn check_invariants(&self) {
         let id = &self.id;
         let is_member = |member: &Arc<str>| self.members.contains_key(member);
-        assert!(self.statics.values().all(is_member), "{id}: every instance id must map to a member");
-        let had = |member: &Member| -> usize {
+        assert!(self.static_members.values().all(is_member), "{id}: every instance id must map to a member");
+        let owned_count = |member: &Member| -> usize {
             member.assigned.values().chain(member.revoking.values()).map(SortedMap::len).sum()
         };
-        let had: usize = self.members.values().map(had).sum();
-        assert!(self.owners.len() <= had, "{id}: only partitions that a member holds may have an owner");
+        let owned_count: usize = self.members.values().map(owned_count).sum();
+        assert!(
+            self.owners.len() <= owned_count,
+            "{id}: only partitions that a member holds may have an owner"
+        );
     }
 
     // --- replay
@@ -384,13 +387,13 @@ impl ConsumerGroup {
     /// Replays a member's metadata record; `None` is its tombstone.
     pub fn replay_member(&mut self, id: &str, value: Option<&ConsumerGroupMemberMetadataValue>) {
         let Some(value) = value else {
-            if let Some(gone) = self.members.remove(id) {
-                self.release(&gone);
+            if let Some(removed) = self.members.remove(id) {
+                self.release(&removed);
                 self.version += 1;
-                if let Some(instance) = &gone.instance
-                    && self.statics.get(instance).is_some_and(|known| **known == *id)
+                if let Some(instance) = &removed.instance
+                    && self.static_members.get(instance).is_some_and(|known| **known == *id)
                 {
-                    self.statics.remove(instance);
+                    self.static_members.remove(instance);
                 }
             }
             return;
@@ -407,7 +410,7 @@ impl ConsumerGroup {
         member.regex = value.subscribed_topic_regex.as_ref().map(text).unwrap_or_default();
         member.rebalance_timeout_ms = value.rebalance_timeout_ms;
         member.assignor = value.server_assignor.as_ref().map(text);
-        member.classic = value.classic_member_metadata.as_ref().map(|classic| ClassicPart {
+        member.classic = value.classic_member_metadata.as_ref().map(|classic| ClassicMemberState {
             session_timeout_ms: classic.session_timeout_ms,
             protocols: (classic.supported_protocols.iter())
                 .map(|p| (text(&p.name), Bytes::copy_from_slice(&p.metadata)))
@@ -415,12 +418,12 @@ impl ConsumerGroup {
         });
         let (instance, id) = (member.instance.clone(), member.id.clone());
         if let Some(instance) = instance {
-            self.statics.insert(instance, id);
+            self.static_members.insert(instance, id);
         }
     }
 
     /// Returns a shared set, so that members with the same subscription use one allocation.
-    fn shared_names(&self, names: SortedSet<Arc<str>>) -> Names {
+    fn shared_names(&self, names: SortedSet<Arc<str>>) -> TopicNames {
         let shared = self.members.values().map(|m| &m.topics).find(|topics| ***topics == names);
         shared.cloned().unwrap_or_else(|| Arc::new(names))
     }
@@ -439,11 +442,11 @@ impl ConsumerGroup {
             self.targets.remove(id);
             return;
         };
-        let of_topic =
+        let topic_entry =
             |t: &wire::records::group::consumer_group_target_assignment_member_value::TopicPartition| {
                 (t.topic_id, t.partitions.iter().copied().collect::<SortedSet<i32>>())
             };
-        let target = value.topic_partitions.iter().map(of_topic).collect();
+        let target = value.topic_partitions.iter().map(topic_entry).collect();
         let id = self.members.get_key_value(id).map_or_else(|| Arc::from(id), |(id, _)| id.clone());
         self.targets.insert(id, Arc::new(target));
     }
@@ -458,13 +461,14 @@ impl ConsumerGroup {
         let member = self.members.get_mut(id).expect("member_mut inserted the member above");
         match value {
             None => {
-                (member.epoch, member.previous_epoch, member.state) = (LEAVING, LEAVING, MemberState::Stable);
+                (member.epoch, member.previous_epoch, member.state) =
+                    (LEAVE_GROUP_MEMBER_EPOCH, LEAVE_GROUP_MEMBER_EPOCH, MemberState::Stable);
                 (member.assigned, member.revoking) = (Owned::new(), Owned::new());
             }
             Some(value) => {
                 member.epoch = value.member_epoch;
                 member.previous_epoch = value.previous_member_epoch;
-                member.state = MemberState::of(value.state);
+                member.state = MemberState::from_id(value.state);
                 member.assigned = owned(&value.assigned_partitions, value.member_epoch);
                 member.revoking = owned(&value.partitions_pending_revocation, value.member_epoch);
             }
@@ -493,9 +497,9 @@ fn owned(value: &[current::TopicPartitions], epoch: i32) -> Owned {
     let mut all = Owned::new();
     for topic in value {
         let epochs = topic.assignment_epochs.as_deref().unwrap_or_default();
-        let of_topic = all.entry(topic.topic_id).or_default();
+        let topic_entry = all.entry(topic.topic_id).or_default();
         for (n, partition) in topic.partitions.iter().enumerate() {
-            of_topic.insert(*partition, epochs.get(n).copied().unwrap_or(epoch));
+            topic_entry.insert(*partition, epochs.get(n).copied().unwrap_or(epoch));
         }
     }
     all

@@ -10,7 +10,7 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::assignor::{Assignor, GroupSpec, MemberSpec, Partitions};
 use super::heartbeat::is_time_to_assign;
-use super::reconcile::{Goal, Owned};
+use super::reconcile::{Owned, ReconcileTarget};
 use super::state::{Member, MemberState};
 
 fn topic(n: u8) -> Uuid {
@@ -104,7 +104,7 @@ enum Step {
     Join(u8, u8),
     Leave(u8),
     Grow(u8, u8),
-    Make(u8, u8),
+    Create(u8, u8),
     Delete(u8),
 }
 
@@ -113,18 +113,18 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (0..12u8, 1..16u8).prop_map(|(m, mask)| Step::Join(m, mask)),
         2 => (0..12u8).prop_map(Step::Leave),
         1 => (0..4u8, 1..6u8).prop_map(|(t, n)| Step::Grow(t, n)),
-        1 => (0..4u8, 0..20u8).prop_map(|(t, n)| Step::Make(t, n)),
+        1 => (0..4u8, 0..20u8).prop_map(|(t, n)| Step::Create(t, n)),
         1 => (0..4u8).prop_map(Step::Delete),
     ]
 }
 
-fn explore(assignor: Assignor, alike: bool, steps: Vec<Step>) {
+fn explore(assignor: Assignor, homogeneous: bool, steps: Vec<Step>) {
     let topics = (0..3).map(|n| (topic(n), i32::from(n) * 4 + 3)).collect();
     let mut group = Group { topics, members: SortedMap::new(), targets: SortedMap::new() };
     for step in steps {
         match step {
             Step::Join(m, mask) => {
-                let mask = if alike { 15 } else { mask };
+                let mask = if homogeneous { 15 } else { mask };
                 let topics = (0..4).filter(|n| mask & 1 << n != 0).map(topic).collect();
                 group.members.insert(Arc::from(format!("m{m:02}")), topics);
             }
@@ -138,7 +138,7 @@ fn explore(assignor: Assignor, alike: bool, steps: Vec<Step>) {
                     *count += i32::from(n);
                 }
             }
-            Step::Make(t, n) => drop(group.topics.entry(topic(t)).or_insert(i32::from(n))),
+            Step::Create(t, n) => drop(group.topics.entry(topic(t)).or_insert(i32::from(n))),
             Step::Delete(t) => drop(group.topics.remove(&topic(t))),
         }
         group.assign(assignor);
@@ -153,19 +153,19 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
     #[test]
-    fn uniform_is_balanced_and_stays(alike: bool, steps in prop::collection::vec(step(), 1..24)) {
-        explore(Assignor::Uniform, alike, steps);
+    fn uniform_is_balanced_and_sticky(homogeneous: bool, steps in prop::collection::vec(step(), 1..24)) {
+        explore(Assignor::Uniform, homogeneous, steps);
     }
 
     #[test]
-    fn range_is_balanced_in_every_topic(alike: bool, steps in prop::collection::vec(step(), 1..24)) {
-        explore(Assignor::Range, alike, steps);
+    fn range_is_balanced_in_every_topic(homogeneous: bool, steps in prop::collection::vec(step(), 1..24)) {
+        explore(Assignor::Range, homogeneous, steps);
     }
 }
 
 /// Departing members do not disturb the others' partitions, and a new member gets its share.
 #[test]
-fn uniform_moves_no_more_than_it_must() {
+fn uniform_moves_the_minimum_of_partitions() {
     let topics: SortedMap<Uuid, i32> = [(topic(0), 60)].into();
     let all: SortedSet<Uuid> = [topic(0)].into();
     let members = (0..4).map(|n| (Arc::from(format!("m{n}")), all.clone())).collect();
@@ -194,23 +194,23 @@ fn wanted(partitions: &[i32]) -> Partitions {
 }
 
 #[test]
-fn a_member_goes_towards_its_target_step_by_step() {
+fn member_reconciles_step_by_step() {
     use MemberState::{Stable, Unreleased, Unrevoked};
     /// Epoch, state, assigned partitions, and partitions pending revocation.
-    type At = (i32, MemberState, &'static [(i32, i32)], &'static [(i32, i32)]);
+    type Snapshot = (i32, MemberState, &'static [(i32, i32)], &'static [(i32, i32)]);
     struct Case {
-        what: &'static str,
-        from: At,
+        name: &'static str,
+        from: Snapshot,
         target: (i32, &'static [i32]),
         reported: Option<&'static [i32]>,
         /// Partitions owned by another member.
         taken: &'static [i32],
-        to: At,
+        to: Snapshot,
     }
     let has: &[(i32, i32)] = &[(0, 1), (1, 1)];
     for case in [
         Case {
-            what: "nothing new",
+            name: "nothing new",
             from: (1, Stable, has, &[]),
             target: (1, &[0, 1]),
             reported: None,
@@ -218,7 +218,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (1, Stable, has, &[]),
         },
         Case {
-            what: "a new member gets what is free",
+            name: "a new member gets what is free",
             from: (0, Stable, &[], &[]),
             target: (3, &[0, 1]),
             reported: Some(&[]),
@@ -226,7 +226,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (3, Unreleased, &[(0, 3)], &[]),
         },
         Case {
-            what: "and later the rest, in the same epoch",
+            name: "and later the rest, in the same epoch",
             from: (3, Unreleased, &[(0, 3)], &[]),
             target: (3, &[0, 1]),
             reported: None,
@@ -234,7 +234,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (3, Stable, &[(0, 3), (1, 3)], &[]),
         },
         Case {
-            what: "first it gives up, in its old epoch",
+            name: "first it gives up, in its old epoch",
             from: (1, Stable, has, &[]),
             target: (2, &[0, 2]),
             reported: Some(&[0, 1]),
@@ -242,7 +242,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (1, Unrevoked, &[(0, 1)], &[(1, 1)]),
         },
         Case {
-            what: "who says nothing may still have it",
+            name: "who says nothing may still have it",
             from: (1, Unrevoked, &[(0, 1)], &[(1, 1)]),
             target: (2, &[0, 2]),
             reported: None,
@@ -250,7 +250,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (1, Unrevoked, &[(0, 1)], &[(1, 1)]),
         },
         Case {
-            what: "given up: on to the new epoch, with what is new",
+            name: "given up: on to the new epoch, with what is new",
             from: (1, Unrevoked, &[(0, 1)], &[(1, 1)]),
             target: (2, &[0, 2]),
             reported: Some(&[0]),
@@ -258,7 +258,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (2, Stable, &[(0, 1), (2, 2)], &[]),
         },
         Case {
-            what: "the target moved on meanwhile",
+            name: "the target moved on meanwhile",
             from: (1, Unrevoked, &[(0, 1)], &[(1, 1)]),
             target: (4, &[1]),
             reported: Some(&[0]),
@@ -266,7 +266,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
             to: (1, Unrevoked, &[], &[(0, 1)]),
         },
         Case {
-            what: "nothing left, and nothing to wait for",
+            name: "nothing left, and nothing to wait for",
             from: (1, Stable, has, &[]),
             target: (2, &[]),
             reported: Some(&[]),
@@ -279,7 +279,7 @@ fn a_member_goes_towards_its_target_step_by_step() {
         (member.assigned, member.revoking) = (owned(case.from.2), owned(case.from.3));
         let (target, reported) = (wanted(case.target.1), case.reported.map(wanted));
         let is_free = |_: Uuid, partition: i32| !case.taken.contains(&partition);
-        let goal = Goal {
+        let goal = ReconcileTarget {
             epoch: case.target.0,
             target: &target,
             subscribed: &[topic(0)].into(),
@@ -288,12 +288,12 @@ fn a_member_goes_towards_its_target_step_by_step() {
         };
         let next = member.reconciled(&goal);
         let got = (next.epoch, next.state, next.assigned, next.revoking);
-        assert_eq!(got, (case.to.0, case.to.1, owned(case.to.2), owned(case.to.3)), "{}", case.what);
+        assert_eq!(got, (case.to.0, case.to.1, owned(case.to.2), owned(case.to.3)), "{}", case.name);
     }
 }
 
 #[test]
-fn the_next_assignment_waits_for_its_interval_and_for_a_clock_that_was_set_back() {
+fn next_assignment_waits_for_the_interval_even_after_a_clock_jump_back() {
     for (last, interval, now, may) in [
         (0, 1_000, 5, true),
         (5_000, 1_000, 5_999, false),

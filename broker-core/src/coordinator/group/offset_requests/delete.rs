@@ -10,37 +10,37 @@ use wire::messages::*;
 
 use super::super::classic::State;
 use super::super::offsets::{OffsetWriter, push_tombstone};
-use super::super::{GroupCoordinator, GroupShard, Later};
-use super::error_of_write;
-use crate::coordinator::runtime::{Parts, ShardCx};
+use super::super::{DeferredEvent, GroupCoordinator, GroupShard};
+use super::map_write_error;
+use crate::coordinator::runtime::{BrokerParts, ShardCx};
 use crate::event::{Event, TopicPartition};
 use crate::net::RequestToken;
 
 impl GroupShard {
     fn delete_offsets(
         &mut self,
-        cx: &mut ShardCx<'_, '_, Later>,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
         token: RequestToken,
         request: &OffsetDeleteRequest<'_>,
     ) -> Result<(), ErrorCode> {
         let group: Arc<str> = Arc::from(&*request.group_id);
-        let modern = self.consumer.get(&group);
-        let known = self.classic.get(&group);
-        if let Some(known) = known.filter(|_| modern.is_none()) {
-            let consumers = known.protocol_type.as_deref() == Some("consumer");
-            match known.state {
+        let consumer_group = self.consumer.get(&group);
+        let classic_group = self.classic.get(&group);
+        if let Some(classic_group) = classic_group.filter(|_| consumer_group.is_none()) {
+            let consumers = classic_group.protocol_type.as_deref() == Some("consumer");
+            match classic_group.state {
                 State::Dead => return Err(ErrorCode::GROUP_ID_NOT_FOUND),
                 State::Empty => {}
                 _ if consumers => {}
                 _ => return Err(ErrorCode::NON_EMPTY_GROUP),
             }
         }
-        if modern.is_none() && known.is_none() {
+        if consumer_group.is_none() && classic_group.is_none() {
             return Err(ErrorCode::GROUP_ID_NOT_FOUND);
         }
-        let subscribed = |topic: &str| match modern {
+        let subscribed = |topic: &str| match consumer_group {
             Some(group) => group.is_subscribed_to(topic),
-            None => known.is_some_and(|g| g.state != State::Empty && g.is_subscribed_to(topic)),
+            None => classic_group.is_some_and(|g| g.state != State::Empty && g.is_subscribed_to(topic)),
         };
         let mut records = cx.records();
         let mut writer = OffsetWriter::default();
@@ -64,7 +64,7 @@ impl GroupShard {
                 results.push((TopicPartition { topic: name.clone(), partition }, error));
             }
         }
-        cx.write(records, Later::Deleted { token, group, results });
+        cx.write(records, DeferredEvent::Deleted { token, group, results });
         Ok(())
     }
 
@@ -81,24 +81,25 @@ impl GroupShard {
     }
 }
 
-pub(in crate::coordinator::group) fn answer_offset_delete(
-    cx: &mut ShardCx<'_, '_, Later>,
+pub(in crate::coordinator::group) fn respond_offset_delete(
+    cx: &mut ShardCx<'_, '_, DeferredEvent>,
     token: RequestToken,
     group: &Arc<str>,
     results: Vec<(TopicPartition, ErrorCode)>,
     result: Result<(), ErrorCode>,
 ) {
     if let Err(error) = result {
-        let error_code = error_of_write(error).0;
+        let error_code = map_write_error(error).0;
         return cx.respond(token, &OffsetDeleteResponse { error_code, ..OffsetDeleteResponse::default() });
     }
     let mut topics: Vec<OffsetDeleteResponseTopic<'_>> = Vec::new();
-    for (at, error) in &results {
-        let part = OffsetDeleteResponsePartition { partition_index: at.partition, error_code: error.0 };
-        match topics.last_mut().filter(|t| *t.name == *at.topic) {
+    for (partition, error) in &results {
+        let part =
+            OffsetDeleteResponsePartition { partition_index: partition.partition, error_code: error.0 };
+        match topics.last_mut().filter(|t| *t.name == *partition.topic) {
             Some(topic) => topic.partitions.push(part),
             None => topics.push(OffsetDeleteResponseTopic {
-                name: Cow::Borrowed(&*at.topic),
+                name: Cow::Borrowed(&*partition.topic),
                 partitions: alloc::vec![part],
             }),
         }
@@ -112,7 +113,7 @@ impl GroupCoordinator {
     /// OffsetDelete (47).
     pub fn handle_offset_delete(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &OffsetDeleteRequest<'_>,
     ) {

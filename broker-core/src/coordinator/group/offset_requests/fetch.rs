@@ -14,10 +14,10 @@ use wire::messages::offset_fetch_response::{
 use wire::messages::*;
 use wire::{ErrorCode, Uuid};
 
-use super::super::offsets::shared;
-use super::super::{GroupCoordinator, GroupShard, Later};
-use super::error_of_write;
-use crate::coordinator::runtime::{Parts, ShardCx};
+use super::super::offsets::intern_metadata;
+use super::super::{DeferredEvent, GroupCoordinator, GroupShard};
+use super::map_write_error;
+use crate::coordinator::runtime::{BrokerParts, ShardCx};
 use crate::metadata::MetadataImage;
 use crate::net::RequestToken;
 
@@ -43,7 +43,7 @@ struct FetchedOffset {
 
 impl FetchedOffset {
     fn none(partition: i32, error: ErrorCode) -> FetchedOffset {
-        FetchedOffset { partition, offset: -1, leader_epoch: -1, metadata: shared(""), error }
+        FetchedOffset { partition, offset: -1, leader_epoch: -1, metadata: intern_metadata(""), error }
     }
 }
 
@@ -51,7 +51,7 @@ impl FetchedOffset {
 type FetchedTopics = Vec<(String, Uuid, Vec<FetchedOffset>)>;
 
 /// Returns a topic's entry with `error` for every partition.
-fn refused(topic: &OffsetFetchRequestTopics<'_>, error: ErrorCode) -> (String, Uuid, Vec<FetchedOffset>) {
+fn topic_error(topic: &OffsetFetchRequestTopics<'_>, error: ErrorCode) -> (String, Uuid, Vec<FetchedOffset>) {
     let offsets = topic.partition_indexes.iter().map(|p| FetchedOffset::none(*p, error)).collect();
     (topic.name.to_string(), topic.topic_id, offsets)
 }
@@ -68,23 +68,23 @@ pub struct PendingFetch {
 }
 
 impl PendingFetch {
-    pub(in crate::coordinator::group) fn answer(
+    pub(in crate::coordinator::group) fn complete(
         self,
-        cx: &mut ShardCx<'_, '_, Later>,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
         result: Result<(), ErrorCode>,
     ) {
         let PendingFetch { token, group, mut topics } = self;
-        let result = result.map_err(error_of_write);
+        let result = result.map_err(map_write_error);
         let response = match result {
             Err(error) if token.version < 8 => {
                 for offset in topics.iter_mut().flat_map(|(_, _, offsets)| offsets) {
                     *offset = FetchedOffset::none(offset.partition, error);
                 }
-                one_group(&topics, error)
+                single_group_response(&topics, error)
             }
-            Ok(()) if token.version < 8 => one_group(&topics, ErrorCode::NONE),
+            Ok(()) if token.version < 8 => single_group_response(&topics, ErrorCode::NONE),
             result => OffsetFetchResponse {
-                groups: alloc::vec![of_group(&group, result.map(|()| &topics))],
+                groups: alloc::vec![group_response(&group, result.map(|()| &topics))],
                 ..OffsetFetchResponse::default()
             },
         };
@@ -94,7 +94,7 @@ impl PendingFetch {
 
 /// Builds the response for versions below 8, which request one group. Version 1 has no top-level error, so
 /// each partition carries it.
-fn one_group(topics: &FetchedTopics, error: ErrorCode) -> OffsetFetchResponse<'_> {
+fn single_group_response(topics: &FetchedTopics, error: ErrorCode) -> OffsetFetchResponse<'_> {
     let topics = (topics.iter())
         .map(|(name, _, offsets)| OffsetFetchResponseTopic {
             name: Cow::Borrowed(&**name),
@@ -113,7 +113,10 @@ fn one_group(topics: &FetchedTopics, error: ErrorCode) -> OffsetFetchResponse<'_
 }
 
 /// Builds one group's entry of a response of version 8 or later.
-fn of_group<'a>(group: &'a str, found: Result<&'a FetchedTopics, ErrorCode>) -> OffsetFetchResponseGroup<'a> {
+fn group_response<'a>(
+    group: &'a str,
+    found: Result<&'a FetchedTopics, ErrorCode>,
+) -> OffsetFetchResponseGroup<'a> {
     let group_id = Cow::Borrowed(group);
     let topics = match found {
         Err(error) => {
@@ -141,9 +144,9 @@ fn of_group<'a>(group: &'a str, found: Result<&'a FetchedTopics, ErrorCode>) -> 
 }
 
 impl GroupShard {
-    fn check_fetch(&self, asked: &OffsetFetchRequestGroup<'_>) -> Result<(), ErrorCode> {
-        match self.consumer.get(&asked.group_id) {
-            Some(known) => known.check_fetch(asked.member_id.as_deref(), asked.member_epoch),
+    fn check_fetch(&self, requested: &OffsetFetchRequestGroup<'_>) -> Result<(), ErrorCode> {
+        match self.consumer.get(&requested.group_id) {
+            Some(known) => known.check_fetch(requested.member_id.as_deref(), requested.member_epoch),
             None => Ok(()),
         }
     }
@@ -157,13 +160,13 @@ impl GroupShard {
         stability: Stability,
     ) -> FetchedTopics {
         let known = self.classic.get(group).is_some() || self.consumer.get(group).is_some();
-        let one = |topic: &str, id: Uuid, partition: i32| {
+        let fetch_partition = |topic: &str, id: Uuid, partition: i32| {
             let unstable = match stability {
                 Stability::Any => false,
                 Stability::Awaited => self.offsets.is_unstable(group, topic, partition),
                 Stability::Now => {
                     self.offsets.is_unstable(group, topic, partition)
-                        || self.offsets.is_on_its_way(group, topic, partition)
+                        || self.offsets.has_uncommitted(group, topic, partition)
                 }
             };
             if unstable {
@@ -173,7 +176,7 @@ impl GroupShard {
                 Stability::Awaited => self.offsets.newest(group, topic, partition),
                 Stability::Any | Stability::Now => self.offsets.stable(group, topic, partition),
             };
-            match found.filter(|found| known && !found.is_of_another_topic(id)) {
+            match found.filter(|found| known && !found.is_mismatched_topic_id(id)) {
                 None => FetchedOffset::none(partition, ErrorCode::NONE),
                 Some(found) => FetchedOffset {
                     partition,
@@ -184,14 +187,14 @@ impl GroupShard {
                 },
             }
         };
-        let Some(asked) = topics else {
+        let Some(requested) = topics else {
             let mut all = FetchedTopics::new();
             for (topic, partition) in self.offsets.partitions(group) {
                 let id = image.topics.topic_named(&topic).map_or(Uuid::ZERO, |t| t.id);
                 if by_id && id.is_zero() {
                     continue;
                 }
-                let offset = one(&topic, Uuid::ZERO, partition);
+                let offset = fetch_partition(&topic, Uuid::ZERO, partition);
                 match all.last_mut().filter(|(name, _, _)| **name == *topic) {
                     Some((_, _, offsets)) => offsets.push(offset),
                     None => all.push((topic.to_string(), id, alloc::vec![offset])),
@@ -199,16 +202,17 @@ impl GroupShard {
             }
             return all;
         };
-        let of_topic = |topic: &OffsetFetchRequestTopics<'_>| {
+        let map_topic = |topic: &OffsetFetchRequestTopics<'_>| {
             let name = match by_id {
                 true => image.topics.topic(topic.topic_id).map(|t| t.name.to_string()),
                 false => Some(topic.name.to_string()),
             };
-            let Some(name) = name else { return refused(topic, ErrorCode::UNKNOWN_TOPIC_ID) };
-            let offsets = topic.partition_indexes.iter().map(|p| one(&name, topic.topic_id, *p)).collect();
+            let Some(name) = name else { return topic_error(topic, ErrorCode::UNKNOWN_TOPIC_ID) };
+            let offsets =
+                topic.partition_indexes.iter().map(|p| fetch_partition(&name, topic.topic_id, *p)).collect();
             (name, topic.topic_id, offsets)
         };
-        asked.iter().map(of_topic).collect()
+        requested.iter().map(map_topic).collect()
     }
 }
 
@@ -216,17 +220,17 @@ impl GroupCoordinator {
     /// OffsetFetch (9).
     pub fn handle_offset_fetch(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &OffsetFetchRequest<'_>,
     ) {
         if token.version < 8 {
-            return self.fetch_of_one_group(parts, token, request);
+            return self.fetch_single_group(parts, token, request);
         }
         if let ([group], true) = (&request.groups[..], request.require_stable) {
             let found = self.fetch_stable(parts, token, group);
             let Err(error) = found else { return };
-            let groups = alloc::vec![of_group(&group.group_id, Err(error))];
+            let groups = alloc::vec![group_response(&group.group_id, Err(error))];
             let response = OffsetFetchResponse { groups, ..OffsetFetchResponse::default() };
             return parts.ctx.net.respond(parts.ctx.out, token, &response);
         }
@@ -235,14 +239,15 @@ impl GroupCoordinator {
         let stability = if request.require_stable { Stability::Now } else { Stability::Any };
         let found: Vec<Result<FetchedTopics, ErrorCode>> = (request.groups.iter())
             .map(|group| {
-                let shard = self.shard_of(parts.ctx, &group.group_id)?;
+                let shard = self.shard_for(parts.ctx, &group.group_id)?;
                 shard.check_fetch(group)?;
                 let (topics, by_id) = (group.topics.as_deref(), token.version >= 10);
                 Ok(shard.fetch(parts.image, &group.group_id, topics, by_id, stability))
             })
             .collect();
-        let answers = request.groups.iter().zip(&found);
-        let groups = answers.map(|(group, found)| of_group(&group.group_id, found.as_ref().map_err(|e| *e)));
+        let results = request.groups.iter().zip(&found);
+        let groups =
+            results.map(|(group, found)| group_response(&group.group_id, found.as_ref().map_err(|e| *e)));
         let response = OffsetFetchResponse { groups: groups.collect(), ..OffsetFetchResponse::default() };
         parts.ctx.net.respond(parts.ctx.out, token, &response);
     }
@@ -250,36 +255,36 @@ impl GroupCoordinator {
     /// Responds once the fetched offsets are committed.
     fn fetch_stable(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         group: &OffsetFetchRequestGroup<'_>,
     ) -> Result<(), ErrorCode> {
-        let partition = self.partition_led(parts.ctx, &group.group_id)?;
+        let partition = self.coordinated_partition(parts.ctx, &group.group_id)?;
         self.runtime.with(parts, partition, |shard, cx| {
             shard.check_fetch(group)?;
             let (id, by_id) = (&*group.group_id, token.version >= 10);
             let topics = shard.fetch(cx.image, id, group.topics.as_deref(), by_id, Stability::Awaited);
             let group = id.to_string();
-            cx.after_commit(Later::Fetched(Box::new(PendingFetch { token, group, topics })));
+            cx.after_commit(DeferredEvent::Fetched(Box::new(PendingFetch { token, group, topics })));
             Ok(())
         })?
     }
 
-    fn fetch_of_one_group(
+    fn fetch_single_group(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &OffsetFetchRequest<'_>,
     ) {
         let topics: Option<Vec<OffsetFetchRequestTopics<'_>>> = request.topics.as_ref().map(|topics| {
-            let of_topic = |t: &wire::messages::offset_fetch_request::OffsetFetchRequestTopic<'_>| {
+            let map_topic = |t: &wire::messages::offset_fetch_request::OffsetFetchRequestTopic<'_>| {
                 OffsetFetchRequestTopics {
                     name: Cow::Owned(t.name.to_string()),
                     topic_id: Uuid::ZERO,
                     partition_indexes: t.partition_indexes.clone(),
                 }
             };
-            topics.iter().map(of_topic).collect()
+            topics.iter().map(map_topic).collect()
         });
         let group = OffsetFetchRequestGroup {
             group_id: Cow::Borrowed(&*request.group_id),
@@ -291,17 +296,17 @@ impl GroupCoordinator {
                 Ok(()) => return,
                 Err(error) => Err(error),
             },
-            false => self.shard_of(parts.ctx, &group.group_id).map(|shard| {
+            false => self.shard_for(parts.ctx, &group.group_id).map(|shard| {
                 shard.fetch(parts.image, &group.group_id, group.topics.as_deref(), false, Stability::Any)
             }),
         };
         let (found, error) = match found {
             Ok(found) => (found, ErrorCode::NONE),
             Err(error) => {
-                let asked = group.topics.iter().flatten();
-                (asked.map(|topic| refused(topic, error)).collect(), error)
+                let requested = group.topics.iter().flatten();
+                (requested.map(|topic| topic_error(topic, error)).collect(), error)
             }
         };
-        parts.ctx.net.respond(parts.ctx.out, token, &one_group(&found, error));
+        parts.ctx.net.respond(parts.ctx.out, token, &single_group_response(&found, error));
     }
 }

@@ -21,15 +21,15 @@ use wire::messages::txn_offset_commit_response::{
 use wire::messages::*;
 use wire::{ErrorCode, Uuid};
 
-use super::offsets::{Committed, OffsetWriter, push_offset, shared};
-use super::{GroupCoordinator, GroupShard, Later};
-use crate::coordinator::runtime::{Parts, ShardCx, Transaction};
+use super::offsets::{Committed, OffsetWriter, intern_metadata, push_offset};
+use super::{DeferredEvent, GroupCoordinator, GroupShard};
+use crate::coordinator::runtime::{BrokerParts, ShardCx, Transaction};
 use crate::event::{Event, TopicPartition};
 use crate::log::Verification;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
 use crate::replica::OffsetsVerified;
-pub(super) use delete::answer_offset_delete;
+pub(super) use delete::respond_offset_delete;
 pub use fetch::PendingFetch;
 
 /// Response to an offset commit, held until its records are committed.
@@ -51,36 +51,38 @@ struct CommitTopic {
 
 impl PendingCommit {
     /// Sends the response. Partitions that passed validation get the result of the write.
-    pub(super) fn answer(self, cx: &mut ShardCx<'_, '_, Later>, result: Result<(), ErrorCode>) {
-        let written = result.map_or_else(error_of_write, |()| ErrorCode::NONE);
-        if written.is_none() && !self.transactional {
+    pub(super) fn complete(self, cx: &mut ShardCx<'_, '_, DeferredEvent>, result: Result<(), ErrorCode>) {
+        let write_error = result.map_or_else(map_write_error, |()| ErrorCode::NONE);
+        if write_error.is_none() && !self.transactional {
             cx.event(|| Event::OffsetsCommitted { group: self.group.clone(), offsets: self.offsets() });
         }
-        self.respond(cx, written);
+        self.respond(cx, write_error);
     }
 
     fn offsets(&self) -> Vec<(TopicPartition, i64)> {
-        let of_topic = |topic: &CommitTopic| {
+        let topic_offsets = |topic: &CommitTopic| {
             let name = topic.name.clone();
             let accepted = topic.partitions.iter().filter(|(_, _, error)| error.is_none());
             let named = accepted
                 .map(move |(p, offset, _)| (TopicPartition { topic: name.clone(), partition: *p }, *offset));
             named.collect::<Vec<_>>()
         };
-        self.topics.iter().flat_map(of_topic).collect()
+        self.topics.iter().flat_map(topic_offsets).collect()
     }
 
-    fn respond(&self, cx: &mut ShardCx<'_, '_, Later>, written: ErrorCode) {
-        let error = |refused: ErrorCode| if refused.is_none() { written.0 } else { refused.0 };
+    fn respond(&self, cx: &mut ShardCx<'_, '_, DeferredEvent>, write_error: ErrorCode) {
+        let error = |validation_error: ErrorCode| {
+            if validation_error.is_none() { write_error.0 } else { validation_error.0 }
+        };
         if self.transactional {
             let topics = (self.topics.iter())
                 .map(|topic| TxnOffsetCommitResponseTopic {
                     name: Cow::Borrowed(&*topic.name),
                     topic_id: topic.id,
                     partitions: (topic.partitions.iter())
-                        .map(|(partition_index, _, refused)| TxnOffsetCommitResponsePartition {
+                        .map(|(partition_index, _, validation_error)| TxnOffsetCommitResponsePartition {
                             partition_index: *partition_index,
-                            error_code: error(*refused),
+                            error_code: error(*validation_error),
                         })
                         .collect(),
                 })
@@ -93,9 +95,9 @@ impl PendingCommit {
                 name: Cow::Borrowed(&*topic.name),
                 topic_id: topic.id,
                 partitions: (topic.partitions.iter())
-                    .map(|(partition_index, _, refused)| OffsetCommitResponsePartition {
+                    .map(|(partition_index, _, validation_error)| OffsetCommitResponsePartition {
                         partition_index: *partition_index,
-                        error_code: error(*refused),
+                        error_code: error(*validation_error),
                     })
                     .collect(),
             })
@@ -105,7 +107,7 @@ impl PendingCommit {
 }
 
 /// Maps the error of an offset write to the one that the client gets.
-fn error_of_write(error: ErrorCode) -> ErrorCode {
+fn map_write_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NETWORK_EXCEPTION => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
@@ -134,7 +136,7 @@ type Commits = Vec<(CommitTopic, Vec<Committed>)>;
 
 /// A TxnOffsetCommit whose transaction is being verified.
 #[derive(Clone, Debug)]
-pub(super) struct Verifying {
+pub(super) struct UnverifiedCommit {
     token: RequestToken,
     group: String,
     member: String,
@@ -144,7 +146,7 @@ pub(super) struct Verifying {
     topics: Commits,
 }
 
-impl Verifying {
+impl UnverifiedCommit {
     fn commit(&self) -> Commit<'_> {
         Commit {
             group: &self.group,
@@ -159,7 +161,7 @@ impl Verifying {
 impl GroupShard {
     fn commit(
         &mut self,
-        cx: &mut ShardCx<'_, '_, Later>,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
         token: RequestToken,
         commit: &Commit<'_>,
         topics: Commits,
@@ -193,7 +195,7 @@ impl GroupShard {
         if records.is_empty() {
             return pending.respond(cx, ErrorCode::NONE);
         }
-        let later = Later::Committed(Box::new(pending));
+        let later = DeferredEvent::Committed(Box::new(pending));
         match commit.transaction {
             Some(transaction) => cx.write_in_transaction(transaction, records, later),
             None => cx.write(records, later),
@@ -202,7 +204,7 @@ impl GroupShard {
 
     fn check_commit(
         &mut self,
-        cx: &mut ShardCx<'_, '_, Later>,
+        cx: &mut ShardCx<'_, '_, DeferredEvent>,
         version: i16,
         commit: &Commit<'_>,
         topics: &Commits,
@@ -214,8 +216,8 @@ impl GroupShard {
                 let accepted = all.filter(|((_, _, error), _)| error.is_none());
                 accepted.map(|((partition, _, _), value)| (value.topic_id, *partition))
             });
-            let who = (commit.member, commit.generation);
-            return group.check_commit(who, transactional, version, partitions);
+            let identity = (commit.member, commit.generation);
+            return group.check_commit(identity, transactional, version, partitions);
         }
         let Some(group) = self.classic.get(commit.group) else {
             if commit.generation >= 0 {
@@ -233,7 +235,7 @@ impl GroupShard {
         }
         group.check_commit(commit.member, commit.instance, commit.generation, transactional)?;
         if !transactional && !commit.member.is_empty() {
-            self.classic.heard_of(cx, commit.group, commit.member);
+            self.classic.renew_session(cx, commit.group, commit.member);
         }
         Ok(())
     }
@@ -241,7 +243,7 @@ impl GroupShard {
 
 /// Resolves one topic of a commit, by name or by id, and validates its partitions.
 fn commit_topic<'t>(
-    parts: &Parts<'_, '_>,
+    parts: &BrokerParts<'_, '_>,
     by_id: bool,
     (name, id): (&str, Uuid),
     partitions: impl Iterator<Item = (i32, i64, i32, Option<&'t str>)>,
@@ -267,7 +269,7 @@ fn commit_topic<'t>(
         values.push(Committed {
             offset,
             leader_epoch,
-            metadata: shared(metadata),
+            metadata: intern_metadata(metadata),
             commit_timestamp: parts.ctx.now.wall_ms,
             expire_timestamp,
             topic_id: topic.map_or(id, |t| t.id),
@@ -281,7 +283,7 @@ impl GroupCoordinator {
     /// OffsetCommit (8).
     pub fn handle_offset_commit(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &OffsetCommitRequest<'_>,
     ) {
@@ -311,7 +313,7 @@ impl GroupCoordinator {
     /// transaction, or added to it.
     pub fn handle_txn_offset_commit(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         request: &TxnOffsetCommitRequest<'_>,
     ) {
@@ -325,7 +327,7 @@ impl GroupCoordinator {
                 commit_topic(parts, by_id, (&topic.name, topic.topic_id), partitions, None)
             })
             .collect();
-        let mut held = Verifying {
+        let mut unverified = UnverifiedCommit {
             token,
             group: request.group_id.to_string(),
             member: request.member_id.to_string(),
@@ -340,58 +342,70 @@ impl GroupCoordinator {
         };
         let number = self.next_request;
         self.next_request += 1;
-        let Parts { ctx, image, replicas } = &mut *parts;
-        let verified = self.partition_led(ctx, &held.group).and_then(|partition| {
+        let BrokerParts { ctx, image, replicas } = &mut *parts;
+        let verified = self.coordinated_partition(ctx, &unverified.group).and_then(|partition| {
             let producer = (request.producer_id, request.producer_epoch);
             let id = &request.transactional_id;
             replicas.verify_offsets(ctx, image, partition, id, producer, token.version, number).transpose()
         });
         match verified {
-            Err(error) => self.refuse_commit(parts, &held.commit(), held.token, held.topics.clone(), error),
+            Err(error) => self.reject_commit(
+                parts,
+                &unverified.commit(),
+                unverified.token,
+                unverified.topics.clone(),
+                error,
+            ),
             Ok(Some(verification)) => {
-                held.transaction.verification = verification;
-                self.commit(parts, token, &held.commit(), held.topics.clone());
+                unverified.transaction.verification = verification;
+                self.commit(parts, token, &unverified.commit(), unverified.topics.clone());
             }
             Ok(None) => {
-                self.verifying.insert(number, held);
+                self.verifying.insert(number, unverified);
             }
         }
     }
 
     /// Resumes a TxnOffsetCommit with the result of its verification.
-    pub fn offsets_verified(&mut self, parts: &mut Parts<'_, '_>, verified: OffsetsVerified) {
-        let Some(mut held) = self.verifying.remove(&verified.number) else { return };
-        let topics = core::mem::take(&mut held.topics);
+    pub fn on_offsets_verified(&mut self, parts: &mut BrokerParts<'_, '_>, verified: OffsetsVerified) {
+        let Some(mut unverified) = self.verifying.remove(&verified.id) else { return };
+        let topics = core::mem::take(&mut unverified.topics);
         match verified.result {
             Err(error) => {
-                self.refuse_commit(parts, &held.commit(), held.token, topics, error_of_write(error));
+                self.reject_commit(
+                    parts,
+                    &unverified.commit(),
+                    unverified.token,
+                    topics,
+                    map_write_error(error),
+                );
             }
             Ok(verification) => {
-                held.transaction.verification = verification;
-                self.commit(parts, held.token, &held.commit(), topics);
+                unverified.transaction.verification = verification;
+                self.commit(parts, unverified.token, &unverified.commit(), topics);
             }
         }
     }
 
     fn commit(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         token: RequestToken,
         commit: &Commit<'_>,
         topics: Commits,
     ) {
-        match self.partition_led(parts.ctx, commit.group) {
+        match self.coordinated_partition(parts.ctx, commit.group) {
             Ok(partition) => {
                 let _ =
                     self.runtime.with(parts, partition, |shard, cx| shard.commit(cx, token, commit, topics));
             }
-            Err(error) => self.refuse_commit(parts, commit, token, topics, error),
+            Err(error) => self.reject_commit(parts, commit, token, topics, error),
         }
     }
 
-    fn refuse_commit(
+    fn reject_commit(
         &mut self,
-        parts: &mut Parts<'_, '_>,
+        parts: &mut BrokerParts<'_, '_>,
         commit: &Commit<'_>,
         token: RequestToken,
         topics: Commits,
@@ -404,7 +418,7 @@ impl GroupCoordinator {
             topics: topics.into_iter().map(|(topic, _)| topic).collect(),
         };
         let mut writes = Vec::new();
-        let mut cx = ShardCx::outside(parts, &mut writes);
+        let mut cx = ShardCx::without_shard(parts, &mut writes);
         pending.respond(&mut cx, error);
     }
 }

@@ -9,14 +9,14 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use codecs::StdCodecs;
 use rand_core::{Rng as _, SeedableRng};
-use wire::drive::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::records::{MetadataRecord, TopicRecord};
+use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 use wire::{ApiKey, Uuid};
 
-use super::super::change_rpc::{AddVoter, RemoveVoter, Versions};
+use super::super::change_rpc::{AddVoter, RemoveVoter, SupportedVersions};
 use super::super::open::FIRST_BOOTSTRAP_PEER;
 use super::super::*;
-use super::wire_form;
+use super::wire_format;
 use crate::event::{BatchMark, Event};
 use crate::io::{Listener, Output};
 use crate::mutant::Mutants;
@@ -30,9 +30,9 @@ const WALL_MS: i64 = 1_795_000_000_000;
 
 /// A scheduled action, ordered by time and then by insertion.
 #[derive(Clone, Debug)]
-enum Happening {
+enum Action {
     Request { from: i32, incarnation: u32, to: i32, call: RaftCall, request: Request },
-    Answer { to: i32, incarnation: u32, call: RaftCall, response: Option<Response> },
+    Response { to: i32, incarnation: u32, call: RaftCall, response: Option<Response> },
     Synced { host: i32, incarnation: u32, ticket: Ticket },
     Timer { host: i32, incarnation: u32 },
     Start { host: i32 },
@@ -45,7 +45,7 @@ pub(super) struct Chaos {
     /// Message latency in microseconds: minimum and maximum jitter.
     pub(super) latency_us: (u64, u64),
     /// Lost messages per thousand.
-    pub(super) lost: u32,
+    pub(super) loss_per_mille: u32,
     /// Sync latency in microseconds: minimum and maximum jitter.
     pub(super) sync_us: (u64, u64),
     /// A host whose syncs take ten seconds.
@@ -56,7 +56,13 @@ pub(super) struct Chaos {
 
 impl Default for Chaos {
     fn default() -> Chaos {
-        Chaos { latency_us: (300, 700), lost: 0, sync_us: (100, 2_000), slow_disk: None, through_wire: false }
+        Chaos {
+            latency_us: (300, 700),
+            loss_per_mille: 0,
+            sync_us: (100, 2_000),
+            slow_disk: None,
+            through_wire: false,
+        }
     }
 }
 
@@ -111,10 +117,10 @@ pub(super) struct History {
 pub(super) struct Cluster {
     pub(super) now: Instant,
     sequence: u64,
-    queue: BTreeMap<(Instant, u64), Happening>,
+    queue: BTreeMap<(Instant, u64), Action>,
     pub(super) hosts: BTreeMap<i32, Host>,
     voters: VoterSet,
-    pub(super) chance: Rng,
+    pub(super) rng: Rng,
     pub(super) chaos: Chaos,
     /// Directed pairs of hosts whose messages are dropped.
     pub(super) cut: BTreeSet<(i32, i32)>,
@@ -129,7 +135,7 @@ pub(super) struct Cluster {
     /// True if the voters are in the log instead of the configuration (kraft.version 1).
     dynamic: bool,
     /// Responses received by the operator.
-    pub(super) answers: Vec<Response>,
+    pub(super) responses: Vec<Response>,
 }
 
 impl Cluster {
@@ -152,7 +158,7 @@ impl Cluster {
             queue: BTreeMap::new(),
             hosts: ids.map(|id| (id, host(id))).collect(),
             voters: VoterSet::from_static(&Arc::from("CONTROLLER"), &nodes),
-            chance: Rng::seed_from_u64(seed),
+            rng: Rng::seed_from_u64(seed),
             chaos: Chaos::default(),
             cut: BTreeSet::new(),
             calls: BTreeMap::new(),
@@ -162,7 +168,7 @@ impl Cluster {
             history: History::default(),
             adjust: |_| {},
             dynamic: false,
-            answers: Vec::new(),
+            responses: Vec::new(),
         }
     }
 
@@ -249,20 +255,20 @@ impl Cluster {
         Now { mono: self.now, wall_ms: WALL_MS + (self.now.0 / 1_000_000) as i64 }
     }
 
-    fn schedule(&mut self, after: Nanos, happening: Happening) {
+    fn schedule(&mut self, after: Nanos, action: Action) {
         self.sequence += 1;
-        self.queue.insert((self.now + after, self.sequence), happening);
+        self.queue.insert((self.now + after, self.sequence), action);
     }
 
-    fn draw(&mut self, (least, more): (u64, u64)) -> u64 {
-        least + if more == 0 { 0 } else { self.chance.next_u64() % more }
+    fn sample(&mut self, (least, more): (u64, u64)) -> u64 {
+        least + if more == 0 { 0 } else { self.rng.next_u64() % more }
     }
 
     // --- faults and control
 
     pub(super) fn start(&mut self, id: i32) {
         let (config, now) = (self.config(id), self.wall());
-        let seed = self.chance.next_u64();
+        let seed = self.rng.next_u64();
         let host = self.hosts.get_mut(&id).unwrap();
         assert!(host.process.is_none(), "{id} runs already");
         host.incarnation += 1;
@@ -279,12 +285,12 @@ impl Cluster {
             applied_epoch: 0,
             high_watermark: 0,
             leader: (None, 0),
-            log: marks_of(&raft, &mut host.disk),
+            log: batch_marks(&raft, &mut host.disk),
             raft,
         };
         process.raft.check_invariants();
         host.process = Some(process);
-        self.after(id, Vec::new());
+        self.process_outputs(id, Vec::new());
     }
 
     pub(super) fn start_all(&mut self) {
@@ -302,9 +308,9 @@ impl Cluster {
 
     /// Simulates a power failure. With `spare_committed`, it only kills the process if committed records
     /// could be lost (a single voter commits before its flush).
-    pub(super) fn power_off(&mut self, id: i32, unsynced: Unsynced, mercy: bool) {
+    pub(super) fn power_off(&mut self, id: i32, unsynced: Unsynced, spare_committed: bool) {
         let host = self.hosts.get_mut(&id).unwrap();
-        if mercy && host.counted_unflushed {
+        if spare_committed && host.counted_unflushed {
             return self.kill(id);
         }
         host.process = None;
@@ -325,18 +331,18 @@ impl Cluster {
     }
 
     /// Sends an operator's voter change request to a node that considers itself the leader.
-    pub(super) fn operate(&mut self, id: i32, request: Request) {
+    pub(super) fn operator_request(&mut self, id: i32, request: Request) {
         let token = self.token(ApiKey::AddRaftVoter);
         let call = RaftCall { peer: OPERATOR, call: 0, api: Api::AddVoter };
         self.calls.insert(token.conn.0, (OPERATOR, 0, call, false));
-        self.with(id, |process, io| process.raft.take(io, Input::Request(token, request)));
+        self.with(id, |process, io| process.raft.on_input(io, Input::Request(token, request)));
     }
 
     pub(super) fn key(&self, id: i32) -> ReplicaKey {
         ReplicaKey::new(id, self.hosts[&id].directory_id)
     }
 
-    pub(super) fn adding(&self, id: i32) -> Request {
+    pub(super) fn add_voter_request(&self, id: i32) -> Request {
         Request::AddVoter(AddVoter {
             cluster_id: None,
             voter: Some(self.key(id)),
@@ -345,7 +351,7 @@ impl Cluster {
         })
     }
 
-    pub(super) fn removing(&self, key: ReplicaKey) -> Request {
+    pub(super) fn remove_voter_request(&self, key: ReplicaKey) -> Request {
         Request::RemoveVoter(RemoveVoter { cluster_id: None, voter: Some(key) })
     }
 
@@ -373,7 +379,7 @@ impl Cluster {
         let host = self.hosts.get_mut(&id).unwrap();
         if host.process.is_none() && !host.starting {
             host.starting = true;
-            self.schedule(after, Happening::Start { host: id });
+            self.schedule(after, Action::Start { host: id });
         }
     }
 
@@ -381,21 +387,21 @@ impl Cluster {
         self.with(id, |process, io| {
             process.raft.shutdown =
                 Some(Shutdown { deadline: io.now.mono.plus_millis(5_000), complete: false });
-            process.raft.take_timer(io);
+            process.raft.process_timer(io);
         });
     }
 
     /// Calls `f` on a running process and then executes its outputs.
-    pub(super) fn with<T>(&mut self, id: i32, act: impl FnOnce(&mut Process, &mut Io<'_>) -> T) -> T {
+    pub(super) fn with<T>(&mut self, id: i32, f: impl FnOnce(&mut Process, &mut Io<'_>) -> T) -> T {
         let now = self.wall();
         let host = self.hosts.get_mut(&id).unwrap();
         let process = host.process.as_mut().unwrap_or_else(|| panic!("{id} does not run"));
         let mut out = Outputs::new(0);
         let mut rng = process.rng.clone();
         let mut io = Io { now, disk: &mut host.disk, codecs: &StdCodecs, out: &mut out, rng: &mut rng };
-        let result = act(process, &mut io);
+        let result = f(process, &mut io);
         process.rng = rng;
-        self.after(id, out.items);
+        self.process_outputs(id, out.items);
         result
     }
 
@@ -441,7 +447,7 @@ impl Cluster {
         self.running().all(|(_, process)| process.applied == end && process.leader == (Some(leader), epoch))
     }
 
-    pub(super) fn picture(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let mut text = format!("at {} ms", self.now.0 / 1_000_000);
         for (id, host) in &self.hosts {
             match &host.process {
@@ -467,10 +473,10 @@ impl Cluster {
     }
 
     /// Sends a request from an anonymous client, and returns the response if it is immediate.
-    pub(super) fn ask(&mut self, id: i32, request: Request) -> Option<Response> {
+    pub(super) fn call(&mut self, id: i32, request: Request) -> Option<Response> {
         let token = self.token(ApiKey::Fetch);
         self.with(id, |process, io| {
-            process.raft.take(io, Input::Request(token, request));
+            process.raft.on_input(io, Input::Request(token, request));
             let mine = |effect: &Effect| matches!(effect, Effect::Reply(t, _) if *t == token);
             let at = process.raft.outbox.iter().position(mine)?;
             match process.raft.outbox.remove(at) {
@@ -482,12 +488,12 @@ impl Cluster {
 }
 
 /// The batches that a log holds when it is opened.
-fn marks_of(raft: &Raft, disk: &mut MemDisk) -> Vec<BatchMark> {
+fn batch_marks(raft: &Raft, disk: &mut MemDisk) -> Vec<BatchMark> {
     let mut marks = Vec::new();
     let mut offset = raft.log.start_offset();
     while offset < raft.log_end_offset() {
-        let piece = raft.log.read(disk, offset, raft.log_end_offset(), 1 << 20).unwrap();
-        for batch in wire::batch::Batches::new(&piece) {
+        let chunk = raft.log.read(disk, offset, raft.log_end_offset(), 1 << 20).unwrap();
+        for batch in wire::batch::Batches::new(&chunk) {
             let header = batch.unwrap().header;
             marks.push(BatchMark::from(&header));
             offset = header.next_offset();

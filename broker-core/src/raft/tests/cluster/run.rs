@@ -9,9 +9,9 @@ impl Cluster {
             if at > end {
                 break;
             }
-            let happening = self.queue.remove(&(at, sequence)).unwrap();
+            let action = self.queue.remove(&(at, sequence)).unwrap();
             self.now = at;
-            self.happen(happening);
+            self.execute(action);
         }
         self.now = end;
     }
@@ -28,57 +28,57 @@ impl Cluster {
             let next = self.queue.first_key_value().map(|(&(at, _), _)| at);
             let next = next
                 .filter(|at| *at <= end)
-                .unwrap_or_else(|| panic!("waits for {what}: {}", self.picture()));
+                .unwrap_or_else(|| panic!("waits for {what}: {}", self.describe()));
             self.run_for(next.since(self.now));
         }
     }
 
-    pub(super) fn happen(&mut self, happening: Happening) {
-        match happening {
-            Happening::Request { from, incarnation, to, call, request } => {
+    pub(super) fn execute(&mut self, action: Action) {
+        match action {
+            Action::Request { from, incarnation, to, call, request } => {
                 self.deliver_request(from, incarnation, to, call, request);
             }
-            Happening::Answer { to, incarnation, call, response } => {
-                if self.runs(to, incarnation) {
+            Action::Response { to, incarnation, call, response } => {
+                if self.is_running(to, incarnation) {
                     self.with(to, |process, io| {
                         if let Some(Response::Vote(at, _) | Response::Fetch(at, _)) = &response
                             && let Some((leader, at)) = at.leader.map(|id| (id, Cluster::endpoint(id)))
                         {
                             process.raft.learn_endpoint(leader, &at.host, at.port);
                         }
-                        process.raft.take(io, Input::Answer(call, response));
+                        process.raft.on_input(io, Input::Response(call, response));
                     });
                 }
             }
-            Happening::Synced { host, incarnation, ticket } => {
-                if !self.runs(host, incarnation) {
+            Action::Synced { host, incarnation, ticket } => {
+                if !self.is_running(host, incarnation) {
                     return;
                 }
                 let disk = &mut self.hosts.get_mut(&host).unwrap().disk;
                 disk.complete(ticket);
                 for (ticket, result) in disk.take_synced() {
-                    self.with(host, |process, io| process.raft.take_synced(io, ticket, result));
+                    self.with(host, |process, io| process.raft.process_synced(io, ticket, result));
                 }
             }
-            Happening::Timer { host, incarnation } => {
+            Action::Timer { host, incarnation } => {
                 let now = self.now;
-                if !self.runs(host, incarnation) {
+                if !self.is_running(host, incarnation) {
                     return;
                 }
                 let process = self.hosts.get_mut(&host).unwrap().process.as_mut().unwrap();
                 if process.timer == Some(now) {
                     process.timer = None;
-                    self.with(host, |process, io| process.raft.take_timer(io));
+                    self.with(host, |process, io| process.raft.process_timer(io));
                     let deadline = self.raft(host).deadline();
                     assert!(deadline.is_none_or(|at| at > now), "the timer of {host} does not move on");
                 }
             }
-            Happening::Start { host } => {
+            Action::Start { host } => {
                 if self.hosts[&host].process.is_none() {
                     self.start(host);
                 }
             }
-            Happening::Append { host } => {
+            Action::Append { host } => {
                 if let Some(every) = self.append_every
                     && self.hosts[&host]
                         .process
@@ -86,8 +86,8 @@ impl Cluster {
                         .is_some_and(|process| process.leader.0 == Some(host))
                     && self.append(host).is_ok()
                 {
-                    let after = Nanos::from_millis(self.draw(every));
-                    self.schedule(after, Happening::Append { host });
+                    let after = Nanos::from_millis(self.sample(every));
+                    self.schedule(after, Action::Append { host });
                 }
             }
         }
@@ -103,11 +103,11 @@ impl Cluster {
     ) {
         if self.hosts[&to].process.is_none() {
             // No process is listening there.
-            return self.answer(from, incarnation, to, call, None);
+            return self.schedule_response(from, incarnation, to, call, None);
         }
         if matches!(request, Request::ApiVersions) {
-            let versions = Versions { error: ErrorCode::NONE, kraft: Some((0, 1)) };
-            return self.answer(from, incarnation, to, call, Some(Response::Versions(versions)));
+            let versions = SupportedVersions { error: ErrorCode::NONE, kraft: Some((0, 1)) };
+            return self.schedule_response(from, incarnation, to, call, Some(Response::Versions(versions)));
         }
         let binding = matches!(&request, Request::Vote(vote) if !vote.pre_vote);
         let key = match request {
@@ -120,7 +120,7 @@ impl Cluster {
         let token = self.token(key);
         self.calls.insert(token.conn.0, (from, incarnation, call, binding));
         let request =
-            if self.chaos.through_wire { wire_form::request(&request, &self.voters) } else { request };
+            if self.chaos.through_wire { wire_format::request(&request, &self.voters) } else { request };
         let leader = match &request {
             Request::BeginQuorumEpoch(begin) => Some((begin.leader, Cluster::endpoint(begin.leader))),
             _ => None,
@@ -129,11 +129,11 @@ impl Cluster {
             if let Some((leader, at)) = leader {
                 process.raft.learn_endpoint(leader, &at.host, at.port);
             }
-            process.raft.take(io, Input::Request(token, request));
+            process.raft.on_input(io, Input::Request(token, request));
         });
     }
 
-    pub(super) fn answer(
+    pub(super) fn schedule_response(
         &mut self,
         to: i32,
         incarnation: u32,
@@ -141,24 +141,24 @@ impl Cluster {
         call: RaftCall,
         response: Option<Response>,
     ) {
-        let late = Nanos::from_micros(self.draw(self.chaos.latency_us));
+        let late = Nanos::from_micros(self.sample(self.chaos.latency_us));
         let lost = self.is_lost(from, to);
         let (late, response) = if lost { (Nanos::from_secs(2), None) } else { (late, response) };
-        self.schedule(late, Happening::Answer { to, incarnation, call, response });
+        self.schedule(late, Action::Response { to, incarnation, call, response });
     }
 
     pub(super) fn is_lost(&mut self, from: i32, to: i32) -> bool {
         self.history.messages += 1;
-        self.cut.contains(&(from, to)) || self.chance.next_u32() % 1_000 < self.chaos.lost
+        self.cut.contains(&(from, to)) || self.rng.next_u32() % 1_000 < self.chaos.loss_per_mille
     }
 
-    pub(super) fn runs(&self, id: i32, incarnation: u32) -> bool {
+    pub(super) fn is_running(&self, id: i32, incarnation: u32) -> bool {
         let host = &self.hosts[&id];
         host.incarnation == incarnation && host.process.is_some()
     }
 
     /// Executes a replica's effects and checks its state.
-    pub(super) fn after(&mut self, id: i32, items: Vec<Output>) {
+    pub(super) fn process_outputs(&mut self, id: i32, items: Vec<Output>) {
         let incarnation = self.hosts[&id].incarnation;
         for item in items {
             if let Output::Event(event) = item {
@@ -176,74 +176,67 @@ impl Cluster {
             self.signal(id, signal);
         }
         for effect in effects {
-            self.carry_out(id, incarnation, effect);
+            self.execute_effect(id, incarnation, effect);
         }
         self.sync_disk(id, incarnation);
-        self.look_at(id);
+        self.check_node(id);
         let now = self.now;
         let process = self.hosts.get_mut(&id).unwrap().process.as_mut().unwrap();
         let deadline = process.raft.deadline();
         if deadline != process.timer {
             process.timer = deadline.map(|at| at.max(now));
             if let Some(at) = process.timer {
-                self.schedule(at.since(now), Happening::Timer { host: id, incarnation });
+                self.schedule(at.since(now), Action::Timer { host: id, incarnation });
             }
         }
     }
 
-    pub(super) fn carry_out(&mut self, id: i32, incarnation: u32, effect: Effect) {
+    pub(super) fn execute_effect(&mut self, id: i32, incarnation: u32, effect: Effect) {
         match effect {
             Effect::Send(to, call, request) => {
                 let host = if to > FIRST_BOOTSTRAP_PEER { to } else { FIRST_BOOTSTRAP_PEER - to + 1 };
                 assert!(to != id, "{id} sends a request to itself"); // allowed only through a bootstrap server of unknown id
-                let late = Nanos::from_micros(self.draw(self.chaos.latency_us));
+                let late = Nanos::from_micros(self.sample(self.chaos.latency_us));
                 if self.is_lost(id, host) {
-                    let answer = Happening::Answer { to: id, incarnation, call, response: None };
+                    let answer = Action::Response { to: id, incarnation, call, response: None };
                     self.schedule(Nanos::from_secs(2), answer);
                 } else {
-                    self.schedule(
-                        late,
-                        Happening::Request { from: id, incarnation, to: host, call, request },
-                    );
+                    self.schedule(late, Action::Request { from: id, incarnation, to: host, call, request });
                 }
             }
             Effect::Reply(token, response) => {
                 let (to, incarnation, call, binding) =
                     self.calls.remove(&token.conn.0).expect("each request gets one response");
                 if to == OPERATOR {
-                    return self.answers.push(response);
+                    return self.responses.push(response);
                 }
-                if let Response::Vote(standing, true) = &response
+                if let Response::Vote(status, true) = &response
                     && binding
                 {
                     let before =
-                        self.history.votes.insert((standing.epoch, id), to).filter(|before| *before != to);
-                    assert!(
-                        before.is_none(),
-                        "{id} votes for {before:?} and {to} in epoch {}",
-                        standing.epoch
-                    );
+                        self.history.votes.insert((status.epoch, id), to).filter(|before| *before != to);
+                    assert!(before.is_none(), "{id} votes for {before:?} and {to} in epoch {}", status.epoch);
                 }
                 let response = if self.chaos.through_wire {
-                    wire_form::response(&response, &self.voters)
+                    wire_format::response(&response, &self.voters)
                 } else {
                     response
                 };
-                self.answer(to, incarnation, id, call, Some(response));
+                self.schedule_response(to, incarnation, id, call, Some(response));
             }
         }
     }
 
     pub(super) fn sync_disk(&mut self, id: i32, incarnation: u32) {
         for ticket in self.hosts[&id].disk.pending() {
-            let known = self.queue.values().any(|happening| {
-                matches!(happening, Happening::Synced { host, incarnation: i, ticket: t }
+            let known = self.queue.values().any(|action| {
+                matches!(action, Action::Synced { host, incarnation: i, ticket: t }
                     if *host == id && *i == incarnation && *t == ticket)
             });
             if !known {
                 let slow = self.chaos.slow_disk == Some(id);
-                let us = if slow { 10_000_000 } else { self.draw(self.chaos.sync_us) };
-                self.schedule(Nanos::from_micros(us), Happening::Synced { host: id, incarnation, ticket });
+                let us = if slow { 10_000_000 } else { self.sample(self.chaos.sync_us) };
+                self.schedule(Nanos::from_micros(us), Action::Synced { host: id, incarnation, ticket });
             }
         }
     }
@@ -321,15 +314,15 @@ impl Cluster {
                 if leader == Some(id) {
                     assert!(process.raft.is_leader(), "{id} is told that it leads");
                     if self.append_every.is_some() {
-                        self.schedule(Nanos::ZERO, Happening::Append { host: id });
+                        self.schedule(Nanos::ZERO, Action::Append { host: id });
                     }
                 }
             }
-            Signal::Fatal { why } => panic!("{id} stops: {why}\n{}", self.picture()),
+            Signal::Fatal { why } => panic!("{id} stops: {why}\n{}", self.describe()),
         }
     }
 
-    pub(super) fn look_at(&mut self, id: i32) {
+    pub(super) fn check_node(&mut self, id: i32) {
         let node = id;
         let now = self.wall();
         let host = self.hosts.get_mut(&id).unwrap();
@@ -351,8 +344,8 @@ impl Cluster {
             let mut out = Outputs::new(0);
             let mut io =
                 Io { now, disk: &mut host.disk, codecs: &StdCodecs, out: &mut out, rng: &mut process.rng };
-            let begun = process.raft.begin_writing_snapshot(&mut io, id, &records);
-            assert!(!matches!(begun, Err(SnapshotError::Disk(_))));
+            let started = process.raft.start_writing_snapshot(&mut io, id, &records);
+            assert!(!matches!(started, Err(SnapshotError::Disk(_))));
             let incarnation = host.incarnation;
             self.sync_disk(node, incarnation);
         }

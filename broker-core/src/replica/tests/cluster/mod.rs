@@ -12,7 +12,6 @@ use alloc::vec::Vec;
 use codecs::StdCodecs;
 use rand_core::SeedableRng;
 use wire::batch::{BatchBuilder, BatchOptions, Batches};
-use wire::drive::{ConnError, ConnId, Endpoint, Instant, Now};
 use wire::frame::{RequestHeader, decode_response, encode_request, encode_response};
 use wire::messages::alter_partition_response::{PartitionData, TopicData};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -24,6 +23,7 @@ use wire::messages::{
 use wire::records::{
     ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
 };
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, ErrorCode, Message, Reader, Request, Rope, Uuid};
 
@@ -34,7 +34,7 @@ use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
 use crate::log::LogDir;
 use crate::metadata::{ImageDelta, MetadataImage, TopicIdPartition};
-use crate::net::{Arrived, Call, CallOutcome, Net, Peer, RequestToken};
+use crate::net::{Call, CallOutcome, Net, Peer, Received, RequestToken};
 use crate::testing::{MemDisk, Unsynced};
 
 pub(super) const TOPIC: &str = "purchases";
@@ -52,7 +52,7 @@ enum Actor {
 }
 
 #[derive(Clone, Debug)]
-enum What {
+enum Delivery {
     Accepted,
     Connected,
     Frame(Rope),
@@ -64,9 +64,9 @@ enum What {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Controller {
     /// Applies the change and publishes it to all brokers.
-    Decides,
+    Applies,
     /// Returns this error for every partition and changes nothing.
-    Refuses(ErrorCode),
+    Rejects(ErrorCode),
     /// Never responds.
     Silent,
 }
@@ -87,7 +87,7 @@ pub(super) struct Broker {
 
 /// Handle of a request that a test has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Asked {
+pub(super) struct SentRequest {
     conn: ConnId,
     version: i16,
     at: Instant,
@@ -100,7 +100,7 @@ type Proposal = (i32, i32, Vec<(i32, i64)>);
 pub(super) struct Cluster {
     pub now: Instant,
     brokers: BTreeMap<i32, Broker>,
-    queue: BTreeMap<(Instant, u64), (Actor, ConnId, What)>,
+    queue: BTreeMap<(Instant, u64), (Actor, ConnId, Delivery)>,
     seq: u64,
     /// The other end of each connection.
     ends: BTreeMap<(Actor, ConnId), (Actor, ConnId)>,
@@ -111,7 +111,7 @@ pub(super) struct Cluster {
     pub records: Vec<MetadataRecord>,
     image: MetadataImage,
     /// Brokers that receive no metadata updates.
-    pub deaf: BTreeSet<i32>,
+    pub metadata_blocked: BTreeSet<i32>,
     pub controller: Controller,
     /// Every AlterPartition request that arrived: broker, partition, proposed ISR with broker epochs.
     pub proposals: Vec<Proposal>,
@@ -122,7 +122,7 @@ pub(super) struct Cluster {
     /// Frames that were delivered to brokers.
     pub frames: u64,
     /// If true, every Fetch and Produce takes the general path.
-    pub by_message: bool,
+    pub force_general_path: bool,
 }
 
 impl Cluster {
@@ -145,14 +145,14 @@ impl Cluster {
             replies: BTreeMap::new(),
             records: Vec::new(),
             image: MetadataImage::default(),
-            deaf: BTreeSet::new(),
-            controller: Controller::Decides,
+            metadata_blocked: BTreeSet::new(),
+            controller: Controller::Applies,
             proposals: Vec::new(),
             assignments: Vec::new(),
             events: Vec::new(),
             overrides,
             frames: 0,
-            by_message: false,
+            force_general_path: false,
         };
         for id in 1..=n {
             let mut disk = MemDisk::new();
@@ -209,11 +209,13 @@ impl Cluster {
     /// Commits a record. Brokers receive it after a short delay.
     pub(super) fn publish(&mut self, record: MetadataRecord) {
         let mut delta = ImageDelta::default();
-        self.image.apply(&record, self.records.len() as i64, &mut delta).expect("the record is valid for the image");
+        self.image
+            .apply(&record, self.records.len() as i64, &mut delta)
+            .expect("the record is valid for the image");
         self.records.push(record);
         let ids: Vec<i32> = self.brokers.keys().copied().collect();
         for id in ids {
-            self.schedule(Actor::Node(id), ConnId(0), What::Metadata);
+            self.schedule(Actor::Node(id), ConnId(0), Delivery::Metadata);
         }
     }
 
@@ -281,7 +283,7 @@ impl Cluster {
 
     /// Applies all committed metadata on a broker in one call.
     pub(super) fn catch_up(&mut self, id: i32) {
-        if self.deaf.contains(&id) {
+        if self.metadata_blocked.contains(&id) {
             return;
         }
         let broker = self.brokers.get_mut(&id).unwrap();
@@ -348,7 +350,7 @@ impl Cluster {
             other.net.set_endpoint(Peer::Broker(id), Endpoint::new(format!("broker-{id}"), 9092));
         }
         self.catch_up(id);
-        self.with(id, |manager, ctx, _| manager.metadata_caught_up(ctx));
+        self.with(id, |manager, ctx, _| manager.on_metadata_caught_up(ctx));
     }
 
     pub(super) fn broker(&self, id: i32) -> &Broker {
@@ -380,7 +382,7 @@ impl Cluster {
         for end in mine {
             let (actor, conn) = self.ends.remove(&end).unwrap();
             self.ends.remove(&(actor, conn));
-            self.schedule(actor, conn, What::Closed);
+            self.schedule(actor, conn, Delivery::Closed);
         }
         self.queue.retain(|_, (actor, _, _)| *actor != Actor::Node(id));
     }
@@ -418,7 +420,8 @@ impl Cluster {
     /// The replica of the topic's first partition on a broker.
     pub(super) fn replica(&self, id: i32) -> ReplicaView<'_> {
         let mut all = self.brokers[&id].manager.partitions();
-        all.find(|r| &**r.topic == TOPIC && r.partition == 0).expect("the broker has a replica of partition 0")
+        all.find(|r| &**r.topic == TOPIC && r.partition == 0)
+            .expect("the broker has a replica of partition 0")
     }
 
     pub(super) fn end(&self, id: i32) -> i64 {
@@ -465,9 +468,14 @@ impl Cluster {
     // --- clients
 
     /// Sends a request to a broker on a new connection.
-    pub(super) fn ask<'r, R: Request<'r>>(&mut self, id: i32, version: i16, request: &R) -> Asked {
+    pub(super) fn send_request<'r, R: Request<'r>>(
+        &mut self,
+        id: i32,
+        version: i16,
+        request: &R,
+    ) -> SentRequest {
         let conn = self.connect(id);
-        self.ask_on(conn, version, request)
+        self.send_request_on(conn, version, request)
     }
 
     /// A client's connection to a broker.
@@ -477,48 +485,59 @@ impl Cluster {
         let theirs = self.brokers.get_mut(&id).unwrap().out.next_conn();
         self.ends.insert((Actor::Client, conn), (Actor::Node(id), theirs));
         self.ends.insert((Actor::Node(id), theirs), (Actor::Client, conn));
-        self.schedule(Actor::Node(id), theirs, What::Accepted);
+        self.schedule(Actor::Node(id), theirs, Delivery::Accepted);
         conn
     }
 
     /// Sends a request on an existing connection.
-    pub(super) fn ask_on<'r, R: Request<'r>>(&mut self, conn: ConnId, version: i16, request: &R) -> Asked {
+    pub(super) fn send_request_on<'r, R: Request<'r>>(
+        &mut self,
+        conn: ConnId,
+        version: i16,
+        request: &R,
+    ) -> SentRequest {
         self.replies.remove(&conn);
         let frame = encode_request(version, 1, Some("test"), request).unwrap();
         if let Some(&(actor, theirs)) = self.ends.get(&(Actor::Client, conn)) {
-            self.schedule(actor, theirs, What::Frame(frame.slice(4, frame.len() - 4)));
+            self.schedule(actor, theirs, Delivery::Frame(frame.slice(4, frame.len() - 4)));
         }
-        Asked { conn, version, at: self.now }
+        SentRequest { conn, version, at: self.now }
     }
 
     /// Returns the body of the response, if one has arrived.
-    pub(super) fn reply(&self, asked: Asked) -> Option<Rope> {
-        self.replies.get(&asked.conn).and_then(|(_, frame)| frame.clone())
+    pub(super) fn reply(&self, sent: SentRequest) -> Option<Rope> {
+        self.replies.get(&sent.conn).and_then(|(_, frame)| frame.clone())
     }
 
     /// Returns the latency of the response in milliseconds.
-    pub(super) fn took_ms(&self, asked: Asked) -> u64 {
-        self.replies[&asked.conn].0.since(asked.at).as_millis()
+    pub(super) fn latency_ms(&self, sent: SentRequest) -> u64 {
+        self.replies[&sent.conn].0.since(sent.at).as_millis()
     }
 
-    pub(super) fn was_closed(&self, asked: Asked) -> bool {
-        matches!(self.replies.get(&asked.conn), Some((_, None)))
+    pub(super) fn was_closed(&self, sent: SentRequest) -> bool {
+        matches!(self.replies.get(&sent.conn), Some((_, None)))
     }
 
     /// Sends values to the first partition.
-    pub(super) fn produce(&mut self, id: i32, acks: i16, values: &[&str]) -> Asked {
+    pub(super) fn produce(&mut self, id: i32, acks: i16, values: &[&str]) -> SentRequest {
         self.produce_within(id, acks, 30_000, values)
     }
 
-    pub(super) fn produce_within(&mut self, id: i32, acks: i16, timeout_ms: i32, values: &[&str]) -> Asked {
+    pub(super) fn produce_within(
+        &mut self,
+        id: i32,
+        acks: i16,
+        timeout_ms: i32,
+        values: &[&str],
+    ) -> SentRequest {
         let request = produce_request(acks, timeout_ms, 0, batch(values));
-        self.ask(id, 12, &request)
+        self.send_request(id, 12, &request)
     }
 
     /// Returns the error and base offset of a produce response, if one has arrived.
-    pub(super) fn produced(&self, asked: Asked) -> Option<(ErrorCode, i64)> {
-        let frame = self.reply(asked)?;
-        let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, asked.version).unwrap();
+    pub(super) fn produced(&self, sent: SentRequest) -> Option<(ErrorCode, i64)> {
+        let frame = self.reply(sent)?;
+        let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, sent.version).unwrap();
         let response: ProduceResponse<'_> = response;
         let part = &response.responses[0].partition_responses[0];
         Some((ErrorCode(part.error_code), part.base_offset))
@@ -526,9 +545,9 @@ impl Cluster {
 
     /// Produces and waits until it is acknowledged.
     pub(super) fn produce_all(&mut self, id: i32, values: &[&str]) -> i64 {
-        let asked = self.produce(id, -1, values);
+        let sent = self.produce(id, -1, values);
         self.run_ms(600);
-        let (error, offset) = self.produced(asked).expect("the produce request is acknowledged");
+        let (error, offset) = self.produced(sent).expect("the produce request is acknowledged");
         assert_eq!(error, ErrorCode::NONE);
         offset
     }

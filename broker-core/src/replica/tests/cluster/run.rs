@@ -18,8 +18,8 @@ impl Cluster {
             match (event, timer) {
                 (Some(at), timer) if at <= until && timer.is_none_or(|(due, _)| at <= due) => {
                     self.now = self.now.max(at);
-                    let (_, (actor, conn, what)) = self.queue.pop_first().unwrap();
-                    self.happen(actor, conn, what);
+                    let (_, (actor, conn, delivery)) = self.queue.pop_first().unwrap();
+                    self.deliver(actor, conn, delivery);
                 }
                 (_, Some((due, id))) if due <= until => {
                     self.now = self.now.max(due);
@@ -34,24 +34,24 @@ impl Cluster {
         panic!("time does not pass");
     }
 
-    pub(super) fn schedule(&mut self, actor: Actor, conn: ConnId, what: What) {
+    pub(super) fn schedule(&mut self, actor: Actor, conn: ConnId, delivery: Delivery) {
         self.seq += 1;
-        self.queue.insert((Instant(self.now.0 + LATENCY_NS), self.seq), (actor, conn, what));
+        self.queue.insert((Instant(self.now.0 + LATENCY_NS), self.seq), (actor, conn, delivery));
     }
 
-    pub(super) fn happen(&mut self, actor: Actor, conn: ConnId, what: What) {
+    pub(super) fn deliver(&mut self, actor: Actor, conn: ConnId, delivery: Delivery) {
         match actor {
-            Actor::Client => match what {
-                What::Frame(frame) => {
+            Actor::Client => match delivery {
+                Delivery::Frame(frame) => {
                     self.replies.insert(conn, (self.now, Some(frame.slice(4, frame.len() - 4))));
                 }
-                What::Closed => {
+                Delivery::Closed => {
                     self.replies.insert(conn, (self.now, None));
                 }
                 _ => {}
             },
             Actor::Controller => {
-                if let What::Frame(frame) = what {
+                if let Delivery::Frame(frame) = delivery {
                     self.controller_frame(conn, &frame.slice(4, frame.len() - 4));
                 }
             }
@@ -59,32 +59,32 @@ impl Cluster {
                 if !self.brokers[&id].up {
                     return;
                 }
-                self.node_input(id, conn, what);
+                self.node_input(id, conn, delivery);
             }
         }
     }
 
-    pub(super) fn node_input(&mut self, id: i32, conn: ConnId, what: What) {
+    pub(super) fn node_input(&mut self, id: i32, conn: ConnId, delivery: Delivery) {
         let now = self.clock();
         let broker = self.brokers.get_mut(&id).unwrap();
-        match what {
-            What::Metadata => return self.catch_up(id),
-            What::Accepted => broker.net.accepted(now, conn, Listener::Broker, "10.0.0.9".into()),
-            What::Connected => broker.net.connected(now, &mut broker.out, conn),
-            What::Closed => broker.net.closed(now, conn, ConnError::Reset),
-            What::Frame(frame) => {
+        match delivery {
+            Delivery::Metadata => return self.catch_up(id),
+            Delivery::Accepted => broker.net.on_accepted(now, conn, Listener::Broker, "10.0.0.9".into()),
+            Delivery::Connected => broker.net.on_connected(now, &mut broker.out, conn),
+            Delivery::Closed => broker.net.on_closed(now, conn, ConnError::Reset),
+            Delivery::Frame(frame) => {
                 self.frames += 1;
                 let mut frame = frame;
                 match broker.net.frame(now, &mut broker.out, conn, &mut frame) {
-                    Arrived::Request { .. } => self.request(id, conn, &frame),
-                    Arrived::Answer { call, version } => {
-                        self.outcome(id, call, CallOutcome::Answered { body: frame, version })
+                    Received::Request { .. } => self.request(id, conn, &frame),
+                    Received::Response { call, version } => {
+                        self.outcome(id, call, CallOutcome::Response { body: frame, version })
                     }
-                    Arrived::Nothing => {}
+                    Received::Nothing => {}
                 }
             }
         }
-        self.settle(id);
+        self.drain(id);
     }
 
     pub(super) fn request(&mut self, id: i32, conn: ConnId, frame: &Rope) {
@@ -100,18 +100,18 @@ impl Cluster {
             correlation_id: header.correlation_id,
             envelope: None,
         };
-        let by_message = self.by_message;
+        let force_general_path = self.force_general_path;
         self.with(id, |manager, ctx, image| match key {
-            ApiKey::Produce if by_message => {
+            ApiKey::Produce if force_general_path => {
                 let request = ProduceRequest::decode(&mut r, version).unwrap();
                 manager.handle_produce(ctx, image, token, &request);
             }
-            ApiKey::Produce => manager.take_produce(ctx, image, token, &mut r).unwrap(),
-            ApiKey::Fetch if by_message => {
+            ApiKey::Produce => manager.handle_produce_body(ctx, image, token, &mut r).unwrap(),
+            ApiKey::Fetch if force_general_path => {
                 let request = FetchRequest::decode(&mut r, version).unwrap();
                 manager.handle_fetch(ctx, image, token, &request);
             }
-            ApiKey::Fetch => manager.take_fetch(ctx, image, token, &mut r).unwrap(),
+            ApiKey::Fetch => manager.handle_fetch_body(ctx, image, token, &mut r).unwrap(),
             ApiKey::ListOffsets => {
                 let request = ListOffsetsRequest::decode(&mut r, version).unwrap();
                 manager.handle_list_offsets(ctx, image, token, &request);
@@ -145,7 +145,7 @@ impl Cluster {
         if broker.manager.deadline().is_some_and(|at| at <= now.mono) {
             self.with(id, |manager, ctx, image| manager.on_timer(ctx, image));
         }
-        self.settle(id);
+        self.drain(id);
     }
 
     /// Calls into a broker's replica manager.
@@ -168,12 +168,12 @@ impl Cluster {
         };
         let result = act(&mut broker.manager, &mut ctx, &broker.image);
         broker.manager.check_invariants();
-        self.settle(id);
+        self.drain(id);
         result
     }
 
     /// Processes the effects of a call: completed syncs, failed requests, queued requests and outputs.
-    pub(super) fn settle(&mut self, id: i32) {
+    pub(super) fn drain(&mut self, id: i32) {
         loop {
             let broker = self.brokers.get_mut(&id).unwrap();
             if let Some((call, outcome)) = broker.net.next_outcome() {
@@ -187,7 +187,7 @@ impl Cluster {
             let synced = broker.disk.take_synced();
             if !synced.is_empty() {
                 for (ticket, result) in synced {
-                    self.with(id, |manager, ctx, image| manager.synced(ctx, image, ticket, result));
+                    self.with(id, |manager, ctx, image| manager.on_synced(ctx, image, ticket, result));
                 }
                 continue;
             }
@@ -207,7 +207,7 @@ impl Cluster {
                     Some(other) => {
                         let other: i32 = other.parse().unwrap();
                         if !self.brokers[&other].up {
-                            return self.schedule(me, conn, What::Closed);
+                            return self.schedule(me, conn, Delivery::Closed);
                         }
                         (Actor::Node(other), self.brokers.get_mut(&other).unwrap().out.next_conn())
                     }
@@ -219,9 +219,9 @@ impl Cluster {
                 self.ends.insert((me, conn), (actor, theirs));
                 self.ends.insert((actor, theirs), (me, conn));
                 if actor != Actor::Controller {
-                    self.schedule(actor, theirs, What::Accepted);
+                    self.schedule(actor, theirs, Delivery::Accepted);
                 }
-                self.schedule(me, conn, What::Connected);
+                self.schedule(me, conn, Delivery::Connected);
             }
             Output::Send { conn, frame } => {
                 let Some(&(actor, theirs)) = self.ends.get(&(me, conn)) else { return };
@@ -232,12 +232,12 @@ impl Cluster {
                     Actor::Node(_) => frame.slice(4, frame.len() - 4),
                     _ => frame,
                 };
-                self.schedule(actor, theirs, What::Frame(frame));
+                self.schedule(actor, theirs, Delivery::Frame(frame));
             }
             Output::Close { conn, .. } => {
                 if let Some((actor, theirs)) = self.ends.remove(&(me, conn)) {
                     self.ends.remove(&(actor, theirs));
-                    self.schedule(actor, theirs, What::Closed);
+                    self.schedule(actor, theirs, Delivery::Closed);
                 }
             }
             Output::Event(event) => self.events.push((self.now, id, event)),
@@ -270,15 +270,15 @@ impl Cluster {
         let request = AlterPartitionRequest::decode(&mut r, header.api_version).unwrap();
         let mut response = AlterPartitionResponse::default();
         for topic in &request.topics {
-            let mut answer = TopicData { topic_id: topic.topic_id, ..TopicData::default() };
+            let mut reply = TopicData { topic_id: topic.topic_id, ..TopicData::default() };
             for p in &topic.partitions {
                 let isr: Vec<(i32, i64)> =
                     p.new_isr_with_epochs.iter().map(|b| (b.broker_id, b.broker_epoch)).collect();
                 self.proposals.push((request.broker_id, p.partition_index, isr.clone()));
                 let id = TopicIdPartition { topic_id: topic.topic_id, partition: p.partition_index };
-                answer.partitions.push(self.decide(id, p.leader_epoch, p.partition_epoch, &isr));
+                reply.partitions.push(self.alter_partition(id, p.leader_epoch, p.partition_epoch, &isr));
             }
-            response.topics.push(answer);
+            response.topics.push(reply);
         }
         if self.controller == Controller::Silent {
             return;
@@ -287,7 +287,7 @@ impl Cluster {
             encode_response(ApiKey::AlterPartition, header.api_version, header.correlation_id, &response);
         if let Some(&(actor, theirs)) = self.ends.get(&(Actor::Controller, conn)) {
             let frame = frame.unwrap();
-            self.schedule(actor, theirs, What::Frame(frame.slice(4, frame.len() - 4)));
+            self.schedule(actor, theirs, Delivery::Frame(frame.slice(4, frame.len() - 4)));
         }
     }
 
@@ -308,11 +308,11 @@ impl Cluster {
         let key = ApiKey::AssignReplicasToDirs;
         let frame = encode_response(key, header.api_version, header.correlation_id, &response).unwrap();
         if let Some(&(actor, theirs)) = self.ends.get(&(Actor::Controller, conn)) {
-            self.schedule(actor, theirs, What::Frame(frame.slice(4, frame.len() - 4)));
+            self.schedule(actor, theirs, Delivery::Frame(frame.slice(4, frame.len() - 4)));
         }
     }
 
-    pub(super) fn decide(
+    pub(super) fn alter_partition(
         &mut self,
         id: TopicIdPartition,
         leader_epoch: i32,
@@ -330,16 +330,16 @@ impl Cluster {
             broker.fenced || (*epoch != -1 && *epoch != broker.epoch)
         };
         match self.controller {
-            Controller::Refuses(error) => return refused(error),
+            Controller::Rejects(error) => return refused(error),
             Controller::Silent => return refused(ErrorCode::NONE),
-            Controller::Decides if leader_epoch < now.leader_epoch => {
+            Controller::Applies if leader_epoch < now.leader_epoch => {
                 return refused(ErrorCode::FENCED_LEADER_EPOCH);
             }
-            Controller::Decides if partition_epoch < now.partition_epoch => {
+            Controller::Applies if partition_epoch < now.partition_epoch => {
                 return refused(ErrorCode::INVALID_UPDATE_VERSION);
             }
-            Controller::Decides if isr.iter().any(stale) => return refused(ErrorCode::INELIGIBLE_REPLICA),
-            Controller::Decides => {}
+            Controller::Applies if isr.iter().any(stale) => return refused(ErrorCode::INELIGIBLE_REPLICA),
+            Controller::Applies => {}
         }
         self.publish(MetadataRecord::PartitionChange(PartitionChangeRecord {
             partition_id: id.partition,

@@ -15,37 +15,41 @@ use wire::messages::write_txn_markers_request::{
 };
 use wire::sorted::SortedMap;
 
-use super::super::{AdminResult, Answer, Each, Link, NextRequest, Op, Route, Step, all_failed, leaders};
+use super::super::{
+    AdminResult, NextRequest, Op, RawResponse, RequestSender, ResultMap, Route, Step, all_failed, leaders,
+};
 use super::{AbortSpec, ProducerInfo};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
 /// An operation that the partition's leader handles.
 #[derive(Clone)]
-pub(super) enum ByLeader {
+pub(super) enum LeaderAction {
     Producers { broker: Option<i32> },
     Abort(AbortSpec),
 }
 
-impl ByLeader {
+impl LeaderAction {
     pub(super) fn name(&self, api: &str) -> String {
         match self {
-            ByLeader::Producers { .. } => format!("describeProducers(api={api})"),
-            ByLeader::Abort(_) => format!("abortTransaction(api={api})"),
+            LeaderAction::Producers { .. } => format!("describeProducers(api={api})"),
+            LeaderAction::Abort(_) => format!("abortTransaction(api={api})"),
         }
     }
 
     pub(super) fn lookup(&self, partitions: Vec<TopicPartition>) -> NextRequest {
-        let op = Box::new(FindLeaders { wanted: self.clone(), partitions });
+        let op = Box::new(FindLeaders { action: self.clone(), partitions });
         NextRequest { name: self.name("METADATA"), route: Route::Any, op }
     }
 
-    pub(super) fn fulfil(&self, node: i32, partitions: Vec<TopicPartition>) -> NextRequest {
+    pub(super) fn request_to(&self, node: i32, partitions: Vec<TopicPartition>) -> NextRequest {
         let (name, op): (String, Box<dyn Op>) = match self {
-            ByLeader::Producers { broker } => {
-                (self.name("DESCRIBE_PRODUCERS"), Box::new(Producers { broker: *broker, partitions }))
+            LeaderAction::Producers { broker } => {
+                (self.name("DESCRIBE_PRODUCERS"), Box::new(DescribeProducers { broker: *broker, partitions }))
             }
-            ByLeader::Abort(spec) => (self.name("WRITE_TXN_MARKERS"), Box::new(Abort { spec: spec.clone() })),
+            LeaderAction::Abort(spec) => {
+                (self.name("WRITE_TXN_MARKERS"), Box::new(AbortTransaction { spec: spec.clone() }))
+            }
         };
         NextRequest { name, route: Route::Node(node), op }
     }
@@ -53,8 +57,8 @@ impl ByLeader {
     fn all_failed(&self, partitions: &[TopicPartition], error: &ClientError) -> AdminResult {
         let partitions = partitions.iter().cloned();
         match self {
-            ByLeader::Producers { .. } => AdminResult::Producers(all_failed(partitions, error)),
-            ByLeader::Abort(_) => AdminResult::Partitions(Ok(all_failed(partitions, error))),
+            LeaderAction::Producers { .. } => AdminResult::Producers(all_failed(partitions, error)),
+            LeaderAction::Abort(_) => AdminResult::Partitions(Ok(all_failed(partitions, error))),
         }
     }
 }
@@ -62,21 +66,21 @@ impl ByLeader {
 /// Looks up the leaders of partitions.
 #[derive(Clone)]
 struct FindLeaders {
-    wanted: ByLeader,
+    action: LeaderAction,
     partitions: Vec<TopicPartition>,
 }
 
 impl Op for FindLeaders {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::Metadata
     }
 
-    fn send(&self, link: Link<'_>) {
-        leaders::ask(self.partitions.iter(), link);
+    fn send(&self, link: RequestSender<'_>) {
+        leaders::send_lookup(self.partitions.iter(), link);
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<MetadataRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<MetadataRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -88,30 +92,35 @@ impl Op for FindLeaders {
                 Err(code) => return Step::Failed(ClientError::from_code(code, None)),
             }
         }
-        let next = by_leader.into_iter().map(|(leader, of_it)| self.wanted.fulfil(leader, of_it)).collect();
-        Step::Next { known: None, next, after_error: false }
+        let next = by_leader
+            .into_iter()
+            .map(|(leader, partitions)| self.action.request_to(leader, partitions))
+            .collect();
+        Step::Next { partial: None, next, after_error: false }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        self.wanted.all_failed(&self.partitions, &error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        self.action.all_failed(&self.partitions, &error)
     }
 }
 
 #[derive(Clone)]
-struct Producers {
+struct DescribeProducers {
     broker: Option<i32>,
     partitions: Vec<TopicPartition>,
 }
 
-impl Producers {
+impl DescribeProducers {
     /// Converts the response for one partition. Returns `None` if the partition must be retried.
-    fn told(
+    fn partition_result(
         &self,
         partition: &TopicPartition,
-        told: &wire::messages::describe_producers_response::PartitionResponse<'_>,
+        partition_result: &wire::messages::describe_producers_response::PartitionResponse<'_>,
     ) -> Option<Result<Vec<ProducerInfo>, ClientError>> {
-        let why = match (ErrorCode(told.error_code), self.broker) {
-            (ErrorCode::NONE, _) => return Some(Ok(told.active_producers.iter().map(producer).collect())),
+        let reason = match (ErrorCode(partition_result.error_code), self.broker) {
+            (ErrorCode::NONE, _) => {
+                return Some(Ok(partition_result.active_producers.iter().map(producer_info).collect()));
+            }
             (ErrorCode::NOT_LEADER_OR_FOLLOWER, Some(broker)) => format!(" on brokerId {broker}"),
             (ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, _) => return None,
             (ErrorCode::TOPIC_AUTHORIZATION_FAILED, _) => {
@@ -119,17 +128,17 @@ impl Producers {
             }
             _ => " due to unexpected error".into(),
         };
-        let text = format!("Failed to describe active producers for partition {partition}{why}");
-        Some(Err(ClientError::from_code(ErrorCode(told.error_code), Some(&text))))
+        let text = format!("Failed to describe active producers for partition {partition}{reason}");
+        Some(Err(ClientError::from_code(ErrorCode(partition_result.error_code), Some(&text))))
     }
 }
 
-impl Op for Producers {
-    fn key(&self) -> ApiKey {
+impl Op for DescribeProducers {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeProducers
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let mut topics: Vec<TopicRequest<'_>> = Vec::new();
         for partition in &self.partitions {
             match topics.iter_mut().find(|topic| topic.name == *partition.topic) {
@@ -143,62 +152,62 @@ impl Op for Producers {
         link.send(&DescribeProducersRequest { topics });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeProducersRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeProducersRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let mut known: Each<TopicPartition, Vec<ProducerInfo>> = SortedMap::new();
+        let mut partial: ResultMap<TopicPartition, Vec<ProducerInfo>> = SortedMap::new();
         for topic in &response.topics {
-            for told in &topic.partitions {
-                let partition = TopicPartition::new(topic.name.as_ref(), told.partition_index);
+            for entry in &topic.partitions {
+                let partition = TopicPartition::new(topic.name.as_ref(), entry.partition_index);
                 if self.partitions.contains(&partition)
-                    && let Some(result) = self.told(&partition, told)
+                    && let Some(result) = self.partition_result(&partition, entry)
                 {
-                    known.insert(partition, result);
+                    partial.insert(partition, result);
                 }
             }
         }
-        self.partitions.retain(|partition| !known.contains_key(partition));
-        let known = AdminResult::Producers(known);
+        self.partitions.retain(|partition| !partial.contains_key(partition));
+        let partial = AdminResult::Producers(partial);
         if self.partitions.is_empty() {
-            return Step::Done(known);
+            return Step::Done(partial);
         }
-        let (wanted, left) = (ByLeader::Producers { broker: self.broker }, self.partitions.clone());
+        let (action, remaining) = (LeaderAction::Producers { broker: self.broker }, self.partitions.clone());
         let next = match self.broker {
-            Some(broker) => wanted.fulfil(broker, left),
-            None => wanted.lookup(left),
+            Some(broker) => action.request_to(broker, remaining),
+            None => action.lookup(remaining),
         };
-        Step::Next { known: Some(known), next: vec![next], after_error: true }
+        Step::Next { partial: Some(partial), next: vec![next], after_error: true }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Producers(all_failed(self.partitions.iter().cloned(), &error))
     }
 }
 
-fn producer(told: &wire::messages::describe_producers_response::ProducerState) -> ProducerInfo {
+fn producer_info(entry: &wire::messages::describe_producers_response::ProducerState) -> ProducerInfo {
     ProducerInfo {
-        id: told.producer_id,
-        epoch: told.producer_epoch,
-        last_sequence: told.last_sequence,
-        last_timestamp: told.last_timestamp,
-        coordinator_epoch: (told.coordinator_epoch >= 0).then_some(told.coordinator_epoch),
-        transaction_start: (told.current_txn_start_offset >= 0).then_some(told.current_txn_start_offset),
+        id: entry.producer_id,
+        epoch: entry.producer_epoch,
+        last_sequence: entry.last_sequence,
+        last_timestamp: entry.last_timestamp,
+        coordinator_epoch: (entry.coordinator_epoch >= 0).then_some(entry.coordinator_epoch),
+        transaction_start: (entry.current_txn_start_offset >= 0).then_some(entry.current_txn_start_offset),
     }
 }
 
 #[derive(Clone)]
-struct Abort {
+struct AbortTransaction {
     spec: AbortSpec,
 }
 
-impl Op for Abort {
-    fn key(&self) -> ApiKey {
+impl Op for AbortTransaction {
+    fn api_key(&self) -> ApiKey {
         ApiKey::WriteTxnMarkers
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let spec = &self.spec;
         let topic = WritableTxnMarkerTopic {
             name: Cow::Borrowed(&*spec.partition.topic),
@@ -215,22 +224,22 @@ impl Op for Abort {
         link.send(&WriteTxnMarkersRequest { markers: vec![marker] });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<WriteTxnMarkersRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<WriteTxnMarkersRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         let spec = &self.spec;
-        let told = response.markers.iter().flat_map(|marker| &marker.topics).find_map(|topic| {
-            let own = topic.name == *spec.partition.topic;
-            topic.partitions.iter().find(|p| own && p.partition_index == spec.partition.partition)
+        let entry = response.markers.iter().flat_map(|marker| &marker.topics).find_map(|topic| {
+            let is_our_topic = topic.name == *spec.partition.topic;
+            topic.partitions.iter().find(|p| is_our_topic && p.partition_index == spec.partition.partition)
         });
-        let Some(told) = told else {
+        let Some(entry) = entry else {
             let text = format!("WriteTxnMarkers response does not contain the partition {}", spec.partition);
             return Step::Failed(ClientError::kafka(text));
         };
-        let code = ErrorCode(told.error_code);
-        let why = match code {
+        let code = ErrorCode(entry.error_code);
+        let reason = match code {
             ErrorCode::NONE => {
                 let done = SortedMap::from([(spec.partition.clone(), Ok(()))]);
                 return Step::Done(AdminResult::Partitions(Ok(done)));
@@ -239,8 +248,8 @@ impl Op for Abort {
             | ErrorCode::REPLICA_NOT_AVAILABLE
             | ErrorCode::BROKER_NOT_AVAILABLE
             | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
-                let next = vec![ByLeader::Abort(spec.clone()).lookup(vec![spec.partition.clone()])];
-                return Step::Next { known: None, next, after_error: true };
+                let next = vec![LeaderAction::Abort(spec.clone()).lookup(vec![spec.partition.clone()])];
+                return Step::Next { partial: None, next, after_error: true };
             }
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED => "due to cluster authorization error".into(),
             ErrorCode::INVALID_PRODUCER_EPOCH => "due an invalid producer epoch".into(),
@@ -250,11 +259,11 @@ impl Op for Abort {
             ),
             code => format!("due to unexpected error: {}", code.message()),
         };
-        let text = format!("WriteTxnMarkers request with {spec} failed {why}");
+        let text = format!("WriteTxnMarkers request with {spec} failed {reason}");
         Step::Failed(ClientError::from_code(code, Some(&text)))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Partitions(Ok(all_failed([self.spec.partition.clone()], &error)))
     }
 }

@@ -15,19 +15,19 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Now;
 use wire::error::ErrorCode;
 use wire::messages::describe_transactions_request::DescribeTransactionsRequest;
 use wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use wire::messages::init_producer_id_request::InitProducerIdRequest;
 use wire::messages::list_transactions_request::ListTransactionsRequest;
 use wire::messages::metadata_request::MetadataRequest;
+use wire::sans_io::Now;
 use wire::sorted::SortedMap;
 
-use super::{Admin, AdminResult, Answer, CallId, Link, NextRequest, Op, Route, Step};
+use super::{Admin, AdminResult, CallId, NextRequest, Op, RawResponse, RequestSender, Route, Step};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
-use by_leader::ByLeader;
+use by_leader::LeaderAction;
 
 /// `FindCoordinatorRequest.CoordinatorType.TRANSACTION`.
 const TRANSACTION: i8 = 1;
@@ -113,24 +113,24 @@ impl core::fmt::Display for AbortSpec {
 impl Admin {
     /// Lists transactional ids, grouped by coordinator.
     pub fn list_transactions(&mut self, now: Now, filter: TransactionFilter) -> CallId {
-        self.begin(now, "listTransactions(api=METADATA)", Route::Any, Box::new(FindBrokers { filter }))
+        self.start(now, "listTransactions(api=METADATA)", Route::Any, Box::new(FindBrokers { filter }))
     }
 
     /// Describes the transaction state of each transactional id.
     pub fn describe_transactions(&mut self, now: Now, ids: &[String]) -> CallId {
-        self.of_ids(now, ids, ByCoordinator::Describe)
+        self.start_coordinator_calls(now, ids, CoordinatorAction::Describe)
     }
 
     /// Fences the producer of a transactional id, which ends its transaction.
     pub fn force_terminate_transaction(&mut self, now: Now, id: &str) -> CallId {
-        self.of_ids(now, &[id.into()], ByCoordinator::Fence)
+        self.start_coordinator_calls(now, &[id.into()], CoordinatorAction::Fence)
     }
 
-    fn of_ids(&mut self, now: Now, ids: &[String], wanted: ByCoordinator) -> CallId {
+    fn start_coordinator_calls(&mut self, now: Now, ids: &[String], action: CoordinatorAction) -> CallId {
         if ids.is_empty() {
-            return self.begin_done(wanted.nothing());
+            return self.start_completed(action.empty_result());
         }
-        self.begin_all(now, ids.iter().map(|id| wanted.lookup(id.clone())).collect())
+        self.start_all(now, ids.iter().map(|id| action.lookup(id.clone())).collect())
     }
 
     /// Describes the active producers of each partition, as seen by its leader or by `broker`.
@@ -141,20 +141,20 @@ impl Admin {
         broker: Option<i32>,
     ) -> CallId {
         if partitions.is_empty() {
-            return self.begin_done(AdminResult::Producers(SortedMap::new()));
+            return self.start_completed(AdminResult::Producers(SortedMap::new()));
         }
-        let wanted = ByLeader::Producers { broker };
+        let action = LeaderAction::Producers { broker };
         let first = match broker {
-            Some(broker) => wanted.fulfil(broker, partitions),
-            None => wanted.lookup(partitions),
+            Some(broker) => action.request_to(broker, partitions),
+            None => action.lookup(partitions),
         };
-        self.begin_all(now, vec![first])
+        self.start_all(now, vec![first])
     }
 
     /// Writes an abort marker to a partition with a hanging transaction.
     pub fn abort_transaction(&mut self, now: Now, spec: AbortSpec) -> CallId {
         let partitions = vec![spec.partition.clone()];
-        self.begin_all(now, vec![ByLeader::Abort(spec).lookup(partitions)])
+        self.start_all(now, vec![LeaderAction::Abort(spec).lookup(partitions)])
     }
 }
 
@@ -167,16 +167,16 @@ struct FindBrokers {
 }
 
 impl Op for FindBrokers {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::Metadata
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<MetadataRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<MetadataRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -189,10 +189,10 @@ impl Op for FindBrokers {
             op: Box::new(ListTransactions { broker, filter: self.filter.clone() }),
         };
         let next = response.brokers.iter().map(|broker| list(broker.node_id)).collect();
-        Step::Next { known: None, next, after_error: false }
+        Step::Next { partial: None, next, after_error: false }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Transactions(Err(error))
     }
 }
@@ -204,11 +204,11 @@ struct ListTransactions {
 }
 
 impl Op for ListTransactions {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::ListTransactions
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let (with_duration, with_pattern) = (link.version >= 1, link.version >= 2);
         link.send(&ListTransactionsRequest {
             state_filters: Vec::new(),
@@ -223,8 +223,8 @@ impl Op for ListTransactions {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<ListTransactionsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<ListTransactionsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -241,15 +241,15 @@ impl Op for ListTransactions {
                 return Step::Failed(ClientError::from_code(code, Some(&text)));
             }
         }
-        let listing = |told: &wire::messages::list_transactions_response::TransactionState<'_>| {
-            let (id, state) = (told.transactional_id.to_string(), told.transaction_state.to_string());
-            TransactionListing { id, producer_id: told.producer_id, state }
+        let listing = |entry: &wire::messages::list_transactions_response::TransactionState<'_>| {
+            let (id, state) = (entry.transactional_id.to_string(), entry.transaction_state.to_string());
+            TransactionListing { id, producer_id: entry.producer_id, state }
         };
         let listings = response.transaction_states.iter().map(listing).collect();
         Step::Done(AdminResult::Transactions(Ok(SortedMap::from([(self.broker, listings)]))))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
         AdminResult::Transactions(Err(error))
     }
 }
@@ -258,57 +258,57 @@ impl Op for ListTransactions {
 
 /// An operation that the transaction coordinator handles.
 #[derive(Clone, Copy)]
-enum ByCoordinator {
+enum CoordinatorAction {
     Describe,
     Fence,
 }
 
-impl ByCoordinator {
+impl CoordinatorAction {
     fn name(self, api: &str) -> String {
         let call = match self {
-            ByCoordinator::Describe => "describeTransactions",
-            ByCoordinator::Fence => "fenceProducer",
+            CoordinatorAction::Describe => "describeTransactions",
+            CoordinatorAction::Fence => "fenceProducer",
         };
         format!("{call}(api={api})")
     }
 
-    fn nothing(self) -> AdminResult {
+    fn empty_result(self) -> AdminResult {
         match self {
-            ByCoordinator::Describe => AdminResult::TransactionDescriptions(SortedMap::new()),
-            ByCoordinator::Fence => AdminResult::Done(SortedMap::new()),
+            CoordinatorAction::Describe => AdminResult::TransactionDescriptions(SortedMap::new()),
+            CoordinatorAction::Fence => AdminResult::Done(SortedMap::new()),
         }
     }
 
     fn lookup(self, id: String) -> NextRequest {
-        let op = Box::new(FindCoordinator { id, wanted: self });
+        let op = Box::new(FindCoordinator { id, action: self });
         NextRequest { name: self.name("FIND_COORDINATOR"), route: Route::Any, op }
     }
 
-    fn fulfil(self, id: String, coordinator: i32) -> NextRequest {
+    fn request_to(self, id: String, coordinator: i32) -> NextRequest {
         let (name, op): (String, Box<dyn Op>) = match self {
-            ByCoordinator::Describe => {
+            CoordinatorAction::Describe => {
                 (self.name("DESCRIBE_TRANSACTIONS"), Box::new(Describe { id, coordinator }))
             }
-            ByCoordinator::Fence => (self.name("INIT_PRODUCER_ID"), Box::new(Fence { id })),
+            CoordinatorAction::Fence => (self.name("INIT_PRODUCER_ID"), Box::new(Fence { id })),
         };
         NextRequest { name, route: Route::Node(coordinator), op }
     }
 
-    fn failed(self, id: &str, error: ClientError) -> AdminResult {
+    fn on_failure(self, id: &str, error: ClientError) -> AdminResult {
         match self {
-            ByCoordinator::Describe => {
+            CoordinatorAction::Describe => {
                 AdminResult::TransactionDescriptions(SortedMap::from([(id.into(), Err(error))]))
             }
-            ByCoordinator::Fence => AdminResult::Done(SortedMap::from([(id.into(), Err(error))])),
+            CoordinatorAction::Fence => AdminResult::Done(SortedMap::from([(id.into(), Err(error))])),
         }
     }
 
     /// Handles an error from the coordinator. `request` is the request's name in the message of Java's
     /// exception.
-    fn error(self, id: &str, code: ErrorCode, request: &str) -> Step {
-        let why = match code {
+    fn on_error(self, id: &str, code: ErrorCode, request: &str) -> Step {
+        let reason = match code {
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
-                return Step::Next { known: None, next: vec![self.lookup(id.into())], after_error: true };
+                return Step::Next { partial: None, next: vec![self.lookup(id.into())], after_error: true };
             }
             code if code.retriable() => return Step::Failed(ClientError::from_code(code, None)),
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
@@ -317,7 +317,7 @@ impl ByCoordinator {
             ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => "because the ID could not be found",
             _ => "due to unexpected error",
         };
-        let text = format!("{request} request for transactionalId `{id}` failed {why}");
+        let text = format!("{request} request for transactionalId `{id}` failed {reason}");
         Step::Failed(ClientError::from_code(code, Some(&text)))
     }
 }
@@ -326,15 +326,15 @@ impl ByCoordinator {
 #[derive(Clone)]
 struct FindCoordinator {
     id: String,
-    wanted: ByCoordinator,
+    action: CoordinatorAction,
 }
 
 impl Op for FindCoordinator {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::FindCoordinator
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         link.send(&FindCoordinatorRequest {
             key_type: TRANSACTION,
             coordinator_keys: vec![Cow::Owned(self.id.clone())],
@@ -342,8 +342,8 @@ impl Op for FindCoordinator {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<FindCoordinatorRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<FindCoordinatorRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
@@ -354,12 +354,12 @@ impl Op for FindCoordinator {
             let message = found.error_message.as_deref().filter(|text| !text.is_empty());
             return Step::Failed(ClientError::from_code(ErrorCode(found.error_code), message));
         }
-        let next = vec![self.wanted.fulfil(self.id.clone(), found.node_id)];
-        Step::Next { known: None, next, after_error: false }
+        let next = vec![self.action.request_to(self.id.clone(), found.node_id)];
+        Step::Next { partial: None, next, after_error: false }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        self.wanted.failed(&self.id, error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        self.action.on_failure(&self.id, error)
     }
 }
 
@@ -370,46 +370,46 @@ struct Describe {
 }
 
 impl Op for Describe {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::DescribeTransactions
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let transactional_ids = vec![Cow::Borrowed(&*self.id)];
         link.send(&DescribeTransactionsRequest { transactional_ids });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<DescribeTransactionsRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<DescribeTransactionsRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
-        let Some(told) = response.transaction_states.iter().find(|told| told.transactional_id == self.id)
+        let Some(entry) = response.transaction_states.iter().find(|entry| entry.transactional_id == self.id)
         else {
             return Step::Failed(ClientError::kafka("The coordinator answered another transactional id"));
         };
-        if told.error_code != 0 {
-            let code = ErrorCode(told.error_code);
-            return ByCoordinator::Describe.error(&self.id, code, "DescribeTransactions");
+        if entry.error_code != 0 {
+            let code = ErrorCode(entry.error_code);
+            return CoordinatorAction::Describe.on_error(&self.id, code, "DescribeTransactions");
         }
-        let partitions = told.topics.iter().flat_map(|topic| {
+        let partitions = entry.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|&number| TopicPartition::new(topic.topic.as_ref(), number))
         });
         let description = TransactionDescription {
             coordinator: self.coordinator,
-            state: told.transaction_state.to_string(),
-            producer_id: told.producer_id,
-            producer_epoch: told.producer_epoch,
-            timeout_ms: told.transaction_timeout_ms,
-            started_ms: (told.transaction_start_time_ms >= 0).then_some(told.transaction_start_time_ms),
+            state: entry.transaction_state.to_string(),
+            producer_id: entry.producer_id,
+            producer_epoch: entry.producer_epoch,
+            timeout_ms: entry.transaction_timeout_ms,
+            started_ms: (entry.transaction_start_time_ms >= 0).then_some(entry.transaction_start_time_ms),
             partitions: partitions.collect(),
         };
-        let each = SortedMap::from([(self.id.clone(), Ok(description))]);
-        Step::Done(AdminResult::TransactionDescriptions(each))
+        let results = SortedMap::from([(self.id.clone(), Ok(description))]);
+        Step::Done(AdminResult::TransactionDescriptions(results))
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        ByCoordinator::Describe.failed(&self.id, error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        CoordinatorAction::Describe.on_failure(&self.id, error)
     }
 }
 
@@ -420,11 +420,11 @@ struct Fence {
 }
 
 impl Op for Fence {
-    fn key(&self) -> ApiKey {
+    fn api_key(&self) -> ApiKey {
         ApiKey::InitProducerId
     }
 
-    fn send(&self, link: Link<'_>) {
+    fn send(&self, link: RequestSender<'_>) {
         let transaction_timeout_ms = link.timeout_ms();
         link.send(&InitProducerIdRequest {
             transactional_id: Some(Cow::Borrowed(&*self.id)),
@@ -435,18 +435,18 @@ impl Op for Fence {
         });
     }
 
-    fn answered(&mut self, answer: &Answer<'_>) -> Step {
-        let response = match answer.decode::<InitProducerIdRequest<'_>>() {
+    fn on_response(&mut self, raw: &RawResponse<'_>) -> Step {
+        let response = match raw.decode::<InitProducerIdRequest<'_>>() {
             Ok(response) => response,
             Err(step) => return step,
         };
         match ErrorCode(response.error_code) {
             ErrorCode::NONE => Step::Done(AdminResult::Done(SortedMap::from([(self.id.clone(), Ok(()))]))),
-            code => ByCoordinator::Fence.error(&self.id, code, "InitProducerId"),
+            code => CoordinatorAction::Fence.on_error(&self.id, code, "InitProducerId"),
         }
     }
 
-    fn failed(&mut self, error: ClientError) -> AdminResult {
-        ByCoordinator::Fence.failed(&self.id, error)
+    fn on_failure(&mut self, error: ClientError) -> AdminResult {
+        CoordinatorAction::Fence.on_failure(&self.id, error)
     }
 }

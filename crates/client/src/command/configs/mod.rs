@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::java::{DEFAULT_ROOM, hash_of_text, hash_order};
+use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use crate::admin::{AlterConfig, AlterOp, ConfigEntry, ConfigResource};
 
 const ABOUT: &str = "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, \
@@ -44,49 +44,49 @@ const DEFAULTS: [(&str, &str); 4] = [
     ("ip-defaults", "ips"),
 ];
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     execute(s).map_err(|stop| match stop {
-        Stop::Thrown(exception) => failed(s, &exception),
+        Interrupt::Thrown(exception) => report_failure(s, &exception),
         other => other,
     })
 }
 
 /// Prints a usage error as one line, and any other exception with its stack trace.
-fn failed(s: &mut Session<'_>, exception: &Exception) -> Stop {
-    let own = matches!(
+fn report_failure(s: &mut Session<'_>, exception: &Exception) -> Interrupt {
+    let is_usage_error = matches!(
         exception.class,
         "java.lang.IllegalArgumentException" | "org.apache.kafka.common.errors.InvalidConfigurationException"
     );
-    if own || exception.class.starts_with("joptsimple.") {
-        s.complain(exception.message_text());
+    if is_usage_error || exception.class.starts_with("joptsimple.") {
+        s.eprintln(exception.message_text());
     } else {
         let words = s.arguments().join(" ");
-        s.complain(format!("Error while executing config command with args '{words}'"));
+        s.eprintln(format!("Error while executing config command with args '{words}'"));
         s.print_both(String::new(), exception.stack_trace());
     }
-    Stop::Exit(1)
+    Interrupt::Exit(1)
 }
 
 fn invalid(text: impl Into<String>) -> Exception {
     Exception::illegal_argument(text)
 }
 
-fn execute(s: &mut Session<'_>) -> Ran {
+fn execute(s: &mut Session<'_>) -> ToolResult {
     let options = Options::parse(OPTIONS, s.arguments())?;
     s.help_or_version(&options, OPTIONS, ABOUT)?;
     if options.has("alter") == options.has("describe") {
         return Err(s.usage(OPTIONS, "Command must include exactly one action: --describe, --alter"));
     }
-    s.check(OPTIONS, options.conflict("describe", &["add-config", "delete-config"]))?;
-    let entity = Entity::read(&options)?;
+    s.check(OPTIONS, options.check_conflicts("describe", &["add-config", "delete-config"]))?;
+    let entity = Entity::parse(&options)?;
     let settings = s.settings(options.value("command-config")?)?;
     if options.has("bootstrap-controller") {
-        s.complain("--bootstrap-controller is not supported: use --bootstrap-server.");
-        return Err(Stop::Exit(1));
+        s.eprintln("--bootstrap-controller is not supported: use --bootstrap-server.");
+        return Err(Interrupt::Exit(1));
     }
     let bootstrap = options.required("bootstrap-server")?;
     s.connect(bootstrap, settings)?;
-    if quotas::have(&entity.kinds) {
+    if quotas::is_quota_entity(&entity.kinds) {
         return if options.has("alter") {
             quotas::alter(s, &options, &entity)
         } else {
@@ -108,7 +108,7 @@ struct Entity {
 }
 
 impl Entity {
-    fn read(options: &Options) -> Result<Entity, Exception> {
+    fn parse(options: &Options) -> Result<Entity, Exception> {
         let kinds = Entity::kinds(options);
         Entity::check_kinds(options, &kinds)?;
         let names = Entity::names(options)?;
@@ -147,9 +147,9 @@ impl Entity {
         let distinct: SortedSet<&String> = kinds.iter().collect();
         if distinct.len() != kinds.len() {
             let mut seen = SortedSet::new();
-            let twice: Vec<&str> =
+            let duplicates: Vec<&str> =
                 kinds.iter().filter(|kind| !seen.insert(*kind)).map(String::as_str).collect();
-            return Err(invalid(format!("Duplicate entity type(s) specified: {}", twice.join(","))));
+            return Err(invalid(format!("Duplicate entity type(s) specified: {}", duplicates.join(","))));
         }
         if let Some(unknown) = kinds.iter().find(|kind| !TYPES.contains(&kind.as_str())) {
             return Err(invalid(format!(
@@ -185,26 +185,27 @@ impl Entity {
     }
 
     fn check_names(options: &Options, kinds: &[String], names: &[String]) -> Result<(), Exception> {
-        let of = |some: &[&str]| kinds.iter().any(|kind| some.contains(&kind.as_str()));
+        let has_kind = |some: &[&str]| kinds.iter().any(|kind| some.contains(&kind.as_str()));
         let listed = kinds.join(",");
         let named = names.iter().any(|name| !name.is_empty());
         let default = names.iter().any(String::is_empty);
-        if of(&["brokers", "broker-loggers"])
-            && let Some(wrong) = names.iter().find(|name| !name.is_empty() && name.parse::<i32>().is_err())
+        if has_kind(&["brokers", "broker-loggers"])
+            && let Some(invalid_name) =
+                names.iter().find(|name| !name.is_empty() && name.parse::<i32>().is_err())
         {
             return Err(invalid(format!(
-                "The entity name for {} must be a valid integer broker id, but it is: {wrong}",
+                "The entity name for {} must be a valid integer broker id, but it is: {invalid_name}",
                 kinds[0]
             )));
         }
-        let has_defaults = of(&["users", "clients", "brokers", "ips"]);
+        let has_defaults = has_kind(&["users", "clients", "brokers", "ips"]);
         if options.has("describe") {
             if options.has("entity-default") && !has_defaults {
                 return Err(invalid(format!(
                     "--entity-default must not be specified with --describe of {listed}"
                 )));
             }
-            if of(&["broker-loggers"]) && !named {
+            if has_kind(&["broker-loggers"]) && !named {
                 return Err(invalid(format!("An entity name must be specified with --describe of {listed}")));
             }
             return Ok(());
@@ -251,76 +252,79 @@ fn check_changes(options: &Options) -> Result<(), Exception> {
 
 // --- describe
 
-fn describe(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
+fn describe(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolResult {
     let all = options.has("all");
     if let Some(name) = entity.name.as_deref().filter(|name| !name.is_empty())
         && !exists(s, entity, name)?
     {
         let kind = entity.singular();
-        s.line(format!("The {kind} '{name}' doesn't exist and doesn't have dynamic config."));
+        s.println(format!("The {kind} '{name}' doesn't exist and doesn't have dynamic config."));
         return Ok(());
     }
-    for name in described(s, entity)? {
+    for name in names_to_describe(s, entity)? {
         let title = match (name.is_empty(), all) {
             (true, _) => format!("Default configs for {} in the cluster are:", entity.kind),
             (false, true) => format!("All configs for {} {name} are:", entity.singular()),
             (false, false) => format!("Dynamic configs for {} {name} are:", entity.singular()),
         };
-        s.line(title);
+        s.println(title);
         for entry in entries(s, entity, &name, true, all)? {
-            s.line(entry_line(&entry));
+            s.println(entry_line(&entry));
         }
     }
     Ok(())
 }
 
 /// True if the entity exists, or at least has configs.
-fn exists(s: &mut Session<'_>, entity: &Entity, name: &str) -> Ran<bool> {
+fn exists(s: &mut Session<'_>, entity: &Entity, name: &str) -> ToolResult<bool> {
     match entity.kind.as_str() {
         "topics" => {
             validate_topic(name)?;
-            let asked = s.ask(|admin, now| admin.list_topics(now, true))?;
-            Ok(got(result_of!(asked, Topics))?.iter().any(|topic| topic.name == name))
+            let response = s.call(|admin, now| admin.list_topics(now, true))?;
+            Ok(future_get(result_of!(response, Topics))?.iter().any(|topic| topic.name == name))
         }
         "brokers" | "broker-loggers" => {
-            let asked = s.ask(|admin, now| admin.describe_cluster(now, false))?;
-            Ok(got(result_of!(asked, Cluster))?.nodes.iter().any(|node| node.id.to_string() == name))
+            let response = s.call(|admin, now| admin.describe_cluster(now, false))?;
+            Ok(future_get(result_of!(response, Cluster))?
+                .nodes
+                .iter()
+                .any(|node| node.id.to_string() == name))
         }
         "groups" => {
-            let asked = s.ask(|admin, now| admin.list_groups(now, &[], &[]))?;
-            let listed = got(result_of!(asked, Groups))?.iter().any(|group| group.id == name);
+            let response = s.call(|admin, now| admin.list_groups(now, &[], &[]))?;
+            let listed = future_get(result_of!(response, Groups))?.iter().any(|group| group.id == name);
             Ok(listed || is_resource(s, entity, name)?)
         }
         _ => is_resource(s, entity, name),
     }
 }
 
-fn is_resource(s: &mut Session<'_>, entity: &Entity, name: &str) -> Ran<bool> {
+fn is_resource(s: &mut Session<'_>, entity: &Entity, name: &str) -> ToolResult<bool> {
     let kind = entity.resource("").0.kind;
-    let asked = s.ask(|admin, now| admin.list_config_resources(now, &[kind]))?;
-    Ok(got(result_of!(asked, ConfigResources))?.iter().any(|r| r.kind == kind && r.name == name))
+    let response = s.call(|admin, now| admin.list_config_resources(now, &[kind]))?;
+    Ok(future_get(result_of!(response, ConfigResources))?.iter().any(|r| r.kind == kind && r.name == name))
 }
 
 /// Returns the names of the entities to describe.
-fn described(s: &mut Session<'_>, entity: &Entity) -> Ran<Vec<String>> {
+fn names_to_describe(s: &mut Session<'_>, entity: &Entity) -> ToolResult<Vec<String>> {
     if let Some(name) = &entity.name {
         return Ok(vec![name.clone()]);
     }
     match entity.kind.as_str() {
         "topics" => {
-            let asked = s.ask(|admin, now| admin.list_topics(now, true))?;
-            let names = got(result_of!(asked, Topics))?.into_iter().map(|topic| topic.name);
-            Ok(hash_order(DEFAULT_ROOM, names, |name| hash_of_text(name)))
+            let response = s.call(|admin, now| admin.list_topics(now, true))?;
+            let names = future_get(result_of!(response, Topics))?.into_iter().map(|topic| topic.name);
+            Ok(hash_order(DEFAULT_CAPACITY, names, |name| string_hash_code(name)))
         }
         "brokers" => {
-            let asked = s.ask(|admin, now| admin.describe_cluster(now, false))?;
-            let nodes = got(result_of!(asked, Cluster))?.nodes;
+            let response = s.call(|admin, now| admin.describe_cluster(now, false))?;
+            let nodes = future_get(result_of!(response, Cluster))?.nodes;
             Ok(nodes.iter().map(|node| node.id.to_string()).chain([String::new()]).collect())
         }
         _ => {
             let kind = entity.resource("").0.kind;
-            let asked = s.ask(|admin, now| admin.list_config_resources(now, &[kind]))?;
-            let resources = got(result_of!(asked, ConfigResources))?;
+            let response = s.call(|admin, now| admin.list_config_resources(now, &[kind]))?;
+            let resources = future_get(result_of!(response, ConfigResources))?;
             Ok(resources.into_iter().filter(|r| r.kind == kind).map(|r| r.name).collect())
         }
     }
@@ -333,12 +337,12 @@ fn entries(
     name: &str,
     synonyms: bool,
     all: bool,
-) -> Ran<Vec<ConfigEntry>> {
+) -> ToolResult<Vec<ConfigEntry>> {
     let (resource, source) = entity.resource(name);
-    let asked =
-        s.ask(|admin, now| admin.describe_configs(now, core::slice::from_ref(&resource), synonyms, false))?;
+    let response =
+        s.call(|admin, now| admin.describe_configs(now, core::slice::from_ref(&resource), synonyms, false))?;
     let mut entries =
-        got(result_of!(asked, Configs).remove(&resource).expect("every resource has a result"))?;
+        future_get(result_of!(response, Configs).remove(&resource).expect("every resource has a result"))?;
     entries.retain(|entry| all || source.is_none_or(|source| entry.source == source));
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(entries)
@@ -346,7 +350,7 @@ fn entries(
 
 /// `Topic.validate`.
 fn validate_topic(name: &str) -> Result<(), Exception> {
-    let why = match name {
+    let message = match name {
         "." | ".." => format!("Topic name is invalid: '{name}' is not allowed"),
         _ if name.len() > 249 => {
             format!("Topic name is invalid: the length of '{name}' is longer than the max allowed length 249")
@@ -357,7 +361,7 @@ fn validate_topic(name: &str) -> Result<(), Exception> {
         ),
         _ => return Ok(()),
     };
-    Err(Exception::new("org.apache.kafka.common.errors.InvalidTopicException", why))
+    Err(Exception::new("org.apache.kafka.common.errors.InvalidTopicException", message))
 }
 
 fn entry_line(entry: &ConfigEntry) -> String {
@@ -392,7 +396,7 @@ fn source_name(source: i8) -> &'static str {
 
 // --- alter
 
-fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
+fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolResult {
     let added = added_configs(s, options)?;
     let removed = removed_configs(options);
     let name = entity.name.clone().unwrap_or_default();
@@ -401,14 +405,14 @@ fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
     let deletes =
         removed.into_iter().map(|name| AlterConfig { name, op: AlterOp::Delete, value: Some(String::new()) });
     let changes = SortedMap::from([(entity.resource(&name).0, deletes.chain(sets).collect())]);
-    let asked = s.ask(|admin, now| admin.incremental_alter_configs(now, changes, false))?;
-    result_of!(asked, ConfigsAltered).into_values().try_for_each(got)?;
-    updated(s, entity);
+    let response = s.call(|admin, now| admin.incremental_alter_configs(now, changes, false))?;
+    result_of!(response, ConfigsAltered).into_values().try_for_each(future_get)?;
+    print_updated(s, entity);
     Ok(())
 }
 
-fn updated(s: &mut Session<'_>, entity: &Entity) {
-    s.line(match entity.name.as_deref().unwrap_or_default() {
+fn print_updated(s: &mut Session<'_>, entity: &Entity) {
+    s.println(match entity.name.as_deref().unwrap_or_default() {
         "" => format!("Completed updating default config for {} in the cluster.", entity.kind),
         name => format!("Completed updating config for {} {name}.", entity.singular()),
     });
@@ -421,7 +425,7 @@ fn removed_configs(options: &Options) -> Vec<String> {
 
 fn added_configs(s: &Session<'_>, options: &Options) -> Result<SortedMap<String, String>, Exception> {
     let mut added = s.settings(options.value("add-config-file")?)?;
-    for config in options.value("add-config")?.map(outside_brackets).unwrap_or_default() {
+    for config in options.value("add-config")?.map(split_outside_brackets).unwrap_or_default() {
         let Some((name, value)) = config.split_once('=').filter(|(_, value)| !has_bare_equals(value)) else {
             return Err(invalid(
                 "requirement failed: Invalid entity config: all configs to be added must be in the format \"key=val\" or  \
@@ -433,15 +437,15 @@ fn added_configs(s: &Session<'_>, options: &Options) -> Result<SortedMap<String,
     }
     let legal =
         |name: &&String| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-    let wrong = added.keys().find(|name| !legal(name));
-    match wrong {
-        Some(wrong) => Err(invalid(format!("Invalid character found for config key: {wrong}"))),
+    let invalid_name = added.keys().find(|name| !legal(name));
+    match invalid_name {
+        Some(invalid_name) => Err(invalid(format!("Invalid character found for config key: {invalid_name}"))),
         None => Ok(added),
     }
 }
 
 /// Splits at commas outside brackets.
-fn outside_brackets(text: &str) -> Vec<&str> {
+fn split_outside_brackets(text: &str) -> Vec<&str> {
     let mut depth = 0;
     text.split(|c: char| {
         match c {

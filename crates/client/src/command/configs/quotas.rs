@@ -8,24 +8,24 @@ use wire::schema::json::java_double;
 use wire::sorted::SortedMap;
 
 use super::super::options::Options;
-use super::super::session::{Console, Exception, Ran, Session, got, result_of};
-use super::{Entity, added_configs, invalid, removed_configs, updated};
+use super::super::session::{Console, Exception, Session, ToolResult, future_get, result_of};
+use super::{Entity, added_configs, invalid, print_updated, removed_configs};
 use crate::admin::{QuotaEntity, QuotaMatch};
 
 /// Quota keys of clients and users.
-const RATES: [&str; 4] =
+const CLIENT_QUOTA_KEYS: [&str; 4] =
     ["producer_byte_rate", "consumer_byte_rate", "controller_mutation_rate", "request_percentage"];
 
 /// Quota keys of IP addresses.
-const CONNECTIONS: [&str; 1] = ["connection_creation_rate"];
+const IP_QUOTA_KEYS: [&str; 1] = ["connection_creation_rate"];
 
 /// True if entities of these types have quotas rather than configs.
-pub fn have(kinds: &[String]) -> bool {
+pub fn is_quota_entity(kinds: &[String]) -> bool {
     kinds.iter().any(|kind| matches!(kind.as_str(), "users" | "clients" | "ips"))
 }
 
 /// Returns an entity type's name in requests, and its name in the tool's output.
-fn part(kind: &str) -> (&'static str, &'static str) {
+fn entity_type_names(kind: &str) -> (&'static str, &'static str) {
     match kind {
         "users" => ("user", "user-principal"),
         "clients" => ("client-id", "client-id"),
@@ -35,24 +35,24 @@ fn part(kind: &str) -> (&'static str, &'static str) {
 
 type Quotas = Vec<(QuotaEntity, SortedMap<String, u64>)>;
 
-fn quotas(s: &mut Session<'_>, entity: &Entity) -> Ran<Quotas> {
+fn fetch_quotas(s: &mut Session<'_>, entity: &Entity) -> ToolResult<Quotas> {
     let mut components = SortedMap::new();
     for (i, kind) in entity.kinds.iter().enumerate() {
-        let wanted = match entity.names.get(i).map(String::as_str) {
+        let filter = match entity.names.get(i).map(String::as_str) {
             Some("") => QuotaMatch::Default,
             Some(name) => QuotaMatch::Name(name.into()),
             None => QuotaMatch::Any,
         };
-        components.insert(part(kind).0.to_string(), wanted);
+        components.insert(entity_type_names(kind).0.to_string(), filter);
     }
-    let asked = s.ask(|admin, now| admin.describe_client_quotas(now, components, true))?;
-    Ok(got(result_of!(asked, Quotas))?)
+    let response = s.call(|admin, now| admin.describe_client_quotas(now, components, true))?;
+    Ok(future_get(result_of!(response, Quotas))?)
 }
 
-pub fn describe(s: &mut Session<'_>, entity: &Entity) -> Ran {
-    for (parts, values) in quotas(s, entity)? {
+pub fn describe(s: &mut Session<'_>, entity: &Entity) -> ToolResult {
+    for (parts, values) in fetch_quotas(s, entity)? {
         let named = |kind: &str| {
-            let (key, title) = part(kind);
+            let (key, title) = entity_type_names(kind);
             parts.get(key).map(|name| match name {
                 Some(name) => format!("{title} '{name}'"),
                 None => format!("the default {title}"),
@@ -62,18 +62,18 @@ pub fn describe(s: &mut Session<'_>, entity: &Entity) -> Ran {
         let values: Vec<String> = (values.into_iter())
             .map(|(key, bits)| format!("{key}={}", java_double(f64::from_bits(bits))))
             .collect();
-        s.line(format!("Quota configs for {} are {}", names.join(", "), values.join(", ")));
+        s.println(format!("Quota configs for {} are {}", names.join(", "), values.join(", ")));
     }
     Ok(())
 }
 
-pub fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
+pub fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolResult {
     let added = added_configs(s, options)?;
     let removed = removed_configs(options);
-    let (known, kind, what) = match entity.kind.as_str() {
-        "ips" => (&CONNECTIONS[..], "ips", "connection quota"),
-        "users" if entity.kinds.len() == 1 => (&RATES[..], "users", "quota and SCRAM credential"),
-        _ => (&RATES[..], "clients", "quota"),
+    let (known, kind, description) = match entity.kind.as_str() {
+        "ips" => (&IP_QUOTA_KEYS[..], "ips", "connection quota"),
+        "users" if entity.kinds.len() == 1 => (&CLIENT_QUOTA_KEYS[..], "users", "quota and SCRAM credential"),
+        _ => (&CLIENT_QUOTA_KEYS[..], "clients", "quota"),
     };
     for (names, verb) in [(added.keys().collect::<Vec<_>>(), "added"), (removed.iter().collect(), "deleted")]
     {
@@ -87,15 +87,15 @@ pub fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
                 _ => format!("ArrayBuffer({listed})"),
             };
             return Err(invalid(format!(
-                "Only {what} configs can be {verb} for '{kind}' using --bootstrap-server. Unexpected config names: \
+                "Only {description} configs can be {verb} for '{kind}' using --bootstrap-server. Unexpected config names: \
                  {unknown}"
             ))
             .into());
         }
     }
-    let there = quotas(s, entity)?;
+    let existing = fetch_quotas(s, entity)?;
     let unset: Vec<&str> = (removed.iter())
-        .filter(|name| !there.iter().any(|(_, values)| values.contains_key(*name)))
+        .filter(|name| !existing.iter().any(|(_, values)| values.contains_key(*name)))
         .map(String::as_str)
         .collect();
     if !unset.is_empty() {
@@ -111,11 +111,12 @@ pub fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> Ran {
     }
     changes.extend(removed.into_iter().map(|key| (key, None)));
     let parts = entity.kinds.iter().zip(&entity.names);
-    let parts =
-        parts.map(|(kind, name)| (part(kind).0.to_string(), Some(name.clone()).filter(|n| !n.is_empty())));
+    let parts = parts.map(|(kind, name)| {
+        (entity_type_names(kind).0.to_string(), Some(name.clone()).filter(|n| !n.is_empty()))
+    });
     let parts: QuotaEntity = parts.collect();
-    let asked = s.ask(|admin, now| admin.alter_client_quotas(now, parts, changes))?;
-    got(result_of!(asked, Unregistered))?;
-    updated(s, entity);
+    let response = s.call(|admin, now| admin.alter_client_quotas(now, parts, changes))?;
+    future_get(result_of!(response, Unregistered))?;
+    print_updated(s, entity);
     Ok(())
 }

@@ -6,42 +6,42 @@ use alloc::vec::Vec;
 
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::{MISSING, fetched, group_ids, print_error};
+use super::{MISSING, future_get_unchecked, group_ids, print_error};
 use crate::admin::{CommittedOffset, GroupDescription, MemberDescription};
 use crate::command::options::Options;
-use crate::command::session::{Console, Ran, Session, got, result_of};
+use crate::command::session::{Console, Session, ToolResult, future_get, result_of};
 use crate::config::Isolation;
 use crate::event::TopicPartition;
 
-pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
+pub(super) fn run(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let ids = group_ids(s, options)?;
-    let asked = s.ask(|admin, now| admin.describe_groups(now, &ids))?;
+    let response = s.call(|admin, now| admin.describe_groups(now, &ids))?;
     let mut groups = SortedMap::new();
-    for (id, described) in result_of!(asked, GroupDescriptions) {
-        groups.insert(id, got(described)?);
+    for (id, described) in result_of!(response, GroupDescriptions) {
+        groups.insert(id, future_get(described)?);
     }
     let verbose = options.has("verbose");
     if options.has("members") {
-        groups.iter().for_each(|(id, group)| members(s, id, group, verbose));
+        groups.iter().for_each(|(id, group)| print_members(s, id, group, verbose));
     } else if options.has("state") {
-        groups.iter().for_each(|(id, group)| state(s, id, group, verbose));
+        groups.iter().for_each(|(id, group)| group_state(s, id, group, verbose));
     } else {
         let mut all = Vec::new();
         for (id, group) in &groups {
-            all.push((id, group, rows(s, id, group)?));
+            all.push((id, group, offset_rows(s, id, group)?));
         }
-        all.into_iter().for_each(|(id, group, rows)| offsets(s, id, group, &rows, verbose));
+        all.into_iter().for_each(|(id, group, rows)| print_offsets(s, id, group, &rows, verbose));
     }
     Ok(())
 }
 
 /// Prints a notice if the group is not stable. Returns true if there are rows to show.
-fn is_shown(s: &mut Session<'_>, id: &str, state: &str, rows: usize) -> bool {
+fn check_state(s: &mut Session<'_>, id: &str, state: &str, rows: usize) -> bool {
     match state {
         "Dead" => print_error(s, &format!("Consumer group '{id}' does not exist.")),
-        "Empty" => s.complain(format!("\nConsumer group '{id}' has no active members.")),
+        "Empty" => s.eprintln(format!("\nConsumer group '{id}' has no active members.")),
         "Stable" => {}
-        _ => s.complain(format!("\nWarning: Consumer group '{id}' is rebalancing.")),
+        _ => s.eprintln(format!("\nWarning: Consumer group '{id}' is rebalancing.")),
     }
     state != "Dead" && rows > 0
 }
@@ -57,36 +57,38 @@ struct Row {
 
 /// Builds rows for the assigned partitions, member by member, then for unassigned partitions with a committed
 /// offset.
-fn rows(s: &mut Session<'_>, id: &str, group: &GroupDescription) -> Ran<Vec<Row>> {
-    let asked = s.ask(|admin, now| admin.list_group_offsets(now, id))?;
-    let committed = fetched(result_of!(asked, GroupOffsets).remove(id).expect("every requested group has a result"))?;
+fn offset_rows(s: &mut Session<'_>, id: &str, group: &GroupDescription) -> ToolResult<Vec<Row>> {
+    let response = s.call(|admin, now| admin.list_group_offsets(now, id))?;
+    let committed = future_get_unchecked(
+        result_of!(response, GroupOffsets).remove(id).expect("every requested group has a result"),
+    )?;
     let mut members: Vec<&MemberDescription> =
         group.members.iter().filter(|m| !m.assignment.is_empty()).collect();
     members.sort_by_key(|m| core::cmp::Reverse(m.assignment.len()));
-    let mut rows = Vec::new();
+    let mut offset_rows = Vec::new();
     for member in &members {
-        let who = (member.id.clone(), member.host.clone(), member.client_id.clone());
-        rows.extend(described(s, &member.assignment, &committed, Some(&who))?);
+        let member_info = (member.id.clone(), member.host.clone(), member.client_id.clone());
+        offset_rows.extend(partition_rows(s, &member.assignment, &committed, Some(&member_info))?);
     }
     let assigned = |p: &TopicPartition| members.iter().any(|m| m.assignment.contains(p));
     let rest: Vec<TopicPartition> = committed.keys().filter(|p| !assigned(p)).cloned().collect();
-    rows.extend(described(s, &rest, &committed, None)?);
-    Ok(rows)
+    offset_rows.extend(partition_rows(s, &rest, &committed, None)?);
+    Ok(offset_rows)
 }
 
-fn described(
+fn partition_rows(
     s: &mut Session<'_>,
     partitions: &[TopicPartition],
     committed: &SortedMap<TopicPartition, CommittedOffset>,
     member: Option<&(String, String, String)>,
-) -> Ran<Vec<Row>> {
+) -> ToolResult<Vec<Row>> {
     if partitions.is_empty() {
         return Ok(Vec::new());
     }
-    let leaders = leaders_of(s, partitions)?;
-    let led: Vec<TopicPartition> =
-        partitions.iter().filter(|at| leaders.get(*at) != Some(&None)).cloned().collect();
-    let ends = log_offsets(s, &led, -1)?;
+    let leaders = partition_leaders(s, partitions)?;
+    let with_leader: Vec<TopicPartition> =
+        partitions.iter().filter(|tp| leaders.get(*tp) != Some(&None)).cloned().collect();
+    let ends = log_offsets(s, &with_leader, -1)?;
     let mut sorted = partitions.to_vec();
     sorted.sort();
     let row = |partition: TopicPartition| Row {
@@ -99,20 +101,20 @@ fn described(
 }
 
 /// Returns the leader of every partition of the topics in `partitions`.
-pub(super) fn leaders_of(
+pub(super) fn partition_leaders(
     s: &mut Session<'_>,
     partitions: &[TopicPartition],
-) -> Ran<SortedMap<TopicPartition, Option<i32>>> {
-    let names: SortedSet<String> = partitions.iter().map(|at| at.topic.to_string()).collect();
+) -> ToolResult<SortedMap<TopicPartition, Option<i32>>> {
+    let names: SortedSet<String> = partitions.iter().map(|tp| tp.topic.to_string()).collect();
     let mut leaders = SortedMap::new();
     if names.is_empty() {
         return Ok(leaders);
     }
     let names: Vec<String> = names.into_iter().collect();
-    let asked = s.ask(|admin, now| admin.describe_topics(now, &names))?;
-    for (name, described) in result_of!(asked, TopicDescriptions) {
-        let of_topic = fetched(described)?.partitions;
-        leaders.extend(of_topic.iter().map(|p| (TopicPartition::new(&*name, p.partition), p.leader)));
+    let response = s.call(|admin, now| admin.describe_topics(now, &names))?;
+    for (name, described) in result_of!(response, TopicDescriptions) {
+        let topic_partitions = future_get_unchecked(described)?.partitions;
+        leaders.extend(topic_partitions.iter().map(|p| (TopicPartition::new(&*name, p.partition), p.leader)));
     }
     Ok(leaders)
 }
@@ -122,26 +124,27 @@ pub(super) fn log_offsets(
     s: &mut Session<'_>,
     partitions: &[TopicPartition],
     timestamp: i64,
-) -> Ran<SortedMap<TopicPartition, i64>> {
-    let wanted: SortedMap<TopicPartition, i64> = partitions.iter().map(|p| (p.clone(), timestamp)).collect();
-    let asked = s.ask(|admin, now| admin.list_offsets(now, wanted, Isolation::ReadUncommitted))?;
+) -> ToolResult<SortedMap<TopicPartition, i64>> {
+    let timestamps: SortedMap<TopicPartition, i64> =
+        partitions.iter().map(|p| (p.clone(), timestamp)).collect();
+    let response = s.call(|admin, now| admin.list_offsets(now, timestamps, Isolation::ReadUncommitted))?;
     let mut found = SortedMap::new();
-    for (partition, told) in result_of!(asked, Offsets) {
-        found.insert(partition, fetched(told)?.offset);
+    for (partition, info) in result_of!(response, Offsets) {
+        found.insert(partition, future_get_unchecked(info)?.offset);
     }
     Ok(found)
 }
 
-fn width<'a>(least: usize, cells: impl Iterator<Item = &'a str>) -> usize {
-    cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(least)
+fn width<'a>(minimum: usize, cells: impl Iterator<Item = &'a str>) -> usize {
+    cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(minimum)
 }
 
 fn or_missing(value: Option<impl ToString>) -> String {
     value.map_or_else(|| MISSING.into(), |value| value.to_string())
 }
 
-fn offsets(s: &mut Session<'_>, id: &str, group: &GroupDescription, rows: &[Row], verbose: bool) {
-    if !is_shown(s, id, &group.state, rows.len()) {
+fn print_offsets(s: &mut Session<'_>, id: &str, group: &GroupDescription, rows: &[Row], verbose: bool) {
+    if !check_state(s, id, &group.state, rows.len()) {
         return;
     }
     let member = |row: &Row| row.member.clone().unwrap_or((MISSING.into(), MISSING.into(), MISSING.into()));
@@ -193,7 +196,7 @@ fn offsets(s: &mut Session<'_>, id: &str, group: &GroupDescription, rows: &[Row]
             client,
         ]));
     }
-    s.line(text);
+    s.println(text);
 }
 
 // --- members
@@ -212,8 +215,8 @@ fn assignment_text(partitions: &[TopicPartition]) -> String {
     if texts.is_empty() { MISSING.into() } else { texts.join(";") }
 }
 
-fn members(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: bool) {
-    is_shown(s, id, &group.state, group.members.len());
+fn print_members(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: bool) {
+    check_state(s, id, &group.state, group.members.len());
     let all = &group.members;
     let target = |m: &MemberDescription| m.target.as_deref().map_or_else(|| MISSING.into(), assignment_text);
     let instances = all.iter().any(|m| m.instance.is_some());
@@ -260,9 +263,9 @@ fn members(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: boo
         "TARGET-EPOCH",
         "TARGET-ASSIGNMENT",
     ];
-    s.line(format!("\n{}", line(header.map(ToString::to_string))));
+    s.println(format!("\n{}", line(header.map(ToString::to_string))));
     for m in all {
-        s.line(line([
+        s.println(line([
             id.into(),
             m.id.clone(),
             m.instance.clone().unwrap_or_default(),
@@ -279,8 +282,8 @@ fn members(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: boo
 
 // --- state
 
-fn state(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: bool) {
-    if !is_shown(s, id, &group.state, 1) {
+fn group_state(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: bool) {
+    if !check_state(s, id, &group.state, 1) {
         return;
     }
     let endpoint = &group.coordinator.endpoint;
@@ -288,10 +291,10 @@ fn state(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: bool)
     let assignor = if group.assignor.is_empty() { MISSING } else { &group.assignor };
     let w = [width(15, [id].into_iter()), width(25, [coordinator.as_str()].into_iter())];
     let line = |cells: [&str; 7]| {
-        let [group, coordinator, assignor, state, epoch, target, members] = cells;
+        let [group, coordinator, assignor, group_state, epoch, target, members] = cells;
         let epochs = if verbose { format!(" {epoch:<15} {target:<25}") } else { String::new() };
         format!(
-            "\n{group:<a$} {coordinator:<b$} {assignor:<20} {state:<20}{epochs} {members}",
+            "\n{group:<a$} {coordinator:<b$} {assignor:<20} {group_state:<20}{epochs} {members}",
             a = w[0],
             b = w[1]
         )
@@ -308,5 +311,5 @@ fn state(s: &mut Session<'_>, id: &str, group: &GroupDescription, verbose: bool)
     let (epoch, target) = (or_missing(group.epoch), or_missing(group.target_epoch));
     let members = group.members.len().to_string();
     let row = line([id, &coordinator, assignor, &group.state, &epoch, &target, &members]);
-    s.line(format!("{}{row}", line(header)));
+    s.println(format!("{}{row}", line(header)));
 }

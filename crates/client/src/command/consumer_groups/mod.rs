@@ -11,9 +11,9 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::java::{DEFAULT_ROOM, hash_of_text, hash_order};
+use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::Options;
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use crate::admin::GroupListing;
 use crate::error::ClientError;
 use options::OPTIONS;
@@ -25,7 +25,7 @@ const ACTIONS: [&str; 6] =
 /// Placeholder for a missing value.
 const MISSING: &str = "-";
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let options = Options::parse(OPTIONS, s.arguments()).and_then(|options| {
         options::check_available(&options)?;
         Ok(options)
@@ -42,15 +42,15 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
         return Err(s.usage(OPTIONS, &reason));
     }
     if let Some(expression) = options.value("validate-regex")? {
-        s.line(regex::verdict(expression));
+        s.println(regex::validation_message(expression));
         return Ok(());
     }
-    execute(s, &options).or_else(|stop| match stop {
-        Stop::Thrown(e) if e.class == ILLEGAL_ARGUMENT => Err(s.usage(OPTIONS, e.message_text())),
-        Stop::Thrown(e) => {
+    execute(s, &options).or_else(|interrupt| match interrupt {
+        Interrupt::Thrown(e) if e.class == ILLEGAL_ARGUMENT => Err(s.usage(OPTIONS, e.message_text())),
+        Interrupt::Thrown(e) => {
             let text = format!("Executing consumer group command failed due to {}", e.message_text());
             print_error(s, &text);
-            s.complain(e.stack_trace().trim_end());
+            s.eprintln(e.stack_trace().trim_end());
             Ok(())
         }
         other => Err(other),
@@ -60,10 +60,10 @@ pub(super) fn run(s: &mut Session<'_>) -> Ran {
 const ILLEGAL_ARGUMENT: &str = "java.lang.IllegalArgumentException";
 
 fn print_error(s: &mut Session<'_>, text: &str) {
-    s.line(format!("\nError: {text}"));
+    s.println(format!("\nError: {text}"));
 }
 
-fn execute(s: &mut Session<'_>, options: &Options) -> Ran {
+fn execute(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let mut settings = s.settings(options.value("command-config")?)?;
     // Java applies this timeout to each call.
     let timeout: i64 = options.number("timeout")?.unwrap_or(30_000);
@@ -84,29 +84,33 @@ fn execute(s: &mut Session<'_>, options: &Options) -> Ran {
 }
 
 /// Wraps an error as most of the tool's calls do: an `ExecutionException` inside a `RuntimeException`.
-fn fetched<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
-    got(result).map_err(Exception::runtime)
+fn future_get_unchecked<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
+    future_get(result).map_err(Exception::runtime)
 }
 
 /// Lists consumer groups of both protocols, in Java's iteration order.
-fn listed(s: &mut Session<'_>, states: &[String], types: &[String]) -> Ran<Vec<GroupListing>> {
-    let asked = s.ask(|admin, now| admin.list_groups(now, states, types))?;
-    let groups = got(result_of!(asked, Groups))?;
+fn list_consumer_groups(
+    s: &mut Session<'_>,
+    states: &[String],
+    types: &[String],
+) -> ToolResult<Vec<GroupListing>> {
+    let response = s.call(|admin, now| admin.list_groups(now, states, types))?;
+    let groups = future_get(result_of!(response, Groups))?;
     let consumers = groups.into_iter().filter(|g| ["", "consumer"].contains(&g.protocol.as_str()));
-    Ok(hash_order(DEFAULT_ROOM, consumers, |group| hash_of_text(&group.id)))
+    Ok(hash_order(DEFAULT_CAPACITY, consumers, |group| string_hash_code(&group.id)))
 }
 
-fn all_ids(s: &mut Session<'_>) -> Ran<Vec<String>> {
-    let groups = listed(s, &[], &[]).map_err(|stop| match stop {
-        Stop::Thrown(execution) => Stop::Thrown(Exception::runtime(execution)),
+fn all_group_ids(s: &mut Session<'_>) -> ToolResult<Vec<String>> {
+    let groups = list_consumer_groups(s, &[], &[]).map_err(|interrupt| match interrupt {
+        Interrupt::Thrown(execution) => Interrupt::Thrown(Exception::runtime(execution)),
         other => other,
     })?;
     Ok(groups.into_iter().map(|group| group.id).collect())
 }
 
-fn group_ids(s: &mut Session<'_>, options: &Options) -> Ran<Vec<String>> {
+fn group_ids(s: &mut Session<'_>, options: &Options) -> ToolResult<Vec<String>> {
     if options.has("all-groups") {
-        return all_ids(s);
+        return all_group_ids(s);
     }
     Ok(options.values("group").map(ToString::to_string).collect())
 }
@@ -117,15 +121,15 @@ const STATES: [&str; 7] =
     ["PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
 const TYPES: [&str; 2] = ["Classic", "Consumer"];
 
-fn list(s: &mut Session<'_>, options: &Options) -> Ran {
+fn list(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let (by_type, by_state) = (options.has("type"), options.has("state"));
     if !by_type && !by_state {
-        all_ids(s)?.into_iter().for_each(|id| s.line(id));
+        all_group_ids(s)?.into_iter().for_each(|id| s.println(id));
         return Ok(());
     }
-    let types = words(options.value("type")?, &TYPES, "types")?;
-    let states = words(options.value("state")?, &STATES, "state")?;
-    let groups = listed(s, &states, &types)?;
+    let types = parse_word_list(options.value("type")?, &TYPES, "types")?;
+    let states = parse_word_list(options.value("state")?, &STATES, "state")?;
+    let groups = list_consumer_groups(s, &states, &types)?;
     let width = groups.iter().map(|g| g.id.chars().count().max(15)).max().unwrap_or(15) + 10;
     let mut rows = Vec::from([("GROUP".to_string(), "TYPE".to_string(), "STATE".to_string())]);
     rows.extend(groups.into_iter().map(|g| (g.id, capitalized(&g.kind), g.state)));
@@ -137,7 +141,7 @@ fn list(s: &mut Session<'_>, options: &Options) -> Ran {
         if by_state {
             line.push_str(&format!(" {state:<20}"));
         }
-        s.line(line);
+        s.println(line);
     }
     Ok(())
 }
@@ -149,12 +153,12 @@ pub(super) fn capitalized(text: &str) -> String {
 }
 
 /// Parses a comma-separated list of known words, ignoring case.
-fn words(given: Option<&str>, known: &[&str], what: &str) -> Result<Vec<String>, Exception> {
+fn parse_word_list(given: Option<&str>, known: &[&str], label: &str) -> Result<Vec<String>, Exception> {
     let Some(given) = given.filter(|text| !text.is_empty()) else { return Ok(Vec::new()) };
     let find = |word: &str| known.iter().find(|known| known.eq_ignore_ascii_case(word.trim()));
     let all: Option<Vec<String>> = given.split(',').map(|word| find(word).map(ToString::to_string)).collect();
     all.ok_or_else(|| {
-        let text = format!("Invalid {what} list '{given}'. Valid {what}s are: {}", known.join(", "));
+        let text = format!("Invalid {label} list '{given}'. Valid {label}s are: {}", known.join(", "));
         Exception::illegal_argument(text.replace("typess", "types"))
     })
 }
@@ -166,12 +170,14 @@ fn quoted(groups: &[String]) -> String {
     all.join(", ")
 }
 
-fn delete(s: &mut Session<'_>, options: &Options) -> Ran {
+fn delete(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let groups = group_ids(s, options)?;
-    let asked = s.ask(|admin, now| admin.delete_groups(now, &groups))?;
-    let mut results = result_of!(asked, Done);
+    let response = s.call(|admin, now| admin.delete_groups(now, &groups))?;
+    let mut results = result_of!(response, Done);
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
-    for group in hash_order(DEFAULT_ROOM, results.keys().cloned().collect::<Vec<_>>(), |g| hash_of_text(g)) {
+    for group in
+        hash_order(DEFAULT_CAPACITY, results.keys().cloned().collect::<Vec<_>>(), |g| string_hash_code(g))
+    {
         match results.remove(&group).expect("the group is a key of the results") {
             Ok(()) => deleted.push(group),
             Err(error) => failed.push((group, Exception::from(error))),
@@ -179,15 +185,15 @@ fn delete(s: &mut Session<'_>, options: &Options) -> Ran {
     }
     if failed.is_empty() {
         let text = format!("Deletion of requested consumer groups ({}) was successful.", quoted(&deleted));
-        s.line(text);
+        s.println(text);
         return Ok(());
     }
     print_error(s, "Deletion of some consumer groups failed:");
     for (group, error) in failed {
-        s.line(format!("* Group '{group}' could not be deleted due to: {}", error.text()));
+        s.println(format!("* Group '{group}' could not be deleted due to: {}", error.text()));
     }
     if !deleted.is_empty() {
-        s.line(format!("\nThese consumer groups were deleted successfully: {}", quoted(&deleted)));
+        s.println(format!("\nThese consumer groups were deleted successfully: {}", quoted(&deleted)));
     }
     Ok(())
 }

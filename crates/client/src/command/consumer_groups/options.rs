@@ -4,9 +4,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::command::java::{DEFAULT_ROOM, hash_of_text, hash_order};
+use crate::command::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use crate::command::options::{Help, Options};
-use crate::command::session::{Console, Exception, Ran, Session};
+use crate::command::session::{Console, Exception, Session, ToolResult};
 
 /// The mutually exclusive scenarios of `--reset-offsets`.
 const SCENARIOS: [&str; 8] = [
@@ -20,7 +20,7 @@ const SCENARIOS: [&str; 8] = [
     "from-file",
 ];
 const SCOPES: [&str; 2] = ["group", "all-groups"];
-const LEVELS: [&str; 4] = ["list", "describe", "delete", "reset-offsets"];
+const GROUP_LEVEL_ACTIONS: [&str; 4] = ["list", "describe", "delete", "reset-offsets"];
 
 pub(super) const OPTIONS: Help = Help(crate::command::help::CONSUMER_GROUPS);
 
@@ -44,25 +44,25 @@ pub(super) fn check_available(options: &Options) -> Result<(), Exception> {
 }
 
 /// Formats options as Java prints a `HashSet` of them.
-fn set_of(names: &[&'static str]) -> String {
-    let hash = |name: &&str| 31i32.wrapping_add(hash_of_text(name));
-    let all: Vec<String> = hash_order(DEFAULT_ROOM, names.iter().copied(), hash)
+fn format_option_set(names: &[&'static str]) -> String {
+    let hash = |name: &&str| 31i32.wrapping_add(string_hash_code(name));
+    let all: Vec<String> = hash_order(DEFAULT_CAPACITY, names.iter().copied(), hash)
         .into_iter()
         .map(|name| format!("[{name}]"))
         .collect();
     all.join(", ")
 }
 
-pub(super) fn check(s: &mut Session<'_>, options: &Options) -> Ran {
+pub(super) fn check(s: &mut Session<'_>, options: &Options) -> ToolResult {
     if !options.has("validate-regex") {
-        s.check(OPTIONS, options.missing(&["bootstrap-server"]))?;
+        s.check(OPTIONS, options.check_present(&["bootstrap-server"]))?;
     }
     let checked = check_describe(options).and_then(|()| check_deletions(options));
     s.check(OPTIONS, checked)?;
     if options.has("reset-offsets") {
-        let (dry, real) = (options.has("dry-run"), options.has("execute"));
-        if !dry && !real {
-            s.complain(
+        let (is_dry_run, is_execute) = (options.has("dry-run"), options.has("execute"));
+        if !is_dry_run && !is_execute {
+            s.eprintln(
                 "WARN: No action will be performed as the --execute option is missing. In version 5.0, this \
                  command will require either --dry-run or --execute to be specified. You should add the --dry-run \
                  option explicitly if you are scripting this command and want to keep the current default behavior \
@@ -71,14 +71,15 @@ pub(super) fn check(s: &mut Session<'_>, options: &Options) -> Ran {
         }
         s.check(OPTIONS, check_reset(options))?;
     }
-    let excluding =
-        |of: &[&'static str], allowed: &[&str]| of.iter().copied().filter(|n| !allowed.contains(n)).collect();
+    let excluding = |names: &[&'static str], allowed: &[&str]| {
+        names.iter().copied().filter(|n| !allowed.contains(n)).collect()
+    };
     let others: Vec<&str> = excluding(&SCOPES, &["group"]);
-    s.check(OPTIONS, options.conflict("group", &others))?;
-    let others: Vec<&str> = excluding(&LEVELS, &["describe", "delete", "reset-offsets"]);
-    s.check(OPTIONS, options.conflict("group", &others))?;
-    let others: Vec<&str> = excluding(&LEVELS, &["delete", "reset-offsets"]);
-    s.check(OPTIONS, options.conflict("topic", &others))
+    s.check(OPTIONS, options.check_conflicts("group", &others))?;
+    let others: Vec<&str> = excluding(&GROUP_LEVEL_ACTIONS, &["describe", "delete", "reset-offsets"]);
+    s.check(OPTIONS, options.check_conflicts("group", &others))?;
+    let others: Vec<&str> = excluding(&GROUP_LEVEL_ACTIONS, &["delete", "reset-offsets"]);
+    s.check(OPTIONS, options.check_conflicts("topic", &others))
 }
 
 fn has_scope(options: &Options) -> bool {
@@ -90,7 +91,7 @@ fn check_describe(options: &Options) -> Result<(), String> {
         return Ok(());
     }
     if !has_scope(options) {
-        return Err(format!("Option [describe] takes one of these options: {}", set_of(&SCOPES)));
+        return Err(format!("Option [describe] takes one of these options: {}", format_option_set(&SCOPES)));
     }
     if ["members", "offsets", "state"].iter().filter(|o| options.has(o)).count() > 1 {
         return Err(
@@ -106,7 +107,10 @@ fn check_describe(options: &Options) -> Result<(), String> {
 fn check_deletions(options: &Options) -> Result<(), String> {
     if options.has("delete") {
         if !has_scope(options) {
-            return Err(format!("Option [delete] takes one of these options: {}", set_of(&SCOPES)));
+            return Err(format!(
+                "Option [delete] takes one of these options: {}",
+                format_option_set(&SCOPES)
+            ));
         }
         if options.has("topic") {
             return Err(
@@ -115,7 +119,7 @@ fn check_deletions(options: &Options) -> Result<(), String> {
         }
     }
     if options.has("delete-offsets") && !(options.has("group") && options.has("topic")) {
-        let takes = set_of(&["group", "topic"]);
+        let takes = format_option_set(&["group", "topic"]);
         return Err(format!("Option [delete-offsets] takes the following options: {takes}"));
     }
     Ok(())
@@ -126,16 +130,19 @@ fn check_reset(options: &Options) -> Result<(), String> {
         return Err("Option [reset-offsets] only accepts one of [execute] and [dry-run]".into());
     }
     if !has_scope(options) {
-        return Err(format!("Option [reset-offsets] takes one of these options: {}", set_of(&SCOPES)));
+        return Err(format!(
+            "Option [reset-offsets] takes one of these options: {}",
+            format_option_set(&SCOPES)
+        ));
     }
     for scenario in SCENARIOS {
         let others: Vec<&str> = SCENARIOS.iter().copied().filter(|other| *other != scenario).collect();
-        options.conflict(scenario, &others)?;
+        options.check_conflicts(scenario, &others)?;
     }
     Ok(())
 }
 
 /// Formats the scenario options, of which `--reset-offsets` requires one.
 pub(super) fn scenarios() -> String {
-    set_of(&SCENARIOS)
+    format_option_set(&SCENARIOS)
 }

@@ -6,21 +6,21 @@ use alloc::string::String;
 use regex_syntax::ast::{self, ErrorKind};
 
 /// Returns the line that the tool prints for an expression.
-pub(super) fn verdict(expression: &str) -> String {
+pub(super) fn validation_message(expression: &str) -> String {
     match regex_syntax::Parser::new().parse(expression) {
         Ok(_) => format!("The regular expression `{expression}` is valid."),
         Err(error) => {
-            let why = match &error {
-                regex_syntax::Error::Parse(error) => described(error.kind()),
+            let reason = match &error {
+                regex_syntax::Error::Parse(error) => re2j_message(error.kind()),
                 _ => "invalid character class range",
             };
-            format!("The regular expression `{expression}` is invalid: {why}.")
+            format!("The regular expression `{expression}` is invalid: {reason}.")
         }
     }
 }
 
 /// Returns RE2/J's message for a syntax error.
-fn described(kind: &ast::ErrorKind) -> &'static str {
+fn re2j_message(kind: &ast::ErrorKind) -> &'static str {
     match kind {
         ErrorKind::GroupUnclosed | ErrorKind::GroupUnopened => "missing closing )",
         ErrorKind::GroupNameDuplicate { .. } => "duplicate capture group name",

@@ -7,13 +7,13 @@ use alloc::vec::Vec;
 
 use wire::sorted::SortedMap;
 
-use super::describe::{leaders_of, log_offsets};
-use super::offsets::partitions_of;
+use super::describe::{log_offsets, partition_leaders};
+use super::offsets::resolve_partitions;
 use super::options::{OPTIONS, scenarios};
-use super::{fetched, group_ids, print_error};
-use crate::command::java::{DEFAULT_ROOM, hash_of_partition, hash_order, log_time, wall_ms_of};
+use super::{future_get_unchecked, group_ids, print_error};
+use crate::command::java::{DEFAULT_CAPACITY, hash_order, log_time, parse_date_time, partition_hash_code};
 use crate::command::options::Options;
-use crate::command::session::{Console, Exception, Ran, Session, Stop, result_of};
+use crate::command::session::{Console, Exception, Interrupt, Session, ToolResult, result_of};
 use crate::event::TopicPartition;
 
 type Offsets = SortedMap<TopicPartition, i64>;
@@ -21,11 +21,11 @@ type Offsets = SortedMap<TopicPartition, i64>;
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
 
-pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
+pub(super) fn run(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let groups = group_ids(s, options)?;
-    let asked = s.ask(|admin, now| admin.describe_groups(now, &groups))?;
+    let response = s.call(|admin, now| admin.describe_groups(now, &groups))?;
     let mut plan: Vec<(String, Offsets)> = Vec::new();
-    for (group, described) in result_of!(asked, GroupDescriptions) {
+    for (group, described) in result_of!(response, GroupDescriptions) {
         let state = match described {
             Ok(group) => group.state,
             // An unknown group can be reset too: the commit creates it.
@@ -42,12 +42,12 @@ pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
             plan.push((group, Offsets::new()));
             continue;
         }
-        let partitions = scope(s, options, &group)?;
-        let offsets = prepared(s, options, &group, partitions)?;
+        let partitions = partitions_to_reset(s, options, &group)?;
+        let offsets = target_offsets(s, options, &group, partitions)?;
         if options.has("execute") && !options.has("dry-run") {
-            let asked = s.ask(|admin, now| admin.alter_group_offsets(now, &group, offsets.clone()))?;
-            for told in result_of!(asked, Partitions).map_err(Exception::from)?.into_values() {
-                told.map_err(Exception::from)?;
+            let response = s.call(|admin, now| admin.alter_group_offsets(now, &group, offsets.clone()))?;
+            for commit_result in result_of!(response, Partitions).map_err(Exception::from)?.into_values() {
+                commit_result.map_err(Exception::from)?;
             }
         }
         plan.push((group, offsets));
@@ -60,43 +60,45 @@ pub(super) fn run(s: &mut Session<'_>, options: &Options) -> Ran {
 }
 
 /// Returns the offsets in the iteration order of a Java `HashMap`.
-fn ordered(offsets: &Offsets) -> Vec<(&TopicPartition, i64)> {
-    let all = offsets.iter().map(|(at, offset)| (at, *offset));
-    hash_order(DEFAULT_ROOM, all, |(at, _)| hash_of_partition(at))
+fn in_java_order(offsets: &Offsets) -> Vec<(&TopicPartition, i64)> {
+    let all = offsets.iter().map(|(tp, offset)| (tp, *offset));
+    hash_order(DEFAULT_CAPACITY, all, |(tp, _)| partition_hash_code(tp))
 }
 
 fn print(s: &mut Session<'_>, plan: &[(String, Offsets)]) {
-    let wide = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or(0).max(15);
-    let a = wide(&mut plan.iter().map(|(group, _)| group.chars().count()));
-    let b = wide(&mut plan.iter().flat_map(|(_, offsets)| offsets.keys()).map(|at| at.topic.chars().count()));
+    let column_width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or(0).max(15);
+    let a = column_width(&mut plan.iter().map(|(group, _)| group.chars().count()));
+    let b = column_width(
+        &mut plan.iter().flat_map(|(_, offsets)| offsets.keys()).map(|tp| tp.topic.chars().count()),
+    );
     let mut text = String::new();
     if !plan.is_empty() {
         text = format!("\n{:<a$} {:<b$} {:<10} {}", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET");
     }
     for (group, offsets) in plan {
-        for (at, offset) in ordered(offsets) {
-            text.push_str(&format!("\n{group:<a$} {:<b$} {:<10} {offset}", at.topic, at.partition));
+        for (tp, offset) in in_java_order(offsets) {
+            text.push_str(&format!("\n{group:<a$} {:<b$} {:<10} {offset}", tp.topic, tp.partition));
         }
     }
-    s.line(text);
+    s.println(text);
 }
 
 fn export(s: &mut Session<'_>, options: &Options, plan: &[(String, Offsets)]) {
     let single = options.values("group").count() == 1;
     let mut text = String::new();
     for (group, offsets) in plan {
-        for (at, offset) in ordered(offsets) {
-            let group = if single { String::new() } else { format!("{},", cell(group)) };
-            text.push_str(&format!("{group}{},{},{offset}\n", cell(&at.topic), at.partition));
+        for (tp, offset) in in_java_order(offsets) {
+            let group = if single { String::new() } else { format!("{},", csv_cell(group)) };
+            text.push_str(&format!("{group}{},{},{offset}\n", csv_cell(&tp.topic), tp.partition));
         }
     }
-    s.line(text);
+    s.println(text);
 }
 
 /// Formats a CSV cell as Jackson does: quoted if it is long or contains a character that may be special.
-fn cell(text: &str) -> Cow<'_, str> {
-    const ASKS_NO_FURTHER: usize = 24;
-    match text.len() > ASKS_NO_FURTHER || text.chars().any(|c| c <= ',') {
+fn csv_cell(text: &str) -> Cow<'_, str> {
+    const MAX_UNQUOTED_LEN: usize = 24;
+    match text.len() > MAX_UNQUOTED_LEN || text.chars().any(|c| c <= ',') {
         true => Cow::Owned(format!("\"{}\"", text.replace('"', "\"\""))),
         false => Cow::Borrowed(text),
     }
@@ -104,13 +106,17 @@ fn cell(text: &str) -> Cow<'_, str> {
 
 // --- selecting partitions
 
-fn scope(s: &mut Session<'_>, options: &Options, group: &str) -> Ran<Vec<TopicPartition>> {
+fn partitions_to_reset(
+    s: &mut Session<'_>,
+    options: &Options,
+    group: &str,
+) -> ToolResult<Vec<TopicPartition>> {
     if options.has("all-topics") {
-        return Ok(committed(s, group)?.into_keys().collect());
+        return Ok(committed_offsets(s, group)?.into_keys().collect());
     }
     if options.has("topic") {
         let topics: Vec<String> = options.values("topic").map(ToString::to_string).collect();
-        let (partitions, unknown) = partitions_of(s, &topics)?;
+        let (partitions, unknown) = resolve_partitions(s, &topics)?;
         return match unknown.into_iter().next() {
             None => Ok(partitions),
             Some((_, error)) => Err(error.into()),
@@ -122,25 +128,25 @@ fn scope(s: &mut Session<'_>, options: &Options, group: &str) -> Ran<Vec<TopicPa
     Err(s.usage(OPTIONS, "One of the reset scopes should be defined: --all-topics, --topic."))
 }
 
-fn committed(s: &mut Session<'_>, group: &str) -> Ran<Offsets> {
-    let asked = s.ask(|admin, now| admin.list_group_offsets(now, group))?;
-    let all = result_of!(asked, GroupOffsets).remove(group).expect("every requested group has a result");
-    Ok(fetched(all)?.into_iter().map(|(at, told)| (at, told.offset)).collect())
+fn committed_offsets(s: &mut Session<'_>, group: &str) -> ToolResult<Offsets> {
+    let response = s.call(|admin, now| admin.list_group_offsets(now, group))?;
+    let all = result_of!(response, GroupOffsets).remove(group).expect("every requested group has a result");
+    Ok(future_get_unchecked(all)?.into_iter().map(|(tp, entry)| (tp, entry.offset)).collect())
 }
 
 /// Checks that all partitions exist and have a leader.
-fn check_partitions(s: &mut Session<'_>, partitions: &[TopicPartition]) -> Ran {
-    let leaders = leaders_of(s, partitions)?;
-    let among = |wanted: fn(Option<&Option<i32>>) -> bool| -> String {
-        let all = partitions.iter().filter(|at| wanted(leaders.get(*at))).map(ToString::to_string);
+fn check_partitions(s: &mut Session<'_>, partitions: &[TopicPartition]) -> ToolResult {
+    let leaders = partition_leaders(s, partitions)?;
+    let list_where = |predicate: fn(Option<&Option<i32>>) -> bool| -> String {
+        let all = partitions.iter().filter(|tp| predicate(leaders.get(*tp))).map(ToString::to_string);
         all.collect::<Vec<_>>().join(",")
     };
-    let missing = among(|leader| leader.is_none());
+    let missing = list_where(|leader| leader.is_none());
     if !missing.is_empty() {
         let class = "org.apache.kafka.common.errors.UnknownTopicOrPartitionException";
         return Err(Exception::new(class, format!("The partitions \"{missing}\" do not exist")).into());
     }
-    let leaderless = among(|leader| leader == Some(&None));
+    let leaderless = list_where(|leader| leader == Some(&None));
     if !leaderless.is_empty() {
         let class = "org.apache.kafka.common.errors.LeaderNotAvailableException";
         return Err(Exception::new(class, format!("The partitions \"{leaderless}\" have no leader")).into());
@@ -150,15 +156,15 @@ fn check_partitions(s: &mut Session<'_>, partitions: &[TopicPartition]) -> Ran {
 
 // --- computing offsets
 
-fn prepared(
+fn target_offsets(
     s: &mut Session<'_>,
     options: &Options,
     group: &str,
     partitions: Vec<TopicPartition>,
-) -> Ran<Offsets> {
+) -> ToolResult<Offsets> {
     check_partitions(s, &partitions)?;
     if let Some(offset) = options.number::<i64>("to-offset")? {
-        return in_range(s, partitions.into_iter().map(|at| (at, offset)).collect());
+        return clamp_to_log(s, partitions.into_iter().map(|tp| (tp, offset)).collect());
     }
     if options.has("to-earliest") {
         return log_offsets(s, &partitions, EARLIEST);
@@ -167,18 +173,18 @@ fn prepared(
         return log_offsets(s, &partitions, LATEST);
     }
     if let Some(shift) = options.number::<i64>("shift-by")? {
-        let known = committed(s, group)?;
-        let shifted = |at: TopicPartition| match known.get(&at) {
-            Some(offset) => Ok((at, offset + shift)),
+        let current = committed_offsets(s, group)?;
+        let shifted = |tp: TopicPartition| match current.get(&tp) {
+            Some(offset) => Ok((tp, offset + shift)),
             None => Err(Exception::illegal_argument(format!(
-                "Cannot shift offset for partition {at} since there is no current committed offset"
+                "Cannot shift offset for partition {tp} since there is no current committed offset"
             ))),
         };
-        let wanted: Result<Offsets, Exception> = partitions.into_iter().map(shifted).collect();
-        return in_range(s, wanted?);
+        let requested: Result<Offsets, Exception> = partitions.into_iter().map(shifted).collect();
+        return clamp_to_log(s, requested?);
     }
     if let Some(text) = options.value("to-datetime")? {
-        let timestamp = wall_ms_of(text).ok_or_else(|| {
+        let timestamp = parse_date_time(text).ok_or_else(|| {
             let reason = match text.contains('T') {
                 true => format!("Unparseable date: \"{text}\""),
                 false => {
@@ -187,7 +193,7 @@ fn prepared(
             };
             Exception::runtime(Exception::new("java.text.ParseException", reason))
         })?;
-        return at_time(s, &partitions, timestamp);
+        return offsets_at_time(s, &partitions, timestamp);
     }
     if let Some(text) = options.value("by-duration")? {
         let ago = duration_ms(text).ok_or_else(|| {
@@ -197,12 +203,12 @@ fn prepared(
             )
         })?;
         let timestamp = s.started_ms() - ago;
-        return at_time(s, &partitions, timestamp);
+        return offsets_at_time(s, &partitions, timestamp);
     }
     if let Some(path) = options.value("from-file")? {
-        let mut plan = plan_of_file(&s.file(path)?, options)?;
+        let mut plan = parse_reset_plan(&s.file(path)?, options)?;
         return match plan.remove(group) {
-            Some(offsets) => in_range(s, offsets),
+            Some(offsets) => clamp_to_log(s, offsets),
             None => {
                 print_error(s, &format!("No reset plan for group {group} found"));
                 Ok(Offsets::new())
@@ -217,55 +223,62 @@ fn prepared(
     Err(s.usage(OPTIONS, &reason))
 }
 
-fn to_current(s: &mut Session<'_>, group: &str, partitions: Vec<TopicPartition>) -> Ran<Offsets> {
-    let known = committed(s, group)?;
-    let (with, without): (Vec<_>, Vec<_>) = partitions.into_iter().partition(|at| known.contains_key(at));
+fn to_current(s: &mut Session<'_>, group: &str, partitions: Vec<TopicPartition>) -> ToolResult<Offsets> {
+    let current = committed_offsets(s, group)?;
+    let (with, without): (Vec<_>, Vec<_>) = partitions.into_iter().partition(|tp| current.contains_key(tp));
     let mut offsets = log_offsets(s, &without, LATEST)?;
-    offsets.extend(with.into_iter().map(|at| {
-        let offset = known[&at];
-        (at, offset)
+    offsets.extend(with.into_iter().map(|tp| {
+        let offset = current[&tp];
+        (tp, offset)
     }));
     Ok(offsets)
 }
 
 /// Returns the first offset at or after `timestamp` for each partition, or the log end offset if there is
 /// none.
-fn at_time(s: &mut Session<'_>, partitions: &[TopicPartition], timestamp: i64) -> Ran<Offsets> {
+fn offsets_at_time(
+    s: &mut Session<'_>,
+    partitions: &[TopicPartition],
+    timestamp: i64,
+) -> ToolResult<Offsets> {
     let mut offsets = log_offsets(s, partitions, timestamp)?;
-    let none: Vec<TopicPartition> =
-        ordered(&offsets).into_iter().filter(|(_, offset)| *offset < 0).map(|(at, _)| at.clone()).collect();
-    for at in &none {
-        s.line(format!(
+    let without_offset: Vec<TopicPartition> = in_java_order(&offsets)
+        .into_iter()
+        .filter(|(_, offset)| *offset < 0)
+        .map(|(tp, _)| tp.clone())
+        .collect();
+    for tp in &without_offset {
+        s.println(format!(
             "\nWarn: Partition {} from topic {} is empty. Falling back to latest known offset.",
-            at.partition, at.topic
+            tp.partition, tp.topic
         ));
     }
-    offsets.extend(log_offsets(s, &none, LATEST)?);
+    offsets.extend(log_offsets(s, &without_offset, LATEST)?);
     Ok(offsets)
 }
 
 /// Clamps each offset to its log's range, with a warning.
-fn in_range(s: &mut Session<'_>, wanted: Offsets) -> Ran<Offsets> {
-    let partitions: Vec<TopicPartition> = wanted.keys().cloned().collect();
+fn clamp_to_log(s: &mut Session<'_>, requested: Offsets) -> ToolResult<Offsets> {
+    let partitions: Vec<TopicPartition> = requested.keys().cloned().collect();
     let starts = log_offsets(s, &partitions, EARLIEST)?;
     let ends = log_offsets(s, &partitions, LATEST)?;
     let mut offsets = Offsets::new();
-    for (at, offset) in wanted {
-        let (start, end) = (starts[&at], ends[&at]);
+    for (tp, offset) in requested {
+        let (start, end) = (starts[&tp], ends[&tp]);
         let (word, bound) = match offset {
             _ if offset > end => ("higher than latest", end),
             _ if offset < start => ("lower than earliest", start),
             _ => {
-                offsets.insert(at, offset);
+                offsets.insert(tp, offset);
                 continue;
             }
         };
         let time = log_time(s.wall_ms());
-        s.complain(format!(
-            "[{time}] WARN New offset ({offset}) is {word} offset for topic partition {at}. Value will be set to {bound} \
+        s.eprintln(format!(
+            "[{time}] WARN New offset ({offset}) is {word} offset for topic partition {tp}. Value will be set to {bound} \
              (org.apache.kafka.tools.OffsetsUtils)"
         ));
-        offsets.insert(at, bound);
+        offsets.insert(tp, bound);
     }
     Ok(offsets)
 }
@@ -274,12 +287,12 @@ fn in_range(s: &mut Session<'_>, wanted: Offsets) -> Ran<Offsets> {
 
 /// Parses a reset plan: lines of `group,topic,partition,offset`, or `topic,partition,offset` if exactly one
 /// group is given.
-fn plan_of_file(text: &str, options: &Options) -> Result<SortedMap<String, Offsets>, Stop> {
+fn parse_reset_plan(text: &str, options: &Options) -> Result<SortedMap<String, Offsets>, Interrupt> {
     let mut plan: SortedMap<String, Offsets> = SortedMap::new();
-    let only = options.values("group").next().filter(|_| options.values("group").count() == 1);
+    let single_group = options.values("group").next().filter(|_| options.values("group").count() == 1);
     for line in text.lines().filter(|line| !line.trim().is_empty()) {
-        let cells: Vec<&str> = line.split(',').map(|cell| cell.trim().trim_matches('"')).collect();
-        let (group, topic, partition, offset) = match (&cells[..], only) {
+        let cells: Vec<&str> = line.split(',').map(|text_cell| text_cell.trim().trim_matches('"')).collect();
+        let (group, topic, partition, offset) = match (&cells[..], single_group) {
             (&[topic, partition, offset], Some(group)) => (group, topic, partition, offset),
             (&[group, topic, partition, offset], _) => (group, topic, partition, offset),
             _ => return Err(bad_line(line)),
@@ -292,7 +305,7 @@ fn plan_of_file(text: &str, options: &Options) -> Result<SortedMap<String, Offse
     Ok(plan)
 }
 
-fn bad_line(line: &str) -> Stop {
+fn bad_line(line: &str) -> Interrupt {
     let cause = Exception::new(
         "com.fasterxml.jackson.databind.exc.MismatchedInputException",
         format!("Cannot read \"{line}\" as topic,partition,offset or group,topic,partition,offset"),
@@ -313,12 +326,12 @@ fn duration_ms(text: &str) -> Option<i64> {
     };
     let mut ms = 0;
     let mut parts = 0;
-    for (text, units) in [(Some(days), &[('D', 86_400_000i64)][..]), (time, &TIME[..])] {
+    for (text, units) in [(Some(days), &[('D', 86_400_000i64)][..]), (time, &TIME_UNITS[..])] {
         let Some(mut text) = text else { continue };
         for (unit, length) in units {
-            let Some(at) = text.find([*unit, unit.to_ascii_lowercase()]) else { continue };
-            ms += decimal_ms(&text[..at], *length)?;
-            text = &text[at + 1..];
+            let Some(unit_index) = text.find([*unit, unit.to_ascii_lowercase()]) else { continue };
+            ms += decimal_ms(&text[..unit_index], *length)?;
+            text = &text[unit_index + 1..];
             parts += 1;
         }
         if !text.is_empty() {
@@ -328,16 +341,16 @@ fn duration_ms(text: &str) -> Option<i64> {
     (parts > 0).then_some(if negative { -ms } else { ms })
 }
 
-const TIME: [(char, i64); 3] = [('H', 3_600_000), ('M', 60_000), ('S', 1_000)];
+const TIME_UNITS: [(char, i64); 3] = [('H', 3_600_000), ('M', 60_000), ('S', 1_000)];
 
 /// Converts a number of units into milliseconds. Only seconds may have a fraction.
 fn decimal_ms(text: &str, unit: i64) -> Option<i64> {
     match text.split_once('.') {
-        Some((whole, fraction)) if unit == 1_000 && !fraction.is_empty() && fraction.len() <= 9 => {
-            let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
+        Some((seconds, fraction)) if unit == 1_000 && !fraction.is_empty() && fraction.len() <= 9 => {
+            let seconds: i64 = if seconds.is_empty() { 0 } else { seconds.parse().ok()? };
             let digits: String = fraction.chars().chain("000".chars()).take(3).collect();
             let ms: i64 = digits.parse().ok()?;
-            Some(whole.checked_mul(1_000)? + if text.starts_with('-') { -ms } else { ms })
+            Some(seconds.checked_mul(1_000)? + if text.starts_with('-') { -ms } else { ms })
         }
         Some(_) => None,
         None => text.parse::<i64>().ok()?.checked_mul(unit),
@@ -349,7 +362,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_those_of_java() {
+    fn durations_parse_as_in_java() {
         let cases = [
             ("PT15M", Some(900_000)),
             ("P1DT2H3M4.5S", Some(93_784_500)),

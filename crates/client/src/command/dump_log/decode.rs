@@ -13,10 +13,7 @@ use super::OptionsError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decoder {
     /// Decodes key and value independently, for records written by producers.
-    Plain {
-        key: Plain,
-        value: Plain,
-    },
+    Plain { key: Plain, value: Plain },
     /// Records of `__cluster_metadata`.
     ClusterMetadata,
     /// Records of `__consumer_offsets`.
@@ -74,12 +71,12 @@ impl Plain {
     }
 }
 
-fn too_short(bytes: &[u8], wanted: usize) -> String {
-    format!("<{} of {wanted} bytes>", bytes.len())
+fn too_short(bytes: &[u8], expected: usize) -> String {
+    format!("<{} of {expected} bytes>", bytes.len())
 }
 
 /// The text printed after `key:` and `payload:`.
-pub(super) struct Text {
+pub(super) struct RecordText {
     pub key: Option<String>,
     pub payload: Option<String>,
 }
@@ -101,15 +98,15 @@ impl Decoder {
         Ok(())
     }
 
-    pub(super) fn text(self, record: &Record<'_>) -> Text {
+    pub(super) fn text(self, record: &Record<'_>) -> RecordText {
         match self {
-            Decoder::Plain { key, value } => Text {
+            Decoder::Plain { key, value } => RecordText {
                 key: record.key.map(|bytes| key.text(bytes)),
                 payload: record.value.map(|bytes| value.text(bytes)),
             },
-            Decoder::ClusterMetadata => Text { key: None, payload: Some(metadata(record)) },
-            Decoder::Offsets => coordinator(record, Kind::Group),
-            Decoder::TransactionLog => coordinator(record, Kind::Transaction),
+            Decoder::ClusterMetadata => RecordText { key: None, payload: Some(metadata_record_text(record)) },
+            Decoder::Offsets => coordinator_record_text(record, Kind::Group),
+            Decoder::TransactionLog => coordinator_record_text(record, Kind::Transaction),
         }
     }
 }
@@ -119,7 +116,7 @@ fn schema(kind: Kind, key: i16, suffix: &str) -> Option<&'static Schema> {
 }
 
 /// Formats a metadata log record, which consists of frame version, type, version and body (KIP-631).
-fn metadata(record: &Record<'_>) -> String {
+fn metadata_record_text(record: &Record<'_>) -> String {
     let mut reader = Reader::from_slice(record.value.unwrap_or_default());
     let mut decode = || -> Result<String, String> {
         let mut number = || reader.uvarint().map_err(|error| error.to_string());
@@ -137,7 +134,7 @@ fn metadata(record: &Record<'_>) -> String {
         let name = constant_case(schema.name);
         Ok(format!("{{\"type\":\"{name}\",\"version\":{version},\"data\":{data}}}"))
     };
-    decode().unwrap_or_else(|why| format!("Error at {}, skipping. {why}", record.offset))
+    decode().unwrap_or_else(|reason| format!("Error at {}, skipping. {reason}", record.offset))
 }
 
 /// `ClearElrRecord` → `CLEAR_ELR_RECORD`.
@@ -153,18 +150,18 @@ fn constant_case(name: &str) -> String {
 }
 
 /// Formats a coordinator record. The version of its key is the record type.
-fn coordinator(record: &Record<'_>, kind: Kind) -> Text {
-    let skipped = |text: String| Text { key: Some(text), payload: None };
+fn coordinator_record_text(record: &Record<'_>, kind: Kind) -> RecordText {
+    let skipped = |text: String| RecordText { key: Some(text), payload: None };
     let Some(key) = record.key else {
         return skipped(format!("Error at offset {}, skipping. record key cannot be null", record.offset));
     };
     match decode_coordinator(key, record.value, kind) {
-        Ok(Some((key, payload))) => Text { key: Some(key), payload: Some(payload) },
+        Ok(Some((key, payload))) => RecordText { key: Some(key), payload: Some(payload) },
         Ok(None) => {
-            let of = i16::from_be_bytes([key[0], key[1]]);
-            skipped(format!("Unknown record type {of} at offset {}, skipping.", record.offset))
+            let record_type = i16::from_be_bytes([key[0], key[1]]);
+            skipped(format!("Unknown record type {record_type} at offset {}, skipping.", record.offset))
         }
-        Err(why) => skipped(format!("Error at offset {}, skipping. {why}", record.offset)),
+        Err(reason) => skipped(format!("Error at offset {}, skipping. {reason}", record.offset)),
     }
 }
 
@@ -175,18 +172,19 @@ fn decode_coordinator(
     kind: Kind,
 ) -> Result<Option<(String, String)>, String> {
     let mut reader = Reader::from_slice(key);
-    let of = reader.i16().map_err(|error| error.to_string())?;
-    let Some(key_schema) = schema(kind, of, "Key") else { return Ok(None) };
+    let record_type = reader.i16().map_err(|error| error.to_string())?;
+    let Some(key_schema) = schema(kind, record_type, "Key") else { return Ok(None) };
     let data =
         json::write(key_schema, 0, &mut reader, &mut |_, _| None).map_err(|error| error.to_string())?;
-    let key = format!("{{\"type\":\"{of}\",\"data\":{data}}}");
+    let key = format!("{{\"type\":\"{record_type}\",\"data\":{data}}}");
     let Some(value) = value else { return Ok(Some((key, "<DELETE>".into()))) };
-    let Some(schema) = schema(kind, of, "Value") else { return Ok(None) };
+    let Some(schema) = schema(kind, record_type, "Value") else { return Ok(None) };
     let version = Reader::from_slice(value).i16().map_err(|error| error.to_string())?;
     let print = |members: bool| {
         let mut reader = Reader::from_slice(&value[2..]);
-        let mut instead = |field: &str, bytes: &[u8]| if members { member(field, bytes) } else { None };
-        json::write(schema, version, &mut reader, &mut instead).map_err(|error| error.to_string())
+        let mut decode_bytes =
+            |field: &str, bytes: &[u8]| if members { member_field_json(field, bytes) } else { None };
+        json::write(schema, version, &mut reader, &mut decode_bytes).map_err(|error| error.to_string())
     };
     let mut data = print(false)?;
     // Member metadata can be decoded only for groups that use the consumer protocol.
@@ -197,7 +195,7 @@ fn decode_coordinator(
 }
 
 /// Formats a member's subscription or assignment: a version followed by a consumer protocol message.
-fn member(field: &str, bytes: &[u8]) -> Option<String> {
+fn member_field_json(field: &str, bytes: &[u8]) -> Option<String> {
     let name = match field {
         "subscription" => "ConsumerProtocolSubscription",
         "assignment" => "ConsumerProtocolAssignment",

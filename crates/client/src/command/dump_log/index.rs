@@ -5,8 +5,8 @@ use alloc::string::String;
 use wire::Rope;
 use wire::batch::{BatchHeader, Batches};
 
-use super::log::unreadable;
-use super::{Fatal, Tool, base_offset, note};
+use super::log::corrupt_record_error;
+use super::{Dumper, Fatal, add_finding, base_offset};
 
 /// Maximum decompressed size of a batch.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
@@ -29,17 +29,17 @@ fn sibling(path: &str, name: &str, ext: &str) -> String {
     format!("{}{digits}.{ext}", &path[..path.len() - name.len()])
 }
 
-impl Tool<'_> {
+impl Dumper<'_> {
     pub(super) fn dump_index(&mut self, path: &str, name: &str) -> Result<(), Fatal> {
         let base = base_offset(name)?;
         let index = self.open(path)?;
         let log = self.open(&sibling(path, name, "log"))?;
         if index.len() < 8 {
-            self.line(&format!("{path} is empty."));
+            self.println(&format!("{path} is empty."));
             return Ok(());
         }
         if self.options.index_sanity_check {
-            return self.sanity(path, index.len() % 8 == 0);
+            return self.report_sanity_check(path, index.len() % 8 == 0);
         }
         for (i, entry) in index.chunks_exact(8).enumerate() {
             let (relative, position) = (i32_at(entry, 0), i32_at(entry, 4));
@@ -52,15 +52,17 @@ impl Tool<'_> {
                 .ok()
                 .and_then(|position| log.get(position..))
                 .ok_or_else(|| Fatal("java.util.NoSuchElementException".into()))
-                .and_then(|rest| BatchHeader::parse(rest).map_err(|error| unreadable(error, path)))?;
+                .and_then(|rest| {
+                    BatchHeader::parse(rest).map_err(|error| corrupt_record_error(error, path))
+                })?;
             if header.size_in_bytes() > self.options.max_message_size {
                 return Err(Fatal("java.util.NoSuchElementException".into()));
             }
             if header.last_offset() != offset {
-                note(&mut self.findings.index_mismatches, path, (offset, header.last_offset()));
+                add_finding(&mut self.findings.index_mismatches, path, (offset, header.last_offset()));
             }
             if !self.options.verify_index_only {
-                self.line(&format!("offset: {offset} position: {position}"));
+                self.println(&format!("offset: {offset} position: {position}"));
             }
         }
         Ok(())
@@ -72,9 +74,9 @@ impl Tool<'_> {
         let log = self.open(&sibling(path, name, "log"))?;
         let index = self.open(&sibling(path, name, "index"))?;
         if self.options.index_sanity_check {
-            return self.sanity(path, times.len() % 12 == 0);
+            return self.report_sanity_check(path, times.len() % 12 == 0);
         }
-        let mut before = -1;
+        let mut previous_timestamp = -1;
         for (i, entry) in times.chunks_exact(12).enumerate() {
             let (timestamp, relative) = (i64_at(entry, 0), i32_at(entry, 8));
             if relative == 0 && i > 0 {
@@ -87,11 +89,11 @@ impl Tool<'_> {
                 .last()
                 .map_or(0, |e| i32_at(e, 4).max(0) as usize);
             let rest = Rope::from(log.slice(position.min(log.len())..));
-            self.check_time(path, &rest, timestamp, offset, before)?;
+            self.check_time(path, &rest, timestamp, offset, previous_timestamp)?;
             if !self.options.verify_index_only {
-                self.line(&format!("timestamp: {timestamp} offset: {offset}"));
+                self.println(&format!("timestamp: {timestamp} offset: {offset}"));
             }
-            before = timestamp;
+            previous_timestamp = timestamp;
         }
         Ok(())
     }
@@ -103,11 +105,11 @@ impl Tool<'_> {
         rest: &Rope,
         timestamp: i64,
         offset: i64,
-        before: i64,
+        previous_timestamp: i64,
     ) -> Result<(), Fatal> {
         let mut found = None;
         for batch in Batches::new(rest) {
-            let batch = batch.map_err(|error| unreadable(error, path))?;
+            let batch = batch.map_err(|error| corrupt_record_error(error, path))?;
             if batch.header.last_offset() >= offset {
                 found = Some(batch);
                 break;
@@ -117,28 +119,29 @@ impl Tool<'_> {
             Some(batch) if batch.header.last_offset() == offset => batch,
             other => {
                 let log_offset = other.map_or(-1, |batch| batch.header.last_offset());
-                note(&mut self.findings.offsets_not_found, path, (offset, log_offset));
+                add_finding(&mut self.findings.offsets_not_found, path, (offset, log_offset));
                 return Ok(());
             }
         };
-        let records =
-            batch.records(self.codecs, DECOMPRESSED_LIMIT).map_err(|error| unreadable(error, path))?;
+        let records = batch
+            .records(self.codecs, DECOMPRESSED_LIMIT)
+            .map_err(|error| corrupt_record_error(error, path))?;
         let mut largest = -1;
         for record in &records {
-            largest = largest.max(record.map_err(|error| unreadable(error, path))?.timestamp);
+            largest = largest.max(record.map_err(|error| corrupt_record_error(error, path))?.timestamp);
         }
         if largest != timestamp {
-            note(&mut self.findings.time_mismatches, path, (timestamp, largest));
+            add_finding(&mut self.findings.time_mismatches, path, (timestamp, largest));
         }
-        if before >= timestamp {
-            note(&mut self.findings.time_order, path, (timestamp, before));
+        if previous_timestamp >= timestamp {
+            add_finding(&mut self.findings.time_order, path, (timestamp, previous_timestamp));
         }
         Ok(())
     }
 
-    fn sanity(&mut self, path: &str, whole: bool) -> Result<(), Fatal> {
-        if whole {
-            self.line(&format!("{path} passed sanity check."));
+    fn report_sanity_check(&mut self, path: &str, is_aligned: bool) -> Result<(), Fatal> {
+        if is_aligned {
+            self.println(&format!("{path} passed sanity check."));
             return Ok(());
         }
         let class = "org.apache.kafka.storage.internals.log.CorruptIndexException";
@@ -146,17 +149,17 @@ impl Tool<'_> {
     }
 
     pub(super) fn dump_producer_snapshot(&mut self, path: &str) -> Result<(), Fatal> {
-        const ENTRY: usize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
+        const ENTRY_SIZE: usize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
         let bytes = self.open(path)?;
         let valid = bytes.len() >= 10
             && i16_at(&bytes, 0) == 1
             && self.codecs.crc32c(0, &bytes[6..]) == i32_at(&bytes, 2) as u32
-            && usize::try_from(i32_at(&bytes, 6)).is_ok_and(|count| bytes.len() == 10 + count * ENTRY);
+            && usize::try_from(i32_at(&bytes, 6)).is_ok_and(|count| bytes.len() == 10 + count * ENTRY_SIZE);
         if !valid {
-            self.complain(&format!("Snapshot at '{path}' is corrupt"));
+            self.eprintln(&format!("Snapshot at '{path}' is corrupt"));
             return Ok(());
         }
-        for e in bytes[10..].chunks_exact(ENTRY) {
+        for e in bytes[10..].chunks_exact(ENTRY_SIZE) {
             let (last_sequence, last_offset) = (i32_at(e, 10), i64_at(e, 14));
             let (delta, timestamp) = (i32_at(e, 22), i64_at(e, 26));
             let first_offset = match i64_at(e, 38) {
@@ -177,14 +180,14 @@ impl Tool<'_> {
                      offsetDelta: {delta} timestamp: {timestamp}"
                 );
             }
-            self.line(&line);
+            self.println(&line);
         }
         Ok(())
     }
 
     pub(super) fn dump_txn_index(&mut self, path: &str) -> Result<(), Fatal> {
         for e in self.open(path)?.chunks_exact(34) {
-            self.line(&format!(
+            self.println(&format!(
                 "version: {} producerId: {} firstOffset: {} lastOffset: {} lastStableOffset: {}",
                 i16_at(e, 0),
                 i64_at(e, 2),

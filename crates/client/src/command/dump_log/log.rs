@@ -9,31 +9,31 @@ use wire::codec::Reader;
 use wire::schema::SCHEMAS;
 use wire::schema::json;
 
-use super::{Fatal, Tool, base_offset, note};
+use super::{Dumper, Fatal, add_finding, base_offset};
 
 /// Maximum decompressed size of a batch.
 const DECOMPRESSED_LIMIT: usize = 100 << 20;
 
-impl Tool<'_> {
+impl Dumper<'_> {
     pub(super) fn dump_log(&mut self, path: &str, name: &str) -> Result<(), Fatal> {
         if name.ends_with(".log") {
             let start = base_offset(name)?;
-            self.line(&format!("Log starting offset: {start}"));
+            self.println(&format!("Log starting offset: {start}"));
         } else if name == "bootstrap.checkpoint" {
-            self.line("KRaft bootstrap snapshot");
+            self.println("KRaft bootstrap snapshot");
         } else {
             let (offset, epoch) = snapshot_id(name)
                 .ok_or_else(|| Fatal("java.util.NoSuchElementException: No value present".into()))?;
-            self.line(&format!("Snapshot end offset: {offset}, epoch: {epoch}"));
+            self.println(&format!("Snapshot end offset: {offset}, epoch: {epoch}"));
         }
-        let whole = self.open(path)?;
-        let content = Rope::from(whole.slice(..whole.len().min(self.options.max_bytes)));
+        let file = self.open(path)?;
+        let content = Rope::from(file.slice(..file.len().min(self.options.max_bytes)));
         let mut position = 0;
         // Starting at -1 also reports a segment that does not start at offset 0, as Kafka 4.3 does.
         let mut last_offset = -1;
         let mut batches = Batches::new(&content);
         for batch in &mut batches {
-            let batch = batch.map_err(|error| not_a_batch(error, &whole[position..], path))?;
+            let batch = batch.map_err(|error| invalid_batch_error(error, &file[position..], path))?;
             self.print_batch(&batch, position);
             if self.options.deep_iteration {
                 self.print_records(path, &batch, &mut last_offset)?;
@@ -42,7 +42,7 @@ impl Tool<'_> {
         }
         let trailing = batches.trailing();
         if trailing > 0 && self.options.max_bytes == i32::MAX as usize {
-            self.line(&format!("Found {trailing} invalid bytes at the end of {name}"));
+            self.println(&format!("Found {trailing} invalid bytes at the end of {name}"));
         }
         Ok(())
     }
@@ -54,7 +54,7 @@ impl Tool<'_> {
             None => "OptionalLong.empty".into(),
         };
         let codec = h.compression().map_or("unknown", |codec| codec.name());
-        self.line(&format!(
+        self.println(&format!(
             "baseOffset: {} lastOffset: {} count: {} baseSequence: {} lastSequence: {} producerId: {} producerEpoch: {} \
              partitionLeaderEpoch: {} isTransactional: {} isControl: {} deleteHorizonMs: {horizon} position: {position} \
              {}: {} size: {} magic: {} compresscodec: {codec} crc: {} isvalid: {}",
@@ -78,16 +78,17 @@ impl Tool<'_> {
     }
 
     fn print_records(&mut self, path: &str, batch: &Batch, last_offset: &mut i64) -> Result<(), Fatal> {
-        let records =
-            batch.records(self.codecs, DECOMPRESSED_LIMIT).map_err(|error| unreadable(error, path))?;
+        let records = batch
+            .records(self.codecs, DECOMPRESSED_LIMIT)
+            .map_err(|error| corrupt_record_error(error, path))?;
         for record in &records {
-            let record = record.map_err(|error| unreadable(error, path))?;
+            let record = record.map_err(|error| corrupt_record_error(error, path))?;
             if record.offset != *last_offset + 1 {
-                note(&mut self.findings.non_consecutive, path, (*last_offset, record.offset));
+                add_finding(&mut self.findings.non_consecutive, path, (*last_offset, record.offset));
             }
             *last_offset = record.offset;
             let line = self.record_text(&batch.header, &record);
-            self.line(&line);
+            self.println(&line);
         }
         Ok(())
     }
@@ -140,8 +141,9 @@ fn control_text(record: &Record<'_>) -> String {
     let (label, message) = match kind {
         ControlRecordType::Abort | ControlRecordType::Commit => {
             let name = if kind == ControlRecordType::Abort { "ABORT" } else { "COMMIT" };
-            let epoch =
-                value.get(2..6).map_or(-1, |four| i32::from_be_bytes(four.try_into().expect("the slice is four bytes long")));
+            let epoch = value.get(2..6).map_or(-1, |four| {
+                i32::from_be_bytes(four.try_into().expect("the slice is four bytes long"))
+            });
             return format!(" endTxnMarker: {name} coordinatorEpoch: {epoch}");
         }
         ControlRecordType::LeaderChange => ("LeaderChange:", "LeaderChangeMessage"),
@@ -151,7 +153,8 @@ fn control_text(record: &Record<'_>) -> String {
         ControlRecordType::KRaftVoters => ("KRaftVoters", "VotersRecord"),
         ControlRecordType::Unknown(id) => return format!(" controlType: UNKNOWN({id})"),
     };
-    let schema = SCHEMAS.iter().find(|s| s.name == message).expect("every KRaft control message has a schema");
+    let schema =
+        SCHEMAS.iter().find(|s| s.name == message).expect("every KRaft control message has a schema");
     let mut reader = Reader::from_slice(value);
     let version = reader.clone().i16().unwrap_or(-1).min(schema.versions.max);
     match json::write(schema, version, &mut reader, &mut |_, _| None) {
@@ -167,18 +170,20 @@ fn snapshot_id(name: &str) -> Option<(i64, i32)> {
 }
 
 /// Builds the error for an unreadable batch. Kafka checks the size first, which is 0 in preallocated space.
-fn not_a_batch(error: BatchError, rest: &[u8], path: &str) -> Fatal {
-    let size = rest.get(8..12).map(|four| i32::from_be_bytes(four.try_into().expect("the slice is four bytes long")));
+fn invalid_batch_error(error: BatchError, rest: &[u8], path: &str) -> Fatal {
+    let size = rest
+        .get(8..12)
+        .map(|four| i32::from_be_bytes(four.try_into().expect("the slice is four bytes long")));
     match size.filter(|&size| size < 14) {
         Some(size) => Fatal(format!(
             "{CORRUPT}: Found record size {size} smaller than minimum record overhead (14) in file {path}."
         )),
-        None => unreadable(error, path),
+        None => corrupt_record_error(error, path),
     }
 }
 
 const CORRUPT: &str = "org.apache.kafka.common.errors.CorruptRecordException";
 
-pub(super) fn unreadable(error: BatchError, path: &str) -> Fatal {
+pub(super) fn corrupt_record_error(error: BatchError, path: &str) -> Fatal {
     Fatal(format!("{CORRUPT}: {error} in file {path}."))
 }

@@ -21,7 +21,7 @@ pub use options::{DumpOptions, OptionsError};
 
 /// Output and exit code of the tool.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Dumped {
+pub struct DumpOutput {
     pub stdout: String,
     pub stderr: String,
     /// 0, or 1 after a fatal error.
@@ -37,13 +37,14 @@ const ABOUT: &str = "This tool helps to parse a log file and dump its contents t
                      seemingly corrupt log segment.";
 
 /// Runs the tool. `words` are the arguments after the tool's name.
-pub fn run(words: &[String], codecs: &dyn Codecs, read: ReadFile<'_>) -> Dumped {
-    let usage = |reason: &str| Dumped { stderr: format!("{reason}\n{HELP}"), exit: 1, ..Dumped::default() };
+pub fn run(words: &[String], codecs: &dyn Codecs, read: ReadFile<'_>) -> DumpOutput {
+    let usage =
+        |reason: &str| DumpOutput { stderr: format!("{reason}\n{HELP}"), exit: 1, ..DumpOutput::default() };
     if words.is_empty() || words.iter().any(|word| word == "--help") {
         return usage(ABOUT);
     }
     if words.iter().any(|word| word == "--version") {
-        return Dumped { stdout: format!("{}\n", super::VERSION), ..Dumped::default() };
+        return DumpOutput { stdout: format!("{}\n", super::VERSION), ..DumpOutput::default() };
     }
     match DumpOptions::parse(words.iter().map(String::as_str)) {
         Ok(options) => dump(&options, codecs, read),
@@ -52,11 +53,12 @@ pub fn run(words: &[String], codecs: &dyn Codecs, read: ReadFile<'_>) -> Dumped 
 }
 
 /// Dumps all files that the options name.
-pub fn dump(options: &DumpOptions, codecs: &dyn Codecs, read: ReadFile<'_>) -> Dumped {
-    let mut tool = Tool { options, codecs, read, out: Dumped::default(), findings: Findings::default() };
+pub fn dump(options: &DumpOptions, codecs: &dyn Codecs, read: ReadFile<'_>) -> DumpOutput {
+    let mut tool =
+        Dumper { options, codecs, read, out: DumpOutput::default(), findings: Findings::default() };
     for path in &options.files {
-        if let Err(Fatal(why)) = tool.file(path) {
-            tool.out.stderr.push_str(&format!("Exception in thread \"main\" {why}\n"));
+        if let Err(Fatal(message)) = tool.dump_file(path) {
+            tool.out.stderr.push_str(&format!("Exception in thread \"main\" {message}\n"));
             tool.out.exit = 1;
             return tool.out;
         }
@@ -79,34 +81,34 @@ struct Findings {
 }
 
 /// Adds an inconsistency under its file. Files stay in order of first occurrence.
-fn note(list: &mut Vec<(String, Vec<(i64, i64)>)>, file: &str, pair: (i64, i64)) {
+fn add_finding(list: &mut Vec<(String, Vec<(i64, i64)>)>, file: &str, pair: (i64, i64)) {
     match list.iter_mut().find(|(name, _)| name == file) {
         Some((_, pairs)) => pairs.push(pair),
         None => list.push((file.into(), [pair].into())),
     }
 }
 
-struct Tool<'a> {
+struct Dumper<'a> {
     options: &'a DumpOptions,
     codecs: &'a dyn Codecs,
     read: ReadFile<'a>,
-    out: Dumped,
+    out: DumpOutput,
     findings: Findings,
 }
 
-impl Tool<'_> {
-    fn line(&mut self, text: &str) {
+impl Dumper<'_> {
+    fn println(&mut self, text: &str) {
         self.out.stdout.push_str(text);
         self.out.stdout.push('\n');
     }
 
-    fn complain(&mut self, text: &str) {
+    fn eprintln(&mut self, text: &str) {
         self.out.stderr.push_str(text);
         self.out.stderr.push('\n');
     }
 
-    fn file(&mut self, path: &str) -> Result<(), Fatal> {
-        self.line(&format!("Dumping {path}"));
+    fn dump_file(&mut self, path: &str) -> Result<(), Fatal> {
+        self.println(&format!("Dumping {path}"));
         let name = path.rsplit('/').next().expect("rsplit yields at least one part");
         match name.rfind('.').map_or("", |dot| &name[dot..]) {
             ".log" | ".checkpoint" => self.dump_log(path, name),
@@ -115,7 +117,7 @@ impl Tool<'_> {
             ".snapshot" => self.dump_producer_snapshot(path),
             ".txnindex" => self.dump_txn_index(path),
             _ => {
-                self.complain(&format!("Ignoring unknown file {path}"));
+                self.eprintln(&format!("Ignoring unknown file {path}"));
                 Ok(())
             }
         }
@@ -128,33 +130,33 @@ impl Tool<'_> {
     fn print_findings(&mut self) {
         let findings = core::mem::take(&mut self.findings);
         for (file, pairs) in findings.index_mismatches {
-            self.complain(&format!("Mismatches in :{file}"));
+            self.eprintln(&format!("Mismatches in :{file}"));
             for (index, log) in pairs.iter().rev() {
-                self.complain(&format!("  Index offset: {index}, log offset: {log}"));
+                self.eprintln(&format!("  Index offset: {index}, log offset: {log}"));
             }
         }
         for (file, pairs) in findings.time_mismatches {
-            self.complain(&format!("Found timestamp mismatch in :{file}"));
+            self.eprintln(&format!("Found timestamp mismatch in :{file}"));
             for (index, log) in pairs {
-                self.complain(&format!("  Index timestamp: {index}, log timestamp: {log}"));
+                self.eprintln(&format!("  Index timestamp: {index}, log timestamp: {log}"));
             }
         }
         for (file, pairs) in findings.time_order {
-            self.complain(&format!("Found out of order timestamp in :{file}"));
+            self.eprintln(&format!("Found out of order timestamp in :{file}"));
             for (index, before) in pairs {
-                self.complain(&format!("  Index timestamp: {index}, Previously indexed timestamp: {before}"));
+                self.eprintln(&format!("  Index timestamp: {index}, Previously indexed timestamp: {before}"));
             }
         }
         for (_, pairs) in findings.offsets_not_found {
-            self.complain("The following indexed offsets are not found in the log.");
+            self.eprintln("The following indexed offsets are not found in the log.");
             for (index, log) in pairs {
-                self.complain(&format!("Indexed offset: {index}, found log offset: {log}"));
+                self.eprintln(&format!("Indexed offset: {index}, found log offset: {log}"));
             }
         }
         for (file, pairs) in findings.non_consecutive {
-            self.complain(&format!("Non-consecutive offsets in {file}"));
+            self.eprintln(&format!("Non-consecutive offsets in {file}"));
             for (first, second) in pairs.iter().rev() {
-                self.complain(&format!("  {first} is followed by {second}"));
+                self.eprintln(&format!("  {first} is followed by {second}"));
             }
         }
     }

@@ -53,10 +53,7 @@ pub enum OptionsError {
     #[error("Option {0} requires an argument")]
     NoValue(String),
     #[error("Cannot parse argument '{value}' of option {option}")]
-    BadValue {
-        option: String,
-        value: String,
-    },
+    BadValue { option: String, value: String },
     /// A decoder class that only a JVM could load.
     #[error("{0} is not one of the decoders that this tool has")]
     UnknownDecoder(String),

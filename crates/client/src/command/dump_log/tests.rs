@@ -5,7 +5,7 @@ use super::*;
 use codecs::StdCodecs;
 
 /// Runs the tool with `root` in the archive as its working directory.
-fn run(root: &str, arguments: &[&str]) -> Dumped {
+fn run(root: &str, arguments: &[&str]) -> DumpOutput {
     let files = test_data::files();
     let options = DumpOptions::parse(arguments.iter().copied()).unwrap();
     dump(&options, &StdCodecs, &mut |path| {
@@ -15,16 +15,21 @@ fn run(root: &str, arguments: &[&str]) -> Dumped {
 }
 
 #[track_caller]
-fn same(ours: &str, kafkas: &[u8]) {
-    let kafkas = core::str::from_utf8(kafkas).unwrap();
-    for (i, (our, kafka)) in ours.lines().zip(kafkas.lines()).enumerate() {
+fn assert_same_output(ours: &str, expected_bytes: &[u8]) {
+    let expected_bytes = core::str::from_utf8(expected_bytes).unwrap();
+    for (i, (our, kafka)) in ours.lines().zip(expected_bytes.lines()).enumerate() {
         assert_eq!(our, kafka, "line {}", i + 1);
     }
-    assert!(ours == kafkas, "{} lines of ours, {} of Kafka's", ours.lines().count(), kafkas.lines().count());
+    assert!(
+        ours == expected_bytes,
+        "{} lines of ours, {} of Kafka's",
+        ours.lines().count(),
+        expected_bytes.lines().count()
+    );
 }
 
 #[test]
-fn every_dump_is_kafkas_byte_for_byte() {
+fn dumps_match_kafka_byte_for_byte() {
     let log = |dir: &str| format!("{dir}/00000000000000000000.log");
     for (root, dir, decoder, dump) in [
         ("failover/broker-1", "p2-0", None, "broker-1.p2-0.txt"),
@@ -54,12 +59,12 @@ fn every_dump_is_kafkas_byte_for_byte() {
         arguments.extend(decoder);
         let ours = run(root, &arguments);
         assert_eq!((ours.exit, ours.stderr.as_str()), (0, ""), "{dump}");
-        same(&ours.stdout, &test_data::file(&format!("dumps/{dump}")));
+        assert_same_output(&ours.stdout, &test_data::file(&format!("dumps/{dump}")));
     }
 }
 
 #[test]
-fn kafkas_indexes_fit_its_logs() {
+fn kafka_indexes_are_consistent_with_logs() {
     for dir in ["purchases-0", "purchases-1", "__consumer_offsets-11", "__cluster_metadata-0"] {
         let base = format!("{dir}/00000000000000000000");
         let files = format!("{base}.index,{base}.timeindex");
@@ -78,7 +83,7 @@ fn kafkas_indexes_fit_its_logs() {
 }
 
 #[test]
-fn snapshots() {
+fn snapshots_are_dumped() {
     let ours = run("failover/broker-1", &["--files", "purchases-0/00000000000000000672.snapshot"]);
     assert_eq!(
         ours.stdout,
@@ -99,7 +104,7 @@ fn snapshots() {
 }
 
 /// Runs the tool with one file corrupted and the others intact.
-fn with(name: &str, change: impl Fn(&mut Vec<u8>), arguments: &[&str]) -> Dumped {
+fn run_with_corrupt_file(name: &str, change: impl Fn(&mut Vec<u8>), arguments: &[&str]) -> DumpOutput {
     let options = DumpOptions::parse(arguments.iter().copied()).unwrap();
     dump(&options, &StdCodecs, &mut |path| {
         let ext = path.rsplit('.').next().unwrap();
@@ -113,26 +118,44 @@ fn with(name: &str, change: impl Fn(&mut Vec<u8>), arguments: &[&str]) -> Dumped
 }
 
 #[test]
-fn damage_is_told() {
-    let ours = with("log", |log| log.truncate(log.len() - 5), &["--files", "00000000000000000000.log"]);
+fn corruption_is_reported() {
+    let ours = run_with_corrupt_file(
+        "log",
+        |log| log.truncate(log.len() - 5),
+        &["--files", "00000000000000000000.log"],
+    );
     assert!(ours.stdout.ends_with("Found 69 invalid bytes at the end of 00000000000000000000.log\n"));
-    let ours =
-        with("log", |log| log[70] ^= 1, &["--files", "00000000000000000000.log", "--max-bytes", "200"]);
+    let ours = run_with_corrupt_file(
+        "log",
+        |log| log[70] ^= 1,
+        &["--files", "00000000000000000000.log", "--max-bytes", "200"],
+    );
     assert!(ours.stdout.lines().nth(2).unwrap().ends_with("isvalid: false"), "{}", ours.stdout);
-    let ours = with("log", |log| log[161..].fill(0), &["--files", "00000000000000000000.log"]);
+    let ours =
+        run_with_corrupt_file("log", |log| log[161..].fill(0), &["--files", "00000000000000000000.log"]);
     assert_eq!(ours.exit, 1);
     assert!(ours.stderr.contains("CorruptRecordException: Found record size 0"), "{}", ours.stderr);
-    let ours = with("index", |index| index[3] = 9, &["--files", "00000000000000000000.index"]);
+    let ours =
+        run_with_corrupt_file("index", |index| index[3] = 9, &["--files", "00000000000000000000.index"]);
     assert_eq!(ours.stderr, "Mismatches in :00000000000000000000.index\n  Index offset: 9, log offset: 67\n");
-    let ours = with("timeindex", |times| times[7] ^= 1, &["--files", "00000000000000000000.timeindex"]);
+    let ours = run_with_corrupt_file(
+        "timeindex",
+        |times| times[7] ^= 1,
+        &["--files", "00000000000000000000.timeindex"],
+    );
     assert!(ours.stderr.starts_with("Found timestamp mismatch in :00000000000000000000.timeindex\n"));
-    let ours = with("timeindex", |times| times[11] = 70, &["--files", "00000000000000000000.timeindex"]);
+    let ours = run_with_corrupt_file(
+        "timeindex",
+        |times| times[11] = 70,
+        &["--files", "00000000000000000000.timeindex"],
+    );
     assert!(
         ours.stderr.contains("Indexed offset: 70, found log offset: 70")
             || ours.stderr.contains("Index timestamp")
     );
     let gap = |log: &mut Vec<u8>| drop(log.drain(161..233));
-    let ours = with("log", gap, &["--files", "00000000000000000000.log", "--deep-iteration"]);
+    let ours =
+        run_with_corrupt_file("log", gap, &["--files", "00000000000000000000.log", "--deep-iteration"]);
     assert_eq!(ours.stderr, "Non-consecutive offsets in 00000000000000000000.log\n  9 is followed by 11\n");
     let ours = run("failover/broker-1", &["--files", "x/00000000000000000000.log,notes.txt"]);
     assert_eq!(ours.exit, 1);
@@ -141,7 +164,7 @@ fn damage_is_told() {
 }
 
 #[test]
-fn keys_and_values_of_producers() {
+fn plain_decoders_print_keys_and_values() {
     let file = "purchases-1/00000000000000000000.log";
     let ours = run("failover/broker-1", &["--files", file, "--print-data-log", "--max-bytes=300"]);
     let line = ours.stdout.lines().nth(3).unwrap();

@@ -9,21 +9,21 @@ use alloc::format;
 use alloc::string::String;
 
 use wire::Codecs;
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 
 use super::CommandSpec;
 use super::metrics::Meter;
 use super::running;
-use super::session::{Console, Exception, Terminal, failed_construct};
+use super::session::{Console, Exception, Terminal, construction_error};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::ProducerConfig;
-use crate::event::Made;
+use crate::event::SubmittedMessage;
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
-use crate::net::sooner;
+use crate::net::min_deadline;
 use crate::producer::{NewRecord, Producer, SendError};
-use options::{Plan, Wrong};
+use options::{Plan, StartupError};
 use payload::Payloads;
 use stats::Stats;
 
@@ -38,10 +38,10 @@ const BURST: u64 = 500;
 
 /// State of the Java tool's main thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doing {
+enum State {
     /// Waiting for a producer id.
     Initializing,
-    Making,
+    Sending,
     /// Waiting for a transaction to commit.
     Committing,
     Closing {
@@ -55,15 +55,15 @@ pub(super) struct ProducerPerf {
     topic: TopicIndex,
     plan: Plan,
     payloads: Payloads,
-    doing: Doing,
+    state: State,
     start: Now,
-    made: u64,
+    created_count: u64,
     /// The record on which `send` is blocked, and its wall-clock creation time.
-    blocked: Option<(Made, i64)>,
+    blocked: Option<(SubmittedMessage, i64)>,
     /// Wall-clock start time of the open transaction.
     transaction: Option<i64>,
     /// Time at which the next records are due.
-    more_at: Option<Instant>,
+    next_send_at: Option<Instant>,
     stats: Stats,
     /// Statistics of the records after the warm-up.
     steady: Option<Stats>,
@@ -71,13 +71,13 @@ pub(super) struct ProducerPerf {
     meter: Option<Meter>,
 }
 
-impl running::Work for ProducerPerf {
-    fn begin(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ProducerPerf, i32> {
-        ProducerPerf::set_up(spec, terminal.now, rng, terminal.out).map_err(|wrong| wrong.tell(terminal))
+impl running::LongRunningTool for ProducerPerf {
+    fn start(spec: &CommandSpec, terminal: &mut Terminal<'_>, rng: &mut Rng) -> Result<ProducerPerf, i32> {
+        ProducerPerf::try_new(spec, terminal.now, rng, terminal.out).map_err(|error| error.report(terminal))
     }
 
     fn deadline(&self) -> Option<Instant> {
-        sooner(self.more_at, self.producer.next_deadline())
+        min_deadline(self.next_send_at, self.producer.next_deadline())
     }
 
     fn handle(&mut self, now: Now, input: &Input, codecs: &dyn Codecs, out: &mut Outputs) {
@@ -86,15 +86,15 @@ impl running::Work for ProducerPerf {
             meter.input(now, input);
         }
         self.producer.handle(now, input, codecs, out);
-        self.measure(now, out);
+        self.record_results(now, out);
         if matches!(input, Input::Stop) {
             self.close(super::TERMINATED, out);
         }
         loop {
-            self.work(now, out);
+            self.advance(now, out);
             self.producer.drive(now, codecs, out);
-            self.measure(now, out);
-            if !self.producer.has_transaction_result() || matches!(self.doing, Doing::Closing { .. }) {
+            self.record_results(now, out);
+            if !self.producer.has_transaction_result() || matches!(self.state, State::Closing { .. }) {
                 break;
             }
         }
@@ -103,15 +103,15 @@ impl running::Work for ProducerPerf {
         }
     }
 
-    fn ended(&self) -> Option<i32> {
-        match self.doing {
-            Doing::Closing { code } if self.producer.incomplete() == 0 => Some(code),
+    fn exit_code(&self) -> Option<i32> {
+        match self.state {
+            State::Closing { code } if self.producer.incomplete() == 0 => Some(code),
             _ => None,
         }
     }
 
     /// Prints the summary, once every record has a result.
-    fn end(&mut self, now: Now, code: i32, out: &mut Outputs) {
+    fn finish(&mut self, now: Now, code: i32, out: &mut Outputs) {
         if code == 0 {
             self.stats.print_total(now.mono, &mut Terminal { now, out });
             if let Some(steady) = &self.steady {
@@ -126,48 +126,53 @@ impl running::Work for ProducerPerf {
 }
 
 impl ProducerPerf {
-    fn set_up(spec: &CommandSpec, now: Now, rng: &mut Rng, out: &mut Outputs) -> Result<ProducerPerf, Wrong> {
-        let (plan, settings, endpoints, payloads) = options::read(spec, rng, &mut Terminal { now, out })?;
+    fn try_new(
+        spec: &CommandSpec,
+        now: Now,
+        rng: &mut Rng,
+        out: &mut Outputs,
+    ) -> Result<ProducerPerf, StartupError> {
+        let (plan, settings, endpoints, payloads) = options::parse(spec, rng, &mut Terminal { now, out })?;
         let client_id = settings.get("client.id").map_or(CLIENT_ID, String::as_str);
         let meter = || Meter::new(METRICS, client_id, &[(METRICS, SENT), (METRICS, FAILED)], now);
         let meter = plan.print_metrics.then(meter);
         let config = ProducerConfig::parse(&settings).map_err(Exception::from)?;
         let endpoints =
-            endpoints.map_err(|cause| failed_construct("Failed to construct kafka producer", cause))?;
+            endpoints.map_err(|cause| construction_error("Failed to construct kafka producer", cause))?;
         let mut producer = Producer::new(config, CLIENT_ID, endpoints, fork(rng));
         producer.keep_results();
         producer.keep_warnings();
-        let doing = match plan.transaction_ms {
-            None => Doing::Making,
+        let state = match plan.transaction_ms {
+            None => State::Sending,
             Some(_) => {
                 producer.init_transactions(now.mono);
-                Doing::Initializing
+                State::Initializing
             }
         };
-        let work = ProducerPerf {
+        let tool = ProducerPerf {
             topic: producer.topic(&plan.topic),
             producer,
             payloads,
-            doing,
+            state,
             start: now,
-            made: 0,
+            created_count: 0,
             blocked: None,
             transaction: None,
-            more_at: None,
+            next_send_at: None,
             stats: Stats::new(now.mono, plan.count, plan.interval),
             steady: None,
             meter,
             plan,
         };
-        if work.doing == Doing::Making {
-            work.announce(now, out);
+        if tool.state == State::Sending {
+            tool.print_warmup_notice(now, out);
         }
-        Ok(work)
+        Ok(tool)
     }
 
-    fn announce(&self, now: Now, out: &mut Outputs) {
+    fn print_warmup_notice(&self, now: Now, out: &mut Outputs) {
         if self.plan.warmup > 0 {
-            Terminal { now, out }.line(format!(
+            Terminal { now, out }.println(format!(
                 "Warmup first {} records. Steady state results will print after the complete test summary.",
                 self.plan.warmup
             ));
@@ -175,15 +180,15 @@ impl ProducerPerf {
     }
 
     fn close(&mut self, code: i32, out: &mut Outputs) {
-        if matches!(self.doing, Doing::Closing { .. }) {
+        if matches!(self.state, State::Closing { .. }) {
             return;
         }
-        self.doing = Doing::Closing { code };
-        self.more_at = None;
+        self.state = State::Closing { code };
+        self.next_send_at = None;
         if let Some((made, _)) = self.blocked.take() {
             self.producer.abandon(self.topic, made, out);
         }
-        self.producer.begin_close();
+        self.producer.start_close();
     }
 
     /// Prints an uncaught exception and exits with 1. Java's tool does not close the producer in this case.
@@ -193,36 +198,36 @@ impl ProducerPerf {
         self.close(1, out);
     }
 
-    fn work(&mut self, now: Now, out: &mut Outputs) {
-        self.more_at = None;
-        match self.doing {
-            Doing::Initializing => match self.producer.take_transaction_result() {
+    fn advance(&mut self, now: Now, out: &mut Outputs) {
+        self.next_send_at = None;
+        match self.state {
+            State::Initializing => match self.producer.take_transaction_result() {
                 None => return,
                 Some(Err(error)) => return self.throw(now, &error.into(), out),
                 Some(Ok(())) => {
-                    self.doing = Doing::Making;
+                    self.state = State::Sending;
                     self.start = now;
                     self.stats = Stats::new(now.mono, self.plan.count, self.plan.interval);
-                    self.announce(now, out);
+                    self.print_warmup_notice(now, out);
                 }
             },
-            Doing::Committing => match self.producer.take_transaction_result() {
+            State::Committing => match self.producer.take_transaction_result() {
                 None => return,
                 Some(Err(error)) => return self.throw(now, &error.into(), out),
-                Some(Ok(())) => self.doing = Doing::Making,
+                Some(Ok(())) => self.state = State::Sending,
             },
-            Doing::Making => {}
-            Doing::Closing { .. } => return,
+            State::Sending => {}
+            State::Closing { .. } => return,
         }
-        self.make(now, out);
+        self.send_due_records(now, out);
     }
 
     /// Sends the records that are due, and closes the producer after the last.
-    fn make(&mut self, now: Now, out: &mut Outputs) {
+    fn send_due_records(&mut self, now: Now, out: &mut Outputs) {
         for _ in 0..BURST {
-            let (made, made_ms) = match self.blocked.take() {
+            let (made, created_ms) = match self.blocked.take() {
                 Some(made) => made,
-                None if self.made >= self.plan.count => {
+                None if self.created_count >= self.plan.count => {
                     match self.transaction.take() {
                         Some(_) => self.commit(now),
                         None => self.close(0, out),
@@ -235,30 +240,31 @@ impl ProducerPerf {
                         Err(thrown) => return self.throw(now, &thrown, out),
                     },
                     due => {
-                        self.more_at = due;
+                        self.next_send_at = due;
                         return;
                     }
                 },
             };
             match self.send(now, made, out) {
                 Err(SendError::Blocked) => {
-                    self.blocked = Some((made, made_ms));
+                    self.blocked = Some((made, created_ms));
                     return;
                 }
                 // A rejected record has been reported already, and only ends the tool if it failed the
                 // transaction.
-                Err(SendError::Refused(error)) if self.producer.transaction_error().is_some() => {
+                Err(SendError::Rejected(error)) if self.producer.transaction_error().is_some() => {
                     return self.throw(now, &error.into(), out);
                 }
-                Err(SendError::Refused(_)) | Ok(_) => {}
+                Err(SendError::Rejected(_)) | Ok(_) => {}
             }
-            let late = |begun: i64| self.plan.transaction_ms.is_some_and(|ms| ms <= made_ms - begun);
-            if self.transaction.is_some_and(late) {
+            let is_expired =
+                |started_ms: i64| self.plan.transaction_ms.is_some_and(|ms| ms <= created_ms - started_ms);
+            if self.transaction.is_some_and(is_expired) {
                 self.transaction = None;
                 return self.commit(now);
             }
         }
-        self.more_at = Some(now.mono + Nanos::from_millis(1));
+        self.next_send_at = Some(now.mono + Nanos::from_millis(1));
     }
 
     /// Returns the time at which the next record is due, or `None` if it never is.
@@ -269,41 +275,41 @@ impl ProducerPerf {
         }
         // With a throughput of 0, Java's throttler blocks forever once a millisecond has passed.
         if rate == 0.0 {
-            return (self.made < 2 || now.wall_ms <= self.start.wall_ms).then_some(now.mono);
+            return (self.created_count < 2 || now.wall_ms <= self.start.wall_ms).then_some(now.mono);
         }
-        let after = self.made as f64 * 1e9 / rate;
+        let after = self.created_count as f64 * 1e9 / rate;
         Some(self.start.mono + Nanos(after as u64))
     }
 
     /// Creates the next record, and begins a transaction if one is needed.
-    fn next_record(&mut self, now: Now) -> Result<(Made, i64), Exception> {
+    fn next_record(&mut self, now: Now) -> Result<(SubmittedMessage, i64), Exception> {
         if self.plan.transaction_ms.is_some() && self.transaction.is_none() {
             self.producer.begin_transaction()?;
             self.transaction = Some(now.wall_ms);
         }
-        if self.plan.warmup > 0 && self.made == self.plan.warmup {
+        if self.plan.warmup > 0 && self.created_count == self.plan.warmup {
             let count = self.plan.count - self.plan.warmup;
             self.steady = Some(Stats::steady(now.mono, count, self.plan.interval));
             self.stats.suppress_windows();
         }
-        self.payloads.next(self.made);
-        self.made += 1;
-        Ok((Made { number: self.made - 1, at: now.mono }, now.wall_ms))
+        self.payloads.next(self.created_count);
+        self.created_count += 1;
+        Ok((SubmittedMessage { number: self.created_count - 1, at: now.mono }, now.wall_ms))
     }
 
-    fn send(&mut self, now: Now, made: Made, out: &mut Outputs) -> Result<i32, SendError> {
+    fn send(&mut self, now: Now, message: SubmittedMessage, out: &mut Outputs) -> Result<i32, SendError> {
         let value = Some(self.payloads.current());
         let record =
-            NewRecord { partition: None, timestamp: now.wall_ms, key: None, value, headers: &[], made };
+            NewRecord { partition: None, timestamp: now.wall_ms, key: None, value, headers: &[], message };
         self.producer.send(now, self.topic, &record, out)
     }
 
     fn commit(&mut self, now: Now) {
         self.producer.end_transaction(now.mono, true);
-        self.doing = Doing::Committing;
+        self.state = State::Committing;
     }
 
-    fn measure(&mut self, now: Now, out: &mut Outputs) {
+    fn record_results(&mut self, now: Now, out: &mut Outputs) {
         Terminal { now, out }.log_warnings(&mut self.producer);
         for result in self.producer.take_results() {
             for made in result.records.iter() {

@@ -6,15 +6,17 @@ use alloc::vec::Vec;
 
 use rand_core::Rng as _;
 use wire::Uuid;
-use wire::drive::{Endpoint, Nanos};
+use wire::sans_io::{Endpoint, Nanos};
 
 use super::payload::{Payloads, scan};
 use crate::Rng;
 use crate::command::CommandSpec;
-use crate::command::arguments::{Arguments, Parser, Unread, arg, switch};
-pub(super) use crate::command::load::Wrong;
-use crate::command::load::{ONLY, arguments_of_tool, misused, not_a_number};
-use crate::command::session::{Console, Exception, Terminal, known_settings};
+use crate::command::arguments::{Arguments, ParseError, Parser, arg, switch};
+use crate::command::session::{Console, Exception, Terminal, normalize_settings};
+pub(super) use crate::command::verifiable_producer::StartupError;
+use crate::command::verifiable_producer::{
+    IMPLICIT_COMMAND, not_a_number, parse_tool_arguments, usage_error,
+};
 use crate::config::{ClientKind, Settings};
 
 const PROGRAM: &str = "kafka-producer-perf-test";
@@ -28,7 +30,7 @@ const HELP: &str = crate::command::help::PRODUCER_PERF_TEST;
 const PAYLOADS: [&str; 3] = ["--record-size", "--payload-file", "--payload-monotonic"];
 
 const PARSERS: &[Parser] = &[Parser {
-    name: ONLY,
+    name: IMPLICIT_COMMAND,
     args: &[
         arg("--bootstrap-server", None),
         arg("--topic", None),
@@ -79,28 +81,32 @@ pub(super) struct Plan {
     pub print_metrics: bool,
 }
 
-type Read = (Plan, Settings, Result<Vec<Endpoint>, Exception>, Payloads);
+type ParsedCommand = (Plan, Settings, Result<Vec<Endpoint>, Exception>, Payloads);
 
 /// Parses the command line into the plan, the producer's settings, the bootstrap servers and the payloads.
-pub(super) fn read(spec: &CommandSpec, rng: &mut Rng, terminal: &mut Terminal<'_>) -> Result<Read, Wrong> {
+pub(super) fn parse(
+    spec: &CommandSpec,
+    rng: &mut Rng,
+    terminal: &mut Terminal<'_>,
+) -> Result<ParsedCommand, StartupError> {
     if spec.words.len() == 1 {
-        return Err(Wrong::Usage(HELP.into()));
+        return Err(StartupError::Usage(HELP.into()));
     }
-    let arguments = arguments(spec)?;
+    let arguments = parsed_arguments(spec)?;
     let mut plan = plan(&arguments)?;
     let size = integer::<i32>(&arguments, "--record-size", "Integer")?;
     if size.is_some_and(|size| size <= 0) {
-        return Err(misuse("--record-size should be greater than zero.").into());
+        return Err(argument_error("--record-size should be greater than zero.").into());
     }
-    Exception::unless_in_heap(size.map_or(0, i64::from))?;
+    Exception::check_heap_size(size.map_or(0, i64::from))?;
     check_settings(&arguments)?;
     let duration = integer::<i64>(&arguments, "--transaction-duration-ms", "Long")?;
     if duration.is_some_and(|ms| ms <= 0) {
-        return Err(misuse("--transaction-duration-ms should be greater than zero.").into());
+        return Err(argument_error("--transaction-duration-ms should be greater than zero.").into());
     }
     let interval = integer::<i64>(&arguments, "--reporting-interval", "Long")?.unwrap_or(5000);
     if interval <= 0 {
-        return Err(misuse("--reporting-interval should be greater than zero.").into());
+        return Err(argument_error("--reporting-interval should be greater than zero.").into());
     }
     plan.interval = Nanos(interval.unsigned_abs().saturating_mul(1_000_000));
     let payloads = payloads(spec, &arguments, size, terminal)?;
@@ -112,13 +118,13 @@ pub(super) fn read(spec: &CommandSpec, rng: &mut Rng, terminal: &mut Terminal<'_
         settings.insert("transactional.id".into(), id);
         plan.transaction_ms = Some(duration.unwrap_or(DEFAULT_TRANSACTION_MS));
     }
-    let own = arguments.value("--bootstrap-server").map(str::to_string);
-    let Some(bootstrap) = own.or_else(|| settings.get("bootstrap.servers").cloned()) else {
+    let explicit = arguments.value("--bootstrap-server").map(str::to_string);
+    let Some(bootstrap) = explicit.or_else(|| settings.get("bootstrap.servers").cloned()) else {
         let class = "org.apache.kafka.common.config.ConfigException";
         let text = "Missing required configuration \"bootstrap.servers\" which has no default value.";
         return Err(Exception::new(class, text).into());
     };
-    known_settings(ClientKind::Producer, &mut settings, &spec.config);
+    normalize_settings(ClientKind::Producer, &mut settings, &spec.config);
     Ok((plan, settings, spec.bootstrap_servers(&bootstrap), payloads))
 }
 
@@ -133,54 +139,54 @@ fn random_uuid(rng: &mut Rng) -> Uuid {
     }
 }
 
-fn misuse(text: &str) -> Unread {
-    misused(PROGRAM, PARSERS, text)
+fn argument_error(text: &str) -> ParseError {
+    usage_error(PROGRAM, PARSERS, text)
 }
 
 /// Parses the arguments. Conflicting payload options are reported before missing options.
-fn arguments(spec: &CommandSpec) -> Result<Arguments, Wrong> {
-    let arguments = match arguments_of_tool(PROGRAM, PARSERS, &[], spec) {
+fn parsed_arguments(spec: &CommandSpec) -> Result<Arguments, StartupError> {
+    let parsed_arguments = match parse_tool_arguments(PROGRAM, PARSERS, &[], spec) {
         // Unlike the other tools, this one exits on `--help` as it does on an error.
-        Err(Unread::Help(_)) => return Err(Unread::Help(HELP.into()).into()),
+        Err(ParseError::Help(_)) => return Err(ParseError::Help(HELP.into()).into()),
         other => other?,
     };
-    let payloads = || arguments.in_order(&PAYLOADS);
+    let payloads = || parsed_arguments.in_order(&PAYLOADS);
     if let [first, second, ..] = payloads()[..] {
-        return Err(misuse(&format!("argument {second}: not allowed with argument {first}")).into());
+        return Err(argument_error(&format!("argument {second}: not allowed with argument {first}")).into());
     }
     for name in ["--throughput", "--num-records", "--topic"] {
-        if !arguments.has(name) {
-            return Err(misuse(&format!("argument {name} is required")).into());
+        if !parsed_arguments.has(name) {
+            return Err(argument_error(&format!("argument {name} is required")).into());
         }
     }
     if payloads().is_empty() {
         let names = PAYLOADS.join(" ");
-        return Err(misuse(&format!("one of the arguments {names} is required")).into());
+        return Err(argument_error(&format!("one of the arguments {names} is required")).into());
     }
-    Ok(arguments)
+    Ok(parsed_arguments)
 }
 
 fn integer<T: core::str::FromStr>(
     arguments: &Arguments,
     name: &str,
     class: &str,
-) -> Result<Option<T>, Unread> {
+) -> Result<Option<T>, ParseError> {
     let Some(text) = arguments.value(name) else { return Ok(None) };
-    let wrong = |_| misuse(&not_a_number(name, text, class));
-    text.parse().map(Some).map_err(wrong)
+    let conversion_error = |_| argument_error(&not_a_number(name, text, class));
+    text.parse().map(Some).map_err(conversion_error)
 }
 
-fn plan(arguments: &Arguments) -> Result<Plan, Wrong> {
+fn plan(arguments: &Arguments) -> Result<Plan, StartupError> {
     let throughput = integer::<f64>(arguments, "--throughput", "Double")?.unwrap_or(-1.0);
     let count = integer::<i64>(arguments, "--num-records", "Long")?.unwrap_or(0);
     let warmup = integer::<i64>(arguments, "--warmup-records", "Long")?.unwrap_or(0).max(0);
     if count <= 0 {
-        return Err(misuse("--num-records should be greater than zero.").into());
+        return Err(argument_error("--num-records should be greater than zero.").into());
     }
     if warmup >= count {
         let text = "The value for --warmup-records must be strictly fewer than the number of records in the test, \
                     --num-records.";
-        return Err(misuse(text).into());
+        return Err(argument_error(text).into());
     }
     Ok(Plan {
         topic: arguments.value("--topic").unwrap_or_default().into(),
@@ -194,7 +200,7 @@ fn plan(arguments: &Arguments) -> Result<Plan, Wrong> {
 }
 
 /// Checks that servers or settings are given, and that no deprecated option is combined with its replacement.
-fn check_settings(arguments: &Arguments) -> Result<(), Unread> {
+fn check_settings(arguments: &Arguments) -> Result<(), ParseError> {
     let any = [
         "--bootstrap-server",
         "--command-property",
@@ -203,7 +209,7 @@ fn check_settings(arguments: &Arguments) -> Result<(), Unread> {
         "--command-config",
     ];
     if !any.iter().any(|name| arguments.has(name)) {
-        return Err(misuse(
+        return Err(argument_error(
             "At least one of --bootstrap-server, --command-property, --producer-props, --producer.config or \
              --command-config must be specified.",
         ));
@@ -211,7 +217,7 @@ fn check_settings(arguments: &Arguments) -> Result<(), Unread> {
     for (new, old) in [("--command-property", "--producer-props"), ("--command-config", "--producer.config")]
     {
         if arguments.has(new) && arguments.has(old) {
-            return Err(misuse(&format!("{new} and {old} cannot be specified together.")));
+            return Err(argument_error(&format!("{new} and {old} cannot be specified together.")));
         }
     }
     Ok(())
@@ -224,19 +230,21 @@ fn payloads(
     terminal: &mut Terminal<'_>,
 ) -> Result<Payloads, Exception> {
     let Some(path) = arguments.value("--payload-file") else {
-        return Ok(size.map_or_else(Payloads::monotonic, |size| Payloads::of_size(size as usize)));
+        return Ok(size.map_or_else(Payloads::monotonic, |size| Payloads::with_size(size as usize)));
     };
     // A command's working directory is the root of its host.
-    terminal
-        .line(format!("Reading payloads from: /{}", path.trim_start_matches("./").trim_start_matches('/')));
+    terminal.println(format!(
+        "Reading payloads from: /{}",
+        path.trim_start_matches("./").trim_start_matches('/')
+    ));
     let text = spec.text_file(path).ok().filter(|text| !text.is_empty());
     let text =
         text.ok_or_else(|| Exception::illegal_argument("File does not exist or empty file provided."))?;
     let delimiter = arguments.value("--payload-delimiter").filter(|delimiter| *delimiter != "\\n");
     let payloads = scan(&text, delimiter.unwrap_or("\n"))?;
-    terminal.line(format!("Number of records read: {}", payloads.len()));
+    terminal.println(format!("Number of records read: {}", payloads.len()));
     match payloads.is_empty() {
-        false => Ok(Payloads::of_file(payloads)),
+        false => Ok(Payloads::from_file(payloads)),
         true => Err(Exception::illegal_argument(
             "No payload file, record size or payload-monotonic option provided.",
         )),
@@ -252,7 +260,7 @@ fn settings(
     let renamed = [(&mut properties, "--producer-props"), (&mut file, "--producer.config")];
     for (name, old) in renamed {
         if arguments.has(old) {
-            terminal.line(format!(
+            terminal.println(format!(
                 "Option {old} has been deprecated and will be removed in a future version. Use {name} instead."
             ));
             *name = old;

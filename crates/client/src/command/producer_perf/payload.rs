@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use regex::bytes::Regex;
 
-use crate::command::java::pattern_syntax;
+use crate::command::java::pattern_syntax_exception;
 use crate::command::session::Exception;
 
 /// `java.util.SplittableRandom`.
@@ -28,16 +28,16 @@ impl SplittableRandom {
     }
 
     /// `nextInt(bound)`.
-    fn below(&mut self, bound: i32) -> i32 {
-        let most = bound - 1;
+    fn next_int(&mut self, bound: i32) -> i32 {
+        let mask = bound - 1;
         let drawn = self.next_i32();
-        if bound & most == 0 {
-            return drawn & most;
+        if bound & mask == 0 {
+            return drawn & mask;
         }
         let mut positive = (drawn as u32 >> 1) as i32;
         loop {
             let rest = positive % bound;
-            if positive.wrapping_add(most).wrapping_sub(rest) >= 0 {
+            if positive.wrapping_add(mask).wrapping_sub(rest) >= 0 {
                 return rest;
             }
             positive = (self.next_i32() as u32 >> 1) as i32;
@@ -68,7 +68,7 @@ impl Payloads {
     }
 
     /// Generates `size` random letters per record.
-    pub fn of_size(size: usize) -> Payloads {
+    pub fn with_size(size: usize) -> Payloads {
         Payloads::new(Source::Size(size))
     }
 
@@ -78,7 +78,7 @@ impl Payloads {
     }
 
     /// Picks one of `payloads` at random for each record.
-    pub fn of_file(payloads: Vec<Vec<u8>>) -> Payloads {
+    pub fn from_file(payloads: Vec<Vec<u8>>) -> Payloads {
         Payloads::new(Source::File(payloads))
     }
 
@@ -88,10 +88,10 @@ impl Payloads {
         match &self.source {
             Source::Size(size) => {
                 let random = &mut self.random;
-                self.current.extend((0..*size).map(|_| random.below(26) as u8 + b'A'));
+                self.current.extend((0..*size).map(|_| random.next_int(26) as u8 + b'A'));
             }
             Source::File(payloads) => {
-                let at = self.random.below(payloads.len() as i32);
+                let at = self.random.next_int(payloads.len() as i32);
                 self.current.extend(&payloads[at as usize]);
                 self.sizes.push(self.current.len() as u32);
             }
@@ -116,7 +116,7 @@ impl Payloads {
 
 /// Splits text at a delimiter, which is a regular expression, as `java.util.Scanner` does.
 pub(super) fn scan(text: &str, delimiter: &str) -> Result<Vec<Vec<u8>>, Exception> {
-    let regex = Regex::new(delimiter).map_err(|_| pattern_syntax(delimiter))?;
+    let regex = Regex::new(delimiter).map_err(|_| pattern_syntax_exception(delimiter))?;
     let text = String::from(text).into_bytes();
     let (mut tokens, mut at) = (Vec::new(), 0);
     loop {
@@ -140,7 +140,7 @@ mod tests {
     use alloc::vec;
 
     #[test]
-    fn files_are_taken_apart_as_java_does() {
+    fn payload_file_is_split_like_java_scanner() {
         let parts = |text: &str, delimiter: &str| -> Vec<String> {
             let parts = scan(text, delimiter).unwrap();
             parts.into_iter().map(|part| String::from_utf8(part).unwrap()).collect()
@@ -154,7 +154,7 @@ mod tests {
 
     /// Expected values were captured from Apache Kafka 4.3.1's tool.
     #[test]
-    fn payloads_are_those_of_java() {
+    fn payloads_match_java() {
         let made = |mut payloads: Payloads, count: u64| -> Vec<String> {
             let mut all = vec![];
             for number in 0..count {
@@ -165,10 +165,10 @@ mod tests {
             all
         };
         assert_eq!(made(Payloads::monotonic(), 12)[9..], ["9", "10", "11"]);
-        let three = Payloads::of_file(scan("one\ntwo\nthree\n", "\n").unwrap());
+        let three = Payloads::from_file(scan("one\ntwo\nthree\n", "\n").unwrap());
         assert_eq!(made(three, 5), ["two", "two", "one", "one", "two"]);
-        let four = Payloads::of_file(scan("a;b;;c", ";").unwrap());
+        let four = Payloads::from_file(scan("a;b;;c", ";").unwrap());
         assert_eq!(made(four, 5), ["b", "b", "c", "", ""]);
-        assert_eq!(made(Payloads::of_size(10), 2), ["YQHHNEBSEP", "DNSEIFGAMS"]);
+        assert_eq!(made(Payloads::with_size(10), 2), ["YQHHNEBSEP", "DNSEIFGAMS"]);
     }
 }

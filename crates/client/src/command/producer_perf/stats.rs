@@ -2,7 +2,7 @@
 
 use alloc::format;
 
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 
 use crate::command::session::Console;
@@ -12,7 +12,7 @@ const MAX_SAMPLES: u64 = 500_000;
 
 /// Counters for one period.
 #[derive(Clone, Copy, Debug)]
-struct Figures {
+struct Counters {
     since: Instant,
     count: u64,
     bytes: u64,
@@ -20,9 +20,9 @@ struct Figures {
     max_ms: u64,
 }
 
-impl Figures {
-    fn new(since: Instant) -> Figures {
-        Figures { since, count: 0, bytes: 0, total_ms: 0, max_ms: 0 }
+impl Counters {
+    fn new(since: Instant) -> Counters {
+        Counters { since, count: 0, bytes: 0, total_ms: 0, max_ms: 0 }
     }
 
     fn observe(&mut self, ms: u64, bytes: u64) {
@@ -42,8 +42,8 @@ impl Figures {
 
 #[derive(Clone, Debug)]
 pub(super) struct Stats {
-    total: Figures,
-    window: Figures,
+    total: Counters,
+    window: Counters,
     interval: Nanos,
     sampling: u64,
     /// Histogram of latencies: milliseconds to count.
@@ -56,8 +56,8 @@ impl Stats {
     /// Creates statistics for `count` records, with a report after every `interval`.
     pub fn new(now: Instant, count: u64, interval: Nanos) -> Stats {
         Stats {
-            total: Figures::new(now),
-            window: Figures::new(now),
+            total: Counters::new(now),
+            window: Counters::new(now),
             interval,
             sampling: (count / count.clamp(1, MAX_SAMPLES)).max(1),
             latencies: SortedMap::new(),
@@ -87,28 +87,28 @@ impl Stats {
             return;
         }
         if self.steady && self.total.count == self.window.count {
-            console.line("In steady state.");
+            console.println("In steady state.");
         }
         if !self.suppressed {
             let (records, megabytes, average) = self.window.rates(now);
             let (count, max) = (self.window.count, self.window.max_ms as f64);
-            console.line(format!(
+            console.println(format!(
                 "{count} records sent, {records:.1} records/sec ({megabytes:.2} MB/sec), {average:.1} ms avg latency, \
                  {max:.1} ms max latency."
             ));
         }
-        self.window = Figures::new(now);
+        self.window = Counters::new(now);
     }
 
     /// Returns the latency at the given percentile, in thousandths.
     fn percentile(&self, permille: u64) -> u64 {
         let samples: u64 = self.latencies.values().sum();
-        let mut left = samples * permille / 1000;
+        let mut remaining = samples * permille / 1000;
         for (&ms, &count) in &self.latencies {
-            if left < count {
+            if remaining < count {
                 return ms;
             }
-            left -= count;
+            remaining -= count;
         }
         self.latencies.last_key_value().map_or(0, |(&ms, _)| ms)
     }
@@ -117,11 +117,11 @@ impl Stats {
     pub fn print_total(&self, now: Instant, console: &mut impl Console) {
         let (records, megabytes, average) = self.total.rates(now);
         let (count, max) = (self.total.count, self.total.max_ms as f64);
-        let [half, p95, p99, p999] = [500, 950, 990, 999].map(|permille| self.percentile(permille));
+        let [p50, p95, p99, p999] = [500, 950, 990, 999].map(|permille| self.percentile(permille));
         let state = if self.steady { " steady state" } else { "" };
-        console.line(format!(
+        console.println(format!(
             "{count}{state} records sent, {records:.6} records/sec ({megabytes:.2} MB/sec), {average:.2} ms avg \
-             latency, {max:.2} ms max latency, {half} ms 50th, {p95} ms 95th, {p99} ms 99th, {p999} ms 99.9th."
+             latency, {max:.2} ms max latency, {p50} ms 50th, {p95} ms 95th, {p99} ms 99th, {p999} ms 99.9th."
         ));
     }
 }

@@ -14,10 +14,10 @@ use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
 use self::options::{ABOUT, OPTIONS};
-use self::plan::{Assignment, Candidate, Dirs, Wanted, failed, ids};
-use super::java::{DEFAULT_ROOM, hash_of_text, hash_order};
+use self::plan::{Assignment, Candidate, Dirs, ReassignmentFile, failed, ids};
+use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::Options;
-use super::session::{Console, Exception, Ran, Session, Stop, got, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use crate::admin::{AlterConfig, AlterOp, ConfigResource, NodeInfo, Reassignment, TopicDescription};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
@@ -28,7 +28,7 @@ const DIR_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
-const EXISTING: &str = "Cannot execute because there is an existing partition assignment.  Use --additional to override \
+const EXISTING_ASSIGNMENT_MESSAGE: &str = "Cannot execute because there is an existing partition assignment.  Use --additional to override \
                         this and create a new partition assignment in addition to the existing one. The --additional \
                         flag can also be used to change the throttle by resubmitting the current reassignment.";
 
@@ -41,48 +41,49 @@ fn terse(text: impl Into<String>) -> Exception {
     Exception::new(TERSE, text)
 }
 
-pub(super) fn run(s: &mut Session<'_>) -> Ran {
+pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
     let options = Options::parse(OPTIONS, s.arguments())?;
     s.help_or_version(&options, OPTIONS, ABOUT)?;
     let action = match options::action(&options) {
         Ok(action) => action,
         Err(reason) => return Err(s.usage(OPTIONS, &reason)),
     };
-    act(s, &options, action).map_err(|stop| match stop {
-        Stop::Thrown(exception) if exception.class == TERSE => {
-            s.line(exception.message_text());
-            Stop::Exit(1)
+    run_action(s, &options, action).map_err(|interrupt| match interrupt {
+        Interrupt::Thrown(exception) if exception.class == TERSE => {
+            s.println(exception.message_text());
+            Interrupt::Exit(1)
         }
-        Stop::Thrown(exception) => {
-            s.line(format!("Error: {}", exception.message_text()));
-            s.line(exception.stack_trace());
-            Stop::Exit(1)
+        Interrupt::Thrown(exception) => {
+            s.println(format!("Error: {}", exception.message_text()));
+            s.println(exception.stack_trace());
+            Interrupt::Exit(1)
         }
         other => other,
     })
 }
 
-fn act(s: &mut Session<'_>, options: &Options, action: &str) -> Ran {
+fn run_action(s: &mut Session<'_>, options: &Options, action: &str) -> ToolResult {
     let settings = s.settings(options.value("command-config")?)?;
     if options.has("bootstrap-controller") {
         return Err(terse("--bootstrap-controller is not supported: use --bootstrap-server.").into());
     }
     s.connect(options.required("bootstrap-server")?, settings)?;
-    let wanted = |s: &Session<'_>| Wanted::read(&s.file(options.required("reassignment-json-file")?)?);
-    let keep = options.has("preserve-throttles");
+    let requested =
+        |s: &Session<'_>| ReassignmentFile::parse(&s.file(options.required("reassignment-json-file")?)?);
+    let keep_throttles = options.has("preserve-throttles");
     match action {
         "verify" => {
-            let wanted = wanted(s)?;
-            verify(s, &wanted, keep)
+            let requested = requested(s)?;
+            verify(s, &requested, keep_throttles)
         }
         "generate" => generate(s, options),
         "execute" => {
-            let wanted = wanted(s)?;
-            execute(s, &wanted, options)
+            let requested = requested(s)?;
+            execute(s, &requested, options)
         }
         "cancel" => {
-            let wanted = wanted(s)?;
-            cancel(s, &wanted, keep)
+            let requested = requested(s)?;
+            cancel(s, &requested, keep_throttles)
         }
         _ => list(s),
     }
@@ -92,29 +93,29 @@ fn act(s: &mut Session<'_>, options: &Options, action: &str) -> Ran {
 
 type Reassignments = SortedMap<TopicPartition, Reassignment>;
 
-fn ongoing(s: &mut Session<'_>, partitions: Option<Vec<TopicPartition>>) -> Ran<Reassignments> {
-    let asked = s.ask(|admin, now| admin.list_partition_reassignments(now, partitions))?;
-    Ok(got(result_of!(asked, Reassignments))?)
+fn ongoing(s: &mut Session<'_>, partitions: Option<Vec<TopicPartition>>) -> ToolResult<Reassignments> {
+    let response = s.call(|admin, now| admin.list_partition_reassignments(now, partitions))?;
+    Ok(future_get(result_of!(response, Reassignments))?)
 }
 
-fn nodes(s: &mut Session<'_>) -> Ran<Vec<NodeInfo>> {
-    let asked = s.ask(|admin, now| admin.describe_cluster(now, false))?;
-    Ok(got(result_of!(asked, Cluster))?.nodes)
+fn nodes(s: &mut Session<'_>) -> ToolResult<Vec<NodeInfo>> {
+    let response = s.call(|admin, now| admin.describe_cluster(now, false))?;
+    Ok(future_get(result_of!(response, Cluster))?.nodes)
 }
 
-fn described(
+fn describe_topics(
     s: &mut Session<'_>,
     topics: SortedSet<String>,
-) -> Ran<SortedMap<String, Result<TopicDescription, ClientError>>> {
+) -> ToolResult<SortedMap<String, Result<TopicDescription, ClientError>>> {
     let topics: Vec<String> = topics.into_iter().collect();
-    let asked = s.ask(|admin, now| admin.describe_topics(now, &topics))?;
-    Ok(result_of!(asked, TopicDescriptions))
+    let response = s.call(|admin, now| admin.describe_topics(now, &topics))?;
+    Ok(result_of!(response, TopicDescriptions))
 }
 
 /// Returns the current replicas of all partitions of `topics`.
-fn placed(s: &mut Session<'_>, topics: SortedSet<String>) -> Ran<Assignment> {
-    let mut placed = Assignment::new();
-    for (topic, description) in described(s, topics)? {
+fn current_assignment(s: &mut Session<'_>, topics: SortedSet<String>) -> ToolResult<Assignment> {
+    let mut current_assignment = Assignment::new();
+    for (topic, description) in describe_topics(s, topics)? {
         let description = match description {
             Ok(description) => description,
             Err(error) if error.code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
@@ -124,20 +125,21 @@ fn placed(s: &mut Session<'_>, topics: SortedSet<String>) -> Ran<Assignment> {
             Err(error) => return Err(Exception::execution(error).into()),
         };
         for partition in description.partitions {
-            placed.insert(TopicPartition::new(topic.as_str(), partition.partition), partition.replicas);
+            current_assignment
+                .insert(TopicPartition::new(topic.as_str(), partition.partition), partition.replicas);
         }
     }
-    Ok(placed)
+    Ok(current_assignment)
 }
 
 /// Returns the log directory of each replica in `assignment` whose broker is in `nodes`.
-fn dirs(s: &mut Session<'_>, assignment: &Assignment, nodes: &[NodeInfo]) -> Ran<Dirs> {
+fn dirs(s: &mut Session<'_>, assignment: &Assignment, nodes: &[NodeInfo]) -> ToolResult<Dirs> {
     let used: SortedSet<i32> = assignment.values().flatten().copied().collect();
     let brokers: Vec<i32> = nodes.iter().map(|node| node.id).filter(|id| used.contains(id)).collect();
-    let asked = s.ask(|admin, now| admin.describe_log_dirs(now, &brokers))?;
+    let response = s.call(|admin, now| admin.describe_log_dirs(now, &brokers))?;
     let mut dirs = Dirs::new();
-    for (broker, described) in result_of!(asked, LogDirs) {
-        for dir in got(described)? {
+    for (broker, broker_dirs) in result_of!(response, LogDirs) {
+        for dir in future_get(broker_dirs)? {
             for (partition, _) in dir.replicas.iter().filter(|(_, replica)| !replica.future) {
                 if assignment.get(partition).is_some_and(|replicas| replicas.contains(&broker)) {
                     dirs.insert((partition.clone(), broker), dir.path.clone());
@@ -150,19 +152,19 @@ fn dirs(s: &mut Session<'_>, assignment: &Assignment, nodes: &[NodeInfo]) -> Ran
 
 // --- --list
 
-fn list(s: &mut Session<'_>) -> Ran {
+fn list(s: &mut Session<'_>) -> ToolResult {
     let ongoing = ongoing(s, None)?;
     if ongoing.is_empty() {
-        s.line("No partition reassignments found.");
+        s.println("No partition reassignments found.");
         return Ok(());
     }
-    s.line("Current partition reassignments:");
+    s.println("Current partition reassignments:");
     for (partition, reassignment) in &ongoing {
         let part = |name: &str, some: &[i32]| match some.is_empty() {
             true => String::new(),
             false => format!(" {name}: {}.", ids(some)),
         };
-        s.line(format!(
+        s.println(format!(
             "{partition}: replicas: {}.{}{}",
             ids(&reassignment.replicas),
             part("adding", &reassignment.adding),
@@ -174,19 +176,19 @@ fn list(s: &mut Session<'_>) -> Ran {
 
 // --- --generate
 
-fn generate(s: &mut Session<'_>, options: &Options) -> Ran {
+fn generate(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let text = s.file(options.required("topics-to-move-json-file")?)?;
-    let wanted = plan::brokers(options.required("broker-list")?)?;
+    let requested = plan::brokers(options.required("broker-list")?)?;
     let topics: SortedSet<String> = plan::topics(&text)?.into_iter().collect();
-    let current = placed(s, topics.clone())?;
+    let current = current_assignment(s, topics.clone())?;
     let nodes = nodes(s)?;
-    let aware = !options.has("disable-rack-aware");
+    let rack_aware = !options.has("disable-rack-aware");
     let mut candidates: Vec<Candidate> = Vec::new();
-    for node in nodes.iter().filter(|node| wanted.contains(&node.id)) {
-        candidates.push(Candidate { id: node.id, rack: node.rack.clone().filter(|_| aware) });
+    for node in nodes.iter().filter(|node| requested.contains(&node.id)) {
+        candidates.push(Candidate { id: node.id, rack: node.rack.clone().filter(|_| rack_aware) });
     }
-    let racked = candidates.iter().filter(|broker| broker.rack.is_some()).count();
-    if racked != 0 && racked != candidates.len() {
+    let with_rack = candidates.iter().filter(|broker| broker.rack.is_some()).count();
+    if with_rack != 0 && with_rack != candidates.len() {
         return Err(Exception::new(
             "org.apache.kafka.server.common.AdminOperationException",
             "Not all brokers have rack information. Add --disable-rack-aware in command line to make replica \
@@ -196,8 +198,11 @@ fn generate(s: &mut Session<'_>, options: &Options) -> Ran {
     }
     let proposed = proposal(s, &topics, &current, &candidates)?;
     let dirs = dirs(s, &current, &nodes)?;
-    s.line(format!("Current partition replica assignment\n{}\n", plan::json(&current, &dirs)));
-    s.line(format!("Proposed partition reassignment configuration\n{}", plan::json(&proposed, &Dirs::new())));
+    s.println(format!("Current partition replica assignment\n{}\n", plan::json(&current, &dirs)));
+    s.println(format!(
+        "Proposed partition reassignment configuration\n{}",
+        plan::json(&proposed, &Dirs::new())
+    ));
     Ok(())
 }
 
@@ -209,11 +214,11 @@ fn proposal(
     candidates: &[Candidate],
 ) -> Result<Assignment, Exception> {
     let mut proposed = Assignment::new();
-    let mut chance = s.chance();
+    let mut random_bits = s.random_u64();
     for topic in topics {
-        let of_topic: Vec<&Vec<i32>> =
+        let topic_replicas: Vec<&Vec<i32>> =
             current.iter().filter(|(partition, _)| *partition.topic == **topic).map(|(_, r)| r).collect();
-        let Some(factor) = of_topic.first().map(|replicas| replicas.len()) else { continue };
+        let Some(factor) = topic_replicas.first().map(|replicas| replicas.len()) else { continue };
         let count = candidates.len();
         if factor > count || factor == 0 {
             let text = format!(
@@ -226,12 +231,12 @@ fn proposal(
             ));
         }
         let mut draw = || {
-            let drawn = (chance % count as u64) as usize;
-            chance = (chance / count as u64) ^ chance.rotate_left(32);
+            let drawn = (random_bits % count as u64) as usize;
+            random_bits = (random_bits / count as u64) ^ random_bits.rotate_left(32);
             drawn
         };
         let (start, shift) = (draw(), draw());
-        let placed = plan::propose(candidates, of_topic.len(), factor, start, shift);
+        let placed = plan::propose(candidates, topic_replicas.len(), factor, start, shift);
         for (number, replicas) in placed.into_iter().enumerate() {
             proposed.insert(TopicPartition::new(topic.as_str(), number as i32), replicas);
         }
@@ -241,48 +246,51 @@ fn proposal(
 
 // --- --execute
 
-fn execute(s: &mut Session<'_>, wanted: &Wanted, options: &Options) -> Ran {
+fn execute(s: &mut Session<'_>, requested: &ReassignmentFile, options: &Options) -> ToolResult {
     let rate = options.number::<i64>("throttle")?.unwrap_or(-1);
     let dir_rate = options.number::<i64>("replica-alter-log-dirs-throttle")?.unwrap_or(-1);
-    let proposed = wanted.checked()?;
+    let proposed = requested.validate()?;
     let reassigning = ongoing(s, None)?;
     if !options.has("additional") && !reassigning.is_empty() {
-        return Err(terse(EXISTING).into());
+        return Err(terse(EXISTING_ASSIGNMENT_MESSAGE).into());
     }
     let nodes = nodes(s)?;
-    let used =
-        hash_order(DEFAULT_ROOM, proposed.values().flatten().copied().collect::<SortedSet<i32>>(), |id| *id);
+    let used = hash_order(
+        DEFAULT_CAPACITY,
+        proposed.values().flatten().copied().collect::<SortedSet<i32>>(),
+        |id| *id,
+    );
     if let Some(unknown) = used.iter().find(|id| !nodes.iter().any(|node| node.id == **id)) {
         return Err(failed(format!("Unknown broker id {unknown}")).into());
     }
-    let current = current_of(s, &proposed)?;
+    let current = current_replicas(s, &proposed)?;
     let dirs = dirs(s, &current, &nodes)?;
-    s.line(format!(
+    s.println(format!(
         "Current partition replica assignment\n\n{}\n\nSave this to use as the --reassignment-json-file option during \
          rollback",
         plan::json(&current, &dirs)
     ));
     if rate >= 0 || dir_rate >= 0 {
-        s.line(VERIFY_PERIODICALLY);
+        s.println(VERIFY_PERIODICALLY);
         if rate >= 0 {
             throttle(s, &plan::moves(&reassigning, &proposed, &current), rate)?;
         }
         if dir_rate >= 0 {
-            let moving: SortedSet<i32> = wanted.dirs.keys().map(|(_, broker)| *broker).collect();
+            let moving: SortedSet<i32> = requested.dirs.keys().map(|(_, broker)| *broker).collect();
             let set =
                 |id: i32| (ConfigResource::broker(id), alloc::vec![set(DIR_RATE, dir_rate.to_string())]);
             alter(s, moving.into_iter().map(set).collect())?;
-            s.line(format!("The replica-alter-dir throttle limit was set to {dir_rate} B/s"));
+            s.println(format!("The replica-alter-dir throttle limit was set to {dir_rate} B/s"));
         }
     }
     start(s, &proposed, !options.has("disallow-replication-factor-change"))?;
-    move_dirs(s, &wanted.dirs, &proposed, &nodes)
+    move_dirs(s, &requested.dirs, &proposed, &nodes)
 }
 
 /// Returns the current replicas of the partitions in `proposed`.
-fn current_of(s: &mut Session<'_>, proposed: &Assignment) -> Ran<Assignment> {
+fn current_replicas(s: &mut Session<'_>, proposed: &Assignment) -> ToolResult<Assignment> {
     let topics = proposed.keys().map(|partition| partition.topic.to_string()).collect();
-    let mut current = placed(s, topics)?;
+    let mut current = current_assignment(s, topics)?;
     current.retain(|partition, _| proposed.contains_key(partition));
     let missing: Vec<String> = proposed
         .keys()
@@ -297,28 +305,30 @@ fn current_of(s: &mut Session<'_>, proposed: &Assignment) -> Ran<Assignment> {
         .into())
 }
 
-fn start(s: &mut Session<'_>, proposed: &Assignment, other_factor: bool) -> Ran {
-    let wanted =
+fn start(s: &mut Session<'_>, proposed: &Assignment, allow_replication_factor_change: bool) -> ToolResult {
+    let requested =
         proposed.iter().map(|(partition, replicas)| (partition.clone(), Some(replicas.clone()))).collect();
-    let errors = reassign(s, wanted, other_factor)?;
+    let errors = reassign(s, requested, allow_replication_factor_change)?;
     if !errors.is_empty() {
         return Err(terse(format!("Error reassigning partition(s):\n{}", errors.join("\n"))).into());
     }
     let plural = if proposed.len() == 1 { "" } else { "s" };
     let names: Vec<String> = proposed.keys().map(ToString::to_string).collect();
-    s.line(format!("Successfully started partition reassignment{plural} for {}", names.join(",")));
+    s.println(format!("Successfully started partition reassignment{plural} for {}", names.join(",")));
     Ok(())
 }
 
 /// Submits the reassignments, and returns an error line for each rejected partition.
 fn reassign(
     s: &mut Session<'_>,
-    wanted: SortedMap<TopicPartition, Option<Vec<i32>>>,
-    other_factor: bool,
-) -> Ran<Vec<String>> {
-    let partitions: Vec<TopicPartition> = wanted.keys().cloned().collect();
-    let asked = s.ask(|admin, now| admin.alter_partition_reassignments(now, wanted, other_factor))?;
-    let mut results = match result_of!(asked, Partitions) {
+    requested: SortedMap<TopicPartition, Option<Vec<i32>>>,
+    allow_replication_factor_change: bool,
+) -> ToolResult<Vec<String>> {
+    let partitions: Vec<TopicPartition> = requested.keys().cloned().collect();
+    let response = s.call(|admin, now| {
+        admin.alter_partition_reassignments(now, requested, allow_replication_factor_change)
+    })?;
+    let mut results = match result_of!(response, Partitions) {
         Ok(results) => results,
         Err(error) => partitions.into_iter().map(|partition| (partition, Err(error.clone()))).collect(),
     };
@@ -331,24 +341,24 @@ fn reassign(
 
 /// Handles log directory moves. A replica that is already in its target directory succeeds; any other move
 /// fails.
-fn move_dirs(s: &mut Session<'_>, wanted: &Dirs, proposed: &Assignment, nodes: &[NodeInfo]) -> Ran {
-    if wanted.is_empty() {
+fn move_dirs(s: &mut Session<'_>, requested: &Dirs, proposed: &Assignment, nodes: &[NodeInfo]) -> ToolResult {
+    if requested.is_empty() {
         return Ok(());
     }
-    let there = dirs(s, proposed, nodes)?;
-    let mut by_broker: Vec<(&(TopicPartition, i32), &String)> = wanted.iter().collect();
+    let current_dirs = dirs(s, proposed, nodes)?;
+    let mut by_broker: Vec<(&(TopicPartition, i32), &String)> = requested.iter().collect();
     by_broker.sort_by_key(|((partition, broker), _)| (*broker, partition));
     for (replica, dir) in by_broker {
         let (partition, broker) = replica;
         // A replica that does not exist yet will be created in the broker's only directory.
-        if there.get(replica).is_some_and(|current| current != dir) {
+        if current_dirs.get(replica).is_some_and(|current| current != dir) {
             let text = format!("Failed to alter dir for {partition}-{broker}");
             let cause = ClientError::from_code(ErrorCode::LOG_DIR_NOT_FOUND, None);
             let exception = failed(text);
             let cause = Some(alloc::boxed::Box::new(Exception::execution(cause)));
             return Err(Exception { cause, ..exception }.into());
         }
-        s.line(format!(
+        s.println(format!(
             "Successfully started moving log directory to {dir} for replica {partition} with broker {broker} "
         ));
     }
@@ -365,15 +375,15 @@ fn delete(name: &str) -> AlterConfig {
     AlterConfig { name: name.into(), op: AlterOp::Delete, value: None }
 }
 
-fn alter(s: &mut Session<'_>, changes: SortedMap<ConfigResource, Vec<AlterConfig>>) -> Ran {
-    let asked = s.ask(|admin, now| admin.incremental_alter_configs(now, changes, false))?;
-    for result in result_of!(asked, ConfigsAltered).into_values() {
-        got(result)?;
+fn alter(s: &mut Session<'_>, changes: SortedMap<ConfigResource, Vec<AlterConfig>>) -> ToolResult {
+    let response = s.call(|admin, now| admin.incremental_alter_configs(now, changes, false))?;
+    for result in result_of!(response, ConfigsAltered).into_values() {
+        future_get(result)?;
     }
     Ok(())
 }
 
-fn throttle(s: &mut Session<'_>, moves: &SortedMap<TopicPartition, plan::Move>, rate: i64) -> Ran {
+fn throttle(s: &mut Session<'_>, moves: &SortedMap<TopicPartition, plan::Move>, rate: i64) -> ToolResult {
     let topics = plan::throttled(moves).into_iter().map(|(topic, (leaders, followers))| {
         let changes = alloc::vec![set(LEADER_REPLICAS, leaders), set(FOLLOWER_REPLICAS, followers)];
         (ConfigResource::topic(topic), changes)
@@ -389,23 +399,23 @@ fn throttle(s: &mut Session<'_>, moves: &SortedMap<TopicPartition, plan::Move>, 
         (ConfigResource::broker(id), Vec::from(changes))
     };
     alter(s, brokers.into_iter().map(rates).collect())?;
-    s.line(format!("The inter-broker throttle limit was set to {rate} B/s"));
+    s.println(format!("The inter-broker throttle limit was set to {rate} B/s"));
     Ok(())
 }
 
 /// Clears the throttles on all brokers, since it is unknown which ones an earlier reassignment involved.
-fn clear_throttles(s: &mut Session<'_>, wanted: &Wanted) -> Ran {
+fn clear_throttles(s: &mut Session<'_>, requested: &ReassignmentFile) -> ToolResult {
     let mut brokers: SortedSet<i32> = nodes(s)?.iter().map(|node| node.id).collect();
-    brokers.extend(wanted.partitions.iter().flat_map(|(_, replicas)| replicas));
-    let named = hash_order(DEFAULT_ROOM, brokers.iter().copied(), |id| *id);
+    brokers.extend(requested.partitions.iter().flat_map(|(_, replicas)| replicas));
+    let named = hash_order(DEFAULT_CAPACITY, brokers.iter().copied(), |id| *id);
     let plural = |count: usize| if count == 1 { "" } else { "s" };
-    s.line(format!("Clearing broker-level throttles on broker{} {}", plural(named.len()), ids(&named)));
+    s.println(format!("Clearing broker-level throttles on broker{} {}", plural(named.len()), ids(&named)));
     let rates =
         |id: i32| (ConfigResource::broker(id), Vec::from([LEADER_RATE, FOLLOWER_RATE, DIR_RATE].map(delete)));
     alter(s, brokers.into_iter().map(rates).collect())?;
-    let topics: SortedSet<String> = wanted.partitions.iter().map(|(p, _)| p.topic.to_string()).collect();
-    let named = hash_order(DEFAULT_ROOM, topics.iter().cloned(), |topic| hash_of_text(topic));
-    s.line(format!("Clearing topic-level throttles on topic{} {}", plural(named.len()), named.join(",")));
+    let topics: SortedSet<String> = requested.partitions.iter().map(|(p, _)| p.topic.to_string()).collect();
+    let named = hash_order(DEFAULT_CAPACITY, topics.iter().cloned(), |topic| string_hash_code(topic));
+    s.println(format!("Clearing topic-level throttles on topic{} {}", plural(named.len()), named.join(",")));
     let replicas = |topic: String| {
         (ConfigResource::topic(topic), Vec::from([LEADER_REPLICAS, FOLLOWER_REPLICAS].map(delete)))
     };
@@ -414,31 +424,31 @@ fn clear_throttles(s: &mut Session<'_>, wanted: &Wanted) -> Ran {
 
 // --- --verify
 
-fn verify(s: &mut Session<'_>, wanted: &Wanted, keep_throttles: bool) -> Ran {
+fn verify(s: &mut Session<'_>, requested: &ReassignmentFile, keep_throttles: bool) -> ToolResult {
     let reassigning = ongoing(s, None)?;
-    let settled: SortedSet<String> = (wanted.partitions.iter())
+    let inactive_topics: SortedSet<String> = (requested.partitions.iter())
         .filter(|(partition, _)| !reassigning.contains_key(partition))
         .map(|(partition, _)| partition.topic.to_string())
         .collect();
-    let topics = described(s, settled)?;
+    let topics = describe_topics(s, inactive_topics)?;
     let mut lines = SortedMap::new();
-    for (partition, target) in &wanted.partitions {
+    for (partition, target) in &requested.partitions {
         let line = match reassigning.contains_key(partition) {
             true => format!("Reassignment of partition {partition} is still in progress."),
-            false => settled_line(partition, target, &topics[&*partition.topic])?,
+            false => inactive_status_line(partition, target, &topics[&*partition.topic])?,
         };
         lines.insert(partition, line);
     }
-    s.line("Status of partition reassignment:");
-    lines.into_values().for_each(|line| s.line(line));
-    let moving = verify_dirs(s, wanted)?;
+    s.println("Status of partition reassignment:");
+    lines.into_values().for_each(|line| s.println(line));
+    let moving = verify_dirs(s, requested)?;
     if reassigning.is_empty() && !moving && !keep_throttles {
-        clear_throttles(s, wanted)?;
+        clear_throttles(s, requested)?;
     }
     Ok(())
 }
 
-fn settled_line(
+fn inactive_status_line(
     partition: &TopicPartition,
     target: &[i32],
     topic: &Result<TopicDescription, ClientError>,
@@ -462,18 +472,18 @@ fn settled_line(
 }
 
 /// Prints the status of replicas with a target directory. Returns true if any of them was not found yet.
-fn verify_dirs(s: &mut Session<'_>, wanted: &Wanted) -> Ran<bool> {
+fn verify_dirs(s: &mut Session<'_>, requested: &ReassignmentFile) -> ToolResult<bool> {
     let mut lines = Vec::new();
     let mut missing = false;
-    if !wanted.dirs.is_empty() {
+    if !requested.dirs.is_empty() {
         let nodes = nodes(s)?;
-        let assignment: Assignment = wanted.partitions.iter().cloned().collect();
-        let there = dirs(s, &assignment, &nodes)?;
-        let mut by_broker: Vec<(&(TopicPartition, i32), &String)> = wanted.dirs.iter().collect();
+        let assignment: Assignment = requested.partitions.iter().cloned().collect();
+        let current_dirs = dirs(s, &assignment, &nodes)?;
+        let mut by_broker: Vec<(&(TopicPartition, i32), &String)> = requested.dirs.iter().collect();
         by_broker.sort_by_key(|((partition, broker), _)| (*broker, partition));
         for (replica, dir) in by_broker {
             let (partition, broker) = replica;
-            lines.push(match there.get(replica) {
+            lines.push(match current_dirs.get(replica) {
                 Some(current) if current == dir => {
                     format!("Reassignment of replica {partition}-{broker} completed successfully.")
                 }
@@ -490,18 +500,18 @@ fn verify_dirs(s: &mut Session<'_>, wanted: &Wanted) -> Ran<bool> {
             });
         }
     }
-    s.line(lines.join("\n"));
+    s.println(lines.join("\n"));
     Ok(missing)
 }
 
 // --- --cancel
 
-fn cancel(s: &mut Session<'_>, wanted: &Wanted, keep_throttles: bool) -> Ran {
-    let partitions: SortedSet<TopicPartition> = wanted.partitions.iter().map(|(p, _)| p.clone()).collect();
+fn cancel(s: &mut Session<'_>, requested: &ReassignmentFile, keep_throttles: bool) -> ToolResult {
+    let partitions: SortedSet<TopicPartition> = requested.partitions.iter().map(|(p, _)| p.clone()).collect();
     let reassigning = ongoing(s, Some(partitions.into_iter().collect()))?;
     let active: Vec<TopicPartition> = reassigning.into_keys().collect();
     if active.is_empty() {
-        s.line("None of the specified partition reassignments are active.");
+        s.println("None of the specified partition reassignments are active.");
     } else {
         let errors = reassign(s, active.iter().map(|p| (p.clone(), None)).collect(), true)?;
         let plural = |count: usize| if count == 1 { "" } else { "s" };
@@ -513,9 +523,9 @@ fn cancel(s: &mut Session<'_>, wanted: &Wanted, keep_throttles: bool) -> Ran {
         }
         let names: Vec<String> = active.iter().map(ToString::to_string).collect();
         let plural = plural(active.len());
-        s.line(format!("Successfully cancelled partition reassignment{plural} for: {}", names.join(",")));
+        s.println(format!("Successfully cancelled partition reassignment{plural} for: {}", names.join(",")));
     }
     // Java prints no newline here.
     s.print("None of the specified partition moves are active.");
-    if keep_throttles { Ok(()) } else { clear_throttles(s, wanted) }
+    if keep_throttles { Ok(()) } else { clear_throttles(s, requested) }
 }

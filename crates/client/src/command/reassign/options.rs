@@ -60,20 +60,20 @@ pub fn action(options: &Options) -> Result<&'static str, String> {
         }
         _ => {}
     }
-    options.missing(action.required)?;
+    options.check_present(action.required)?;
     let controller = matches!(action.name, "cancel" | "list");
-    let fits = |name: &str| {
+    let is_permitted = |name: &str| {
         name == action.name
             || action.required.contains(&name)
             || action.permitted.contains(&name)
             || matches!(name, "bootstrap-server" | "command-config")
             || controller && name == "bootstrap-controller"
     };
-    match options.names().find(|name| !fits(name)) {
+    match options.names().find(|name| !is_permitted(name)) {
         None => Ok(action.name),
-        Some(wrong) => {
+        Some(option) => {
             let action = action.name;
-            Err(format!("Option \"[{wrong}]\" can't be used with action \"[{action}]\""))
+            Err(format!("Option \"[{option}]\" can't be used with action \"[{action}]\""))
         }
     }
 }

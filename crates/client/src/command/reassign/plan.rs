@@ -34,17 +34,17 @@ pub fn ids(ids: &[i32]) -> String {
 /// A parsed reassignment file: partitions with their replicas in file order, and the explicit log
 /// directories.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct ReassignmentFile {
     pub partitions: Vec<(TopicPartition, Vec<i32>)>,
     pub dirs: Dirs,
 }
 
-impl Wanted {
-    pub fn read(text: &str) -> Result<Wanted, Exception> {
+impl ReassignmentFile {
+    pub fn parse(text: &str) -> Result<ReassignmentFile, Exception> {
         let json = json::parse(text).ok_or_else(|| bad_data("Unexpected character"))?;
         check_version(&json)?;
-        let mut wanted = Wanted::default();
-        let Some(list) = json.get("partitions") else { return Ok(wanted) };
+        let mut parsed = ReassignmentFile::default();
+        let Some(list) = json.get("partitions") else { return Ok(parsed) };
         for item in list.as_array().ok_or_else(|| malformed("Expected JSON array"))? {
             let topic = field(item, "topic")?.as_str().ok_or_else(|| malformed("Expected `String` value"))?;
             let number = json::integer(field(item, "partition")?);
@@ -59,14 +59,14 @@ impl Wanted {
                     .as_array()
                     .and_then(|all| all.iter().map(Value::as_str).collect::<Option<Vec<&str>>>());
                 let dirs = dirs.ok_or_else(|| malformed("Expected `String` value"))?;
-                wanted.place(&partition, &replicas, &dirs)?;
+                parsed.add_log_dirs(&partition, &replicas, &dirs)?;
             }
-            wanted.partitions.push((partition, replicas));
+            parsed.partitions.push((partition, replicas));
         }
-        Ok(wanted)
+        Ok(parsed)
     }
 
-    fn place(
+    fn add_log_dirs(
         &mut self,
         partition: &TopicPartition,
         replicas: &[i32],
@@ -89,27 +89,27 @@ impl Wanted {
     }
 
     /// Validates the file for `--execute` and converts it into an assignment.
-    pub fn checked(&self) -> Result<Assignment, Exception> {
+    pub fn validate(&self) -> Result<Assignment, Exception> {
         if self.partitions.is_empty() {
             return Err(failed("Partition reassignment list cannot be empty"));
         }
         if self.partitions.iter().any(|(_, replicas)| replicas.is_empty()) {
             return Err(failed("Partition replica list cannot be empty"));
         }
-        let twice = duplicates(self.partitions.iter().map(|(partition, _)| partition.clone()));
-        if !twice.is_empty() {
-            let twice: Vec<String> = twice.iter().map(ToString::to_string).collect();
-            let twice = twice.join(",");
+        let duplicated = duplicates(self.partitions.iter().map(|(partition, _)| partition.clone()));
+        if !duplicated.is_empty() {
+            let duplicated: Vec<String> = duplicated.iter().map(ToString::to_string).collect();
+            let duplicated = duplicated.join(",");
             return Err(failed(format!(
-                "Partition reassignment contains duplicate topic partitions: {twice}"
+                "Partition reassignment contains duplicate topic partitions: {duplicated}"
             )));
         }
         let mut repeated = Vec::new();
         for (partition, replicas) in &self.partitions {
-            let twice = duplicates(replicas.iter().copied());
-            if !twice.is_empty() {
-                let twice: Vec<i32> = twice.into_iter().collect();
-                repeated.push(format!("{partition} contains multiple entries for {}", ids(&twice)));
+            let duplicated = duplicates(replicas.iter().copied());
+            if !duplicated.is_empty() {
+                let duplicated: Vec<i32> = duplicated.into_iter().collect();
+                repeated.push(format!("{partition} contains multiple entries for {}", ids(&duplicated)));
             }
         }
         if !repeated.is_empty() {
@@ -137,11 +137,11 @@ pub fn topics(text: &str) -> Result<Vec<String>, Exception> {
         let topic = field(item, "topic")?.as_str().ok_or_else(|| malformed("Expected `String` value"))?;
         topics.push(topic.to_string());
     }
-    let twice = duplicates(topics.iter().cloned());
-    if !twice.is_empty() {
-        let twice: Vec<String> = twice.into_iter().collect();
-        let twice = twice.join(", ");
-        return Err(failed(format!("List of topics to reassign contains duplicate entries: [{twice}]")));
+    let duplicated = duplicates(topics.iter().cloned());
+    if !duplicated.is_empty() {
+        let duplicated: Vec<String> = duplicated.into_iter().collect();
+        let duplicated = duplicated.join(", ");
+        return Err(failed(format!("List of topics to reassign contains duplicate entries: [{duplicated}]")));
     }
     Ok(topics)
 }
@@ -150,14 +150,15 @@ pub fn topics(text: &str) -> Result<Vec<String>, Exception> {
 pub fn brokers(text: &str) -> Result<Vec<i32>, Exception> {
     let mut brokers = Vec::new();
     for part in text.split(',') {
-        let not =
+        let not_a_number =
             || Exception::new("java.lang.NumberFormatException", format!("For input string: \"{part}\""));
-        brokers.push(part.parse::<i32>().map_err(|_| not())?);
+        brokers.push(part.parse::<i32>().map_err(|_| not_a_number())?);
     }
-    let twice: Vec<String> = duplicates(brokers.iter().copied()).iter().map(ToString::to_string).collect();
-    match twice.is_empty() {
+    let duplicated: Vec<String> =
+        duplicates(brokers.iter().copied()).iter().map(ToString::to_string).collect();
+    match duplicated.is_empty() {
         true => Ok(brokers),
-        false => Err(failed(format!("Broker list contains duplicate entries: [{}]", twice.join(", ")))),
+        false => Err(failed(format!("Broker list contains duplicate entries: [{}]", duplicated.join(", ")))),
     }
 }
 
@@ -198,11 +199,14 @@ pub fn propose(
     start: usize,
     shift: usize,
 ) -> Vec<Vec<i32>> {
-    let aware = brokers.iter().any(|broker| broker.rack.is_some());
-    let order = if aware { by_racks(brokers) } else { brokers.to_vec() };
+    let rack_aware = brokers.iter().any(|broker| broker.rack.is_some());
+    let order = if rack_aware { alternate_racks(brokers) } else { brokers.to_vec() };
     let count = order.len();
     let racks = order.iter().map(|broker| &broker.rack).collect::<SortedSet<_>>().len();
-    assert!((1..=count).contains(&factor), "the replication factor must be between 1 and the number of brokers");
+    assert!(
+        (1..=count).contains(&factor),
+        "the replication factor must be between 1 and the number of brokers"
+    );
     let mut shift = shift;
     let mut proposal = Vec::with_capacity(partitions);
     for number in 0..partitions {
@@ -213,11 +217,11 @@ pub fn propose(
         let mut chosen = alloc::vec![&order[first]];
         let mut step = 0;
         while chosen.len() < factor {
-            let offset = if aware { shift * racks } else { shift };
+            let offset = if rack_aware { shift * racks } else { shift };
             let next = &order[(first + 1 + (offset + step) % (count - 1)) % count];
             step += 1;
             let used: SortedSet<_> = chosen.iter().map(|broker| &broker.rack).collect();
-            let fits = !aware
+            let fits = !rack_aware
                 || (!used.contains(&next.rack) || used.len() == racks)
                     && !chosen.iter().any(|broker| broker.id == next.id);
             if fits {
@@ -230,15 +234,15 @@ pub fn propose(
 }
 
 /// Orders the brokers so that racks alternate.
-fn by_racks(brokers: &[Candidate]) -> Vec<Candidate> {
+fn alternate_racks(brokers: &[Candidate]) -> Vec<Candidate> {
     let mut racks: SortedMap<&Option<String>, Vec<&Candidate>> = SortedMap::new();
     for broker in brokers {
         racks.entry(&broker.rack).or_default().push(broker);
     }
     racks.values_mut().for_each(|rack| rack.sort_by_key(|broker| broker.id));
-    let deepest = racks.values().map(Vec::len).max().unwrap_or(0);
-    (0..deepest)
-        .flat_map(|turn| racks.values().filter_map(move |rack| rack.get(turn)))
+    let largest_rack = racks.values().map(Vec::len).max().unwrap_or(0);
+    (0..largest_rack)
+        .flat_map(|round| racks.values().filter_map(move |rack| rack.get(round)))
         .map(|&b| b.clone())
         .collect()
 }
@@ -301,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_go_round_the_brokers() {
+    fn replicas_are_placed_round_robin() {
         // The example documented in AdminUtils.java: five brokers, ten partitions, three replicas.
         let proposal = propose(&candidates(&["", "", "", "", ""]), 10, 3, 0, 0);
         let expected: [[i32; 3]; 10] = [
@@ -321,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn racks_take_turns() {
+    fn placement_alternates_racks() {
         let racks = candidates(&["a", "b", "c", "a", "b", "c"]);
         for seed in 0..20 {
             for replicas in propose(&racks, 7, 3, seed, seed * 7) {
@@ -333,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn throttles_are_about_sources_and_destinations() {
+    fn throttles_cover_sources_and_destinations() {
         let part = |p: i32| TopicPartition::new("foo", p);
         let ongoing =
             Reassignment { replicas: alloc::vec![1, 2, 4], adding: alloc::vec![4], removing: alloc::vec![1] };
@@ -345,25 +349,29 @@ mod tests {
     }
 
     #[test]
-    fn files_that_are_refused() {
-        let told = |text: &str| match Wanted::read(text).and_then(|wanted| wanted.checked()) {
+    fn invalid_files_are_rejected() {
+        let error_text = |text: &str| match ReassignmentFile::parse(text).and_then(|parsed| parsed.validate())
+        {
             Ok(_) => panic!("{text} is taken"),
             Err(exception) => exception.message_text().to_string(),
         };
         let one = |replicas: &str| format!("{{\"topic\":\"t\",\"partition\":0,\"replicas\":[{replicas}]}}");
         let file = |partitions: &str| format!("{{\"version\":1,\"partitions\":[{partitions}]}}");
-        assert_eq!(told("{\"version\":2}"), "Not supported version field value 2");
-        assert_eq!(told(&file("")), "Partition reassignment list cannot be empty");
-        assert_eq!(told(&file(&one(""))), "Partition replica list cannot be empty");
-        let twice = format!("{},{}", one("1"), one("2"));
-        assert_eq!(told(&file(&twice)), "Partition reassignment contains duplicate topic partitions: t-0");
+        assert_eq!(error_text("{\"version\":2}"), "Not supported version field value 2");
+        assert_eq!(error_text(&file("")), "Partition reassignment list cannot be empty");
+        assert_eq!(error_text(&file(&one(""))), "Partition replica list cannot be empty");
+        let duplicated = format!("{},{}", one("1"), one("2"));
+        assert_eq!(
+            error_text(&file(&duplicated)),
+            "Partition reassignment contains duplicate topic partitions: t-0"
+        );
         let text =
             "Partition replica lists may not contain duplicate entries: t-0 contains multiple entries for 1";
-        assert_eq!(told(&file(&one("1,2,1"))), text);
+        assert_eq!(error_text(&file(&one("1,2,1"))), text);
         let dirs =
             "{\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[1,2],\"log_dirs\":[\"any\"]}]}";
         let text =
             "Size of replicas list [1, 2] is different from size of log dirs list [any] for partition t-0";
-        assert_eq!(told(dirs), text);
+        assert_eq!(error_text(dirs), text);
     }
 }

@@ -22,12 +22,12 @@ use wire::messages::sync_group_request::SyncGroupRequest;
 use wire::messages::sync_group_response::SyncGroupResponse;
 use wire::{ApiKey, Message, Reader};
 
-use super::{answer, command, run};
-use crate::testing::{Fake, TOPIC, ms};
+use super::{command, respond_with, run};
+use crate::testing::{FakeCluster, TOPIC, ms};
 
 /// Builds a handler that responds with a message of type `M`.
 fn respond<M: Message<'static>>(
-    fake: &mut Fake,
+    fake: &mut FakeCluster,
     key: ApiKey,
     response: impl Fn(&mut Reader<'_>, i16) -> M + 'static,
 ) {
@@ -39,13 +39,13 @@ fn respond<M: Message<'static>>(
 
 /// Makes the first broker the coordinator of a group without committed offsets. The joining client becomes
 /// group leader.
-pub fn coordinate(fake: &mut Fake) {
+pub fn coordinate(fake: &mut FakeCluster) {
     let coordinator =
         Coordinator { node_id: 1, host: Cow::Borrowed("broker-1"), port: 9092, ..Coordinator::default() };
     let response = FindCoordinatorResponse { coordinators: vec![coordinator], ..Default::default() };
-    answer(fake, ApiKey::FindCoordinator, response);
-    answer(fake, ApiKey::Heartbeat, HeartbeatResponse::default());
-    answer(fake, ApiKey::LeaveGroup, LeaveGroupResponse::default());
+    respond_with(fake, ApiKey::FindCoordinator, response);
+    respond_with(fake, ApiKey::Heartbeat, HeartbeatResponse::default());
+    respond_with(fake, ApiKey::LeaveGroup, LeaveGroupResponse::default());
     respond(fake, ApiKey::JoinGroup, |request, version| {
         let request = JoinGroupRequest::decode(request, version).unwrap();
         let protocol = request.protocols.first().cloned().unwrap_or_default();
@@ -92,8 +92,8 @@ pub fn coordinate(fake: &mut Fake) {
 }
 
 #[test]
-fn records_become_lines() {
-    let mut fake = Fake::new(2, 3);
+fn console_consumer_prints_records() {
+    let mut fake = FakeCluster::new(2, 3);
     coordinate(&mut fake);
     fake.produce(0, &["book", "pen"]);
     fake.produce(2, &["ink"]);
@@ -122,8 +122,8 @@ fn records_become_lines() {
 }
 
 #[test]
-fn a_consumer_that_is_stopped_says_how_much_it_read() {
-    let mut fake = Fake::new(1, 1);
+fn stopped_console_consumer_prints_message_count() {
+    let mut fake = FakeCluster::new(1, 1);
     coordinate(&mut fake);
     fake.produce(0, &["a"]);
     let mut process =
@@ -137,8 +137,8 @@ fn a_consumer_that_is_stopped_says_how_much_it_read() {
 }
 
 #[test]
-fn a_command_that_is_cloned_in_the_middle_ends_alike() {
-    let mut fake = Fake::new(1, 1);
+fn command_cloned_mid_run_ends_identically() {
+    let mut fake = FakeCluster::new(1, 1);
     coordinate(&mut fake);
     fake.produce(0, &["a"]);
     let mut process = command(
@@ -153,8 +153,8 @@ fn a_command_that_is_cloned_in_the_middle_ends_alike() {
 }
 
 #[test]
-fn a_console_consumer_makes_a_group_for_itself_and_commits_nothing() {
-    let mut fake = Fake::new(1, 1);
+fn console_consumer_generates_group_and_does_not_commit() {
+    let mut fake = FakeCluster::new(1, 1);
     coordinate(&mut fake);
     let joined = Rc::new(RefCell::new(Vec::new()));
     let groups = joined.clone();
@@ -173,7 +173,7 @@ fn a_console_consumer_makes_a_group_for_itself_and_commits_nothing() {
     let numbers: Vec<Option<u32>> = left.iter().map(number).collect();
     assert!(matches!(numbers[..], [Some(0..=99_999)]), "{left:?}");
 
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     fake.produce(0, &["a"]);
     let (stdout, _, _) =
         run(&mut fake, "kafka-console-consumer B --topic t --partition 0 --offset earliest --max-messages 1");

@@ -11,8 +11,8 @@ use super::*;
 const NAMED: &str = "kafka-e2e-latency B --topic t --num-records 3 --producer-acks all --record-size 10";
 
 /// Returns a cluster whose coordinator accepts commits for the topic's only partition.
-fn that_commits() -> Fake {
-    let mut fake = Fake::new(1, 1);
+fn cluster_accepting_commits() -> FakeCluster {
+    let mut fake = FakeCluster::new(1, 1);
     let coordinator = Coordinator { node_id: 1, host: "broker-1".into(), port: 9092, ..Default::default() };
     let handler = move |version: i16, correlation: i32, r: &mut wire::Reader<'_>| {
         let request = FindCoordinatorRequest::decode(r, version).unwrap();
@@ -25,13 +25,13 @@ fn that_commits() -> Fake {
     let partitions = vec![OffsetCommitResponsePartition::default()];
     let topic = OffsetCommitResponseTopic { name: TOPIC.into(), partitions, ..Default::default() };
     let response = OffsetCommitResponse { topics: vec![topic], ..Default::default() };
-    answer(&mut fake, ApiKey::OffsetCommit, response);
+    respond_with(&mut fake, ApiKey::OffsetCommit, response);
     fake
 }
 
 #[test]
 fn each_record_is_sent_and_read_back() {
-    let mut fake = that_commits();
+    let mut fake = cluster_accepting_commits();
     let (out, err, exit) = run(&mut fake, NAMED);
     assert_eq!((err.as_str(), exit), ("", 0), "{out}");
     let lines: Vec<&str> = out.lines().collect();
@@ -45,7 +45,7 @@ fn each_record_is_sent_and_read_back() {
 }
 
 #[test]
-fn what_is_wrong_with_the_command_line_is_told_as_kafka_tells_it() {
+fn usage_errors_match_kafka() {
     let usage = "Option                                   Description                            \n";
     let positions = "Invalid number of arguments. Expected 5 or 6 positional arguments, but got 1. Usage: \
                      bootstrap-server topic num-records producer-acks record-size [optional] command-config\n";
@@ -67,7 +67,7 @@ fn what_is_wrong_with_the_command_line_is_told_as_kafka_tells_it() {
         ("kafka-e2e-latency B".to_string(), "Missing required argument \"[topic]\"\n", true),
     ];
     for (line, text, has_usage) in cases {
-        let (out, err, exit) = run(&mut Fake::new(3, 1), &line);
+        let (out, err, exit) = run(&mut FakeCluster::new(3, 1), &line);
         assert_eq!((out.as_str(), exit), ("", 1), "{line}");
         let rest = err.strip_prefix(text).unwrap_or_else(|| panic!("{line}: {err}"));
         assert_eq!(rest.starts_with(usage), has_usage, "{line}: {err}");
@@ -75,8 +75,8 @@ fn what_is_wrong_with_the_command_line_is_told_as_kafka_tells_it() {
 }
 
 #[test]
-fn arguments_without_names_still_work() {
-    let mut fake = that_commits();
+fn positional_arguments_are_accepted() {
+    let mut fake = cluster_accepting_commits();
     let (out, err, exit) = run(&mut fake, "kafka-e2e-latency broker-1:9092 t 2 1 5");
     assert_eq!((err.as_str(), exit), ("", 0));
     assert!(out.starts_with("WARNING: Positional argument usage is deprecated"), "{out}");
@@ -84,9 +84,9 @@ fn arguments_without_names_still_work() {
 }
 
 #[test]
-fn a_record_that_is_too_large_ends_it() {
+fn oversized_record_fails_the_tool() {
     let line = NAMED.replace(" 10", " 2000000");
-    let (out, err, exit) = run(&mut Fake::new(3, 1), &line);
+    let (out, err, exit) = run(&mut FakeCluster::new(3, 1), &line);
     let text = "org.apache.kafka.common.errors.RecordTooLargeException: The message is 2000088 bytes when serialized \
                 which is larger than 1048576, which is the value of the max.request.size configuration.";
     let lines: Vec<&str> = err.lines().collect();
@@ -128,8 +128,8 @@ Option                                   Description
 ";
 
 #[test]
-fn its_help_is_kafkas() {
-    let (out, err, exit) = run(&mut Fake::new(1, 1), "kafka-e2e-latency");
+fn help_matches_kafka() {
+    let (out, err, exit) = run(&mut FakeCluster::new(1, 1), "kafka-e2e-latency");
     assert_eq!((out.as_str(), exit), ("", 1));
     let about =
         "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.";

@@ -2,7 +2,7 @@
 //!
 //! `⇥` represents a TAB in expected output. Timestamps in log lines come from the scripted cluster's clock.
 
-mod asking;
+mod admin_tools;
 mod consumers;
 mod e2e_latency;
 mod perf;
@@ -35,7 +35,7 @@ use wire::{ApiKey, Message, Uuid};
 
 use super::{CommandProcess, CommandSpec};
 use crate::io::{Input, Process};
-use crate::testing::{Fake, Fall, TOPIC, ms, rng};
+use crate::testing::{FakeCluster, RequestAction, TOPIC, ms, rng};
 
 // --- the harness
 
@@ -54,12 +54,12 @@ fn command(line: &str, files: &[(&str, &str)]) -> Process {
 }
 
 /// Runs a command to completion and returns stdout, stderr and the exit code.
-fn run(fake: &mut Fake, line: &str) -> (String, String, i32) {
+fn run(fake: &mut FakeCluster, line: &str) -> (String, String, i32) {
     run_with(fake, line, &[], None)
 }
 
 fn run_with(
-    fake: &mut Fake,
+    fake: &mut FakeCluster,
     line: &str,
     files: &[(&str, &str)],
     stdin: Option<&str>,
@@ -85,7 +85,7 @@ fn run_with(
     panic!("{line} does not end: {} {}", fake.stdout, fake.stderr);
 }
 
-fn answer<M: Message<'static> + 'static>(fake: &mut Fake, key: ApiKey, response: M) {
+fn respond_with<M: Message<'static> + 'static>(fake: &mut FakeCluster, key: ApiKey, response: M) {
     let handler = move |version: i16, correlation: i32, _: &mut wire::Reader<'_>| {
         Some(encode_response(key, version, correlation, &response).unwrap())
     };
@@ -93,8 +93,8 @@ fn answer<M: Message<'static> + 'static>(fake: &mut Fake, key: ApiKey, response:
 }
 
 /// Builds a cluster from the output of `kafka-topics --describe`.
-fn described(text: &str) -> Fake {
-    let mut fake = Fake::new(3, 1);
+fn cluster_from_description(text: &str) -> FakeCluster {
+    let mut fake = FakeCluster::new(3, 1);
     let mut topics: Vec<DescribeTopicPartitionsResponseTopic<'static>> = Vec::new();
     let mut configs: Vec<DescribeConfigsResult<'static>> = Vec::new();
     for line in text.lines() {
@@ -133,24 +133,28 @@ fn described(text: &str) -> Fake {
         ..MetadataResponseTopic::default()
     });
     let listed = listed.collect();
-    answer(&mut fake, ApiKey::Metadata, metadata(listed));
+    respond_with(&mut fake, ApiKey::Metadata, metadata(listed));
     let handler = move |version: i16, correlation: i32, r: &mut wire::Reader<'_>| {
         let request = DescribeTopicPartitionsRequest::decode(r, version).unwrap();
-        let asked = |topic: &&DescribeTopicPartitionsResponseTopic<'static>| {
-            request.topics.iter().any(|asked| Some(&asked.name) == topic.name.as_ref())
+        let requested = |topic: &&DescribeTopicPartitionsResponseTopic<'static>| {
+            request.topics.iter().any(|requested| Some(&requested.name) == topic.name.as_ref())
         };
-        let topics = topics.iter().filter(asked).cloned().collect();
+        let topics = topics.iter().filter(requested).cloned().collect();
         let response = DescribeTopicPartitionsResponse { topics, ..Default::default() };
         Some(encode_response(ApiKey::DescribeTopicPartitions, version, correlation, &response).unwrap())
     };
     fake.handlers.insert(ApiKey::DescribeTopicPartitions, Box::new(handler));
-    answer(
+    respond_with(
         &mut fake,
         ApiKey::DescribeConfigs,
         DescribeConfigsResponse { results: configs, ..Default::default() },
     );
-    answer(&mut fake, ApiKey::DescribeCluster, cluster());
-    answer(&mut fake, ApiKey::ListPartitionReassignments, ListPartitionReassignmentsResponse::default());
+    respond_with(&mut fake, ApiKey::DescribeCluster, cluster());
+    respond_with(
+        &mut fake,
+        ApiKey::ListPartitionReassignments,
+        ListPartitionReassignmentsResponse::default(),
+    );
     fake
 }
 
@@ -235,15 +239,15 @@ Topic: __consumer_offsets⇥TopicId: Dh9vWZ6tSFOLVnjYXqH5fA⇥PartitionCount: 1�
 ";
 
 /// Returns the lines of a description that start with one of the given prefixes.
-fn lines(text: &str, wanted: &[&str]) -> String {
-    let lines = text.lines().filter(|line| wanted.iter().any(|wanted| line.contains(wanted)));
+fn lines(text: &str, selected: &[&str]) -> String {
+    let lines = text.lines().filter(|line| selected.iter().any(|selected| line.contains(selected)));
     lines.map(|line| format!("{line}\n")).collect()
 }
 
 #[test]
-fn topics_are_described_as_captured() {
+fn topics_describe_matches_kafka() {
     for text in [FOUR_TOPICS, TWO_DOWN] {
-        let (stdout, stderr, exit) = run(&mut described(text), "kafka-topics B --describe");
+        let (stdout, stderr, exit) = run(&mut cluster_from_description(text), "kafka-topics B --describe");
         assert_eq!((stdout.as_str(), stderr.as_str(), exit), (text, "", 0));
     }
 }
@@ -261,16 +265,16 @@ fn descriptions_are_filtered() {
         ("--topics-with-overrides", &["TopicId"]),
         ("--exclude-internal", &["purchases⇥", "p2⇥"]),
     ];
-    for (option, wanted) in cases {
-        let mut fake = described(TWO_DOWN);
+    for (option, selected) in cases {
+        let mut fake = cluster_from_description(TWO_DOWN);
         let (stdout, _, exit) = run(&mut fake, &format!("kafka-topics B --describe {option}"));
-        assert_eq!((stdout, exit), (lines(TWO_DOWN, wanted), 0), "{option}");
+        assert_eq!((stdout, exit), (lines(TWO_DOWN, selected), 0), "{option}");
     }
 }
 
 #[test]
 fn topics_are_found_by_expression_and_id() {
-    let mut fake = described(FOUR_TOPICS);
+    let mut fake = cluster_from_description(FOUR_TOPICS);
     assert_eq!(run(&mut fake, "kafka-topics B --list").0, "a.b\norders\npurchases\nra\n");
     assert_eq!(run(&mut fake, "kafka-topics B --list --topic \"or.*,ra\"").0, "orders\nra\n");
     let id = "kafka-topics B --describe --topic-id";
@@ -283,9 +287,9 @@ fn topics_are_found_by_expression_and_id() {
 }
 
 #[test]
-fn reassignments_are_told() {
+fn topics_describe_shows_reassignments() {
     let text = lines(TWO_DOWN, &["Topic: p2⇥"]);
-    let mut fake = described(&text);
+    let mut fake = cluster_from_description(&text);
     let partitions = vec![OngoingPartitionReassignment {
         partition_index: 1,
         replicas: vec![2, 3],
@@ -294,7 +298,7 @@ fn reassignments_are_told() {
     }];
     let topics = vec![OngoingTopicReassignment { name: Cow::Borrowed("p2"), partitions }];
     let response = ListPartitionReassignmentsResponse { topics, ..Default::default() };
-    answer(&mut fake, ApiKey::ListPartitionReassignments, response);
+    respond_with(&mut fake, ApiKey::ListPartitionReassignments, response);
     let (stdout, _, _) = run(&mut fake, "kafka-topics B --describe --topic p2");
     let expected = text.replace("Isr: 2,3⇥Elr", "Isr: 2,3⇥Adding Replicas: 3⇥Removing Replicas: ⇥Elr");
     assert_eq!(stdout, expected);
@@ -308,9 +312,9 @@ fn failure(class: &str, text: &str, time: &str) -> (String, String, i32) {
 }
 
 #[test]
-fn failures_of_topics_are_told_as_captured() {
+fn topics_failures_match_kafka() {
     let start = "2026-01-01 00:00:00,0";
-    let mut fake = described(FOUR_TOPICS);
+    let mut fake = cluster_from_description(FOUR_TOPICS);
     let text = "Topic 'nope' does not exist as expected";
     for action in ["--describe", "--delete", "--alter --partitions 3"] {
         fake.now = ms(0);
@@ -323,10 +327,10 @@ fn failures_of_topics_are_told_as_captured() {
         assert_eq!(run(&mut fake, &if_exists), (String::new(), String::new(), 0), "{action}");
     }
     fake.now = ms(0);
-    let told = run(&mut fake, "kafka-topics B --create --topic x --partitions 0");
+    let output = run(&mut fake, "kafka-topics B --create --topic x --partitions 0");
     let text = "The partitions must be greater than 0";
     let expected = failure("java.lang.IllegalArgumentException", text, "2026-01-01 00:00:00,000");
-    assert_eq!(told, expected);
+    assert_eq!(output, expected);
 }
 
 fn created(
@@ -344,30 +348,34 @@ fn created(
 }
 
 #[test]
-fn topics_are_created_as_captured() {
+fn topics_create_matches_kafka() {
     let warning = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could \
                    collide. To avoid issues it is best to use either, but not both.\n";
-    let mut fake = described(FOUR_TOPICS);
-    answer(&mut fake, ApiKey::CreateTopics, created("a.c", ErrorCode::NONE, None));
-    let told = run(&mut fake, "kafka-topics B --create --topic a.c --partitions 3 --config retention.ms=1");
-    assert_eq!(told, (format!("{warning}Created topic a.c.\n"), String::new(), 0));
+    let mut fake = cluster_from_description(FOUR_TOPICS);
+    respond_with(&mut fake, ApiKey::CreateTopics, created("a.c", ErrorCode::NONE, None));
+    let output = run(&mut fake, "kafka-topics B --create --topic a.c --partitions 3 --config retention.ms=1");
+    assert_eq!(output, (format!("{warning}Created topic a.c.\n"), String::new(), 0));
 
     let text = "Topic 'a_b' collides with existing topic: a.b";
-    answer(&mut fake, ApiKey::CreateTopics, created("a_b", ErrorCode::INVALID_TOPIC_EXCEPTION, Some(text)));
+    respond_with(
+        &mut fake,
+        ApiKey::CreateTopics,
+        created("a_b", ErrorCode::INVALID_TOPIC_EXCEPTION, Some(text)),
+    );
     let (stdout, stderr, exit) = run(&mut fake, "kafka-topics B --create --topic a_b");
     let class = "org.apache.kafka.common.errors.InvalidTopicException";
     let (expected, trace, code) = failure(class, text, &stderr[1..24]);
     assert_eq!((stdout, stderr.as_str(), exit), (format!("{warning}{expected}"), trace.as_str(), code));
 
     let exists = created("orders", ErrorCode::TOPIC_ALREADY_EXISTS, Some("Topic 'orders' already exists."));
-    answer(&mut fake, ApiKey::CreateTopics, exists);
+    respond_with(&mut fake, ApiKey::CreateTopics, exists);
     let if_not = run(&mut fake, "kafka-topics B --create --if-not-exists --topic orders");
     assert_eq!(if_not, (String::new(), String::new(), 0));
     assert_eq!(run(&mut fake, "kafka-topics B --create --topic orders").2, 1);
 }
 
 #[test]
-fn command_lines_that_are_wrong_are_told_as_captured() {
+fn topics_usage_errors_match_kafka() {
     let action = "Command must include exactly one action: --list, --describe, --create, --alter or --delete";
     let cases = [
         ("kafka-topics B", action),
@@ -401,22 +409,22 @@ fn command_lines_that_are_wrong_are_told_as_captured() {
         ),
     ];
     for (line, reason) in cases {
-        let (stdout, stderr, exit) = run(&mut Fake::new(1, 1), line);
+        let (stdout, stderr, exit) = run(&mut FakeCluster::new(1, 1), line);
         assert_eq!((stdout.as_str(), stderr.lines().next(), exit), ("", Some(reason), 1), "{line}");
         assert!(stderr.lines().nth(1).is_some_and(|l| l.starts_with("Option ")), "{stderr}");
     }
-    let (_, stderr, exit) = run(&mut Fake::new(1, 1), "kafka-topics B --lst");
+    let (_, stderr, exit) = run(&mut FakeCluster::new(1, 1), "kafka-topics B --lst");
     let text = "lst is not a recognized option";
     assert_eq!((stderr, exit), (format!("{text}\njoptsimple.UnrecognizedOptionException: {text}\n\n"), 1));
-    let (_, stderr, exit) = run(&mut Fake::new(1, 1), "kafka-topics --list");
+    let (_, stderr, exit) = run(&mut FakeCluster::new(1, 1), "kafka-topics --list");
     assert!(stderr.starts_with("--bootstrap-server must be specified\n") && exit == 1, "{stderr}");
-    let (_, stderr, exit) = run(&mut Fake::new(1, 1), "kafka-tpics --list");
+    let (_, stderr, exit) = run(&mut FakeCluster::new(1, 1), "kafka-tpics --list");
     assert_eq!((stderr.as_str(), exit), ("kafka-tpics: command not found\n", 127));
 }
 
 #[test]
-fn a_cluster_that_cannot_be_reached_times_out_as_captured() {
-    let mut fake = Fake::new(1, 1);
+fn unreachable_cluster_timeout_matches_kafka() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.down.push(1);
     let line = "kafka-topics B --list --command-config fast.properties";
     let files = [("fast.properties", "default.api.timeout.ms=4000\nrequest.timeout.ms=2000\nno.such=1\n")];
@@ -430,13 +438,13 @@ fn a_cluster_that_cannot_be_reached_times_out_as_captured() {
 
 #[test]
 fn topics_are_not_described_without_their_reassignments() {
-    let mut fake = described(FOUR_TOPICS);
+    let mut fake = cluster_from_description(FOUR_TOPICS);
     let response = ListPartitionReassignmentsResponse {
         error_code: ErrorCode::INVALID_REQUEST.0,
         error_message: Some(Cow::Borrowed("No.")),
         ..ListPartitionReassignmentsResponse::default()
     };
-    answer(&mut fake, ApiKey::ListPartitionReassignments, response);
+    respond_with(&mut fake, ApiKey::ListPartitionReassignments, response);
     let (stdout, stderr, exit) = run(&mut fake, "kafka-topics B --describe --topic purchases");
     let cause = "org.apache.kafka.common.errors.InvalidRequestException: No.";
     let execution = format!("java.util.concurrent.ExecutionException: {cause}");
@@ -451,11 +459,11 @@ fn topics_are_not_described_without_their_reassignments() {
 // --- console clients
 
 #[test]
-fn lines_become_records() {
-    let mut fake = Fake::new(1, 1);
+fn console_producer_sends_lines_as_records() {
+    let mut fake = FakeCluster::new(1, 1);
     let line = "kafka-console-producer B --topic t --reader-property parse.key=true --reader-property key.separator=:";
-    let told = run_with(&mut fake, line, &[], Some("alice:book\nbob:pen\r\ncarol:ink"));
-    assert_eq!(told, (String::new(), String::new(), 0));
+    let output = run_with(&mut fake, line, &[], Some("alice:book\nbob:pen\r\ncarol:ink"));
+    assert_eq!(output, (String::new(), String::new(), 0));
     assert_eq!(fake.partitions[0].values(), ["book", "pen", "ink"]);
     let old = "kafka-console-producer B --topic t --property parse.key=true --sync";
     let warning = "Warning: --property is deprecated and will be removed in a future version. Use --reader-property instead.\n";
@@ -464,8 +472,8 @@ fn lines_become_records() {
 }
 
 #[test]
-fn lines_that_cannot_be_read_or_sent_are_told_as_captured() {
-    let mut fake = Fake::new(1, 1);
+fn console_producer_errors_match_kafka() {
+    let mut fake = FakeCluster::new(1, 1);
     let keyed = "kafka-console-producer B --topic t --reader-property parse.key=true --reader-property key.separator=:";
     let (_, stderr, exit) = run_with(&mut fake, keyed, &[], Some("a:b\nnokey\nc:d\n"));
     let text = "org.apache.kafka.common.KafkaException: No key separator found on line number 2: 'nokey'\n";
@@ -475,10 +483,10 @@ fn lines_that_cannot_be_read_or_sent_are_told_as_captured() {
     let short =
         "--command-property delivery.timeout.ms=4000 --command-property request.timeout.ms=2000 --timeout 0";
     for (sync, code) in [("", 0), ("--sync", 1)] {
-        let mut fake = Fake::new(1, 1);
+        let mut fake = FakeCluster::new(1, 1);
         fake.rule = Box::new(|seen| match seen.key {
-            ApiKey::Produce => Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
-            _ => Fall::Answer,
+            ApiKey::Produce => RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
+            _ => RequestAction::Respond,
         });
         let line = format!("kafka-console-producer B --topic t {short} {sync}");
         let (_, stderr, exit) = run_with(&mut fake, &line, &[], Some("m1\nm2\n"));
@@ -511,14 +519,14 @@ fn lines_that_cannot_be_read_or_sent_are_told_as_captured() {
 }
 
 #[test]
-fn answers_that_are_damaged_end_commands_and_break_nothing() {
+fn corrupt_responses_end_commands_without_panic() {
     for seed in 0..60 {
         let lines = [
             "kafka-get-offsets B --topic t",
             "kafka-console-consumer B --topic t --from-beginning --max-messages 1 --timeout-ms 5000",
         ];
         for line in lines {
-            let mut fake = Fake::new(2, 2);
+            let mut fake = FakeCluster::new(2, 2);
             consumers::coordinate(&mut fake);
             fake.produce(0, &["a"]);
             fake.versions.insert(ApiKey::DescribeTopicPartitions, (5, 5));
@@ -531,7 +539,7 @@ fn answers_that_are_damaged_end_commands_and_break_nothing() {
 #[test]
 fn files_are_dumped() {
     let (stdout, stderr, exit) = run_with(
-        &mut Fake::new(1, 1),
+        &mut FakeCluster::new(1, 1),
         "kafka-dump-log --files 00000000000000000000.log",
         &[("00000000000000000000.log", "")],
         None,
@@ -541,17 +549,17 @@ fn files_are_dumped() {
 }
 
 #[test]
-fn what_tells_of_this_version_needs_no_cluster() {
+fn version_queries_need_no_cluster() {
     let (stdout, stderr, exit) =
-        run(&mut Fake::new(1, 1), "kafka-features version-mapping --release-version 4.3");
+        run(&mut FakeCluster::new(1, 1), "kafka-features version-mapping --release-version 4.3");
     assert_eq!((stdout.lines().next(), stderr.as_str(), exit), (Some("metadata.version=30 (4.3)"), "", 0));
     let line = "kafka-features feature-dependencies --feature transaction.version=2";
-    let (stdout, stderr, exit) = run(&mut Fake::new(1, 1), line);
+    let (stdout, stderr, exit) = run(&mut FakeCluster::new(1, 1), line);
     assert_eq!(
         (stdout.as_str(), stderr.as_str(), exit),
         ("transaction.version=2 has no dependencies.\n", "", 0)
     );
-    let (_, stderr, exit) = run(&mut Fake::new(1, 1), "kafka-features describe");
-    let why = "You must specify either --bootstrap-controller or --bootstrap-server.";
-    assert_eq!((stderr, exit), (format!("Command line error: {why}. Type --help for help."), 1));
+    let (_, stderr, exit) = run(&mut FakeCluster::new(1, 1), "kafka-features describe");
+    let explanation = "You must specify either --bootstrap-controller or --bootstrap-server.";
+    assert_eq!((stderr, exit), (format!("Command line error: {explanation}. Type --help for help."), 1));
 }

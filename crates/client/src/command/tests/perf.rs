@@ -10,12 +10,12 @@ use wire::ApiKey;
 use wire::messages::OffsetCommitResponse;
 
 use super::consumers::coordinate;
-use super::{answer, run, run_with};
-use crate::testing::Fake;
+use super::{respond_with, run, run_with};
+use crate::testing::FakeCluster;
 
 const PRODUCER: &str = "kafka-producer-perf-test";
 /// The valid part of a command line.
-const FINE: &str = "--topic t --num-records 5 --throughput -1 --bootstrap-server broker-1:9092";
+const VALID_ARGS: &str = "--topic t --num-records 5 --throughput -1 --bootstrap-server broker-1:9092";
 
 /// Returns argparse4j's error message, which follows the usage.
 fn reason(stderr: &str) -> &str {
@@ -23,9 +23,9 @@ fn reason(stderr: &str) -> &str {
 }
 
 #[test]
-fn a_producer_test_that_makes_no_sense_is_told_why() {
-    let told = |line: &str| {
-        let (out, err, exit) = run(&mut Fake::new(1, 1), line);
+fn producer_perf_rejects_invalid_options() {
+    let run_tool = |line: &str| {
+        let (out, err, exit) = run(&mut FakeCluster::new(1, 1), line);
         assert_eq!((out.as_str(), exit), ("", 1), "{line}: {err}");
         err
     };
@@ -52,7 +52,7 @@ fn a_producer_test_that_makes_no_sense_is_told_why() {
         ("--nope", "unrecognized arguments: '--nope'\n"),
     ];
     for (line, text) in cases {
-        let err = told(&format!("{PRODUCER} {line}"));
+        let err = run_tool(&format!("{PRODUCER} {line}"));
         assert!(err.starts_with("usage: kafka-producer-perf-test\n       [-h] [--bootstrap-server"), "{err}");
         assert_eq!(reason(&err), format!("kafka-producer-perf-test: error: {text}"));
     }
@@ -89,7 +89,7 @@ fn a_producer_test_that_makes_no_sense_is_told_why() {
         ),
     ];
     for (options, text) in cases {
-        let err = told(&format!("{PRODUCER} {FINE} {options}"));
+        let err = run_tool(&format!("{PRODUCER} {VALID_ARGS} {options}"));
         assert!(err.ends_with(&format!("kafka-producer-perf-test{text}")), "{err}");
     }
     let thrown = [
@@ -110,21 +110,21 @@ fn a_producer_test_that_makes_no_sense_is_told_why() {
     ];
     for (options, text) in thrown {
         assert_eq!(
-            told(&format!("{PRODUCER} {FINE} {options}")),
+            run_tool(&format!("{PRODUCER} {VALID_ARGS} {options}")),
             format!("Exception in thread \"main\" {text}")
         );
     }
-    let (out, _, exit) = run(&mut Fake::new(1, 1), PRODUCER);
+    let (out, _, exit) = run(&mut FakeCluster::new(1, 1), PRODUCER);
     assert!(out.starts_with("usage: kafka-producer-perf-test\n") && exit == 0, "{out}");
-    let (out, _, exit) = run(&mut Fake::new(1, 1), &format!("{PRODUCER} --help"));
+    let (out, _, exit) = run(&mut FakeCluster::new(1, 1), &format!("{PRODUCER} --help"));
     assert!(out.contains("\noptional arguments:\n  -h, --help             show") && exit == 1, "{out}");
 }
 
 #[test]
-fn payloads_come_from_a_file_or_count_up() {
-    let mut fake = Fake::new(1, 1);
+fn producer_perf_supports_file_and_monotonic_payloads() {
+    let mut fake = FakeCluster::new(1, 1);
     let files = [("pay", "one\ntwo\nthree\n"), ("pay2", "a;b;;c"), ("p.conf", "linger.ms=2")];
-    let line = format!("{PRODUCER} {FINE} --payload-file pay");
+    let line = format!("{PRODUCER} {VALID_ARGS} --payload-file pay");
     let (out, err, exit) = run_with(&mut fake, &line, &files, None);
     assert_eq!((err.as_str(), exit), ("", 0));
     assert!(
@@ -132,13 +132,13 @@ fn payloads_come_from_a_file_or_count_up() {
         "{out}"
     );
     let line = format!(
-        "{PRODUCER} {FINE} --payload-file pay2 --payload-delimiter ; --producer-props linger.ms=1 acks=1"
+        "{PRODUCER} {VALID_ARGS} --payload-file pay2 --payload-delimiter ; --producer-props linger.ms=1 acks=1"
     );
     let (out, _, _) = run_with(&mut fake, &line, &files, None);
     let renamed = "Number of records read: 4\nOption --producer-props has been deprecated and will be removed in a \
                    future version. Use --command-property instead.\n5 records sent, ";
     assert!(out.contains(renamed), "{out}");
-    let line = format!("{PRODUCER} {FINE} --payload-monotonic --producer.config p.conf");
+    let line = format!("{PRODUCER} {VALID_ARGS} --payload-monotonic --producer.config p.conf");
     let (out, _, _) = run_with(&mut fake, &line, &files, None);
     let renamed = "Option --producer.config has been deprecated and will be removed in a future version. Use \
                    --command-config instead.\n5 records sent, ";
@@ -147,19 +147,19 @@ fn payloads_come_from_a_file_or_count_up() {
     let expected = ["two", "two", "one", "one", "two", "b", "b", "c", "", "", "0", "1", "2", "3", "4"];
     assert_eq!(sent, expected);
 
-    let (out, err, exit) = run(&mut fake, &format!("{PRODUCER} {FINE} --payload-file nope"));
+    let (out, err, exit) = run(&mut fake, &format!("{PRODUCER} {VALID_ARGS} --payload-file nope"));
     let thrown = "Exception in thread \"main\" java.lang.IllegalArgumentException: File does not exist or empty file \
                   provided.\n";
     assert_eq!((out.as_str(), err.as_str(), exit), ("Reading payloads from: /nope\n", thrown, 1));
 }
 
 #[test]
-fn what_comes_after_the_warm_up_is_told_apart() {
+fn producer_perf_reports_steady_state_separately() {
     let line = format!(
         "{PRODUCER} --topic t --num-records 400 --throughput 100 --record-size 10 --warmup-records 100 \
          --reporting-interval 1000 --bootstrap-server broker-1:9092 --print-metrics"
     );
-    let (out, err, exit) = run(&mut Fake::new(1, 1), &line);
+    let (out, err, exit) = run(&mut FakeCluster::new(1, 1), &line);
     assert_eq!((err.as_str(), exit), ("", 0));
     let lines: Vec<&str> = out.lines().collect();
     let first = "Warmup first 100 records. Steady state results will print after the complete test summary.";
@@ -180,9 +180,9 @@ fn what_comes_after_the_warm_up_is_told_apart() {
 }
 
 #[test]
-fn records_that_fail_are_told_and_not_counted() {
+fn producer_perf_reports_failed_records_without_counting_them() {
     let line = format!("{PRODUCER} --topic t --num-records 2 --throughput 100 --record-size 2000000 B");
-    let (out, err, exit) = run(&mut Fake::new(1, 1), &line);
+    let (out, err, exit) = run(&mut FakeCluster::new(1, 1), &line);
     let none = "0 records sent, 0.000000 records/sec (0.00 MB/sec), NaN ms avg latency, 0.00 ms max latency, 0 ms 50th, 0 \
                 ms 95th, 0 ms 99th, 0 ms 99.9th.\n";
     let thrown = "org.apache.kafka.common.errors.RecordTooLargeException: The message is 2000088 bytes when serialized which \
@@ -197,9 +197,9 @@ const HEADER: &str = "start.time, end.time, data.consumed.in.MB, MB.sec, data.co
                       rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec\n";
 
 #[test]
-fn a_consumer_test_that_makes_no_sense_is_told_why() {
-    let told = |options: &str| {
-        let mut fake = Fake::new(1, 1);
+fn consumer_perf_rejects_invalid_options() {
+    let run_tool = |options: &str| {
+        let mut fake = FakeCluster::new(1, 1);
         coordinate(&mut fake);
         run(&mut fake, &format!("{CONSUMER} {options}"))
     };
@@ -212,7 +212,7 @@ fn a_consumer_test_that_makes_no_sense_is_told_why() {
         ),
     ];
     for (options, text) in cases {
-        let (out, err, exit) = told(options);
+        let (out, err, exit) = run_tool(options);
         assert!(out.is_empty() && err.starts_with(text) && exit == 1, "{err}");
     }
     let number = "joptsimple.OptionArgumentConversionException: Cannot parse argument 'x' of option messages\n\
@@ -246,26 +246,26 @@ fn a_consumer_test_that_makes_no_sense_is_told_why() {
             .into(),
     )]);
     for (options, text) in cases {
-        let (out, err, exit) = told(options);
+        let (out, err, exit) = run_tool(options);
         assert!(out.ends_with(HEADER), "{out}");
         assert_eq!((err, exit), (text, 1));
     }
-    let (out, _, _) = told("--topic t --messages 0 --consumer.config nope");
+    let (out, _, _) = run_tool("--topic t --messages 0 --consumer.config nope");
     let renamed = "Warning: --messages is deprecated. Use --num-records instead.\nWarning: --consumer.config is \
                    deprecated. Use --command-config instead.\n";
     assert_eq!(out, format!("{renamed}{HEADER}"));
     // With no records to read, the tool ends immediately and no time elapses.
-    let (out, err, exit) = told("--topic t --num-records 0 --hide-header");
+    let (out, err, exit) = run_tool("--topic t --num-records 0 --hide-header");
     let row = "2026-01-01 00:00:00:000, 2026-01-01 00:00:00:000, 0.0000, NaN, 0, NaN, 0, 0, NaN, NaN\n";
     assert_eq!((out.as_str(), err.as_str(), exit), (row, "", 0));
 }
 
 #[test]
-fn a_consumer_test_reads_by_name_or_by_pattern() {
+fn consumer_perf_subscribes_by_name_or_pattern() {
     for which in ["--topic t", "--include [a-t]"] {
-        let mut fake = Fake::new(1, 1);
+        let mut fake = FakeCluster::new(1, 1);
         coordinate(&mut fake);
-        answer(&mut fake, ApiKey::OffsetCommit, OffsetCommitResponse::default());
+        respond_with(&mut fake, ApiKey::OffsetCommit, OffsetCommitResponse::default());
         fake.produce(0, &["book", "pen", "lamp"]);
         let line = format!("{CONSUMER} {which} --num-records 3 --date-format yyyy --print-metrics");
         let (out, err, exit) = run(&mut fake, &line);
@@ -281,10 +281,10 @@ fn a_consumer_test_reads_by_name_or_by_pattern() {
 }
 
 #[test]
-fn detailed_stats_are_a_row_for_each_interval_with_records() {
-    let mut fake = Fake::new(1, 1);
+fn detailed_stats_print_one_row_per_interval_with_records() {
+    let mut fake = FakeCluster::new(1, 1);
     coordinate(&mut fake);
-    answer(&mut fake, ApiKey::OffsetCommit, OffsetCommitResponse::default());
+    respond_with(&mut fake, ApiKey::OffsetCommit, OffsetCommitResponse::default());
     fake.produce(0, &vec!["0123456789"; 2_000]);
     let line = format!(
         "{CONSUMER} --topic t --num-records 3000 --show-detailed-stats --reporting-interval 1 --timeout 100"

@@ -18,19 +18,19 @@ use wire::messages::write_txn_markers_response::*;
 
 use super::*;
 
-fn coordinated(fake: &mut Fake, id: &'static str) {
+fn coordinated(fake: &mut FakeCluster, id: &'static str) {
     let coordinator =
         Coordinator { key: id.into(), node_id: 1, host: "broker-1".into(), port: 9092, ..Default::default() };
     let response = FindCoordinatorResponse { coordinators: vec![coordinator], ..Default::default() };
-    answer(fake, ApiKey::FindCoordinator, response);
+    respond_with(fake, ApiKey::FindCoordinator, response);
 }
 
-fn with_producers(producers: Vec<ProducerState>) -> Fake {
-    let mut fake = Fake::new(1, 1);
+fn with_producers(producers: Vec<ProducerState>) -> FakeCluster {
+    let mut fake = FakeCluster::new(1, 1);
     let partition = PartitionResponse { active_producers: producers, ..PartitionResponse::default() };
     let topic = TopicResponse { name: TOPIC.into(), partitions: vec![partition] };
     let response = DescribeProducersResponse { topics: vec![topic], ..Default::default() };
-    answer(&mut fake, ApiKey::DescribeProducers, response);
+    respond_with(&mut fake, ApiKey::DescribeProducers, response);
     fake
 }
 
@@ -46,15 +46,15 @@ fn producer(start: i64, last_timestamp: i64) -> ProducerState {
 }
 
 #[test]
-fn transactions_are_told_as_captured() {
-    let mut fake = Fake::new(1, 1);
+fn transactions_output_matches_kafka() {
+    let mut fake = FakeCluster::new(1, 1);
     let listed = wire::messages::list_transactions_response::TransactionState {
         transactional_id: "shop-tx".into(),
         producer_id: 2000,
         transaction_state: "Ongoing".into(),
     };
     let response = ListTransactionsResponse { transaction_states: vec![listed], ..Default::default() };
-    answer(&mut fake, ApiKey::ListTransactions, response);
+    respond_with(&mut fake, ApiKey::ListTransactions, response);
     let text = "TransactionalId⇥Coordinator⇥ProducerId⇥TransactionState⇥\n\
                 shop-tx        ⇥1          ⇥2000      ⇥Ongoing         ⇥\n";
     assert_eq!(run(&mut fake, "kafka-transactions B list"), (text.into(), String::new(), 0));
@@ -70,18 +70,18 @@ fn transactions_are_told_as_captured() {
         ..TransactionState::default()
     };
     let response = DescribeTransactionsResponse { transaction_states: vec![described], ..Default::default() };
-    answer(&mut fake, ApiKey::DescribeTransactions, response);
+    respond_with(&mut fake, ApiKey::DescribeTransactions, response);
     let text = "CoordinatorId⇥TransactionalId⇥ProducerId⇥ProducerEpoch⇥TransactionState⇥TransactionTimeoutMs⇥\
                 CurrentTransactionStartTimeMs⇥TransactionDurationMs⇥TopicPartitions⇥\n\
                 1            ⇥shop-tx        ⇥2000      ⇥6            ⇥CompleteCommit  ⇥60000               ⇥\
                 None                         ⇥None                 ⇥               ⇥\n";
-    let told = run(&mut fake, "kafka-transactions B describe --transactional-id shop-tx");
-    assert_eq!(told, (text.into(), String::new(), 0));
+    let output = run(&mut fake, "kafka-transactions B describe --transactional-id shop-tx");
+    assert_eq!(output, (text.into(), String::new(), 0));
 }
 
 #[test]
-fn what_is_not_there_is_told_as_captured() {
-    let mut fake = Fake::new(1, 1);
+fn not_found_errors_match_kafka() {
+    let mut fake = FakeCluster::new(1, 1);
     coordinated(&mut fake, "nope");
     let described = TransactionState {
         error_code: ErrorCode::TRANSACTIONAL_ID_NOT_FOUND.0,
@@ -89,12 +89,12 @@ fn what_is_not_there_is_told_as_captured() {
         ..TransactionState::default()
     };
     let response = DescribeTransactionsResponse { transaction_states: vec![described], ..Default::default() };
-    answer(&mut fake, ApiKey::DescribeTransactions, response);
+    respond_with(&mut fake, ApiKey::DescribeTransactions, response);
     let text = "Failed to describe transaction state of transactional-id `nope`: DescribeTransactions request for \
                 transactionalId `nope` failed because the ID could not be found. Enable debug logging for additional \
                 detail.\n";
-    let told = run(&mut fake, "kafka-transactions B describe --transactional-id nope");
-    assert_eq!(told, (String::new(), text.into(), 1));
+    let output = run(&mut fake, "kafka-transactions B describe --transactional-id nope");
+    assert_eq!(output, (String::new(), text.into(), 1));
     let (out, err, exit) = run(&mut fake, "kafka-transactions B describe");
     assert_eq!((out.as_str(), exit), ("", 1));
     assert!(
@@ -107,25 +107,25 @@ fn what_is_not_there_is_told_as_captured() {
 }
 
 #[test]
-fn producers_are_told_and_hanging_transactions_are_found_and_aborted() {
+fn describes_producers_and_finds_and_aborts_hanging_transactions() {
     let mut fake = with_producers(vec![producer(-1, 1_795_210_342_146)]);
     let text = "ProducerId⇥ProducerEpoch⇥LatestCoordinatorEpoch⇥LastSequence⇥LastTimestamp⇥\
                 CurrentTransactionStartOffset⇥\n\
                 2000      ⇥6            ⇥0                     ⇥-1          ⇥1795210342146⇥\
                 None                         ⇥\n";
-    let told = run(&mut fake, "kafka-transactions B describe-producers --topic t --partition 0");
-    assert_eq!(told, (text.into(), String::new(), 0));
+    let output = run(&mut fake, "kafka-transactions B describe-producers --topic t --partition 0");
+    assert_eq!(output, (text.into(), String::new(), 0));
 
     // Open for an hour, and no coordinator knows the producer.
     let began = 1_767_225_600_000 - 3_600_000;
     let mut fake = with_producers(vec![producer(17, began)]);
-    answer(&mut fake, ApiKey::ListTransactions, ListTransactionsResponse::default());
+    respond_with(&mut fake, ApiKey::ListTransactions, ListTransactionsResponse::default());
     let text = format!(
         "Topic⇥Partition⇥ProducerId⇥ProducerEpoch⇥CoordinatorEpoch⇥StartOffset⇥LastTimestamp⇥Duration(min)⇥\n\
          t    ⇥0        ⇥2000      ⇥6            ⇥0               ⇥17         ⇥{began}⇥60           ⇥\n"
     );
-    let told = run(&mut fake, "kafka-transactions B find-hanging --topic t --partition 0");
-    assert_eq!(told, (text, String::new(), 0));
+    let output = run(&mut fake, "kafka-transactions B find-hanging --topic t --partition 0");
+    assert_eq!(output, (text, String::new(), 0));
     let (out, _, exit) = run(
         &mut fake,
         "kafka-transactions B find-hanging --topic t --partition 0 --max-transaction-timeout 90",
@@ -141,9 +141,9 @@ fn producers_are_told_and_hanging_transactions_are_found_and_aborted() {
         let markers = vec![WritableTxnMarkerResult { producer_id: 2000, topics }];
         WriteTxnMarkersResponse { markers }
     };
-    answer(&mut fake, ApiKey::WriteTxnMarkers, marked(ErrorCode::NONE));
+    respond_with(&mut fake, ApiKey::WriteTxnMarkers, marked(ErrorCode::NONE));
     assert_eq!(run(&mut fake, &format!("{line} 17")), (String::new(), String::new(), 0));
-    answer(&mut fake, ApiKey::WriteTxnMarkers, marked(ErrorCode::INVALID_PRODUCER_EPOCH));
+    respond_with(&mut fake, ApiKey::WriteTxnMarkers, marked(ErrorCode::INVALID_PRODUCER_EPOCH));
     let spec =
         "AbortTransactionSpec(topicPartition=t-0, producerId=2000, producerEpoch=6, coordinatorEpoch=0)";
     let text = format!(
@@ -154,8 +154,8 @@ fn producers_are_told_and_hanging_transactions_are_found_and_aborted() {
 }
 
 #[test]
-fn the_verifiable_producer_tells_what_became_of_each_record() {
-    let mut fake = Fake::new(1, 1);
+fn verifiable_producer_reports_each_record() {
+    let mut fake = FakeCluster::new(1, 1);
     let line = "kafka-verifiable-producer B --topic t --max-messages 3 --value-prefix 7 --throughput 20 \
                 --repeating-keys 2";
     let (out, err, exit) = run(&mut fake, line);
@@ -163,18 +163,18 @@ fn the_verifiable_producer_tells_what_became_of_each_record() {
     let lines: Vec<&str> = out.lines().map(|line| line.split_once(',').unwrap().1).collect();
     assert_eq!(lines[0], r#""name":"startup_complete"}"#);
     for (n, key) in [(0, "0"), (1, "1"), (2, "0")] {
-        let told = format!(
+        let output = format!(
             r#""name":"producer_send_success","key":"{key}","value":"7.{n}","offset":{n},"topic":"t","partition":0}}"#
         );
-        assert_eq!(lines[n + 1], told);
+        assert_eq!(lines[n + 1], output);
     }
     assert_eq!(lines[4], r#""name":"shutdown_complete"}"#);
     assert!(lines[5].starts_with(r#""name":"tool_data","sent":3,"acked":3,"target_throughput":20,"avg_thr"#));
     assert_eq!(fake.partitions[0].values(), ["7.0", "7.1", "7.2"]);
 
     fake.rule = Box::new(|seen| match seen.key {
-        ApiKey::Produce => Fall::Refuse(ErrorCode::INVALID_RECORD),
-        _ => Fall::Answer,
+        ApiKey::Produce => RequestAction::Reject(ErrorCode::INVALID_RECORD),
+        _ => RequestAction::Respond,
     });
     let (out, _, exit) = run(&mut fake, "kafka-verifiable-producer B --topic t --max-messages 1");
     assert_eq!(exit, 0);
@@ -184,8 +184,8 @@ fn the_verifiable_producer_tells_what_became_of_each_record() {
 }
 
 #[test]
-fn the_performance_test_sends_all_and_measures() {
-    let mut fake = Fake::new(1, 1);
+fn producer_perf_sends_all_records_and_reports_stats() {
+    let mut fake = FakeCluster::new(1, 1);
     let line = "kafka-producer-perf-test B --topic t --num-records 2000 --record-size 100 --throughput 200 \
                 --command-property acks=all linger.ms=0";
     let (out, err, exit) = run(&mut fake, line);
@@ -208,12 +208,12 @@ fn the_performance_test_sends_all_and_measures() {
 }
 
 #[test]
-fn a_consumer_that_reads_nothing_says_so_when_its_time_is_over() {
-    let mut fake = Fake::new(1, 1);
+fn consumer_without_records_reports_timeout() {
+    let mut fake = FakeCluster::new(1, 1);
     let coordinator =
         Coordinator { error_code: ErrorCode::COORDINATOR_NOT_AVAILABLE.0, ..Default::default() };
     let response = FindCoordinatorResponse { coordinators: vec![coordinator], ..Default::default() };
-    answer(&mut fake, ApiKey::FindCoordinator, response);
+    respond_with(&mut fake, ApiKey::FindCoordinator, response);
     let line = "kafka-consumer-perf-test B --topic t --num-records 5 --timeout 3000";
     let (out, err, exit) = run(&mut fake, line);
     assert_eq!((err.as_str(), exit), ("", 0));
@@ -235,20 +235,20 @@ fn a_consumer_that_reads_nothing_says_so_when_its_time_is_over() {
 }
 
 /// Scripts the Fetch responses of a partition's replicas: two batches, and nothing after them.
-fn replicas_answer(fake: &mut Fake, values: [&'static [&'static str]; 3]) {
+fn script_fetch_responses(fake: &mut FakeCluster, values: [&'static [&'static str]; 3]) {
     let mut logs = Vec::new();
     for values in values {
-        let mut other = Fake::new(1, 1);
+        let mut other = FakeCluster::new(1, 1);
         values.iter().for_each(|value| other.produce(0, &[value]));
         logs.push(other.partitions.remove(0));
     }
-    let mut asked = 0;
+    let mut requested = 0;
     let handler = move |version: i16, correlation: i32, r: &mut wire::Reader<'_>| {
         let request = FetchRequest::decode(r, version).unwrap();
         assert_eq!((request.replica_state.replica_id, request.session_epoch), (-2, -1));
         let wanted = &request.topics[0].partitions[0];
-        let log = &logs[asked % 3];
-        asked += 1;
+        let log = &logs[requested % 3];
+        requested += 1;
         let mut records = wire::Rope::new();
         for batch in log.log.iter().skip(wanted.fetch_offset as usize) {
             records.append(batch.clone());
@@ -270,28 +270,32 @@ fn replicas_answer(fake: &mut Fake, values: [&'static [&'static str]; 3]) {
     fake.handlers.insert(ApiKey::Fetch, Box::new(handler));
 }
 
-fn replicated(values: [&'static [&'static str]; 3]) -> Fake {
+fn replicated(values: [&'static [&'static str]; 3]) -> FakeCluster {
     let text = "\
 Topic: purchases⇥TopicId: pqdGH_wdTnGSEwQL2R0JxQ⇥PartitionCount: 1⇥ReplicationFactor: 3⇥Configs: min.insync.replicas=1
 ⇥Topic: purchases⇥Partition: 0⇥Leader: 2⇥Replicas: 2,3,1⇥Isr: 2,3,1⇥Elr: ⇥LastKnownElr: 
 ";
-    let mut fake = described(text);
+    let mut fake = cluster_from_description(text);
     let listed = MetadataResponseTopic {
         name: Some("purchases".into()),
         topic_id: Uuid::parse("pqdGH_wdTnGSEwQL2R0JxQ").unwrap(),
         partitions: vec![MetadataResponsePartition { leader_id: 2, ..Default::default() }],
         ..MetadataResponseTopic::default()
     };
-    answer(&mut fake, ApiKey::Metadata, metadata(vec![listed]));
+    respond_with(&mut fake, ApiKey::Metadata, metadata(vec![listed]));
     let partition = ListOffsetsPartitionResponse { offset: 0, ..Default::default() };
     let topic = ListOffsetsTopicResponse { name: "purchases".into(), partitions: vec![partition] };
-    answer(&mut fake, ApiKey::ListOffsets, ListOffsetsResponse { topics: vec![topic], ..Default::default() });
-    replicas_answer(&mut fake, values);
+    respond_with(
+        &mut fake,
+        ApiKey::ListOffsets,
+        ListOffsetsResponse { topics: vec![topic], ..Default::default() },
+    );
+    script_fetch_responses(&mut fake, values);
     fake
 }
 
 #[test]
-fn replicas_that_agree_are_verified_until_the_tool_is_stopped() {
+fn matching_replicas_are_verified_until_stopped() {
     let mut fake = replicated([&["a", "b"], &["a", "b"], &["a"]]);
     let line = "kafka-replica-verification --broker-list broker-1:9092 --time -2 --report-interval-ms 100";
     let mut process = command(line, &[]);
@@ -316,7 +320,7 @@ fn replicas_that_agree_are_verified_until_the_tool_is_stopped() {
 }
 
 #[test]
-fn a_broker_that_cannot_be_reached_has_no_batches_and_holds_nobody_up() {
+fn unreachable_broker_does_not_block_verification() {
     let mut fake = replicated([&["a", "b"], &["a", "b"], &["a", "b"]]);
     fake.down.push(3);
     let line = "kafka-replica-verification --broker-list broker-1:9092 --time -2 --report-interval-ms 900";
@@ -341,7 +345,7 @@ fn a_broker_that_cannot_be_reached_has_no_batches_and_holds_nobody_up() {
 }
 
 #[test]
-fn a_replica_with_other_records_is_told() {
+fn diverging_replica_is_reported() {
     let mut fake = replicated([&["a"], &["a"], &["x"]]);
     let mut process = command("kafka-replica-verification --broker-list broker-1:9092 --time -2", &[]);
     fake.start(&mut process);

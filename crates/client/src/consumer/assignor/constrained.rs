@@ -10,53 +10,55 @@ use alloc::vec::Vec;
 
 use wire::sorted::SortedMap;
 
-use super::sticky::{Place, Problem};
+use super::sticky::{AssignmentInput, PartitionIndex};
 
 struct Builder<'a> {
-    problem: &'a Problem<'a>,
+    input: &'a AssignmentInput<'a>,
     min: usize,
     max: usize,
     /// Number of members that must get more than `min`.
     over_expected: usize,
     over: usize,
     /// Members with fewer than `min` partitions.
-    under: Vec<usize>,
+    unfilled: Vec<usize>,
     /// Members with exactly `min` partitions that may still get one more.
     exact: VecDeque<usize>,
-    assigned: Vec<Vec<Place>>,
+    assigned: Vec<Vec<PartitionIndex>>,
     /// Previous owner of each revoked partition.
-    given_up: SortedMap<Place, usize>,
-    moving: Vec<(Place, usize)>,
+    revoked: SortedMap<PartitionIndex, usize>,
+    moving: Vec<(PartitionIndex, usize)>,
 }
 
-pub(super) fn assign(problem: &Problem<'_>) -> (Vec<Vec<Place>>, Vec<(Place, usize)>) {
-    let (partitions, members) = (problem.topic_of.len(), problem.members.len());
+pub(super) fn assign(
+    input: &AssignmentInput<'_>,
+) -> (Vec<Vec<PartitionIndex>>, Vec<(PartitionIndex, usize)>) {
+    let (partitions, members) = (input.topic_of.len(), input.members.len());
     let mut builder = Builder {
-        problem,
+        input,
         min: partitions / members,
         max: partitions.div_ceil(members),
         over_expected: partitions % members,
         over: 0,
-        under: Vec::new(),
+        unfilled: Vec::new(),
         exact: VecDeque::new(),
         assigned: vec![Vec::new(); members],
-        given_up: SortedMap::new(),
+        revoked: SortedMap::new(),
         moving: Vec::new(),
     };
     builder.keep_owned();
     let mut free = vec![true; partitions];
-    builder.assigned.iter().flatten().for_each(|&place| free[place] = false);
-    let mut unassigned: Vec<Place> = (0..partitions).filter(|&place| free[place]).collect();
-    if !problem.racks.consumers.is_empty() {
+    builder.assigned.iter().flatten().for_each(|&index| free[index] = false);
+    let mut unassigned: Vec<PartitionIndex> = (0..partitions).filter(|&index| free[index]).collect();
+    if !input.racks.consumers.is_empty() {
         // Partitions with the fewest members in a replica's rack come first.
-        unassigned.sort_by_key(|&place| problem.racks.consumers[place]);
+        unassigned.sort_by_key(|&index| input.racks.consumers[index]);
     }
-    if problem.racks.matter() {
-        let mut turn = 0;
-        unassigned.retain(|&place| !builder.assign_in_rack(place, &mut turn));
+    if input.racks.is_rack_aware() {
+        let mut cursor = 0;
+        unassigned.retain(|&index| !builder.assign_in_rack(index, &mut cursor));
     }
-    builder.go_round(&unassigned);
-    for &member in &builder.under {
+    builder.assign_round_robin(&unassigned);
+    for &member in &builder.unfilled {
         assert_eq!(builder.assigned[member].len(), builder.min, "every member gets its share");
     }
     (builder.assigned, builder.moving)
@@ -65,21 +67,21 @@ pub(super) fn assign(problem: &Problem<'_>) -> (Vec<Vec<Place>>, Vec<(Place, usi
 impl Builder<'_> {
     fn keep_owned(&mut self) {
         for member in 0..self.assigned.len() {
-            let mut owned: Vec<Place> = Vec::new();
-            for &place in &self.problem.owned[member] {
-                if self.problem.racks.mismatch(member, place) {
-                    self.given_up.insert(place, member);
-                } else if !self.problem.disputed.contains(&place) {
-                    owned.push(place);
+            let mut owned: Vec<PartitionIndex> = Vec::new();
+            for &index in &self.input.owned[member] {
+                if self.input.racks.mismatch(member, index) {
+                    self.revoked.insert(index, member);
+                } else if !self.input.disputed.contains(&index) {
+                    owned.push(index);
                 }
             }
             // Sort by partition number first, so that the retained partitions are spread over topics.
-            owned.sort_by_key(|&place| {
-                let topic = self.problem.topic_of[place];
-                (place - self.problem.first[topic], topic)
+            owned.sort_by_key(|&index| {
+                let topic = self.input.topic_of[index];
+                (index - self.input.first[topic], topic)
             });
             let keep = if owned.len() < self.min {
-                self.under.push(member);
+                self.unfilled.push(member);
                 owned.len()
             } else if owned.len() >= self.max && self.over < self.over_expected {
                 self.over += 1;
@@ -93,8 +95,8 @@ impl Builder<'_> {
                 }
                 self.min
             };
-            for &place in &owned[keep..] {
-                self.given_up.insert(place, member);
+            for &index in &owned[keep..] {
+                self.revoked.insert(index, member);
             }
             owned.truncate(keep);
             self.assigned[member] = owned;
@@ -103,54 +105,58 @@ impl Builder<'_> {
 
     /// Assigns the partition to a member in the rack of a replica, if one has room. `cursor` cycles through
     /// the members below `min`.
-    fn assign_in_rack(&mut self, place: Place, turn: &mut usize) -> bool {
-        let racks = &self.problem.racks;
-        let (from, count) = (*turn, self.under.len());
-        let near = (0..count).map(|i| (from + i) % count).find(|&at| racks.same(self.under[at], place));
-        if let Some(at) = near {
-            let member = self.under[at];
+    fn assign_in_rack(&mut self, index: PartitionIndex, cursor: &mut usize) -> bool {
+        let racks = &self.input.racks;
+        let (from, count) = (*cursor, self.unfilled.len());
+        let in_rack = (0..count)
+            .map(|i| (from + i) % count)
+            .find(|&position| racks.is_in_replica_rack(self.unfilled[position], index));
+        if let Some(position) = in_rack {
+            let member = self.unfilled[position];
             let size = self.assigned[member].len() + 1;
-            let mut next = at + 1;
+            let mut next = position + 1;
             if size >= self.min {
-                next = at;
-                self.under.remove(at);
+                next = position;
+                self.unfilled.remove(position);
                 if size < self.max && self.over < self.over_expected {
                     self.exact.push_back(member);
                 }
             }
-            *turn = next.checked_rem(self.under.len()).unwrap_or(0);
-            self.give(place, member);
+            *cursor = next.checked_rem(self.unfilled.len()).unwrap_or(0);
+            self.assign_to(index, member);
             return true;
         }
-        let Some(at) = (0..self.exact.len()).find(|&at| racks.same(self.exact[at], place)) else {
+        let Some(position) =
+            (0..self.exact.len()).find(|&position| racks.is_in_replica_rack(self.exact[position], index))
+        else {
             return false;
         };
-        let member = self.exact[at];
+        let member = self.exact[position];
         if self.assigned[member].len() + 1 == self.max {
-            self.exact.remove(at);
+            self.exact.remove(position);
             self.over += 1;
             if self.over == self.over_expected {
                 self.exact.clear();
             }
         }
-        self.give(place, member);
+        self.assign_to(index, member);
         true
     }
 
-    fn go_round(&mut self, unassigned: &[Place]) {
-        let mut turn = 0;
-        for &place in unassigned {
-            let member = if self.under.is_empty() {
+    fn assign_round_robin(&mut self, unassigned: &[PartitionIndex]) {
+        let mut cursor = 0;
+        for &index in unassigned {
+            let member = if self.unfilled.is_empty() {
                 self.exact.pop_front().expect("the members have room for all unassigned partitions")
             } else {
-                turn %= self.under.len();
-                turn += 1;
-                self.under[turn - 1]
+                cursor %= self.unfilled.len();
+                cursor += 1;
+                self.unfilled[cursor - 1]
             };
-            let size = self.give(place, member);
+            let size = self.assign_to(index, member);
             if size == self.min {
-                turn -= 1;
-                self.under.remove(turn);
+                cursor -= 1;
+                self.unfilled.remove(cursor);
                 self.exact.push_back(member);
             } else if size == self.max {
                 self.over += 1;
@@ -158,11 +164,11 @@ impl Builder<'_> {
         }
     }
 
-    fn give(&mut self, place: Place, member: usize) -> usize {
-        self.assigned[member].push(place);
-        let from_other = self.given_up.get(&place).is_some_and(|&owner| owner != member);
-        if from_other || self.problem.disputed.contains(&place) {
-            self.moving.push((place, member));
+    fn assign_to(&mut self, index: PartitionIndex, member: usize) -> usize {
+        self.assigned[member].push(index);
+        let from_other = self.revoked.get(&index).is_some_and(|&owner| owner != member);
+        if from_other || self.input.disputed.contains(&index) {
+            self.moving.push((index, member));
         }
         self.assigned[member].len()
     }

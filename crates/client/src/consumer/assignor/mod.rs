@@ -77,7 +77,7 @@ impl Assignor {
     const PACKAGE: &str = "org.apache.kafka.clients.consumer.";
 
     /// Parses a fully qualified Java class name.
-    pub fn of_class(class: &str) -> Option<Assignor> {
+    pub fn from_class_name(class: &str) -> Option<Assignor> {
         match class.strip_prefix(Assignor::PACKAGE)? {
             "RangeAssignor" => Some(Assignor::Range),
             "RoundRobinAssignor" => Some(Assignor::RoundRobin),
@@ -119,18 +119,21 @@ impl Assignor {
 
     /// Assigns all partitions of all subscribed topics.
     pub fn assign(self, topics: &Topics, members: &[Member]) -> Assignment {
-        let is_wanted = |topic: &Arc<str>| members.iter().any(|member| member.topics.contains(topic));
-        let wanted = topics.iter().filter(|(topic, partitions)| !partitions.is_empty() && is_wanted(topic));
-        let topics: Topics = wanted.map(|(topic, partitions)| (topic.clone(), partitions.clone())).collect();
+        let is_subscribed = |topic: &Arc<str>| members.iter().any(|member| member.topics.contains(topic));
+        let subscribed =
+            topics.iter().filter(|(topic, partitions)| !partitions.is_empty() && is_subscribed(topic));
+        let topics: Topics =
+            subscribed.map(|(topic, partitions)| (topic.clone(), partitions.clone())).collect();
         match self {
             Assignor::Range => range::assign(&topics, members),
             Assignor::RoundRobin => round_robin::assign(&topics, members),
-            Assignor::Sticky => sticky::assign(&topics, members, sticky::Flavour::Eager).0,
+            Assignor::Sticky => sticky::assign(&topics, members, sticky::RebalanceProtocol::Eager).0,
             Assignor::CooperativeSticky => {
-                let (mut assignment, moving) = sticky::assign(&topics, members, sticky::Flavour::Cooperative);
+                let (mut assignment, moving) =
+                    sticky::assign(&topics, members, sticky::RebalanceProtocol::Cooperative);
                 // A moving partition must be revoked by its owner before another member can get it.
-                for (partition, taker) in moving {
-                    let taken = assignment.get_mut(&taker).expect("every member is in the assignment");
+                for (partition, new_owner) in moving {
+                    let taken = assignment.get_mut(&new_owner).expect("every member is in the assignment");
                     taken.retain(|assigned| *assigned != partition);
                 }
                 assignment
@@ -141,7 +144,7 @@ impl Assignor {
 
 /// Returns true if rack-aware assignment applies: some member is in the rack of a replica, and not every
 /// partition has a replica in every rack.
-fn racks_matter<'a>(
+fn use_rack_aware_assignment<'a>(
     member_racks: &[&Arc<str>],
     partitions: impl Iterator<Item = &'a Vec<Arc<str>>> + Clone,
 ) -> bool {

@@ -7,7 +7,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::{Assignment, Member, Topics, racks_matter};
+use super::{Assignment, Member, Topics, use_rack_aware_assignment};
 use crate::event::TopicPartition;
 
 /// Assignment progress of one topic.
@@ -19,7 +19,7 @@ struct TopicState<'a> {
     needs_racks: bool,
     /// Indexed by partition.
     taken: Vec<bool>,
-    left: usize,
+    unassigned: usize,
     /// Number of assigned partitions, indexed like `consumers`.
     counts: Vec<usize>,
     quota: usize,
@@ -29,15 +29,15 @@ struct TopicState<'a> {
 
 impl<'a> TopicState<'a> {
     fn new(topic: &'a Arc<str>, racks: &'a [Vec<Arc<str>>], members: &[&Member]) -> TopicState<'a> {
-        let subscribed = |&at: &usize| members[at].topics.contains(topic);
+        let subscribed = |&index: &usize| members[index].topics.contains(topic);
         let consumers: Vec<usize> = (0..members.len()).filter(subscribed).collect();
-        let own: Vec<&Arc<str>> = consumers.iter().filter_map(|&at| members[at].rack()).collect();
+        let own: Vec<&Arc<str>> = consumers.iter().filter_map(|&index| members[index].rack()).collect();
         TopicState {
             topic,
             racks,
-            needs_racks: racks_matter(&own, racks.iter()),
+            needs_racks: use_rack_aware_assignment(&own, racks.iter()),
             taken: vec![false; racks.len()],
-            left: racks.len(),
+            unassigned: racks.len(),
             counts: vec![0; consumers.len()],
             quota: racks.len().checked_div(consumers.len()).unwrap_or(0),
             extras: racks.len().checked_rem(consumers.len()).unwrap_or(0),
@@ -49,13 +49,19 @@ impl<'a> TopicState<'a> {
         member.rack().is_none_or(|rack| self.racks[partition].contains(rack))
     }
 
-    fn may_take(&self, at: usize) -> usize {
-        (self.quota + usize::from(self.extras > 0)).saturating_sub(self.counts[at])
+    fn max_assignable(&self, index: usize) -> usize {
+        (self.quota + usize::from(self.extras > 0)).saturating_sub(self.counts[index])
     }
 
-    fn give(&mut self, at: usize, partitions: &[usize], member: &Member, assignment: &mut Assignment) {
-        self.counts[at] += partitions.len();
-        if self.counts[at] > self.quota && !partitions.is_empty() {
+    fn assign_to(
+        &mut self,
+        index: usize,
+        partitions: &[usize],
+        member: &Member,
+        assignment: &mut Assignment,
+    ) {
+        self.counts[index] += partitions.len();
+        if self.counts[index] > self.quota && !partitions.is_empty() {
             self.extras -= 1;
         }
         let assigned = assignment.get_mut(&member.id).expect("every member is in the assignment");
@@ -64,18 +70,19 @@ impl<'a> TopicState<'a> {
             let topic = self.topic.clone();
             assigned.push(TopicPartition { topic, partition: partition as i32 });
         }
-        self.left -= partitions.len();
+        self.unassigned -= partitions.len();
     }
 
     fn assign_ranges(&mut self, members: &[&Member], match_racks: bool, assignment: &mut Assignment) {
-        for at in 0..self.consumers.len() {
-            if self.left == 0 {
+        for index in 0..self.consumers.len() {
+            if self.unassigned == 0 {
                 break;
             }
-            let member = members[self.consumers[at]];
+            let member = members[self.consumers[index]];
             let free = |&p: &usize| !self.taken[p] && (!match_racks || self.racks_match(member, p));
-            let partitions: Vec<usize> = (0..self.racks.len()).filter(free).take(self.may_take(at)).collect();
-            self.give(at, &partitions, member, assignment);
+            let partitions: Vec<usize> =
+                (0..self.racks.len()).filter(free).take(self.max_assignable(index)).collect();
+            self.assign_to(index, &partitions, member, assignment);
         }
     }
 }
@@ -105,15 +112,15 @@ fn match_racks(states: &mut [TopicState<'_>], members: &[&Member], assignment: &
         if done[first] {
             continue;
         }
-        let alike = |at: &usize| {
-            !done[*at]
-                && states[*at].consumers == states[first].consumers
-                && states[*at].racks.len() == states[first].racks.len()
+        let alike = |index: &usize| {
+            !done[*index]
+                && states[*index].consumers == states[first].consumers
+                && states[*index].racks.len() == states[first].racks.len()
         };
-        let together: Vec<usize> = (first..states.len()).filter(alike).collect();
-        together.iter().for_each(|&at| done[at] = true);
-        if together.len() > 1 {
-            assign_together(states, &together, members, assignment);
+        let co_partitioned: Vec<usize> = (first..states.len()).filter(alike).collect();
+        co_partitioned.iter().for_each(|&index| done[index] = true);
+        if co_partitioned.len() > 1 {
+            assign_co_partitioned(states, &co_partitioned, members, assignment);
         } else if states[first].needs_racks {
             states[first].assign_ranges(members, true, assignment);
         }
@@ -122,28 +129,28 @@ fn match_racks(states: &mut [TopicState<'_>], members: &[&Member], assignment: &
 
 /// Assigns the same partition number of all these topics to one member, if there is one whose rack has a
 /// replica of each.
-fn assign_together(
+fn assign_co_partitioned(
     states: &mut [TopicState<'_>],
-    together: &[usize],
+    co_partitioned: &[usize],
     members: &[&Member],
     assignment: &mut Assignment,
 ) {
-    let consumers = states[together[0]].consumers.clone();
+    let consumers = states[co_partitioned[0]].consumers.clone();
     let mut remaining: Vec<usize> = (0..consumers.len()).collect();
-    for partition in 0..states[together[0]].racks.len() {
-        let matches = |at: usize| {
+    for partition in 0..states[co_partitioned[0]].racks.len() {
+        let matches = |index: usize| {
             let fits = |&state: &usize| {
                 let state: &TopicState<'_> = &states[state];
-                state.racks_match(members[consumers[at]], partition) && state.may_take(at) > 0
+                state.racks_match(members[consumers[index]], partition) && state.max_assignable(index) > 0
             };
-            together.iter().all(fits)
+            co_partitioned.iter().all(fits)
         };
-        let Some(at) = remaining.iter().copied().find(|&at| matches(at)) else { continue };
-        for &state in together {
-            states[state].give(at, &[partition], members[consumers[at]], assignment);
+        let Some(index) = remaining.iter().copied().find(|&index| matches(index)) else { continue };
+        for &state in co_partitioned {
+            states[state].assign_to(index, &[partition], members[consumers[index]], assignment);
         }
-        if together.iter().all(|&state| states[state].may_take(at) == 0) {
-            remaining.retain(|&other| other != at);
+        if co_partitioned.iter().all(|&state| states[state].max_assignable(index) == 0) {
+            remaining.retain(|&other| other != index);
             if remaining.is_empty() {
                 break;
             }

@@ -12,14 +12,14 @@ use alloc::vec::Vec;
 use wire::codec::{DecodeError, Reader, Writer};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::{Assignment, Member, Topics, constrained, general, racks_matter};
+use super::{Assignment, Member, Topics, constrained, general, use_rack_aware_assignment};
 use crate::event::TopicPartition;
 
 pub(super) const DEFAULT_GENERATION: i32 = -1;
 
 /// Determines where members report the partitions they own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flavour {
+pub(super) enum RebalanceProtocol {
     /// In the assignor's user data, since the members have revoked everything.
     Eager,
     /// In the subscription.
@@ -27,23 +27,23 @@ pub(super) enum Flavour {
 }
 
 /// Index of a partition among all partitions, ordered by topic and partition number.
-pub(super) type Place = usize;
+pub(super) type PartitionIndex = usize;
 
 /// Input of the assignor, with members, topics and partitions as indexes. Members are sorted by id.
-pub(super) struct Problem<'a> {
+pub(super) struct AssignmentInput<'a> {
     pub members: Vec<&'a Member>,
     /// Index of each topic's first partition, followed by the total count.
-    pub first: Vec<Place>,
+    pub first: Vec<PartitionIndex>,
     /// Topic of each partition.
     pub topic_of: Vec<usize>,
     /// Existing topics that each member subscribes to.
     pub subscribed: Vec<Vec<usize>>,
     /// Partitions that each member owns after conflicting claims are resolved.
-    pub owned: Vec<Vec<Place>>,
+    pub owned: Vec<Vec<PartitionIndex>>,
     /// Partitions claimed by two members of the same generation.
-    pub disputed: SortedSet<Place>,
+    pub disputed: SortedSet<PartitionIndex>,
     /// Partitions that each member claims, and the generation of the claim.
-    pub claims: Vec<(Vec<Place>, Option<i32>)>,
+    pub claims: Vec<(Vec<PartitionIndex>, Option<i32>)>,
     pub max_generation: i32,
     pub racks: Racks<'a>,
 }
@@ -52,25 +52,27 @@ pub(super) struct Problem<'a> {
 #[derive(Default)]
 pub(super) struct Racks<'a> {
     /// Empty if the assignment is not rack-aware.
-    pub of_member: Vec<Option<&'a Arc<str>>>,
+    pub by_member: Vec<Option<&'a Arc<str>>>,
     /// Empty if the assignment is not rack-aware.
-    pub of_place: Vec<&'a [Arc<str>]>,
+    pub by_partition: Vec<&'a [Arc<str>]>,
     /// Number of members in the racks of each partition's replicas; empty if no member has a rack.
     pub consumers: Vec<usize>,
 }
 
 impl Racks<'_> {
-    pub fn matter(&self) -> bool {
-        !self.of_member.is_empty()
+    pub fn is_rack_aware(&self) -> bool {
+        !self.by_member.is_empty()
     }
 
-    pub fn mismatch(&self, member: usize, place: Place) -> bool {
-        self.matter() && self.of_member[member].is_some_and(|rack| !self.of_place[place].contains(rack))
+    pub fn mismatch(&self, member: usize, index: PartitionIndex) -> bool {
+        self.is_rack_aware()
+            && self.by_member[member].is_some_and(|rack| !self.by_partition[index].contains(rack))
     }
 
     /// Returns true if the member has a rack and the partition has a replica in it.
-    pub fn same(&self, member: usize, place: Place) -> bool {
-        self.matter() && self.of_member[member].is_some_and(|rack| self.of_place[place].contains(rack))
+    pub fn is_in_replica_rack(&self, member: usize, index: PartitionIndex) -> bool {
+        self.is_rack_aware()
+            && self.by_member[member].is_some_and(|rack| self.by_partition[index].contains(rack))
     }
 }
 
@@ -78,57 +80,57 @@ impl Racks<'_> {
 pub(super) fn assign(
     topics: &Topics,
     members: &[Member],
-    flavour: Flavour,
+    protocol: RebalanceProtocol,
 ) -> (Assignment, Vec<(TopicPartition, Arc<str>)>) {
     let mut sorted: Vec<&Member> = members.iter().collect();
     sorted.sort_by(|a, b| a.id.cmp(&b.id));
     let names: Vec<&Arc<str>> = topics.keys().collect();
-    let (problem, equal) = Problem::new(topics, &names, sorted, flavour);
-    let (assigned, moving) = if problem.members.is_empty() {
+    let (input, equal) = AssignmentInput::new(topics, &names, sorted, protocol);
+    let (assigned, moving) = if input.members.is_empty() {
         (Vec::new(), Vec::new())
     } else if equal {
-        constrained::assign(&problem)
+        constrained::assign(&input)
     } else {
-        let assigned = general::assign(&problem);
-        let moving = transferred(&problem, &assigned);
+        let assigned = general::assign(&input);
+        let moving = transferred(&input, &assigned);
         (assigned, moving)
     };
-    let partition = |place: Place| {
-        let topic = problem.topic_of[place];
-        let partition = (place - problem.first[topic]) as i32;
+    let partition = |index: PartitionIndex| {
+        let topic = input.topic_of[index];
+        let partition = (index - input.first[topic]) as i32;
         TopicPartition { topic: names[topic].clone(), partition }
     };
-    let ids = problem.members.iter().map(|member| member.id.clone());
-    let lists = assigned.into_iter().map(|places| places.into_iter().map(partition).collect());
-    let moving = moving.into_iter().map(|(place, to)| (partition(place), problem.members[to].id.clone()));
+    let ids = input.members.iter().map(|member| member.id.clone());
+    let lists = assigned.into_iter().map(|indexes| indexes.into_iter().map(partition).collect());
+    let moving = moving.into_iter().map(|(index, to)| (partition(index), input.members[to].id.clone()));
     let moving = moving.collect();
     (ids.zip(lists).collect(), moving)
 }
 
-impl<'a> Problem<'a> {
+impl<'a> AssignmentInput<'a> {
     /// Returns the input, and whether all members subscribe to the same topics.
     fn new(
         topics: &'a Topics,
         names: &[&Arc<str>],
         members: Vec<&'a Member>,
-        flavour: Flavour,
-    ) -> (Problem<'a>, bool) {
+        protocol: RebalanceProtocol,
+    ) -> (AssignmentInput<'a>, bool) {
         let (mut first, mut topic_of) = (vec![0], Vec::new());
         for (topic, partitions) in topics.values().enumerate() {
             topic_of.extend(core::iter::repeat_n(topic, partitions.len()));
             first.push(topic_of.len());
         }
         let topic = |name: &Arc<str>| names.binary_search(&name).ok();
-        let place = |partition: &TopicPartition| {
+        let index_of = |partition: &TopicPartition| {
             let topic = topic(&partition.topic)?;
-            let at = first[topic] + usize::try_from(partition.partition).ok()?;
-            (at < first[topic + 1]).then_some(at)
+            let index = first[topic] + usize::try_from(partition.partition).ok()?;
+            (index < first[topic + 1]).then_some(index)
         };
         let claim = |member: &&Member| {
-            let (owned, generation) = claimed(member, flavour);
-            (owned.iter().filter_map(place).collect(), generation)
+            let (owned, generation) = claimed(member, protocol);
+            (owned.iter().filter_map(index_of).collect(), generation)
         };
-        let mut problem = Problem {
+        let mut input = AssignmentInput {
             subscribed: members.iter().map(|m| m.topics.iter().filter_map(topic).collect()).collect(),
             owned: Vec::new(),
             disputed: SortedSet::new(),
@@ -139,12 +141,12 @@ impl<'a> Problem<'a> {
             first,
             topic_of,
         };
-        problem.settle_claims();
-        let equal = problem.subscriptions_equal();
-        (problem, equal)
+        input.resolve_claims();
+        let equal = input.subscriptions_equal();
+        (input, equal)
     }
 
-    pub fn places(&self, topic: usize) -> core::ops::Range<Place> {
+    pub fn partitions_of(&self, topic: usize) -> core::ops::Range<PartitionIndex> {
         self.first[topic]..self.first[topic + 1]
     }
 
@@ -161,30 +163,30 @@ impl<'a> Problem<'a> {
         subscriptions.all(|other| other == first)
     }
 
-    fn settle_claims(&mut self) {
+    fn resolve_claims(&mut self) {
         self.owned = vec![Vec::new(); self.members.len()];
         let mut owner: Vec<Option<usize>> = vec![None; self.topic_of.len()];
         for member in 0..self.members.len() {
             let generation = self.claims[member].1.unwrap_or(DEFAULT_GENERATION);
             self.max_generation = self.max_generation.max(generation);
             for i in 0..self.claims[member].0.len() {
-                let place = self.claims[member].0[i];
-                let Some(other) = owner[place] else {
-                    self.owned[member].push(place);
-                    owner[place] = Some(member);
+                let index = self.claims[member].0[i];
+                let Some(other) = owner[index] else {
+                    self.owned[member].push(index);
+                    owner[index] = Some(member);
                     continue;
                 };
-                let of_other = self.members[other].generation.unwrap_or(DEFAULT_GENERATION);
-                if generation < of_other {
+                let other_generation = self.members[other].generation.unwrap_or(DEFAULT_GENERATION);
+                if generation < other_generation {
                     continue;
                 }
-                if generation == of_other {
-                    self.disputed.insert(place);
+                if generation == other_generation {
+                    self.disputed.insert(index);
                 } else {
-                    self.owned[member].push(place);
+                    self.owned[member].push(index);
                 }
-                self.owned[other].retain(|&owned| owned != place);
-                owner[place] = Some(member);
+                self.owned[other].retain(|&owned| owned != index);
+                owner[index] = Some(member);
             }
         }
     }
@@ -199,31 +201,34 @@ impl<'a> Racks<'a> {
         let mut counts: SortedMap<&Arc<str>, usize> = SortedMap::new();
         own.iter().for_each(|rack| *counts.entry(rack).or_default() += 1);
         let distinct = |racks: &'a Vec<Arc<str>>| racks.iter().collect::<SortedSet<_>>();
-        let near =
+        let in_rack =
             |racks| distinct(racks).into_iter().map(|rack| counts.get(rack).copied().unwrap_or(0)).sum();
-        let consumers = topics.values().flatten().map(near).collect();
-        if !racks_matter(&own, topics.values().flatten()) {
+        let consumers = topics.values().flatten().map(in_rack).collect();
+        if !use_rack_aware_assignment(&own, topics.values().flatten()) {
             return Racks { consumers, ..Racks::default() };
         }
         Racks {
-            of_member: members.iter().map(|member| member.rack()).collect(),
-            of_place: topics.values().flatten().map(Vec::as_slice).collect(),
+            by_member: members.iter().map(|member| member.rack()).collect(),
+            by_partition: topics.values().flatten().map(Vec::as_slice).collect(),
             consumers,
         }
     }
 }
 
 /// Finds the partitions that change owner by comparing the assignment with the claims.
-fn transferred(problem: &Problem<'_>, assigned: &[Vec<Place>]) -> Vec<(Place, usize)> {
-    let mut claimed_by: Vec<Vec<usize>> = vec![Vec::new(); problem.topic_of.len()];
-    for (member, (claims, _)) in problem.claims.iter().enumerate() {
-        claims.iter().for_each(|&place| claimed_by[place].push(member));
+fn transferred(
+    input: &AssignmentInput<'_>,
+    assigned: &[Vec<PartitionIndex>],
+) -> Vec<(PartitionIndex, usize)> {
+    let mut claimed_by: Vec<Vec<usize>> = vec![Vec::new(); input.topic_of.len()];
+    for (member, (claims, _)) in input.claims.iter().enumerate() {
+        claims.iter().for_each(|&index| claimed_by[index].push(member));
     }
     let mut moving = Vec::new();
-    for (member, places) in assigned.iter().enumerate() {
-        for &place in places {
-            if !claimed_by[place].is_empty() && !claimed_by[place].contains(&member) {
-                moving.push((place, member));
+    for (member, indexes) in assigned.iter().enumerate() {
+        for &index in indexes {
+            if !claimed_by[index].is_empty() && !claimed_by[index].contains(&member) {
+                moving.push((index, member));
             }
         }
     }
@@ -231,14 +236,14 @@ fn transferred(problem: &Problem<'_>, assigned: &[Vec<Place>]) -> Vec<(Place, us
 }
 
 /// Returns the partitions that a member claims to own, and the generation of the claim.
-fn claimed(member: &Member, flavour: Flavour) -> (Vec<TopicPartition>, Option<i32>) {
+fn claimed(member: &Member, protocol: RebalanceProtocol) -> (Vec<TopicPartition>, Option<i32>) {
     let data = member.user_data.as_deref();
-    match flavour {
-        Flavour::Eager => match data.filter(|data| !data.is_empty()) {
+    match protocol {
+        RebalanceProtocol::Eager => match data.filter(|data| !data.is_empty()) {
             None => (Vec::new(), None),
             Some(data) => decode(data).unwrap_or((Vec::new(), Some(DEFAULT_GENERATION))),
         },
-        Flavour::Cooperative => {
+        RebalanceProtocol::Cooperative => {
             let from_data = || {
                 let bytes = data?.get(..4).and_then(|bytes| bytes.try_into().ok());
                 Some(bytes.map_or(DEFAULT_GENERATION, i32::from_be_bytes))

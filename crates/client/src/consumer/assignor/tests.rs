@@ -43,7 +43,7 @@ fn members(text: &str) -> Vec<Member> {
 }
 
 /// Formats an assignment as `a=t0-0,t0-1 b=`, sorted.
-fn shown(assignment: &Assignment) -> String {
+fn format_assignment(assignment: &Assignment) -> String {
     let one = |(id, partitions): (&Arc<str>, &Vec<TopicPartition>)| {
         let mut partitions = partitions.clone();
         partitions.sort_unstable();
@@ -65,7 +65,7 @@ fn rejoin(assignor: Assignor, members: &mut [Member], assignment: &Assignment, g
 }
 
 #[test]
-fn assigns_as_kafka_documents() {
+fn assignments_match_kafka_documentation() {
     use Assignor::*;
     let cases = [
         // The examples of the classes' documentation.
@@ -94,12 +94,12 @@ fn assigns_as_kafka_documents() {
     ];
     for (assignor, given, group, expected) in cases {
         let assignment = assignor.assign(&topics(given), &members(group));
-        assert_eq!(shown(&assignment), expected, "{assignor:?} {given} / {group}");
+        assert_eq!(format_assignment(&assignment), expected, "{assignor:?} {given} / {group}");
     }
 }
 
 #[test]
-fn range_looks_at_racks_where_that_keeps_the_balance() {
+fn range_is_rack_aware_if_balance_allows() {
     let cases = [
         // Every member reads from its own rack.
         ("t0:a,b,c", "x@c:t0 y@b:t0 z@a:t0", "x=t0-2 y=t0-1 z=t0-0"),
@@ -117,12 +117,12 @@ fn range_looks_at_racks_where_that_keeps_the_balance() {
     ];
     for (given, group, expected) in cases {
         let assignment = Assignor::Range.assign(&topics(given), &members(group));
-        assert_eq!(shown(&assignment), expected, "{given} / {group}");
+        assert_eq!(format_assignment(&assignment), expected, "{given} / {group}");
     }
 }
 
 #[test]
-fn sticky_members_keep_what_they_have() {
+fn sticky_members_keep_their_partitions() {
     for assignor in [Assignor::Sticky, Assignor::CooperativeSticky] {
         let given = topics("t0:2 t1:2 t2:2 t3:2");
         let mut group = members("C0:t0,t1,t2,t3 C1:t0,t1,t2,t3 C2:t0,t1,t2,t3");
@@ -131,7 +131,11 @@ fn sticky_members_keep_what_they_have() {
         group.remove(1);
         rejoin(assignor, &mut group, &first, 1);
         let second = assignor.assign(&given, &group);
-        assert_eq!(shown(&second), "C0=t0-0,t0-1,t1-1,t3-0 C2=t1-0,t2-0,t2-1,t3-1", "{assignor:?}");
+        assert_eq!(
+            format_assignment(&second),
+            "C0=t0-0,t0-1,t1-1,t3-0 C2=t1-0,t2-0,t2-1,t3-1",
+            "{assignor:?}"
+        );
         // A third member joins: with the cooperative protocol, the others first revoke its partitions.
         rejoin(assignor, &mut group, &second, 2);
         group.extend(members("C9:t0,t1,t2,t3"));
@@ -152,7 +156,7 @@ fn sticky_members_keep_what_they_have() {
 }
 
 #[test]
-fn the_latest_generation_owns_and_disputes_belong_to_nobody() {
+fn latest_generation_wins_and_disputed_partitions_are_revoked() {
     let given = topics("t0:2");
     let own = |id: &str, generation: i32, partitions: &[i32]| {
         let mut member = members(&format!("{id}:t0")).remove(0);
@@ -160,14 +164,14 @@ fn the_latest_generation_owns_and_disputes_belong_to_nobody() {
         member.generation = Some(generation);
         member
     };
-    let assign = |group: &[Member]| shown(&Assignor::CooperativeSticky.assign(&given, group));
+    let assign = |group: &[Member]| format_assignment(&Assignor::CooperativeSticky.assign(&given, group));
     assert_eq!(assign(&[own("a", 1, &[0, 1]), own("b", 2, &[0])]), "a=t0-1 b=t0-0");
     // Both claim the partition in one generation: it is revoked from both before it is reassigned.
     assert_eq!(assign(&[own("a", 2, &[0]), own("b", 2, &[0])]), "a= b=t0-1");
 }
 
 #[test]
-fn everything_is_assigned_once_and_evenly() {
+fn every_partition_is_assigned_once_and_evenly() {
     let mut rng = Rng::seed_from_u64(7);
     for round in 0..300 {
         let (given, group) = random_group(&mut rng, round % 3 == 0);
@@ -185,7 +189,7 @@ fn everything_is_assigned_once_and_evenly() {
 }
 
 #[test]
-fn sticky_groups_settle_and_move_no_more_than_they_must() {
+fn sticky_groups_converge_with_minimal_movement() {
     let mut rng = Rng::seed_from_u64(8);
     for round in 0..300 {
         let (mut given, mut group) = random_group(&mut rng, round % 4 == 0);
@@ -195,12 +199,12 @@ fn sticky_groups_settle_and_move_no_more_than_they_must() {
                 let topics = group[0].topics.clone();
                 group.iter_mut().for_each(|member| member.topics = topics.clone());
             }
-            let mut last = settle(assignor, &given, &mut group, 0);
+            let mut last = rebalance_until_stable(assignor, &given, &mut group, 0);
             for step in 0..4 {
                 let name = format!("{assignor:?} {round} {step}");
                 let before = last.clone();
                 change(&mut rng, &mut given, &mut group, equal);
-                last = settle(assignor, &given, &mut group, step * 10 + 10);
+                last = rebalance_until_stable(assignor, &given, &mut group, step * 10 + 10);
                 check_partition(&given, &group, &last, &name);
                 if equal && group.iter().all(|member| member.rack.is_none()) {
                     check_stickiness(&given, &before, &last, &name);
@@ -212,7 +216,12 @@ fn sticky_groups_settle_and_move_no_more_than_they_must() {
 
 /// Rebalances until no revocation is pending, checking that no member gets a partition that another still
 /// owns.
-fn settle(assignor: Assignor, given: &Topics, group: &mut [Member], generation: i32) -> Assignment {
+fn rebalance_until_stable(
+    assignor: Assignor,
+    given: &Topics,
+    group: &mut [Member],
+    generation: i32,
+) -> Assignment {
     let mut assignment = assignor.assign(given, group);
     for round in 1..5 {
         if assignor.is_cooperative() {
@@ -228,7 +237,7 @@ fn settle(assignor: Assignor, given: &Topics, group: &mut [Member], generation: 
         }
         rejoin(assignor, group, &assignment, generation + round);
         let next = assignor.assign(given, group);
-        if shown(&next) == shown(&assignment) {
+        if format_assignment(&next) == format_assignment(&assignment) {
             return next;
         }
         assignment = next;

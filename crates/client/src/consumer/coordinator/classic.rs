@@ -8,19 +8,19 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::{Instant, Now};
 use wire::error::ErrorCode;
 use wire::messages::heartbeat_request::HeartbeatRequest;
 use wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
+use wire::sans_io::{Instant, Now};
 use wire::sorted::SortedSet;
 
 use super::super::{Call, Consumer};
-use super::join::{Joining, Leading};
-use super::{Membership, Snapshot};
+use super::join::{JoinState, PendingAssignment};
+use super::{Membership, MetadataSnapshot};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// First version of LeaveGroup with a list of members; reasons were added in version 5.
 const FIRST_LEAVE_WITH_MEMBERS: i16 = 3;
@@ -65,33 +65,33 @@ impl State {
 
 /// Progress of the work before JoinGroup (`onJoinPrepare`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::consumer) enum Prepare {
-    No,
+pub(in crate::consumer) enum JoinPrepare {
+    NotStarted,
     /// Offsets are to be committed at `at`, which may be now.
     Commit {
         at: Instant,
-        until: Instant,
+        deadline: Instant,
     },
     /// The commit is in progress.
     Committing {
-        until: Instant,
+        deadline: Instant,
     },
     Committed,
 }
 
 /// State of a member or prospective member of a classic group.
 #[derive(Clone, Debug)]
-pub(in crate::consumer) struct Classic {
+pub(in crate::consumer) struct ClassicMember {
     pub state: State,
     pub generation: Generation,
     pub cooperative: bool,
     pub rejoin_needed: bool,
     pub rejoin_reason: String,
     pub needs_prepare: bool,
-    pub prepare: Prepare,
-    pub joining: Joining,
+    pub prepare: JoinPrepare,
+    pub join_state: JoinState,
     pub join_at: Instant,
-    pub leading: Option<Leading>,
+    pub pending_assignment: Option<PendingAssignment>,
     pub is_leader: bool,
     /// True if the last JoinGroup response that made this member the leader had `skipAssignment`.
     pub skipped_assignment: bool,
@@ -100,34 +100,34 @@ pub(in crate::consumer) struct Classic {
     /// All topics of the group; only set on the leader.
     pub group_topics: SortedSet<Arc<str>>,
     /// Metadata on which the leader based its assignment, and the current metadata.
-    pub assignment_snapshot: Option<Arc<Snapshot>>,
-    pub snapshot: Option<Arc<Snapshot>>,
+    pub assignment_snapshot: Option<Arc<MetadataSnapshot>>,
+    pub snapshot: Option<Arc<MetadataSnapshot>>,
     /// A pattern subscriber rejoins only once the metadata update count exceeds this value.
     pub fresh_after: Option<u64>,
     /// Last assignment and its generation, for sticky assignors.
     pub assigned: Option<(Vec<TopicPartition>, i32)>,
     /// True while Kafka's heartbeat thread would be enabled.
-    pub beats: bool,
+    pub heartbeats_enabled: bool,
     pub heartbeat_at: Instant,
-    pub session_until: Instant,
+    pub session_deadline: Instant,
     pub heartbeat_failures: u32,
     /// Error that stopped the heartbeats; the next poll returns it.
     pub failed: Option<ClientError>,
 }
 
-impl Classic {
-    pub fn new(cooperative: bool) -> Classic {
-        Classic {
+impl ClassicMember {
+    pub fn new(cooperative: bool) -> ClassicMember {
+        ClassicMember {
             state: State::Unjoined,
             generation: Generation::none(),
             cooperative,
             rejoin_needed: true,
             rejoin_reason: String::new(),
             needs_prepare: true,
-            prepare: Prepare::No,
-            joining: Joining::No,
+            prepare: JoinPrepare::NotStarted,
+            join_state: JoinState::Idle,
             join_at: Instant(0),
-            leading: None,
+            pending_assignment: None,
             is_leader: false,
             skipped_assignment: false,
             joined_topics: None,
@@ -136,9 +136,9 @@ impl Classic {
             snapshot: None,
             fresh_after: None,
             assigned: None,
-            beats: false,
+            heartbeats_enabled: false,
             heartbeat_at: Instant(0),
-            session_until: Instant(0),
+            session_deadline: Instant(0),
             heartbeat_failures: 0,
             failed: None,
         }
@@ -164,9 +164,9 @@ impl Classic {
         self.state = State::Unjoined;
         let member = if reset_member { "".into() } else { self.generation.member.clone() };
         self.generation = Generation { id: Generation::NO_ID, member, protocol: None };
-        if self.leading.take().is_some() {
+        if self.pending_assignment.take().is_some() {
             // The leader had not sent its assignment yet, so no response is outstanding.
-            self.joining = Joining::No;
+            self.join_state = JoinState::Idle;
         }
         self.request_rejoin(reason);
         self.needs_prepare = true;
@@ -189,7 +189,7 @@ impl Consumer {
             self.fail(error);
             return false;
         }
-        if !self.knows_coordinator(now.mono, out) {
+        if !self.ensure_coordinator_known(now.mono, out) {
             return false;
         }
         if !self.needs_rejoin() {
@@ -206,7 +206,7 @@ impl Consumer {
         let updates = self.net.metadata.updates();
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         let classic = group.classic();
-        if classic.joining != Joining::No || classic.fresh_after.is_some_and(|after| updates > after) {
+        if classic.join_state != JoinState::Idle || classic.fresh_after.is_some_and(|after| updates > after) {
             return true;
         }
         if classic.fresh_after.is_none() {
@@ -220,7 +220,7 @@ impl Consumer {
     pub(super) fn needs_rejoin(&mut self) -> bool {
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         let Membership::Classic(classic) = &mut group.membership else { return false };
-        let is_stale = |classic: &Classic| {
+        let is_stale = |classic: &ClassicMember| {
             let (Some(assigned), Some(known)) = (&classic.assignment_snapshot, &classic.snapshot) else {
                 return false;
             };
@@ -239,41 +239,41 @@ impl Consumer {
             }
             return true;
         }
-        classic.rejoin_needed || classic.joining != Joining::No
+        classic.rejoin_needed || classic.join_state != JoinState::Idle
     }
 
     // --- heartbeats
 
     pub(super) fn heartbeat(&mut self, now: Instant, out: &mut Outputs) {
         let group = self.group_mut();
-        let poll_until = group.poll_until;
+        let poll_deadline = group.poll_deadline;
         let classic = group.classic();
-        if !classic.beats {
+        if !classic.heartbeats_enabled {
             return;
         }
         if classic.state.has_not_joined() || classic.failed.is_some() {
-            classic.beats = false;
+            classic.heartbeats_enabled = false;
             return;
         }
-        let (session_until, heartbeat_at) = (classic.session_until, classic.heartbeat_at);
-        if !self.knows_coordinator(now, out) {
+        let (session_deadline, heartbeat_at) = (classic.session_deadline, classic.heartbeat_at);
+        if !self.ensure_coordinator_known(now, out) {
             return;
         }
-        if session_until <= now {
+        if session_deadline <= now {
             // The session timed out without a response: the coordinator may have moved.
-            self.coordinator_unknown(now, out);
-            self.group_mut().classic().session_until = now + self.config.session_timeout;
-            self.knows_coordinator(now, out);
+            self.mark_coordinator_unknown(now, out);
+            self.group_mut().classic().session_deadline = now + self.config.session_timeout;
+            self.ensure_coordinator_known(now, out);
             return;
         }
-        if poll_until.is_some_and(|until| until <= now) {
+        if poll_deadline.is_some_and(|deadline| deadline <= now) {
             let text = "consumer poll timeout has expired. This means the time between subsequent calls to poll() \
                         was longer than the configured max.poll.interval.ms, which typically implies that the poll \
                         loop is spending too much time processing messages. You can address this either by \
                         increasing max.poll.interval.ms or by reducing the maximum size of batches returned in \
                         poll() with max.poll.records.";
             out.event(|| ClientEvent::Warning { text: text.into() });
-            self.group_mut().poll_until = None;
+            self.group_mut().poll_deadline = None;
             return self.leave_group(now, "consumer poll timeout has expired.", out);
         }
         if heartbeat_at <= now
@@ -282,15 +282,15 @@ impl Consumer {
             self.send_heartbeat(now, node, out);
         }
         let group = self.group_mut();
-        let wakes = match &group.membership {
+        let wakeups = match &group.membership {
             Membership::Classic(classic) => {
                 // An overdue heartbeat is waiting for its connection, whose event wakes the consumer.
-                let beat = Some(classic.heartbeat_at).filter(|&at| at > now);
-                [beat, Some(classic.session_until), poll_until]
+                let next_heartbeat = Some(classic.heartbeat_at).filter(|&at| at > now);
+                [next_heartbeat, Some(classic.session_deadline), poll_deadline]
             }
             _ => [None; 3],
         };
-        wakes.into_iter().flatten().for_each(|at| group.wake_at(at));
+        wakeups.into_iter().flatten().for_each(|at| group.wake_at(at));
     }
 
     fn send_heartbeat(&mut self, now: Instant, node: i32, out: &mut Outputs) {
@@ -308,21 +308,23 @@ impl Consumer {
             group_instance_id: instance.as_deref().map(Cow::Borrowed),
         };
         let call = Call::Heartbeat(generation.clone());
-        self.net.send(now, node, &request, SendOptions::at(version), call, out);
+        self.net.send(now, node, &request, SendOptions::with_version(version), call, out);
     }
 
-    pub(in crate::consumer) fn heartbeat_done(
+    pub(in crate::consumer) fn on_heartbeat_completed(
         &mut self,
         now: Instant,
         sent: &Generation,
-        done: &Done<Call>,
+        completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
-        let result = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<HeartbeatRequest<'_>>(frame) {
-                Ok(response) => self.heartbeat_answered(now, sent, ErrorCode(response.error_code), out),
+        let result = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<HeartbeatRequest<'_>>(frame) {
+                Ok(response) => {
+                    self.handle_heartbeat_response(now, sent, ErrorCode(response.error_code), out)
+                }
                 Err(error) => {
-                    self.net.undecodable_answer(now, done.node, ApiKey::Heartbeat, &error, out);
+                    self.net.on_decode_error(now, completion.node, ApiKey::Heartbeat, &error, out);
                     Err(ClientError::disconnected(""))
                 }
             },
@@ -338,7 +340,7 @@ impl Consumer {
         let Membership::Classic(classic) = &mut group.membership else { return };
         match result {
             Ok(()) => {
-                classic.session_until = now + session;
+                classic.session_deadline = now + session;
                 classic.heartbeat_failures = 0;
             }
             Err(error) if error.code == ErrorCode::FENCED_INSTANCE_ID => classic.failed = Some(error),
@@ -350,7 +352,7 @@ impl Consumer {
         }
     }
 
-    fn heartbeat_answered(
+    fn handle_heartbeat_response(
         &mut self,
         now: Instant,
         sent: &Generation,
@@ -358,17 +360,17 @@ impl Consumer {
         out: &mut Outputs,
     ) -> Result<(), ClientError> {
         if error == ErrorCode::NONE {
-            self.coordinator_answered();
+            self.on_coordinator_response();
             return Ok(());
         }
         out.event(|| ClientEvent::RequestFailed { api: "Heartbeat", error: error.name() });
         let id = self.group_mut().id.clone();
         let classic = self.group_mut().classic();
-        let refused = || Err(ClientError::from_code(error, None));
+        let failure = || Err(ClientError::from_code(error, None));
         match error {
             ErrorCode::COORDINATOR_NOT_AVAILABLE | ErrorCode::NOT_COORDINATOR => {
-                self.coordinator_unknown(now, out);
-                refused()
+                self.mark_coordinator_unknown(now, out);
+                failure()
             }
             // The coordinator received the heartbeat, so the session continues.
             ErrorCode::REBALANCE_IN_PROGRESS => {
@@ -382,13 +384,13 @@ impl Consumer {
                     return Ok(());
                 }
                 classic.reset_on_error("HEARTBEAT", error);
-                refused()
+                failure()
             }
             ErrorCode::GROUP_AUTHORIZATION_FAILED => {
                 let text = format!("Not authorized to access group: {id}");
                 Err(ClientError::from_code(error, Some(&text)))
             }
-            _ => refused(),
+            _ => failure(),
         }
     }
 
@@ -425,19 +427,24 @@ impl Consumer {
         } else {
             request.member_id = Cow::Borrowed(&member);
         }
-        self.net.send(now, node, &request, SendOptions::at(version), Call::Leave, out);
+        self.net.send(now, node, &request, SendOptions::with_version(version), Call::Leave, out);
     }
 
-    pub(in crate::consumer) fn left(&mut self, now: Instant, done: &Done<Call>, out: &mut Outputs) {
-        let error = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<LeaveGroupRequest<'_>>(frame) {
+    pub(in crate::consumer) fn on_leave_completed(
+        &mut self,
+        now: Instant,
+        completion: &Completion<Call>,
+        out: &mut Outputs,
+    ) {
+        let error = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<LeaveGroupRequest<'_>>(frame) {
                 Ok(response) => {
-                    let of_member = response.members.first().map_or(0, |member| member.error_code);
+                    let member_error = response.members.first().map_or(0, |member| member.error_code);
                     let all = ErrorCode(response.error_code);
-                    if all == ErrorCode::NONE { ErrorCode(of_member) } else { all }
+                    if all == ErrorCode::NONE { ErrorCode(member_error) } else { all }
                 }
                 Err(error) => {
-                    return self.net.undecodable_answer(now, done.node, ApiKey::LeaveGroup, &error, out);
+                    return self.net.on_decode_error(now, completion.node, ApiKey::LeaveGroup, &error, out);
                 }
             },
             outcome => self.coordinator_disconnected(outcome).code,

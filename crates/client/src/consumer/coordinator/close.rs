@@ -2,61 +2,65 @@
 
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos, Now};
+use wire::sans_io::{Instant, Nanos, Now};
 
 use super::super::Consumer;
 use super::Membership;
 use super::classic::Generation;
-use super::commit::Purpose;
+use super::commit::CommitPurpose;
 use crate::io::Outputs;
 
 /// `KafkaConsumer.DEFAULT_CLOSE_TIMEOUT_MS`.
 pub(super) const TIMEOUT: Nanos = Nanos::from_millis(30_000);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::consumer) enum Closing {
-    No,
+pub(in crate::consumer) enum CloseState {
+    Open,
     /// Offsets are being committed.
     Committing {
-        until: Instant,
+        deadline: Instant,
     },
     /// The member leaves as soon as it can, then waits for requests in flight.
     Leaving {
-        until: Instant,
+        deadline: Instant,
     },
     Left,
 }
 
 impl Consumer {
-    pub(in crate::consumer) fn begin_close_group(&mut self, now: Now, out: &mut Outputs) {
-        let until = now.mono + TIMEOUT;
-        self.group_mut().closing = Closing::Committing { until };
+    pub(in crate::consumer) fn start_close_group(&mut self, now: Now, out: &mut Outputs) {
+        let deadline = now.mono + TIMEOUT;
+        self.group_mut().close_state = CloseState::Committing { deadline };
         let offsets = if self.config.auto_commit { self.all_consumed() } else { Vec::new() };
-        self.begin_commit(now.mono, Purpose::Close, offsets, out);
+        self.start_commit(now.mono, CommitPurpose::Close, offsets, out);
         self.drive_close(now, out);
     }
 
-    pub(super) fn committed_before_close(&mut self) {
+    pub(super) fn on_close_commit_completed(&mut self) {
         let group = self.group_mut();
-        if let Closing::Committing { until } = group.closing {
-            group.closing = Closing::Leaving { until };
+        if let CloseState::Committing { deadline } = group.close_state {
+            group.close_state = CloseState::Leaving { deadline };
         }
     }
 
     pub(super) fn drive_close(&mut self, now: Now, out: &mut Outputs) {
         let group = self.group_mut();
-        let (Closing::Committing { until } | Closing::Leaving { until }) = group.closing else { return };
-        if until <= now.mono {
+        let (CloseState::Committing { deadline } | CloseState::Leaving { deadline }) = group.close_state
+        else {
+            return;
+        };
+        if deadline <= now.mono {
             group.commits.waiting.clear();
-            group.closing = Closing::Leaving { until };
+            group.close_state = CloseState::Leaving { deadline };
         }
-        group.wake_at(until);
+        group.wake_at(deadline);
         // Commits started by the application complete first.
         let is_committing = group.commits.in_flight > 0 || !group.commits.waiting.is_empty();
-        if matches!(group.closing, Closing::Committing { .. }) || is_committing && until > now.mono {
+        if matches!(group.close_state, CloseState::Committing { .. }) || is_committing && deadline > now.mono
+        {
             return;
         }
-        group.closing = Closing::Left;
+        group.close_state = CloseState::Left;
         match &group.membership {
             Membership::None => {}
             Membership::Classic(classic) => {
@@ -64,10 +68,10 @@ impl Consumer {
                     || classic.generation.member.is_empty()
                     || classic.is_rebalancing();
                 let owned = self.owned();
-                self.give_up(owned, is_lost, out);
+                self.revoke(owned, is_lost, out);
                 self.leave_group(now.mono, "the consumer is being closed", out);
             }
-            Membership::Modern(_) => self.leave_modern(now.mono, out),
+            Membership::Consumer(_) => self.leave_consumer_group(now.mono, out),
         }
     }
 }

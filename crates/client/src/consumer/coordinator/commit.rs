@@ -10,29 +10,29 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos};
 use wire::error::ErrorCode;
 use wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use wire::messages::offset_commit_response::OffsetCommitResponse;
+use wire::sans_io::{Instant, Nanos};
 use wire::{ApiKey, Uuid};
 
 use super::super::group::OffsetAndMetadata;
 use super::super::{Call, Consumer};
 use super::Membership;
-use super::classic::{Generation, Prepare, State};
+use super::classic::{Generation, JoinPrepare, State};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// Last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 9;
 
 /// Reason for a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::consumer) enum Purpose {
+pub(in crate::consumer) enum CommitPurpose {
     /// `commitSync`.
     Sync,
     /// `commitAsync`.
@@ -45,26 +45,26 @@ pub(in crate::consumer) enum Purpose {
     Close,
 }
 
-impl Purpose {
+impl CommitPurpose {
     /// Returns true if the application did not request the commit.
     fn is_automatic(self) -> bool {
-        matches!(self, Purpose::Auto | Purpose::Prepare)
+        matches!(self, CommitPurpose::Auto | CommitPurpose::Prepare)
     }
 }
 
 /// A commit that is queued or in flight.
 #[derive(Clone, Debug)]
 pub(in crate::consumer) struct Commit {
-    pub purpose: Purpose,
+    pub purpose: CommitPurpose,
     pub offsets: Vec<(TopicPartition, OffsetAndMetadata)>,
     /// End of retries.
-    pub until: Instant,
+    pub deadline: Instant,
     /// Time from the start of the commit to `deadline`.
-    pub patience: Nanos,
+    pub timeout: Nanos,
     pub retry_at: Instant,
     pub failures: u32,
     /// Generation with which the request was sent.
-    pub sent_as: Generation,
+    pub sent_generation: Generation,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,7 +76,7 @@ pub(in crate::consumer) struct Commits {
     /// True while an automatic commit (periodic, or before a rebalance) is in progress.
     automatic: bool,
     /// Retry deadline of a failed commit that is blocking a rebalance.
-    held_until: Option<Instant>,
+    revocation_deadline: Option<Instant>,
     pub result: Option<Result<(), ClientError>>,
     /// True once an asynchronous commit has found the member fenced; all later polls fail.
     pub fenced: bool,
@@ -91,40 +91,40 @@ impl Commits {
 
 impl Consumer {
     /// Returns the retry deadline of a failed commit that must complete before partitions are revoked.
-    pub fn gives_up_at(&self) -> Option<Instant> {
-        self.group.as_ref()?.commits.held_until
+    pub fn revocation_commit_deadline(&self) -> Option<Instant> {
+        self.group.as_ref()?.commits.revocation_deadline
     }
 
-    pub(in crate::consumer) fn begin_commit(
+    pub(in crate::consumer) fn start_commit(
         &mut self,
         now: Instant,
-        purpose: Purpose,
+        purpose: CommitPurpose,
         offsets: Vec<(TopicPartition, OffsetAndMetadata)>,
         out: &mut Outputs,
     ) {
-        let patience = match purpose {
-            Purpose::Prepare => self.config.max_poll_interval,
-            Purpose::Close => super::close::TIMEOUT.min(self.config.common.request_timeout),
+        let timeout = match purpose {
+            CommitPurpose::Prepare => self.config.max_poll_interval,
+            CommitPurpose::Close => super::close::TIMEOUT.min(self.config.common.request_timeout),
             _ => self.config.api_timeout,
         };
         let commit = Commit {
             purpose,
             offsets,
-            until: now + patience,
-            patience,
+            deadline: now + timeout,
+            timeout,
             retry_at: now,
             failures: 0,
-            sent_as: Generation::none(),
+            sent_generation: Generation::none(),
         };
         let group = self.group_mut();
-        group.commits.sync_pending |= purpose == Purpose::Sync;
+        group.commits.sync_pending |= purpose == CommitPurpose::Sync;
         let invalid = commit.offsets.iter().find(|(_, offset)| offset.offset < 0);
         if let Some((_, offset)) = invalid {
             let error = ClientError::illegal_argument(format!("Invalid offset: {}", offset.offset));
-            return self.committed(now, commit, Err(error), out);
+            return self.complete_commit(now, commit, Err(error), out);
         }
         if commit.offsets.is_empty() {
-            return self.committed(now, commit, Ok(()), out);
+            return self.complete_commit(now, commit, Ok(()), out);
         }
         group.commits.automatic |= purpose.is_automatic();
         group.commits.waiting.push(commit);
@@ -143,8 +143,8 @@ impl Consumer {
         }
         // With the consumer protocol, at most one auto-commit is in progress, so that none overtakes a retry,
         // and none starts while the coordinator is unknown.
-        let modern = matches!(group.membership, Membership::Modern(_));
-        if modern && (group.commits.automatic || group.finder.node.is_none()) {
+        let modern = matches!(group.membership, Membership::Consumer(_));
+        if modern && (group.commits.automatic || group.lookup.node.is_none()) {
             return;
         }
         group.auto_commit_at = now + interval;
@@ -153,9 +153,9 @@ impl Consumer {
         // An auto-commit that is still waiting for the coordinator is replaced; in Kafka it would have failed
         // with the connection. Otherwise a consumer that was disconnected for long would send one for each
         // missed interval.
-        group.commits.waiting.retain(|waiting| waiting.purpose != Purpose::Auto);
+        group.commits.waiting.retain(|waiting| waiting.purpose != CommitPurpose::Auto);
         let offsets = self.all_consumed();
-        self.begin_commit(now, Purpose::Auto, offsets, out);
+        self.start_commit(now, CommitPurpose::Auto, offsets, out);
     }
 
     /// Sends the queued commits that can be sent now.
@@ -164,11 +164,11 @@ impl Consumer {
             return;
         }
         for commit in core::mem::take(&mut self.group_mut().commits.waiting) {
-            if commit.until <= now {
+            if commit.deadline <= now {
                 self.commit_timed_out(now, commit, out);
             } else if commit.retry_at > now {
                 let group = self.group_mut();
-                group.wake_at(commit.retry_at.min(commit.until));
+                group.wake_at(commit.retry_at.min(commit.deadline));
                 group.commits.waiting.push(commit);
             } else {
                 self.send_commit(now, commit, out);
@@ -177,20 +177,20 @@ impl Consumer {
     }
 
     fn send_commit(&mut self, now: Instant, mut commit: Commit, out: &mut Outputs) {
-        if !self.knows_coordinator(now, out) {
-            return self.keep_waiting(commit);
+        if !self.ensure_coordinator_known(now, out) {
+            return self.requeue_commit(commit);
         }
-        match self.commit_as(commit.purpose) {
-            Ok(generation) => commit.sent_as = generation,
-            Err(error) => return self.committed(now, commit, Err(error), out),
+        match self.generation_for_commit(commit.purpose) {
+            Ok(generation) => commit.sent_generation = generation,
+            Err(error) => return self.complete_commit(now, commit, Err(error), out),
         }
-        let Some(node) = self.coordinator(now, out) else { return self.keep_waiting(commit) };
-        let by_id = matches!(self.group_mut().membership, Membership::Modern(_));
+        let Some(node) = self.coordinator(now, out) else { return self.requeue_commit(commit) };
+        let by_id = matches!(self.group_mut().membership, Membership::Consumer(_));
         let (mut topics, has_ids) = self.commit_topics(&commit.offsets);
         let latest = if by_id && has_ids { i16::MAX } else { LAST_WITH_NAMES };
         let Some(version) = self.net.version(node, ApiKey::OffsetCommit, latest) else {
             let error = ClientError::unsupported_version("The node does not support OFFSET_COMMIT");
-            return self.committed(now, commit, Err(error), out);
+            return self.complete_commit(now, commit, Err(error), out);
         };
         for topic in &mut topics {
             match version > LAST_WITH_NAMES {
@@ -203,7 +203,7 @@ impl Consumer {
         let id = group.id.clone();
         let is_member = group.subscription.is_some();
         let instance = group.instance.clone().filter(|_| is_member);
-        let generation = commit.sent_as.clone();
+        let generation = commit.sent_generation.clone();
         let request = OffsetCommitRequest {
             group_id: Cow::Borrowed(&id),
             generation_id_or_member_epoch: generation.id,
@@ -213,17 +213,17 @@ impl Consumer {
             ..OffsetCommitRequest::default()
         };
         let call = Call::Commit(alloc::boxed::Box::new(commit));
-        self.net.send(now, node, &request, SendOptions::at(version), call, out);
+        self.net.send(now, node, &request, SendOptions::with_version(version), call, out);
     }
 
-    fn keep_waiting(&mut self, commit: Commit) {
+    fn requeue_commit(&mut self, commit: Commit) {
         let group = self.group_mut();
-        group.wake_at(commit.until);
+        group.wake_at(commit.deadline);
         group.commits.waiting.push(commit);
     }
 
     /// Returns the generation with which the consumer may commit now.
-    fn commit_as(&mut self, purpose: Purpose) -> Result<Generation, ClientError> {
+    fn generation_for_commit(&mut self, purpose: CommitPurpose) -> Result<Generation, ClientError> {
         let group = self.group_mut();
         match &group.membership {
             Membership::None => Ok(Generation::none()),
@@ -240,7 +240,7 @@ impl Consumer {
                      partition assignment; it is likely that the consumer was kicked out of the group.",
                 )),
             },
-            Membership::Modern(modern) => modern.commit_as(purpose),
+            Membership::Consumer(modern) => modern.generation_for_commit(purpose),
         }
     }
 
@@ -274,20 +274,20 @@ impl Consumer {
 
     // --- responses
 
-    pub(in crate::consumer) fn commit_done(
+    pub(in crate::consumer) fn on_commit_completed(
         &mut self,
         now: Instant,
         commit: &Commit,
-        done: &Done<Call>,
+        completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
         self.group_mut().commits.in_flight -= 1;
-        let result = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<OffsetCommitRequest<'_>>(frame) {
-                Ok(response) => self.commit_answered(now, commit, &response, out),
+        let result = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<OffsetCommitRequest<'_>>(frame) {
+                Ok(response) => self.handle_commit_response(now, commit, &response, out),
                 Err(error) => {
-                    self.net.undecodable_answer(now, done.node, ApiKey::OffsetCommit, &error, out);
-                    self.coordinator_lost();
+                    self.net.on_decode_error(now, completion.node, ApiKey::OffsetCommit, &error, out);
+                    self.on_coordinator_lost();
                     Err(ClientError::disconnected(ErrorCode::NETWORK_EXCEPTION.message()))
                 }
             },
@@ -301,10 +301,10 @@ impl Consumer {
         if let Err(error) = &result {
             out.event(|| ClientEvent::RequestFailed { api: "OffsetCommit", error: error.code.name() });
         }
-        self.committed(now, commit.clone(), result, out);
+        self.complete_commit(now, commit.clone(), result, out);
     }
 
-    fn commit_answered(
+    fn handle_commit_response(
         &mut self,
         now: Instant,
         commit: &Commit,
@@ -322,11 +322,11 @@ impl Consumer {
                             unauthorized.push(name);
                         }
                     }
-                    error => return Err(self.commit_refused(now, commit, error, out)),
+                    error => return Err(self.handle_commit_error(now, commit, error, out)),
                 }
             }
         }
-        self.coordinator_answered();
+        self.on_coordinator_response();
         if unauthorized.is_empty() {
             return Ok(());
         }
@@ -334,15 +334,15 @@ impl Consumer {
         Err(ClientError::from_code(ErrorCode::TOPIC_AUTHORIZATION_FAILED, Some(&text)))
     }
 
-    fn commit_refused(
+    fn handle_commit_error(
         &mut self,
         now: Instant,
         commit: &Commit,
         error: ErrorCode,
         out: &mut Outputs,
     ) -> ClientError {
-        if let Membership::Modern(_) = self.group_mut().membership {
-            return self.modern_commit_refused(now, error, out);
+        if let Membership::Consumer(_) = self.group_mut().membership {
+            return self.handle_consumer_commit_error(now, error, out);
         }
         let id = self.group_mut().id.clone();
         match error {
@@ -356,23 +356,23 @@ impl Consumer {
             ErrorCode::COORDINATOR_NOT_AVAILABLE
             | ErrorCode::NOT_COORDINATOR
             | ErrorCode::REQUEST_TIMED_OUT => {
-                self.coordinator_unknown(now, out);
+                self.mark_coordinator_unknown(now, out);
                 ClientError::from_code(error, None)
             }
             ErrorCode::FENCED_INSTANCE_ID
             | ErrorCode::REBALANCE_IN_PROGRESS
             | ErrorCode::UNKNOWN_MEMBER_ID
-            | ErrorCode::ILLEGAL_GENERATION => self.commit_of_no_member(commit, error),
+            | ErrorCode::ILLEGAL_GENERATION => self.handle_commit_membership_error(commit, error),
             _ => ClientError::kafka(format!("Unexpected error in commit: {}", error.message())),
         }
     }
 
     /// Handles an error which means that the coordinator does not know the member, or not in this generation.
-    fn commit_of_no_member(&mut self, commit: &Commit, error: ErrorCode) -> ClientError {
+    fn handle_commit_membership_error(&mut self, commit: &Commit, error: ErrorCode) -> ClientError {
         let Membership::Classic(classic) = &mut self.group_mut().membership else {
             return commit_failed(error, COMMIT_FAILED);
         };
-        let unchanged = classic.generation == commit.sent_as;
+        let unchanged = classic.generation == commit.sent_generation;
         let preparing = classic.state == State::Preparing;
         match error {
             ErrorCode::REBALANCE_IN_PROGRESS => {
@@ -409,23 +409,23 @@ impl Consumer {
             .collect();
         let error = ClientError::timeout(format!(
             "Timeout of {}ms expired before successfully committing offsets {{{}}}",
-            commit.patience.as_millis(),
+            commit.timeout.as_millis(),
             offsets.join(", ")
         ));
-        let commit = Commit { until: now, ..commit };
-        self.committed(now, commit, Err(error), out);
+        let commit = Commit { deadline: now, ..commit };
+        self.complete_commit(now, commit, Err(error), out);
     }
 
     /// Fails the unsent commits because the coordinator lookup failed. Commits that are retried are queued
     /// again.
     pub(super) fn fail_unsent_commits(&mut self, now: Instant, error: &ClientError, out: &mut Outputs) {
         for commit in core::mem::take(&mut self.group_mut().commits.waiting) {
-            self.committed(now, commit, Err(error.clone()), out);
+            self.complete_commit(now, commit, Err(error.clone()), out);
         }
     }
 
     /// Completes a commit, or schedules its retry.
-    fn committed(
+    fn complete_commit(
         &mut self,
         now: Instant,
         mut commit: Commit,
@@ -436,26 +436,26 @@ impl Consumer {
         let stale = result.as_ref().is_err_and(|error| self.is_stale_and_has_epoch(error.code));
         let group = self.group.as_ref().expect("only a consumer with a group.id gets here");
         let retriable = result.as_ref().is_err_and(|error| error.code.retriable())
-            || stale && commit.purpose == Purpose::Prepare;
-        let tries_again = match commit.purpose {
-            Purpose::Sync | Purpose::Close => true,
+            || stale && commit.purpose == CommitPurpose::Prepare;
+        let should_retry = match commit.purpose {
+            CommitPurpose::Sync | CommitPurpose::Close => true,
             // In the classic protocol, the rebalance starts the commit again.
-            Purpose::Prepare => {
+            CommitPurpose::Prepare => {
                 let gone = (result.as_ref()).is_err_and(|e| e.code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
-                !gone && matches!(group.membership, Membership::Modern(_))
+                !gone && matches!(group.membership, Membership::Consumer(_))
             }
-            Purpose::Async | Purpose::Auto => false,
+            CommitPurpose::Async | CommitPurpose::Auto => false,
         };
-        if retriable && tries_again && commit.until > now {
-            if commit.purpose == Purpose::Prepare {
+        if retriable && should_retry && commit.deadline > now {
+            if commit.purpose == CommitPurpose::Prepare {
                 // Periodic commits continue meanwhile, so the original offsets may be stale by now.
                 commit.offsets = self.all_consumed();
             }
             commit.retry_at = now + backoff.after(commit.failures, &mut self.rng);
             let group = self.group_mut();
             commit.failures = commit.failures.saturating_add(1);
-            if commit.purpose == Purpose::Prepare {
-                group.commits.held_until = Some(commit.until);
+            if commit.purpose == CommitPurpose::Prepare {
+                group.commits.revocation_deadline = Some(commit.deadline);
             }
             group.commits.automatic |= commit.purpose.is_automatic();
             group.wake_at(commit.retry_at);
@@ -471,40 +471,41 @@ impl Consumer {
             Ok(()) if offsets.is_empty() => {}
             Ok(()) => out.event(|| ClientEvent::OffsetsCommitted { group: id, offsets }),
             // The commit will be repeated with the offsets consumed by then.
-            Err(_) if retriable && matches!(commit.purpose, Purpose::Auto | Purpose::Prepare) => {}
+            Err(_) if retriable && matches!(commit.purpose, CommitPurpose::Auto | CommitPurpose::Prepare) => {
+            }
             Err(error) => {
                 out.event(|| ClientEvent::CommitFailed { group: id, error: error.code.name(), offsets });
             }
         }
         let is_fenced = result.as_ref().is_err_and(|error| error.code == ErrorCode::FENCED_INSTANCE_ID);
         match commit.purpose {
-            Purpose::Sync => {
+            CommitPurpose::Sync => {
                 group.commits.sync_pending = false;
                 group.commits.result = Some(result);
             }
-            Purpose::Async => group.commits.fenced |= is_fenced,
-            Purpose::Auto => {
+            CommitPurpose::Async => group.commits.fenced |= is_fenced,
+            CommitPurpose::Auto => {
                 group.commits.fenced |= is_fenced;
                 if retriable {
                     group.auto_commit_at = now + backoff.initial;
                 }
             }
-            Purpose::Prepare => self.committed_before_rebalance(now, retriable),
-            Purpose::Close => self.committed_before_close(),
+            CommitPurpose::Prepare => self.on_prepare_commit_completed(now, retriable),
+            CommitPurpose::Close => self.on_close_commit_completed(),
         }
     }
 
-    fn committed_before_rebalance(&mut self, now: Instant, retriable: bool) {
-        self.group_mut().commits.held_until = None;
+    fn on_prepare_commit_completed(&mut self, now: Instant, retriable: bool) {
+        self.group_mut().commits.revocation_deadline = None;
         let wait = self.config.common.retry_backoff.initial;
         match &mut self.group_mut().membership {
             Membership::Classic(classic) => {
-                if let Prepare::Committing { until } = classic.prepare {
-                    let again = Prepare::Commit { at: now + wait, until };
-                    classic.prepare = if retriable { again } else { Prepare::Committed };
+                if let JoinPrepare::Committing { deadline } = classic.prepare {
+                    let retry = JoinPrepare::Commit { at: now + wait, deadline };
+                    classic.prepare = if retriable { retry } else { JoinPrepare::Committed };
                 }
             }
-            Membership::Modern(modern) => modern.committed_before_revocation(),
+            Membership::Consumer(modern) => modern.on_revocation_commit_completed(),
             Membership::None => {}
         }
     }

@@ -9,111 +9,117 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::Instant;
 use wire::error::ErrorCode;
 use wire::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use wire::messages::offset_fetch_response::OffsetFetchResponse;
+use wire::sans_io::Instant;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Uuid};
 
 use super::super::group::OffsetAndMetadata;
 use super::super::position::{FetchState, LeaderAndEpoch, Position, ResetTo};
-use super::super::{Call, Consumer, Key};
+use super::super::{Call, Consumer, PartitionKey};
 use super::Membership;
 use super::classic::State;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, ResetReason, TopicPartition};
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// First version that batches groups, and last version that identifies topics by name.
 const FIRST_WITH_GROUPS: i16 = 8;
 const LAST_WITH_NAMES: i16 = 9;
 const FIRST_WITH_STABLE: i16 = 7;
 
-type Found = SortedMap<TopicPartition, Option<OffsetAndMetadata>>;
+type CommittedOffsets = SortedMap<TopicPartition, Option<OffsetAndMetadata>>;
 
 /// Reason for an OffsetFetch request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::consumer) enum Asked {
+pub(in crate::consumer) enum OffsetFetchPurpose {
     /// To initialize partitions that have no position yet.
-    Positions(Vec<Key>),
+    Positions(Vec<PartitionKey>),
     /// The application requested the committed offsets.
     Application(Vec<TopicPartition>),
 }
 
 /// State of the OffsetFetch requests.
 #[derive(Clone, Debug, Default)]
-pub(in crate::consumer) struct Questions {
-    positions_asked: bool,
-    wanted: Vec<TopicPartition>,
-    wanted_asked: bool,
+pub(in crate::consumer) struct OffsetFetches {
+    positions_in_flight: bool,
+    requested: Vec<TopicPartition>,
+    requested_in_flight: bool,
     pub found: Option<Vec<(TopicPartition, Option<OffsetAndMetadata>)>>,
     retry_at: Instant,
     failures: u32,
 }
 
 impl Consumer {
-    pub(in crate::consumer) fn want_committed(&mut self, partitions: &[TopicPartition]) {
-        let questions = &mut self.group_mut().questions;
-        questions.wanted = partitions.to_vec();
-        questions.wanted_asked = false;
-        questions.found = if partitions.is_empty() { Some(Vec::new()) } else { None };
+    pub(in crate::consumer) fn request_committed(&mut self, partitions: &[TopicPartition]) {
+        let fetches = &mut self.group_mut().offset_fetches;
+        fetches.requested = partitions.to_vec();
+        fetches.requested_in_flight = false;
+        fetches.found = if partitions.is_empty() { Some(Vec::new()) } else { None };
     }
 
     /// Fetches the committed offsets of partitions without a position, and those that the application
     /// requested.
-    pub(super) fn send_questions(&mut self, now: Instant, out: &mut Outputs) {
-        let may_ask = self.may_ask_positions();
+    pub(super) fn send_offset_fetches(&mut self, now: Instant, out: &mut Outputs) {
+        let may_fetch = self.may_fetch_positions();
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
-        let asks_positions = may_ask && !group.questions.positions_asked;
-        let asks_wanted = !group.questions.wanted.is_empty() && !group.questions.wanted_asked;
-        if !asks_positions && !asks_wanted {
+        let needs_positions = may_fetch && !group.offset_fetches.positions_in_flight;
+        let needs_requested =
+            !group.offset_fetches.requested.is_empty() && !group.offset_fetches.requested_in_flight;
+        if !needs_positions && !needs_requested {
             return;
         }
-        if group.questions.retry_at > now {
-            return group.wake_at(group.questions.retry_at);
+        if group.offset_fetches.retry_at > now {
+            return group.wake_at(group.offset_fetches.retry_at);
         }
-        if asks_positions {
-            let initializing = |key: &&Key| {
+        if needs_positions {
+            let initializing = |key: &&PartitionKey| {
                 self.partitions.get(key).is_some_and(|state| state.state == FetchState::Initializing)
             };
-            let keys: Vec<Key> = self.unsettled.iter().filter(initializing).copied().collect();
+            let keys: Vec<PartitionKey> = self.unpositioned.iter().filter(initializing).copied().collect();
             if !keys.is_empty() {
                 let partitions: Vec<TopicPartition> =
                     keys.iter().map(|key| self.partitions[key].partition.clone()).collect();
-                if self.send_question(now, &partitions, Asked::Positions(keys), out) {
-                    self.group_mut().questions.positions_asked = true;
+                if self.send_offset_fetch(now, &partitions, OffsetFetchPurpose::Positions(keys), out) {
+                    self.group_mut().offset_fetches.positions_in_flight = true;
                 }
             }
         }
-        if asks_wanted {
-            let wanted = self.group_mut().questions.wanted.clone();
-            if self.send_question(now, &wanted, Asked::Application(wanted.clone()), out) {
-                self.group_mut().questions.wanted_asked = true;
+        if needs_requested {
+            let requested = self.group_mut().offset_fetches.requested.clone();
+            if self.send_offset_fetch(
+                now,
+                &requested,
+                OffsetFetchPurpose::Application(requested.clone()),
+                out,
+            ) {
+                self.group_mut().offset_fetches.requested_in_flight = true;
             }
         }
     }
 
     /// Returns false if no partition lacks a position, or if the member is about to revoke its partitions.
-    fn may_ask_positions(&mut self) -> bool {
-        if self.unsettled.is_empty() {
+    fn may_fetch_positions(&mut self) -> bool {
+        if self.unpositioned.is_empty() {
             return false;
         }
         match &self.group_mut().membership {
             Membership::None => true,
             Membership::Classic(classic) => classic.state == State::Stable,
-            Membership::Modern(modern) => modern.is_member(),
+            Membership::Consumer(modern) => modern.is_member(),
         }
     }
 
-    fn send_question(
+    fn send_offset_fetch(
         &mut self,
         now: Instant,
         partitions: &[TopicPartition],
-        asked: Asked,
+        purpose: OffsetFetchPurpose,
         out: &mut Outputs,
     ) -> bool {
         let Some(node) = self.coordinator(now, out) else { return false };
@@ -129,7 +135,7 @@ impl Consumer {
             }
         }
         let group = self.group.as_ref().expect("only a consumer with a group.id gets here");
-        let is_modern = matches!(group.membership, Membership::Modern(_));
+        let is_modern = matches!(group.membership, Membership::Consumer(_));
         let by_id = is_modern && topics.iter().all(|topic| !topic.topic_id.is_zero());
         let latest = if by_id { i16::MAX } else { LAST_WITH_NAMES };
         let Some(version) = self.net.version(node, ApiKey::OffsetFetch, latest) else {
@@ -150,11 +156,11 @@ impl Consumer {
             ..OffsetFetchRequest::default()
         };
         if version >= FIRST_WITH_GROUPS {
-            let names_member = is_modern && version >= 9 && epoch >= 0;
+            let includes_member = is_modern && version >= 9 && epoch >= 0;
             request.groups = alloc::vec![OffsetFetchRequestGroup {
                 group_id: Cow::Borrowed(&id),
-                member_id: names_member.then_some(Cow::Borrowed(&*member)),
-                member_epoch: if names_member { epoch } else { -1 },
+                member_id: includes_member.then_some(Cow::Borrowed(&*member)),
+                member_epoch: if includes_member { epoch } else { -1 },
                 topics: Some(topics),
             }];
         } else {
@@ -170,28 +176,28 @@ impl Consumer {
             request.group_id = Cow::Borrowed(&id);
             request.topics = Some(topics.into_iter().map(owned).map(old).collect());
         }
-        self.net.send(now, node, &request, SendOptions::at(version), Call::Committed(asked), out);
+        self.net.send(now, node, &request, SendOptions::with_version(version), Call::Committed(purpose), out);
         true
     }
 
-    pub(in crate::consumer) fn committed_done(
+    pub(in crate::consumer) fn on_offset_fetch_completed(
         &mut self,
         now: Instant,
-        asked: &Asked,
-        done: &Done<Call>,
+        purpose: &OffsetFetchPurpose,
+        completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
-        let questions = &mut self.group_mut().questions;
-        match asked {
-            Asked::Positions(_) => questions.positions_asked = false,
-            Asked::Application(_) => questions.wanted_asked = false,
+        let fetches = &mut self.group_mut().offset_fetches;
+        match purpose {
+            OffsetFetchPurpose::Positions(_) => fetches.positions_in_flight = false,
+            OffsetFetchPurpose::Application(_) => fetches.requested_in_flight = false,
         }
-        let result = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<OffsetFetchRequest<'_>>(frame) {
-                Ok(response) => self.committed_answered(now, response, out),
+        let result = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<OffsetFetchRequest<'_>>(frame) {
+                Ok(response) => self.handle_offset_fetch_response(now, response, out),
                 Err(error) => {
-                    self.net.undecodable_answer(now, done.node, ApiKey::OffsetFetch, &error, out);
-                    self.coordinator_lost();
+                    self.net.on_decode_error(now, completion.node, ApiKey::OffsetFetch, &error, out);
+                    self.on_coordinator_lost();
                     Err(ClientError::disconnected(""))
                 }
             },
@@ -199,52 +205,54 @@ impl Consumer {
         };
         match result {
             Ok(found) => {
-                self.group_mut().questions.failures = 0;
-                match asked {
-                    Asked::Positions(keys) => self.begin_at_committed(keys, &found, out),
-                    Asked::Application(wanted) => self.tell_committed(wanted, &found),
+                self.group_mut().offset_fetches.failures = 0;
+                match purpose {
+                    OffsetFetchPurpose::Positions(keys) => self.seek_to_committed(keys, &found, out),
+                    OffsetFetchPurpose::Application(requested) => {
+                        self.complete_committed_request(requested, &found)
+                    }
                 }
             }
             Err(error) => {
                 out.event(|| ClientEvent::RequestFailed { api: "OffsetFetch", error: error.code.name() });
-                self.question_failed(now, error);
+                self.on_offset_fetch_failed(now, error);
             }
         }
     }
 
-    fn question_failed(&mut self, now: Instant, error: ClientError) {
+    fn on_offset_fetch_failed(&mut self, now: Instant, error: ClientError) {
         if !error.code.retriable() && !self.is_stale_epoch(error.code) {
-            self.group_mut().questions.wanted.clear();
+            self.group_mut().offset_fetches.requested.clear();
             return self.fail(error);
         }
         let backoff = self.config.common.retry_backoff;
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
-        let questions = &mut group.questions;
-        questions.retry_at = now + backoff.after(questions.failures, &mut self.rng);
-        questions.failures = questions.failures.saturating_add(1);
+        let fetches = &mut group.offset_fetches;
+        fetches.retry_at = now + backoff.after(fetches.failures, &mut self.rng);
+        fetches.failures = fetches.failures.saturating_add(1);
     }
 
     /// Returns true if a KIP-848 member was fenced or has a new epoch; the request is then retried.
     fn is_stale_epoch(&mut self, error: ErrorCode) -> bool {
-        matches!(self.group_mut().membership, Membership::Modern(_))
+        matches!(self.group_mut().membership, Membership::Consumer(_))
             && matches!(error, ErrorCode::STALE_MEMBER_EPOCH | ErrorCode::UNKNOWN_MEMBER_ID)
     }
 
-    fn committed_answered(
+    fn handle_offset_fetch_response(
         &mut self,
         now: Instant,
         response: OffsetFetchResponse<'_>,
         out: &mut Outputs,
-    ) -> Result<Found, ClientError> {
+    ) -> Result<CommittedOffsets, ClientError> {
         let (error, found) = self.committed_offsets(&response);
         let id = self.group_mut().id.clone();
         match error {
             ErrorCode::NONE => {
-                self.coordinator_answered();
+                self.on_coordinator_response();
                 found
             }
             ErrorCode::COORDINATOR_NOT_AVAILABLE | ErrorCode::NOT_COORDINATOR => {
-                self.coordinator_unknown(now, out);
+                self.mark_coordinator_unknown(now, out);
                 Err(ClientError::from_code(error, None))
             }
             ErrorCode::GROUP_AUTHORIZATION_FAILED => {
@@ -264,15 +272,15 @@ impl Consumer {
     fn committed_offsets(
         &self,
         response: &OffsetFetchResponse<'_>,
-    ) -> (ErrorCode, Result<Found, ClientError>) {
-        let mut found = Found::new();
-        let mut refused = None;
+    ) -> (ErrorCode, Result<CommittedOffsets, ClientError>) {
+        let mut found = CommittedOffsets::new();
+        let mut first_error = None;
         let mut take =
             |name: &Arc<str>, partition: i32, (offset, epoch, metadata, code): (i64, i32, &str, i16)| {
                 let partition = TopicPartition { topic: name.clone(), partition };
                 let error = ErrorCode(code);
                 if error != ErrorCode::NONE {
-                    refused.get_or_insert_with(|| committed_refused(&partition, error));
+                    first_error.get_or_insert_with(|| offset_fetch_error(&partition, error));
                     return;
                 }
                 let leader_epoch = (epoch >= 0).then_some(epoch);
@@ -285,15 +293,15 @@ impl Consumer {
                     let name = match topic.topic_id.is_zero() {
                         true => Some(Arc::from(topic.name.as_ref())),
                         false => {
-                            let index = self.net.metadata.topic_with_id(topic.topic_id);
+                            let index = self.net.metadata.topic_by_id(topic.topic_id);
                             index.map(|index| self.net.metadata.topic(index).name.clone())
                         }
                     };
                     let Some(name) = name else { continue };
                     for p in &topic.partitions {
                         let metadata = p.metadata.as_deref().unwrap_or("");
-                        let told = (p.committed_offset, p.committed_leader_epoch, metadata, p.error_code);
-                        take(&name, p.partition_index, told);
+                        let fields = (p.committed_offset, p.committed_leader_epoch, metadata, p.error_code);
+                        take(&name, p.partition_index, fields);
                     }
                 }
                 ErrorCode(group.error_code)
@@ -303,29 +311,29 @@ impl Consumer {
                     let name = Arc::from(topic.name.as_ref());
                     for p in &topic.partitions {
                         let metadata = p.metadata.as_deref().unwrap_or("");
-                        let told = (p.committed_offset, p.committed_leader_epoch, metadata, p.error_code);
-                        take(&name, p.partition_index, told);
+                        let fields = (p.committed_offset, p.committed_leader_epoch, metadata, p.error_code);
+                        take(&name, p.partition_index, fields);
                     }
                 }
                 ErrorCode(response.error_code)
             }
         };
-        (error, refused.map_or(Ok(found), Err))
+        (error, first_error.map_or(Ok(found), Err))
     }
 
     /// Seeks partitions to their committed offsets, or resets them according to `auto.offset.reset`.
-    fn begin_at_committed(&mut self, keys: &[Key], found: &Found, out: &mut Outputs) {
+    fn seek_to_committed(&mut self, keys: &[PartitionKey], found: &CommittedOffsets, out: &mut Outputs) {
         let mut undefined = Vec::new();
         let mutants = self.config.common.mutants;
         for &key in keys {
-            let current = LeaderAndEpoch::of(self.net.metadata.partition(key.0, key.1));
+            let current = LeaderAndEpoch::from_partition(self.net.metadata.partition(key.0, key.1));
             let Some(state) = self.partitions.get_mut(&key) else { continue };
             if state.state != FetchState::Initializing {
                 continue;
             }
             // A partition missing from the response stays uninitialized.
             let Some(committed) = found.get(&state.partition) else { continue };
-            match (committed, ResetTo::of(self.config.reset)) {
+            match (committed, ResetTo::from_policy(self.config.reset)) {
                 (Some(committed), _) => {
                     let (offset, epoch) = (committed.offset, committed.leader_epoch);
                     state.seek(Position {
@@ -335,32 +343,32 @@ impl Consumer {
                     });
                     // The leader may have lost the committed offset, so the position is validated if an epoch
                     // was committed.
-                    state.leader_is(current, mutants);
+                    state.update_leader(current, mutants);
                     let (partition, reason) = (state.partition.clone(), ResetReason::Committed);
                     out.event(|| ClientEvent::PositionReset { partition, from: None, to: offset, reason });
                 }
                 (None, Some(to)) => state.reset(to, ResetReason::Start),
                 (None, None) => undefined.push(format!("{}", state.partition)),
             }
-            self.changed(key);
+            self.on_partition_changed(key);
         }
         if !undefined.is_empty() {
-            self.no_offset(&undefined);
+            self.fail_with_no_offset(&undefined);
         }
     }
 
-    fn tell_committed(&mut self, wanted: &[TopicPartition], found: &Found) {
-        let questions = &mut self.group_mut().questions;
-        if questions.wanted == wanted {
-            questions.wanted.clear();
-            let answer =
+    fn complete_committed_request(&mut self, requested: &[TopicPartition], found: &CommittedOffsets) {
+        let fetches = &mut self.group_mut().offset_fetches;
+        if fetches.requested == requested {
+            fetches.requested.clear();
+            let entry =
                 |partition: &TopicPartition| (partition.clone(), found.get(partition).cloned().flatten());
-            questions.found = Some(wanted.iter().map(answer).collect());
+            fetches.found = Some(requested.iter().map(entry).collect());
         }
     }
 }
 
-fn committed_refused(partition: &TopicPartition, error: ErrorCode) -> ClientError {
+fn offset_fetch_error(partition: &TopicPartition, error: ErrorCode) -> ClientError {
     match error {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
             ClientError::kafka(format!("Topic or Partition {partition} does not exist"))

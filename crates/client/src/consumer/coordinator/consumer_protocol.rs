@@ -17,10 +17,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use rand_core::Rng as _;
-use wire::drive::{Instant, Nanos, Now};
 use wire::error::ErrorCode;
 use wire::messages::consumer_group_heartbeat_request::{ConsumerGroupHeartbeatRequest, TopicPartitions};
 use wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Uuid};
 
@@ -28,12 +28,12 @@ use super::super::group::Subscription;
 use super::super::{Call, Consumer};
 use super::Membership;
 use super::classic::Generation;
-use super::commit::{Purpose, commit_failed};
+use super::commit::{CommitPurpose, commit_failed};
 use crate::Rng;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
+use crate::net::{Completion, Outcome, SendOptions};
 
 /// Special member epochs: joining, leaving, and leaving as a static member that may return.
 const JOIN_EPOCH: i32 = 0;
@@ -59,34 +59,34 @@ pub(in crate::consumer) enum State {
 
 /// Progress of the commit that precedes the next assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Reconciling {
-    No,
+enum ReconcileState {
+    Idle,
     /// Offsets are being committed.
-    Committing(Local),
+    Committing(LocalAssignment),
     /// The commit has succeeded or finally failed.
-    Committed(Local),
+    Committed(LocalAssignment),
 }
 
 /// An assignment with a local epoch, so that receiving the same partitions again also counts as a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Local {
+struct LocalAssignment {
     epoch: u64,
     partitions: SortedMap<Uuid, SortedSet<i32>>,
 }
 
 /// Heartbeat fields that were already sent and can be omitted.
 #[derive(Clone, Debug, Default)]
-struct Sent {
+struct SentFields {
     timeout: bool,
     topics: Option<Arc<SortedSet<Arc<str>>>>,
     pattern: Option<Arc<str>>,
     assignor: bool,
-    assignment: Option<Option<Local>>,
+    assignment: Option<Option<LocalAssignment>>,
 }
 
 /// Kind of a heartbeat request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::consumer) enum Beat {
+pub(in crate::consumer) enum HeartbeatKind {
     /// Regular heartbeat, with the member's join count when it was sent.
     Member(u32),
     /// Leaves the group; the member is gone regardless of the response.
@@ -95,14 +95,14 @@ pub(in crate::consumer) enum Beat {
 
 /// State of a member or prospective member of a KIP-848 group.
 #[derive(Clone, Debug)]
-pub(in crate::consumer) struct Modern {
+pub(in crate::consumer) struct ConsumerMember {
     member: Arc<str>,
     epoch: i32,
     state: State,
-    current: Option<Local>,
-    target: Option<Local>,
-    reconciling: Reconciling,
-    sent: Sent,
+    current: Option<LocalAssignment>,
+    target: Option<LocalAssignment>,
+    reconciling: ReconcileState,
+    sent: SentFields,
     in_flight: bool,
     interval: Nanos,
     heartbeat_at: Instant,
@@ -113,8 +113,8 @@ pub(in crate::consumer) struct Modern {
     joins: u32,
 }
 
-impl Modern {
-    pub fn new(rng: &mut Rng) -> Modern {
+impl ConsumerMember {
+    pub fn new(rng: &mut Rng) -> ConsumerMember {
         let member = loop {
             let mut bytes = [0; 16];
             rng.fill_bytes(&mut bytes);
@@ -124,14 +124,14 @@ impl Modern {
                 break text;
             }
         };
-        Modern {
+        ConsumerMember {
             member: member.into(),
             epoch: JOIN_EPOCH,
             state: State::Unsubscribed,
             current: None,
             target: None,
-            reconciling: Reconciling::No,
-            sent: Sent::default(),
+            reconciling: ReconcileState::Idle,
+            sent: SentFields::default(),
             in_flight: false,
             interval: Nanos::ZERO,
             heartbeat_at: Instant(0),
@@ -153,19 +153,20 @@ impl Modern {
     }
 
     /// Returns the member id and, for a member, its epoch.
-    pub fn commit_as(&self, _purpose: Purpose) -> Result<Generation, ClientError> {
+    pub fn generation_for_commit(&self, _purpose: CommitPurpose) -> Result<Generation, ClientError> {
         let id = if self.is_member() { self.epoch } else { Generation::NO_ID };
         Ok(Generation { id, member: self.member.clone(), protocol: None })
     }
 
-    pub fn committed_before_revocation(&mut self) {
-        if let Reconciling::Committing(resolved) = core::mem::replace(&mut self.reconciling, Reconciling::No)
+    pub fn on_revocation_commit_completed(&mut self) {
+        if let ReconcileState::Committing(resolved) =
+            core::mem::replace(&mut self.reconciling, ReconcileState::Idle)
         {
-            self.reconciling = Reconciling::Committed(resolved);
+            self.reconciling = ReconcileState::Committed(resolved);
         }
     }
 
-    fn is_out(&self) -> bool {
+    fn is_inactive(&self) -> bool {
         matches!(self.state, State::Unsubscribed | State::Stale | State::Fatal)
     }
 
@@ -173,79 +174,80 @@ impl Modern {
         self.current == self.target
     }
 
-    fn begin_joining(&mut self) {
+    fn start_joining(&mut self) {
         self.epoch = JOIN_EPOCH;
         self.state = State::Joining;
         self.joins = self.joins.wrapping_add(1);
         self.in_flight = false;
         self.target = None;
-        self.reconciling = Reconciling::No;
+        self.reconciling = ReconcileState::Idle;
         self.retry_at = Instant(0);
         self.failures = 0;
     }
 
     fn clear_assignment(&mut self) {
         (self.current, self.target) = (None, None);
-        self.reconciling = Reconciling::No;
+        self.reconciling = ReconcileState::Idle;
     }
 }
 
 impl Consumer {
-    fn modern(&mut self) -> &mut Modern {
-        self.group_mut().modern()
+    fn consumer_member(&mut self) -> &mut ConsumerMember {
+        self.group_mut().consumer_member()
     }
 
     /// Runs the membership part of a poll. Returns true if offsets may be committed.
-    pub(super) fn poll_modern(&mut self, now: Now, out: &mut Outputs) -> bool {
+    pub(super) fn poll_consumer_protocol(&mut self, now: Now, out: &mut Outputs) -> bool {
         // A client-side pattern can be resolved only once there is metadata.
         let is_known = self.pattern.is_none() || self.net.metadata.updates() > 0;
-        let modern = self.modern();
-        if modern.state == State::Stale {
-            modern.begin_joining();
+        let membership = self.consumer_member();
+        if membership.state == State::Stale {
+            membership.start_joining();
         }
         if is_known
-            && core::mem::take(&mut modern.subscription_changed)
-            && modern.state == State::Unsubscribed
+            && core::mem::take(&mut membership.subscription_changed)
+            && membership.state == State::Unsubscribed
         {
-            modern.begin_joining();
+            membership.start_joining();
         }
         self.reconcile(now.mono, true, out);
         true
     }
 
     /// Sends heartbeats and reconciles the assignment they returned.
-    pub(super) fn drive_modern(&mut self, now: Instant, out: &mut Outputs) {
+    pub(super) fn drive_consumer_protocol(&mut self, now: Instant, out: &mut Outputs) {
         self.reconcile(now, false, out);
-        if self.modern().is_out() {
+        if self.consumer_member().is_inactive() {
             return;
         }
         let group = self.group_mut();
-        if group.poll_until.is_some_and(|until| until <= now) {
-            group.poll_until = None;
-            return self.leave_for_now(now, out);
+        if group.poll_deadline.is_some_and(|deadline| deadline <= now) {
+            group.poll_deadline = None;
+            return self.leave_on_poll_timeout(now, out);
         }
-        if let Some(until) = group.poll_until {
-            group.wake_at(until);
+        if let Some(deadline) = group.poll_deadline {
+            group.wake_at(deadline);
         }
-        let modern = group.modern();
-        if modern.in_flight {
+        let membership = group.consumer_member();
+        if membership.in_flight {
             return;
         }
-        let at_once = matches!(modern.state, State::Joining | State::Acknowledging);
-        let due = if at_once { modern.retry_at } else { modern.heartbeat_at.max(modern.retry_at) };
+        let immediate = matches!(membership.state, State::Joining | State::Acknowledging);
+        let due =
+            if immediate { membership.retry_at } else { membership.heartbeat_at.max(membership.retry_at) };
         if due > now {
             return group.wake_at(due);
         }
         // Without a connection, the connection event wakes the consumer.
         if let Some(node) = self.coordinator(now, out) {
-            let joins = self.modern().joins;
-            self.send_consumer_heartbeat(now, node, Beat::Member(joins), out);
+            let joins = self.consumer_member().joins;
+            self.send_consumer_heartbeat(now, node, HeartbeatKind::Member(joins), out);
         }
     }
 
     // --- heartbeats
 
-    fn send_consumer_heartbeat(&mut self, now: Instant, node: i32, beat: Beat, out: &mut Outputs) {
+    fn send_consumer_heartbeat(&mut self, now: Instant, node: i32, kind: HeartbeatKind, out: &mut Outputs) {
         let Some(version) = self.net.version(node, ApiKey::ConsumerGroupHeartbeat, i16::MAX) else {
             let error = ClientError::unsupported_version(
                 "The cluster doesn't yet support the new consumer group protocol. Set group.protocol=classic to revert \
@@ -261,97 +263,104 @@ impl Consumer {
             Some(Subscription::BrokerPattern(pattern)) => Some(pattern.as_str().into()),
             _ => None,
         };
-        let modern = group.modern();
-        let leaves = beat == Beat::Leave;
-        let joins = !leaves && modern.state == State::Joining;
-        let member = modern.member.clone();
+        let membership = group.consumer_member();
+        let is_leaving = kind == HeartbeatKind::Leave;
+        let is_joining = !is_leaving && membership.state == State::Joining;
+        let member = membership.member.clone();
         let mut request = ConsumerGroupHeartbeatRequest {
             group_id: Cow::Borrowed(&id),
             member_id: Cow::Borrowed(&member),
-            member_epoch: modern.epoch,
+            member_epoch: membership.epoch,
             instance_id: instance.as_deref().map(Cow::Borrowed),
             rebalance_timeout_ms: -1,
             ..ConsumerGroupHeartbeatRequest::default()
         };
-        if !leaves {
-            let sent = &mut modern.sent;
-            if joins {
+        if !is_leaving {
+            let sent = &mut membership.sent;
+            if is_joining {
                 request.rack_id = rack.as_deref().map(Cow::Borrowed);
             }
-            if joins || !core::mem::replace(&mut sent.timeout, true) {
+            if is_joining || !core::mem::replace(&mut sent.timeout, true) {
                 request.rebalance_timeout_ms = timeout;
             }
-            if joins
+            if is_joining
                 || sent.topics.as_ref().is_none_or(|known| !Arc::ptr_eq(known, &topics) && *known != topics)
             {
                 request.subscribed_topic_names =
                     Some(topics.iter().map(|topic| Cow::Borrowed(&**topic)).collect());
                 sent.topics = Some(topics.clone());
             }
-            if joins && pattern.is_some() || sent.pattern != pattern {
+            if is_joining && pattern.is_some() || sent.pattern != pattern {
                 request.subscribed_topic_regex = Some(Cow::Borrowed(pattern.as_deref().unwrap_or("")));
                 sent.pattern = pattern.clone();
             }
             if let Some(assignor) = &assignor
-                && (joins || !core::mem::replace(&mut sent.assignor, true))
+                && (is_joining || !core::mem::replace(&mut sent.assignor, true))
             {
                 request.server_assignor = Some(Cow::Borrowed(&**assignor));
             }
-            if joins || sent.assignment.as_ref() != Some(&modern.current) {
-                request.topic_partitions = Some(topic_partitions(modern.current.as_ref()));
-                sent.assignment = Some(modern.current.clone());
+            if is_joining || sent.assignment.as_ref() != Some(&membership.current) {
+                request.topic_partitions = Some(topic_partitions(membership.current.as_ref()));
+                sent.assignment = Some(membership.current.clone());
             }
             sent.timeout = true;
             sent.assignor = true;
-            if modern.state == State::Acknowledging {
-                modern.state = if modern.is_reconciled() { State::Stable } else { State::Reconciling };
+            if membership.state == State::Acknowledging {
+                membership.state =
+                    if membership.is_reconciled() { State::Stable } else { State::Reconciling };
             }
-            modern.in_flight = true;
-            modern.heartbeat_at = now + modern.interval;
+            membership.in_flight = true;
+            membership.heartbeat_at = now + membership.interval;
         }
-        let call = Call::ConsumerHeartbeat(beat);
-        self.net.send(now, node, &request, SendOptions::at(version), call, out);
+        let call = Call::ConsumerHeartbeat(kind);
+        self.net.send(now, node, &request, SendOptions::with_version(version), call, out);
     }
 
-    pub(in crate::consumer) fn consumer_heartbeat_done(
+    pub(in crate::consumer) fn on_consumer_heartbeat_completed(
         &mut self,
         now: Instant,
-        beat: Beat,
-        done: &Done<Call>,
+        kind: HeartbeatKind,
+        completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
-        let modern = self.modern();
-        if beat != Beat::Member(modern.joins) {
+        let membership = self.consumer_member();
+        if kind != HeartbeatKind::Member(membership.joins) {
             return;
         }
-        modern.in_flight = false;
-        let result = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<ConsumerGroupHeartbeatRequest<'_>>(frame) {
-                Ok(response) => return self.consumer_heartbeat_answered(now, &response, out),
+        membership.in_flight = false;
+        let result = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<ConsumerGroupHeartbeatRequest<'_>>(frame) {
+                Ok(response) => return self.handle_consumer_heartbeat_response(now, &response, out),
                 Err(error) => {
-                    self.net.undecodable_answer(now, done.node, ApiKey::ConsumerGroupHeartbeat, &error, out);
-                    self.coordinator_lost();
+                    self.net.on_decode_error(
+                        now,
+                        completion.node,
+                        ApiKey::ConsumerGroupHeartbeat,
+                        &error,
+                        out,
+                    );
+                    self.on_coordinator_lost();
                     ErrorCode::NETWORK_EXCEPTION
                 }
             },
             outcome => self.coordinator_disconnected(outcome).code,
         };
         out.event(|| ClientEvent::RequestFailed { api: "ConsumerGroupHeartbeat", error: result.name() });
-        self.heartbeat_again(now);
+        self.schedule_heartbeat_retry(now);
     }
 
     /// Schedules a full heartbeat, with all fields, after a backoff.
-    fn heartbeat_again(&mut self, now: Instant) {
+    fn schedule_heartbeat_retry(&mut self, now: Instant) {
         let backoff = self.config.common.retry_backoff;
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
-        let modern = group.modern();
-        modern.sent = Sent::default();
-        modern.heartbeat_at = now;
-        modern.retry_at = now + backoff.after(modern.failures, &mut self.rng);
-        modern.failures = modern.failures.saturating_add(1);
+        let membership = group.consumer_member();
+        membership.sent = SentFields::default();
+        membership.heartbeat_at = now;
+        membership.retry_at = now + backoff.after(membership.failures, &mut self.rng);
+        membership.failures = membership.failures.saturating_add(1);
     }
 
-    fn consumer_heartbeat_answered(
+    fn handle_consumer_heartbeat_response(
         &mut self,
         now: Instant,
         response: &ConsumerGroupHeartbeatResponse<'_>,
@@ -359,36 +368,36 @@ impl Consumer {
     ) {
         let error = ErrorCode(response.error_code);
         if error != ErrorCode::NONE {
-            return self.consumer_heartbeat_refused(now, error, response.error_message.as_deref(), out);
+            return self.handle_consumer_heartbeat_error(now, error, response.error_message.as_deref(), out);
         }
-        self.coordinator_answered();
-        let modern = self.modern();
+        self.on_coordinator_response();
+        let membership = self.consumer_member();
         let interval = Nanos::from_millis(response.heartbeat_interval_ms.max(0) as u64);
-        modern.failures = 0;
-        modern.retry_at = now;
-        if modern.interval != interval {
-            modern.interval = interval;
-            modern.heartbeat_at = now + interval;
+        membership.failures = 0;
+        membership.retry_at = now;
+        if membership.interval != interval {
+            membership.interval = interval;
+            membership.heartbeat_at = now + interval;
         }
         // Response to a heartbeat sent before the member left or rejoined.
-        if modern.is_out() || response.member_epoch < 0 {
+        if membership.is_inactive() || response.member_epoch < 0 {
             return;
         }
         if let Some(member) = response.member_id.as_deref().filter(|member| !member.is_empty()) {
-            modern.member = member.into();
+            membership.member = member.into();
         }
         let epoch_changed =
-            core::mem::replace(&mut modern.epoch, response.member_epoch) != response.member_epoch;
-        let (epoch, member) = (modern.epoch, modern.member.clone());
+            core::mem::replace(&mut membership.epoch, response.member_epoch) != response.member_epoch;
+        let (epoch, member) = (membership.epoch, membership.member.clone());
         if epoch_changed && epoch > 0 {
             let group = self.group_mut();
             (group.metadata.generation, group.metadata.member) = (epoch, member);
-            self.tell_joined(out);
+            self.emit_joined(out);
         }
         let Some(assignment) = &response.assignment else {
-            let modern = self.modern();
-            if modern.state == State::Joining {
-                modern.state = State::Stable;
+            let membership = self.consumer_member();
+            if membership.state == State::Joining {
+                membership.state = State::Stable;
             }
             return;
         };
@@ -396,19 +405,19 @@ impl Consumer {
         for topic in &assignment.topic_partitions {
             partitions.insert(topic.topic_id, topic.partitions.iter().copied().collect());
         }
-        let modern = self.modern();
-        if modern.target.as_ref().is_none_or(|target| target.partitions != partitions) {
-            let epoch = modern.target.as_ref().map_or(0, |target| target.epoch + 1);
-            modern.target = Some(Local { epoch, partitions });
+        let membership = self.consumer_member();
+        if membership.target.as_ref().is_none_or(|target| target.partitions != partitions) {
+            let epoch = membership.target.as_ref().map_or(0, |target| target.epoch + 1);
+            membership.target = Some(LocalAssignment { epoch, partitions });
         }
-        if !modern.is_reconciled() {
-            modern.state = State::Reconciling;
-        } else if matches!(modern.state, State::Reconciling | State::Joining) {
-            modern.state = State::Stable;
+        if !membership.is_reconciled() {
+            membership.state = State::Reconciling;
+        } else if matches!(membership.state, State::Reconciling | State::Joining) {
+            membership.state = State::Stable;
         }
     }
 
-    fn consumer_heartbeat_refused(
+    fn handle_consumer_heartbeat_error(
         &mut self,
         now: Instant,
         error: ErrorCode,
@@ -416,17 +425,17 @@ impl Consumer {
         out: &mut Outputs,
     ) {
         out.event(|| ClientEvent::RequestFailed { api: "ConsumerGroupHeartbeat", error: error.name() });
-        self.heartbeat_again(now);
+        self.schedule_heartbeat_retry(now);
         match error {
             ErrorCode::NOT_COORDINATOR | ErrorCode::COORDINATOR_NOT_AVAILABLE => {
-                self.coordinator_unknown(now, out);
-                self.modern().retry_at = now;
+                self.mark_coordinator_unknown(now, out);
+                self.consumer_member().retry_at = now;
             }
             ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => {}
             ErrorCode::FENCED_MEMBER_EPOCH | ErrorCode::UNKNOWN_MEMBER_ID => {
-                if !self.modern().is_out() {
-                    self.lose_everything(out);
-                    self.modern().begin_joining();
+                if !self.consumer_member().is_inactive() {
+                    self.lose_all_partitions(out);
+                    self.consumer_member().start_joining();
                 }
             }
             ErrorCode::GROUP_AUTHORIZATION_FAILED => {
@@ -443,56 +452,56 @@ impl Consumer {
     }
 
     fn become_fatal(&mut self, error: ClientError, out: &mut Outputs) {
-        if !self.modern().is_out() {
-            self.lose_everything(out);
+        if !self.consumer_member().is_inactive() {
+            self.lose_all_partitions(out);
         }
-        self.modern().state = State::Fatal;
+        self.consumer_member().state = State::Fatal;
         self.fail(error);
     }
 
-    fn lose_everything(&mut self, out: &mut Outputs) {
+    fn lose_all_partitions(&mut self, out: &mut Outputs) {
         let owned = self.owned();
-        self.give_up(owned, true, out);
-        let modern = self.modern();
-        modern.clear_assignment();
-        modern.epoch = JOIN_EPOCH;
+        self.revoke(owned, true, out);
+        let membership = self.consumer_member();
+        membership.clear_assignment();
+        membership.epoch = JOIN_EPOCH;
     }
 
     // --- reconciliation
 
     /// Moves towards the target assignment as far as is possible now.
     fn reconcile(&mut self, now: Instant, in_poll: bool, out: &mut Outputs) {
-        if self.modern().state != State::Reconciling {
+        if self.consumer_member().state != State::Reconciling {
             return;
         }
-        match core::mem::replace(&mut self.modern().reconciling, Reconciling::No) {
-            Reconciling::Committed(resolved) if in_poll => self.take_assignment(now, resolved, out),
-            waiting @ (Reconciling::Committing(_) | Reconciling::Committed(_)) => {
-                self.modern().reconciling = waiting
+        match core::mem::replace(&mut self.consumer_member().reconciling, ReconcileState::Idle) {
+            ReconcileState::Committed(resolved) if in_poll => self.apply_assignment(now, resolved, out),
+            waiting @ (ReconcileState::Committing(_) | ReconcileState::Committed(_)) => {
+                self.consumer_member().reconciling = waiting
             }
             // A rebalance listener runs in the application's poll, and no assignment is applied before it has
             // run.
-            Reconciling::No if !in_poll && self.has_listener() => {}
-            Reconciling::No => self.begin_reconciling(now, in_poll, out),
+            ReconcileState::Idle if !in_poll && self.has_listener() => {}
+            ReconcileState::Idle => self.start_reconciling(now, in_poll, out),
         }
     }
 
-    fn begin_reconciling(&mut self, now: Instant, in_poll: bool, out: &mut Outputs) {
+    fn start_reconciling(&mut self, now: Instant, in_poll: bool, out: &mut Outputs) {
         let resolved = self.resolve_target();
-        let modern = self.modern();
-        if modern.current.as_ref().is_some_and(|current| current.partitions == resolved.partitions) {
+        let membership = self.consumer_member();
+        if membership.current.as_ref().is_some_and(|current| current.partitions == resolved.partitions) {
             // The resolvable part of the target equals the current assignment, so that part can be
             // acknowledged.
-            if modern.current.as_ref() != Some(&resolved) {
-                modern.current = Some(resolved);
-                modern.state = State::Acknowledging;
+            if membership.current.as_ref() != Some(&resolved) {
+                membership.current = Some(resolved);
+                membership.state = State::Acknowledging;
             }
             return;
         }
         if !in_poll {
             return;
         }
-        let assigned = self.named(&resolved);
+        let assigned = self.named_partitions(&resolved);
         let keys: Vec<_> = self
             .partitions
             .iter()
@@ -501,115 +510,121 @@ impl Consumer {
             .collect();
         self.mark_pending_revocation(keys.into_iter());
         if !self.config.auto_commit {
-            return self.take_assignment(now, resolved, out);
+            return self.apply_assignment(now, resolved, out);
         }
-        self.modern().reconciling = Reconciling::Committing(resolved);
+        self.consumer_member().reconciling = ReconcileState::Committing(resolved);
         let offsets = self.all_consumed();
-        self.begin_commit(now, Purpose::Prepare, offsets, out);
-        if let Reconciling::Committed(resolved) = self.modern().reconciling.clone() {
-            self.modern().reconciling = Reconciling::No;
-            self.take_assignment(now, resolved, out);
+        self.start_commit(now, CommitPurpose::Prepare, offsets, out);
+        if let ReconcileState::Committed(resolved) = self.consumer_member().reconciling.clone() {
+            self.consumer_member().reconciling = ReconcileState::Idle;
+            self.apply_assignment(now, resolved, out);
         }
     }
 
     /// Returns the part of the target whose topic names are known, and requests metadata for the rest.
-    fn resolve_target(&mut self) -> Local {
-        let Some(target) = self.modern().target.clone() else { return Local::default() };
-        let mut resolved = Local { epoch: target.epoch, ..Local::default() };
+    fn resolve_target(&mut self) -> LocalAssignment {
+        let Some(target) = self.consumer_member().target.clone() else { return LocalAssignment::default() };
+        let mut resolved = LocalAssignment { epoch: target.epoch, ..LocalAssignment::default() };
         let mut unknown = Vec::new();
         for (id, partitions) in target.partitions {
-            match self.net.metadata.topic_with_id(id) {
+            match self.net.metadata.topic_by_id(id) {
                 Some(_) => drop(resolved.partitions.insert(id, partitions)),
                 None => unknown.push(id),
             }
         }
         if !unknown.is_empty() {
-            self.net.metadata.want_ids(&unknown);
+            self.net.metadata.request_ids(&unknown);
         }
         resolved
     }
 
-    fn named(&self, assignment: &Local) -> Vec<TopicPartition> {
-        let mut named = Vec::new();
+    fn named_partitions(&self, assignment: &LocalAssignment) -> Vec<TopicPartition> {
+        let mut named_partitions = Vec::new();
         for (&id, partitions) in &assignment.partitions {
-            let Some(index) = self.net.metadata.topic_with_id(id) else { continue };
+            let Some(index) = self.net.metadata.topic_by_id(id) else { continue };
             let topic = &self.net.metadata.topic(index).name;
-            named.extend(partitions.iter().map(|&p| TopicPartition { topic: topic.clone(), partition: p }));
+            named_partitions
+                .extend(partitions.iter().map(|&p| TopicPartition { topic: topic.clone(), partition: p }));
         }
-        named.sort_unstable();
-        named
+        named_partitions.sort_unstable();
+        named_partitions
     }
 
     /// Applies `resolved` even if a newer target has arrived: Kafka's consumer also applies the old one
     /// first, then the new one.
-    fn take_assignment(&mut self, now: Instant, resolved: Local, out: &mut Outputs) {
-        let (assigned, owned) = (self.named(&resolved), self.owned());
+    fn apply_assignment(&mut self, now: Instant, resolved: LocalAssignment, out: &mut Outputs) {
+        let (assigned, owned) = (self.named_partitions(&resolved), self.owned());
         let is_lost = |partition: &&TopicPartition| assigned.binary_search(partition).is_err();
         let revoked = owned.iter().filter(is_lost).cloned().collect();
-        self.give_up(revoked, false, out);
+        self.revoke(revoked, false, out);
         let added = assigned.into_iter().filter(|partition| owned.binary_search(partition).is_err());
         let added: Vec<_> = added.collect();
-        let outdated = self.no_longer_wanted(&resolved, &added);
-        self.take_over(added, outdated, out);
+        let outdated = self.missing_from_target(&resolved, &added);
+        self.add_assigned(added, outdated, out);
         let interval = self.config.auto_commit_interval;
         self.group_mut().auto_commit_at = now + interval;
-        let modern = self.modern();
-        modern.current = Some(resolved);
-        modern.state = State::Acknowledging;
+        let membership = self.consumer_member();
+        membership.current = Some(resolved);
+        membership.state = State::Acknowledging;
     }
 
     /// Returns those of `added` that are missing from a newer target.
-    fn no_longer_wanted(&mut self, resolved: &Local, added: &[TopicPartition]) -> Vec<TopicPartition> {
-        let Some(target) = self.modern().target.clone().filter(|target| target.epoch != resolved.epoch)
+    fn missing_from_target(
+        &mut self,
+        resolved: &LocalAssignment,
+        added: &[TopicPartition],
+    ) -> Vec<TopicPartition> {
+        let Some(target) =
+            self.consumer_member().target.clone().filter(|target| target.epoch != resolved.epoch)
         else {
             return Vec::new();
         };
-        let wanted = self.named(&target);
+        let wanted = self.named_partitions(&target);
         added.iter().filter(|partition| wanted.binary_search(partition).is_err()).cloned().collect()
     }
 
     // --- leaving
 
     /// Leaves the group until the next poll, because `max.poll.interval.ms` has expired.
-    fn leave_for_now(&mut self, now: Instant, out: &mut Outputs) {
+    fn leave_on_poll_timeout(&mut self, now: Instant, out: &mut Outputs) {
         let text = "Consumer poll timeout has expired. This means the time between subsequent calls to poll() was \
                     longer than the configured max.poll.interval.ms, which typically implies that the poll loop is \
                     spending too much time processing messages. You can address this either by increasing \
                     max.poll.interval.ms or by reducing the maximum size of batches returned in poll() with \
                     max.poll.records.";
         out.event(|| ClientEvent::Warning { text: text.into() });
-        self.send_leaving(now, out);
-        self.lose_everything(out);
-        let modern = self.modern();
-        modern.state = State::Stale;
-        modern.sent = Sent::default();
+        self.send_leave_heartbeat(now, out);
+        self.lose_all_partitions(out);
+        let membership = self.consumer_member();
+        membership.state = State::Stale;
+        membership.sent = SentFields::default();
     }
 
-    fn send_leaving(&mut self, now: Instant, out: &mut Outputs) {
+    fn send_leave_heartbeat(&mut self, now: Instant, out: &mut Outputs) {
         let group = self.group_mut();
         let epoch = if group.instance.is_some() { LEAVE_STATIC_EPOCH } else { LEAVE_EPOCH };
-        group.modern().epoch = epoch;
+        group.consumer_member().epoch = epoch;
         if let Some(node) = self.coordinator(now, out) {
-            self.send_consumer_heartbeat(now, node, Beat::Leave, out);
+            self.send_consumer_heartbeat(now, node, HeartbeatKind::Leave, out);
         }
     }
 
-    pub(super) fn leave_modern(&mut self, now: Instant, out: &mut Outputs) {
-        let modern = self.modern();
-        let (is_out, is_lost) = (modern.is_out(), !modern.is_member());
+    pub(super) fn leave_consumer_group(&mut self, now: Instant, out: &mut Outputs) {
+        let membership = self.consumer_member();
+        let (is_inactive, is_lost) = (membership.is_inactive(), !membership.is_member());
         let owned = self.owned();
-        self.give_up(owned, is_lost, out);
-        if !is_out {
-            self.send_leaving(now, out);
+        self.revoke(owned, is_lost, out);
+        if !is_inactive {
+            self.send_leave_heartbeat(now, out);
         }
-        let modern = self.modern();
-        modern.clear_assignment();
-        modern.state = State::Unsubscribed;
+        let membership = self.consumer_member();
+        membership.clear_assignment();
+        membership.state = State::Unsubscribed;
     }
 
     // --- commits
 
-    pub(super) fn modern_commit_refused(
+    pub(super) fn handle_consumer_commit_error(
         &mut self,
         now: Instant,
         error: ErrorCode,
@@ -623,7 +638,7 @@ impl Consumer {
             ErrorCode::COORDINATOR_NOT_AVAILABLE
             | ErrorCode::NOT_COORDINATOR
             | ErrorCode::REQUEST_TIMED_OUT => {
-                self.coordinator_unknown(now, out);
+                self.mark_coordinator_unknown(now, out);
                 ClientError::from_code(error, None)
             }
             ErrorCode::OFFSET_METADATA_TOO_LARGE
@@ -651,13 +666,15 @@ impl Consumer {
     pub(super) fn is_stale_and_has_epoch(&self, error: ErrorCode) -> bool {
         let group = self.group.as_ref().expect("only a consumer with a group.id gets here");
         match &group.membership {
-            Membership::Modern(modern) => error == ErrorCode::STALE_MEMBER_EPOCH && modern.is_member(),
+            Membership::Consumer(membership) => {
+                error == ErrorCode::STALE_MEMBER_EPOCH && membership.is_member()
+            }
             _ => false,
         }
     }
 }
 
-fn topic_partitions(assignment: Option<&Local>) -> Vec<TopicPartitions> {
+fn topic_partitions(assignment: Option<&LocalAssignment>) -> Vec<TopicPartitions> {
     let topic = |(&topic_id, partitions): (&Uuid, &SortedSet<i32>)| TopicPartitions {
         topic_id,
         partitions: partitions.iter().copied().collect(),

@@ -14,8 +14,8 @@ mod close;
 pub(super) mod commit;
 pub(super) mod committed;
 pub(super) mod consumer_protocol;
-mod finder;
 mod join;
+mod lookup;
 #[cfg(test)]
 mod tests;
 
@@ -24,29 +24,29 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Now};
 use wire::error::ErrorCode;
+use wire::sans_io::{Instant, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::group::{GroupMetadata, Subscription};
-use super::{Consumer, Key};
+use super::{Consumer, PartitionKey};
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
-use crate::net::sooner;
-use classic::Classic;
-use close::Closing;
+use crate::net::min_deadline;
+use classic::ClassicMember;
+use close::CloseState;
 use commit::Commits;
-use committed::Questions;
-use consumer_protocol::Modern;
-use finder::Finder;
+use committed::OffsetFetches;
+use consumer_protocol::ConsumerMember;
+use lookup::CoordinatorLookup;
 
 /// Group-related state of a consumer.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub id: Arc<str>,
     pub instance: Option<Arc<str>>,
-    pub finder: Finder,
+    pub lookup: CoordinatorLookup,
     pub subscription: Option<Subscription>,
     /// Topics that the subscription resolves to.
     pub topics: Arc<SortedSet<Arc<str>>>,
@@ -54,15 +54,15 @@ pub(super) struct Group {
     /// Identity of the member as of its last rebalance.
     pub metadata: GroupMetadata,
     /// Revoked or lost partitions; `None` unless the application tracks them.
-    pub given_up: Option<Vec<TopicPartition>>,
+    pub revoked: Option<Vec<TopicPartition>>,
     /// True while the application is in `poll`.
     pub in_poll: bool,
     /// Time by which the application must poll again; `None` while it is in `poll`.
-    pub poll_until: Option<Instant>,
+    pub poll_deadline: Option<Instant>,
     pub commits: Commits,
-    pub questions: Questions,
+    pub offset_fetches: OffsetFetches,
     pub auto_commit_at: Instant,
-    pub closing: Closing,
+    pub close_state: CloseState,
     /// Metadata version against which the subscription was last resolved.
     pub metadata_seen: u64,
     pub deadline: Option<Instant>,
@@ -72,8 +72,8 @@ pub(super) struct Group {
 pub(super) enum Membership {
     /// Partitions are assigned manually; the group is used only for commits.
     None,
-    Classic(Classic),
-    Modern(Modern),
+    Classic(ClassicMember),
+    Consumer(ConsumerMember),
 }
 
 impl Group {
@@ -83,17 +83,17 @@ impl Group {
             metadata: GroupMetadata { group: id.clone(), generation: -1, member, instance: instance.clone() },
             id,
             instance,
-            finder: Finder::default(),
+            lookup: CoordinatorLookup::default(),
             subscription: None,
             topics: Arc::default(),
             membership: Membership::None,
-            given_up: None,
+            revoked: None,
             in_poll: true,
-            poll_until: None,
+            poll_deadline: None,
             commits: Commits::default(),
-            questions: Questions::default(),
+            offset_fetches: OffsetFetches::default(),
             auto_commit_at: Instant(0),
-            closing: Closing::No,
+            close_state: CloseState::Open,
             metadata_seen: 0,
             deadline: None,
         }
@@ -101,24 +101,24 @@ impl Group {
 
     /// Requests a timer no later than `at`.
     pub fn wake_at(&mut self, at: Instant) {
-        self.deadline = sooner(self.deadline, Some(at));
+        self.deadline = min_deadline(self.deadline, Some(at));
     }
 
     /// Returns true once the final requests are sent, so that the connections may be closed.
     pub fn has_left(&self) -> bool {
-        self.closing == Closing::Left
+        self.close_state == CloseState::Left
     }
 
-    pub fn classic(&mut self) -> &mut Classic {
+    pub fn classic(&mut self) -> &mut ClassicMember {
         match &mut self.membership {
             Membership::Classic(classic) => classic,
             other => unreachable!("expected a classic group member, found {other:?}"),
         }
     }
 
-    pub fn modern(&mut self) -> &mut Modern {
+    pub fn consumer_member(&mut self) -> &mut ConsumerMember {
         match &mut self.membership {
-            Membership::Modern(modern) => modern,
+            Membership::Consumer(consumer_member) => consumer_member,
             other => unreachable!("expected a consumer protocol member, found {other:?}"),
         }
     }
@@ -133,7 +133,7 @@ impl Consumer {
     pub(super) fn drive_group(&mut self, now: Now, out: &mut Outputs) {
         let Some(group) = &mut self.group else { return };
         group.deadline = None;
-        if group.closing != Closing::No {
+        if group.close_state != CloseState::Open {
             self.drive_close(now, out);
         } else {
             if group.in_poll && !group.commits.is_sync_pending() {
@@ -142,7 +142,7 @@ impl Consumer {
             self.keep_alive(now.mono, out);
         }
         self.send_commits(now.mono, out);
-        self.send_questions(now.mono, out);
+        self.send_offset_fetches(now.mono, out);
     }
 
     /// Counterpart of `ConsumerCoordinator.poll`.
@@ -157,12 +157,12 @@ impl Consumer {
             );
             return self.fail(ClientError::from_code(ErrorCode::FENCED_INSTANCE_ID, Some(&text)));
         }
-        let goes_on = match group.membership {
+        let may_commit = match group.membership {
             Membership::None => true,
             Membership::Classic(_) => self.poll_classic(now, out),
-            Membership::Modern(_) => self.poll_modern(now, out),
+            Membership::Consumer(_) => self.poll_consumer_protocol(now, out),
         };
-        if goes_on {
+        if may_commit {
             self.maybe_auto_commit(now.mono, out);
         }
     }
@@ -171,10 +171,10 @@ impl Consumer {
         match self.group_mut().membership {
             Membership::None => {}
             Membership::Classic(_) => {
-                self.drive_leading(now, out);
+                self.drive_leader_assignment(now, out);
                 self.heartbeat(now, out);
             }
-            Membership::Modern(_) => self.drive_modern(now, out),
+            Membership::Consumer(_) => self.drive_consumer_protocol(now, out),
         }
     }
 
@@ -187,10 +187,10 @@ impl Consumer {
             return;
         }
         if let Some(pattern) = pattern {
-            let there = self.net.metadata.topics().iter().filter(|topic| topic.error == ErrorCode::NONE);
-            let there = there.filter(|topic| topic.answered && !topic.partitions.is_empty());
+            let existing = self.net.metadata.topics().iter().filter(|topic| topic.error == ErrorCode::NONE);
+            let existing = existing.filter(|topic| topic.resolved && !topic.partitions.is_empty());
             // An excluded internal topic is never in the cache.
-            let matching = there.filter(|topic| pattern.matches(&topic.name, false));
+            let matching = existing.filter(|topic| pattern.matches(&topic.name, false));
             let topics: SortedSet<Arc<str>> = matching.map(|topic| topic.name.clone()).collect();
             if topics != *group.topics {
                 group.topics = Arc::new(topics);
@@ -217,13 +217,13 @@ impl Consumer {
     }
 
     /// Removes partitions, as `onPartitionsRevoked` or, if `lost`, as `onPartitionsLost`.
-    pub(super) fn give_up(&mut self, partitions: Vec<TopicPartition>, lost: bool, out: &mut Outputs) {
+    pub(super) fn revoke(&mut self, partitions: Vec<TopicPartition>, lost: bool, out: &mut Outputs) {
         if partitions.is_empty() {
             return;
         }
         partitions.iter().for_each(|partition| self.unassign(partition));
-        if let Some(given_up) = &mut self.group_mut().given_up {
-            given_up.extend(partitions.iter().cloned());
+        if let Some(revoked) = &mut self.group_mut().revoked {
+            revoked.extend(partitions.iter().cloned());
         }
         let group = self.group_mut().id.clone();
         out.event(|| match lost {
@@ -234,25 +234,25 @@ impl Consumer {
 
     /// Returns true if the application tracks revocations, as with a `ConsumerRebalanceListener`.
     fn has_listener(&self) -> bool {
-        self.group.as_ref().is_some_and(|group| group.given_up.is_some())
+        self.group.as_ref().is_some_and(|group| group.revoked.is_some())
     }
 
     /// Starts recording revoked partitions for [`Consumer::take_revoked`].
-    pub fn keep_given_up(&mut self) {
+    pub fn track_revoked(&mut self) {
         if let Some(group) = &mut self.group {
-            group.given_up.get_or_insert_default();
+            group.revoked.get_or_insert_default();
         }
     }
 
     /// Returns the partitions revoked or lost since the last call, even if they were reassigned since. Their
     /// uncommitted records will be read again.
-    pub fn take_given_up(&mut self) -> Vec<TopicPartition> {
-        let kept = self.group.as_mut().and_then(|group| group.given_up.as_mut());
+    pub fn take_revoked(&mut self) -> Vec<TopicPartition> {
+        let kept = self.group.as_mut().and_then(|group| group.revoked.as_mut());
         kept.map(core::mem::take).unwrap_or_default()
     }
 
     /// Adds partitions assigned by the group; they start at the committed offsets.
-    pub(super) fn take_over(
+    pub(super) fn add_assigned(
         &mut self,
         added: Vec<TopicPartition>,
         outdated: Vec<TopicPartition>,
@@ -264,16 +264,16 @@ impl Consumer {
     }
 
     /// Stops fetching and returning records of partitions that are being revoked.
-    pub(super) fn mark_pending_revocation(&mut self, keys: impl Iterator<Item = Key>) {
+    pub(super) fn mark_pending_revocation(&mut self, keys: impl Iterator<Item = PartitionKey>) {
         for key in keys {
             if let Some(state) = self.partitions.get_mut(&key) {
                 state.pending_revocation = true;
-                self.changed(key);
+                self.on_partition_changed(key);
             }
         }
     }
 
-    pub(super) fn tell_joined(&mut self, out: &mut Outputs) {
+    pub(super) fn emit_joined(&mut self, out: &mut Outputs) {
         let metadata = &self.group_mut().metadata;
         let (group, member, generation) =
             (metadata.group.clone(), metadata.member.clone(), metadata.generation);
@@ -283,16 +283,16 @@ impl Consumer {
 
 /// Metadata on which a leader's assignment depends: the partitions of each topic, with their racks if it is
 /// rack-aware.
-pub(super) type Snapshot = SortedMap<Arc<str>, Vec<SortedSet<Arc<str>>>>;
+pub(super) type MetadataSnapshot = SortedMap<Arc<str>, Vec<SortedSet<Arc<str>>>>;
 
 fn snapshot(
     topics: &SortedSet<Arc<str>>,
     metadata: &crate::metadata::Metadata,
     with_racks: bool,
-) -> Snapshot {
-    let mut snapshot = Snapshot::new();
+) -> MetadataSnapshot {
+    let mut snapshot = MetadataSnapshot::new();
     for name in topics {
-        let Some(index) = metadata.topic_named(name) else { continue };
+        let Some(index) = metadata.topic_by_name(name) else { continue };
         let topic = metadata.topic(index);
         if topic.error != ErrorCode::NONE || topic.partitions.is_empty() {
             continue;
@@ -314,7 +314,7 @@ pub(super) fn racks_of<'a>(
 }
 
 /// Formats partitions like a Java list.
-pub(super) fn list(partitions: &[TopicPartition]) -> String {
+pub(super) fn format_partitions(partitions: &[TopicPartition]) -> String {
     let names: Vec<String> = partitions.iter().map(|partition| format!("{partition}")).collect();
     format!("[{}]", names.join(", "))
 }

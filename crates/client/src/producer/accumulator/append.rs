@@ -3,19 +3,19 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 
 use super::super::NewRecord;
-use super::super::batch::{ProducerBatch, Ratio};
+use super::super::batch::{CompressionRatio, ProducerBatch};
 use super::super::partitioner::{Load, partition_for_key};
 use super::super::sequences::Sequences;
-use super::{Accumulator, Exhausted, Slot, SlotIndex, Topic};
+use super::{Accumulator, BufferExhausted, Slot, SlotIndex, Topic};
 use crate::Rng;
 use crate::event::TopicPartition;
 use crate::metadata::{Metadata, TopicIndex};
 
 /// Minimum initial capacity of a batch, in bytes: growing the buffer costs more than a few records do.
-const LEAST_ROOM: usize = 1_024;
+const MIN_BATCH_CAPACITY: usize = 1_024;
 
 impl Accumulator {
     /// Appends a record to a topic whose partitions are known. Returns its partition.
@@ -26,18 +26,18 @@ impl Accumulator {
         metadata: &Metadata,
         record: &NewRecord<'_>,
         rng: &mut Rng,
-    ) -> Result<i32, Exhausted> {
+    ) -> Result<i32, BufferExhausted> {
         let partitions = metadata.topic(topic).partitions.len();
-        let (partition, sticks) = match (record.partition, record.key) {
+        let (partition, is_sticky) = match (record.partition, record.key) {
             (Some(partition), _) => (partition, false),
-            _ if self.round_robin => (self.next_in_turn(topic, metadata), false),
+            _ if self.round_robin => (self.next_round_robin(topic, metadata), false),
             (None, Some(key)) if !self.ignore_keys => (partition_for_key(key, partitions), false),
             _ => (self.sticky_partition(now, topic, metadata, rng), true),
         };
-        let at = self.slot_of(topic, partition, metadata);
-        let appended = self.append_to(now, at, metadata, record)?;
-        if sticks {
-            self.stick(now, topic, at, appended, metadata, rng);
+        let index = self.get_or_create_slot(topic, partition, metadata);
+        let appended = self.append_to(now, index, metadata, record)?;
+        if is_sticky {
+            self.update_sticky(now, topic, index, appended, metadata, rng);
         }
         Ok(partition)
     }
@@ -51,20 +51,20 @@ impl Accumulator {
         topic: TopicIndex,
         partitions: usize,
         record: &NewRecord<'_>,
-        most: usize,
+        max_size: usize,
     ) -> Option<i32> {
         let topic = self.topics.get_mut(topic.0 as usize)?;
-        let (partition, sticks) = match (record.partition, record.key) {
+        let (partition, is_sticky) = match (record.partition, record.key) {
             (Some(partition), _) => (partition, false),
             _ if self.round_robin => return None,
             (None, Some(key)) if !self.ignore_keys => (partition_for_key(key, partitions), false),
-            _ => (topic.sticky.stays_for(most, self.batch_size)?, true),
+            _ => (topic.sticky.stays_for(max_size, self.batch_size)?, true),
         };
-        let place = usize::try_from(partition).ok().filter(|place| *place < partitions)?;
-        let at = (*topic.slots.get(place)?)?;
+        let position = usize::try_from(partition).ok().filter(|position| *position < partitions)?;
+        let index = (*topic.slots.get(position)?)?;
         let appended =
-            self.slots[at.0 as usize].queue.back_mut()?.append_with_room(self.codec, record, most)?;
-        if sticks {
+            self.slots[index.0 as usize].queue.back_mut()?.append_with_room(self.codec, record, max_size)?;
+        if is_sticky {
             topic.sticky.count(appended);
         }
         Some(partition)
@@ -73,50 +73,52 @@ impl Accumulator {
     fn append_to(
         &mut self,
         now: Instant,
-        at: SlotIndex,
+        index: SlotIndex,
         metadata: &Metadata,
         record: &NewRecord<'_>,
-    ) -> Result<usize, Exhausted> {
-        let (codec, ratio) = (self.codec, self.ratio(self.slot(at).topic));
-        let slot = &mut self.slots[at.0 as usize];
+    ) -> Result<usize, BufferExhausted> {
+        let (codec, ratio) = (self.codec, self.ratio(self.slot(index).topic));
+        let slot = &mut self.slots[index.0 as usize];
         if let Some(last) = slot.queue.back_mut() {
             let appended = last.try_append(codec, ratio, record);
             if let Some(appended) = appended {
                 if last.is_full(codec, ratio) {
-                    self.reschedule(at);
+                    self.reschedule(index);
                 }
                 return Ok(appended);
             }
         }
-        let alone = record.size_upper_bound();
-        let limit = self.batch_size.max(alone);
+        let record_size = record.size_upper_bound();
+        let limit = self.batch_size.max(record_size);
         let available = self.buffer_memory - self.memory_used;
         if limit as u64 > available {
-            self.reschedule(at);
-            return Err(Exhausted { wanted: limit, available });
+            self.reschedule(index);
+            return Err(BufferExhausted { requested: limit, available });
         }
-        let slot = self.slot(at);
-        let capacity = (slot.last_size + slot.last_size / 2).max(LEAST_ROOM).clamp(alone, limit);
+        let slot = self.slot(index);
+        let capacity =
+            (slot.last_size + slot.last_size / 2).max(MIN_BATCH_CAPACITY).clamp(record_size, limit);
         let mut batch = ProducerBatch::new(self.next_id, now, limit, capacity, slot.last_count + 8);
         let appended = batch.try_append(codec, ratio, record).expect("an empty batch accepts any record");
         self.next_id += 1;
         self.memory_used += limit as u64;
         self.incomplete += 1;
-        self.expiry.push_back((now, at, batch.id));
-        self.slots[at.0 as usize].queue.push_back(batch);
-        self.place(at, metadata);
+        self.expiry.push_back((now, index, batch.id));
+        self.slots[index.0 as usize].queue.push_back(batch);
+        self.assign_to_leader(index, metadata);
         Ok(appended)
     }
 
     /// Cycles through the partitions that have a leader, ignoring the key (`RoundRobinPartitioner.java`).
-    fn next_in_turn(&mut self, topic: TopicIndex, metadata: &Metadata) -> i32 {
-        let turn = self.topic(topic).rounds as usize;
-        self.topic(topic).rounds = self.topic(topic).rounds.wrapping_add(1) & i32::MAX as u32;
+    fn next_round_robin(&mut self, topic: TopicIndex, metadata: &Metadata) -> i32 {
+        let counter = self.topic(topic).round_robin_counter as usize;
+        self.topic(topic).round_robin_counter =
+            self.topic(topic).round_robin_counter.wrapping_add(1) & i32::MAX as u32;
         let partitions = &metadata.topic(topic).partitions;
-        let led = || (0..).zip(partitions).filter(|(_, partition)| partition.leader.is_some());
-        match led().count() {
-            0 => (turn % partitions.len()) as i32,
-            count => led().nth(turn % count).map_or(0, |(number, _)| number),
+        let with_leader = || (0..).zip(partitions).filter(|(_, partition)| partition.leader.is_some());
+        match with_leader().count() {
+            0 => (counter % partitions.len()) as i32,
+            count => with_leader().nth(counter % count).map_or(0, |(number, _)| number),
         }
     }
 
@@ -131,8 +133,8 @@ impl Accumulator {
         let mut sticky = self.topics[topic.0 as usize].sticky;
         let mut partition = sticky.current(self.adaptive, || self.loads(now, topic, metadata), rng);
         // Perform a partition switch that was deferred because a batch was still open.
-        let at = self.topics[topic.0 as usize].slots.get(partition as usize).copied().flatten();
-        let all_full = at.is_none_or(|at| self.all_full(at));
+        let index = self.topics[topic.0 as usize].slots.get(partition as usize).copied().flatten();
+        let all_full = index.is_none_or(|index| self.all_full(index));
         let loads = || self.loads(now, topic, metadata);
         if all_full && sticky.produced(0, self.batch_size, true, self.adaptive, loads, rng) {
             partition = sticky.current(self.adaptive, || self.loads(now, topic, metadata), rng);
@@ -141,24 +143,24 @@ impl Accumulator {
         partition
     }
 
-    fn stick(
+    fn update_sticky(
         &mut self,
         now: Instant,
         topic: TopicIndex,
-        at: SlotIndex,
+        index: SlotIndex,
         appended: usize,
         metadata: &Metadata,
         rng: &mut Rng,
     ) {
         let mut sticky = self.topics[topic.0 as usize].sticky;
-        let all_full = self.all_full(at);
+        let all_full = self.all_full(index);
         let loads = || self.loads(now, topic, metadata);
         sticky.produced(appended, self.batch_size, all_full, self.adaptive, loads, rng);
         self.topics[topic.0 as usize].sticky = sticky;
     }
 
-    fn all_full(&self, at: SlotIndex) -> bool {
-        let slot = self.slot(at);
+    fn all_full(&self, index: SlotIndex) -> bool {
+        let slot = self.slot(index);
         slot.queue.back().is_none_or(|last| last.is_full(self.codec, self.ratio(slot.topic)))
     }
 
@@ -176,7 +178,7 @@ impl Accumulator {
             Load {
                 partition: i as i32,
                 has_leader: partition.leader.is_some(),
-                queue: slot.map_or(0, |at| self.slot(at).queue.len() as u32),
+                queue: slot.map_or(0, |index| self.slot(index).queue.len() as u32),
                 stuck: all_known
                     && self.availability_timeout > Nanos::ZERO
                     && since.is_some_and(|since| now.since(since) > self.availability_timeout),
@@ -186,28 +188,29 @@ impl Accumulator {
     }
 
     pub(super) fn topic(&mut self, topic: TopicIndex) -> &mut Topic {
-        let at = topic.0 as usize;
-        if self.topics.len() <= at {
-            self.topics.resize_with(at + 1, Topic::default);
+        let index = topic.0 as usize;
+        if self.topics.len() <= index {
+            self.topics.resize_with(index + 1, Topic::default);
         }
-        &mut self.topics[at]
+        &mut self.topics[index]
     }
 
-    pub(super) fn ratio(&self, topic: TopicIndex) -> Ratio {
-        self.topics.get(topic.0 as usize).and_then(|topic| topic.ratio).unwrap_or(Ratio::START)
+    pub(super) fn ratio(&self, topic: TopicIndex) -> CompressionRatio {
+        self.topics.get(topic.0 as usize).and_then(|topic| topic.ratio).unwrap_or(CompressionRatio::INITIAL)
     }
 
-    fn slot_of(&mut self, topic: TopicIndex, partition: i32, metadata: &Metadata) -> SlotIndex {
+    fn get_or_create_slot(&mut self, topic: TopicIndex, partition: i32, metadata: &Metadata) -> SlotIndex {
         let next = SlotIndex(self.slots.len() as u32);
-        let at = usize::try_from(partition).expect("the caller checked that the partition is not negative");
+        let index =
+            usize::try_from(partition).expect("the caller checked that the partition is not negative");
         let slots = &mut self.topic(topic).slots;
-        if slots.len() <= at {
-            slots.resize(at + 1, None);
+        if slots.len() <= index {
+            slots.resize(index + 1, None);
         }
-        if let Some(slot) = slots[at] {
+        if let Some(slot) = slots[index] {
             return slot;
         }
-        slots[at] = Some(next);
+        slots[index] = Some(next);
         self.slots.push(Slot {
             topic,
             partition: TopicPartition { topic: metadata.topic(topic).name.clone(), partition },
@@ -225,7 +228,7 @@ impl Accumulator {
     }
 
     /// Returns the slot of a partition, if it was ever produced to.
-    pub fn find(&self, topic: TopicIndex, partition: i32) -> Option<SlotIndex> {
+    pub fn find_slot(&self, topic: TopicIndex, partition: i32) -> Option<SlotIndex> {
         self.topics.get(topic.0 as usize)?.slots.get(usize::try_from(partition).ok()?).copied().flatten()
     }
 }

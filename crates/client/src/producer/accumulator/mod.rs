@@ -17,17 +17,17 @@ use alloc::vec::Vec;
 
 use smallvec::SmallVec;
 use wire::batch::BatchError;
-use wire::drive::{Instant, Nanos};
+use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{Codecs, Rope};
 
-use super::batch::{Codec, ProducerBatch, Queue, Ratio};
+use super::batch::{Codec, CompressionRatio, ProducerBatch, Queue};
 use super::partitioner::Sticky;
-use super::sequences::{Identity, Sequences};
+use super::sequences::{ProducerIdAndEpoch, Sequences};
 use crate::Rng;
 use crate::backoff::Backoff;
 use crate::config::ProducerConfig;
-use crate::event::{Made, TopicPartition};
+use crate::event::{SubmittedMessage, TopicPartition};
 use crate::metadata::{Metadata, TopicIndex};
 use crate::mutant::{Mutant, Mutants};
 
@@ -59,8 +59,8 @@ struct Topic {
     slots: Vec<Option<SlotIndex>>,
     sticky: Sticky,
     /// Counter of `RoundRobinPartitioner`.
-    rounds: u32,
-    ratio: Option<Ratio>,
+    round_robin_counter: u32,
+    ratio: Option<CompressionRatio>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -68,15 +68,15 @@ struct NodeQueue {
     /// Slots with queued batches that this broker leads.
     slots: SortedSet<SlotIndex>,
     /// Slot at which the next drain starts, so that no partition starves.
-    from: Option<SlotIndex>,
+    drain_start: Option<SlotIndex>,
     /// Time since which ready batches have been waiting for this broker.
     due_since: Option<Instant>,
 }
 
 /// `buffer.memory` has no room for another batch until one completes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Exhausted {
-    pub wanted: usize,
+pub(super) struct BufferExhausted {
+    pub requested: usize,
     pub available: u64,
 }
 
@@ -88,7 +88,7 @@ pub(super) struct Drained {
     pub id: u64,
     /// Counted from 1.
     pub attempt: u32,
-    pub made: Arc<[Made]>,
+    pub messages: Arc<[SubmittedMessage]>,
     pub records: Rope,
 }
 
@@ -108,9 +108,9 @@ pub(super) struct Accumulator {
     keeps_order: bool,
     /// True if batches get sequence numbers, under `identity` once it is known.
     idempotent: bool,
-    identity: Option<Identity>,
+    identity: Option<ProducerIdAndEpoch>,
     /// If partitions are added to transactions explicitly: those added so far. Nothing is sent to others.
-    joined: Option<SortedSet<SlotIndex>>,
+    added_to_transaction: Option<SortedSet<SlotIndex>>,
     /// Slots with a failed batch that may or may not be in the log.
     unresolved: SortedSet<SlotIndex>,
     codec: Codec,
@@ -126,7 +126,7 @@ pub(super) struct Accumulator {
     memory_used: u64,
     incomplete: usize,
     /// True if `linger.ms` is ignored: during a flush or close, or while a caller waits for memory.
-    hurry: bool,
+    skip_linger: bool,
     metadata_version: u64,
     mutants: Mutants,
 }
@@ -147,7 +147,7 @@ impl Accumulator {
             keeps_order: config.max_in_flight == 1,
             idempotent: config.idempotence,
             identity: None,
-            joined: None,
+            added_to_transaction: None,
             unresolved: SortedSet::new(),
             codec: Codec {
                 compression: config.compression,
@@ -164,7 +164,7 @@ impl Accumulator {
             next_id: 0,
             memory_used: 0,
             incomplete: 0,
-            hurry: false,
+            skip_linger: false,
             metadata_version: 0,
             mutants: config.common.mutants,
         }
@@ -192,8 +192,8 @@ impl Accumulator {
     // --- scheduling
 
     /// Indexes a slot under its current leader, or as leaderless, and reschedules it.
-    fn place(&mut self, at: SlotIndex, metadata: &Metadata) {
-        let slot = &mut self.slots[at.0 as usize];
+    fn assign_to_leader(&mut self, index: SlotIndex, metadata: &Metadata) {
+        let slot = &mut self.slots[index.0 as usize];
         let known = metadata.partition(slot.topic, slot.partition.partition);
         let leader = known.and_then(|partition| partition.leader).filter(|_| !slot.queue.is_empty());
         slot.leader_epoch = known.map_or(-1, |partition| partition.leader_epoch);
@@ -201,85 +201,85 @@ impl Accumulator {
         let queued = !slot.queue.is_empty();
         if before != leader {
             if let Some(node) = before.and_then(|node| self.nodes.get_mut(&node)) {
-                node.slots.remove(&at);
+                node.slots.remove(&index);
             }
             if let Some(node) = leader {
-                self.nodes.entry(node).or_default().slots.insert(at);
+                self.nodes.entry(node).or_default().slots.insert(index);
             }
         }
         if queued && leader.is_none() {
-            self.leaderless.insert(at);
+            self.leaderless.insert(index);
         } else {
-            self.leaderless.remove(&at);
+            self.leaderless.remove(&index);
         }
-        self.reschedule(at);
+        self.reschedule(index);
     }
 
     /// Applies leader changes from the metadata.
     #[inline]
     pub fn sync_leaders(&mut self, metadata: &Metadata) {
         if self.metadata_version != metadata.version() {
-            self.place_all(metadata);
+            self.reassign_all(metadata);
         }
     }
 
     #[cold]
-    fn place_all(&mut self, metadata: &Metadata) {
+    fn reassign_all(&mut self, metadata: &Metadata) {
         self.metadata_version = metadata.version();
         let mut queued: Vec<SlotIndex> = self.leaderless.iter().copied().collect();
         queued.extend(self.nodes.values().flat_map(|node| node.slots.iter().copied()));
-        for at in queued {
-            self.place(at, metadata);
+        for index in queued {
+            self.assign_to_leader(index, metadata);
         }
     }
 
     /// Returns the time at which the slot is ready to send; `Instant(0)` means now.
-    fn readiness(&self, at: SlotIndex) -> Option<Instant> {
-        let slot = self.slot(at);
+    fn readiness(&self, index: SlotIndex) -> Option<Instant> {
+        let slot = self.slot(index);
         let first = slot.queue.front().filter(|_| !slot.muted && slot.node.is_some())?;
-        if self.is_held_back(at, first) {
+        if self.is_held_back(index, first) {
             return None;
         }
         let full = slot.queue.len() > 1 || first.is_full(self.codec, self.ratio(slot.topic));
-        let sendable = if full || self.hurry { Instant(0) } else { first.last_attempt + self.linger };
-        Some(sendable.max(slot.backs_off_until(first)))
+        let sendable = if full || self.skip_linger { Instant(0) } else { first.last_attempt + self.linger };
+        Some(sendable.max(slot.backoff_end(first)))
     }
 
     #[inline(always)]
-    fn reschedule(&mut self, at: SlotIndex) {
-        let slot = self.slot(at);
+    fn reschedule(&mut self, index: SlotIndex) {
+        let slot = self.slot(index);
         if slot.ready_at.is_some() || !slot.queue.is_empty() {
-            self.reschedule_queued(at);
+            self.reschedule_queued(index);
         }
     }
 
-    fn reschedule_queued(&mut self, at: SlotIndex) {
-        let ready_at = self.readiness(at);
-        let slot = &mut self.slots[at.0 as usize];
+    fn reschedule_queued(&mut self, index: SlotIndex) {
+        let ready_at = self.readiness(index);
+        let slot = &mut self.slots[index.0 as usize];
         if slot.ready_at == ready_at {
             return;
         }
         if let Some(before) = slot.ready_at.take() {
-            self.ready_at.remove(&(before, at));
+            self.ready_at.remove(&(before, index));
         }
         if let Some(ready_at) = ready_at {
             slot.ready_at = Some(ready_at);
-            self.ready_at.insert((ready_at, at));
+            self.ready_at.insert((ready_at, index));
         }
     }
 
     fn reschedule_all(&mut self) {
         let queued: Vec<SlotIndex> =
             self.nodes.values().flat_map(|node| node.slots.iter().copied()).collect();
-        for at in queued {
-            self.reschedule(at);
+        for index in queued {
+            self.reschedule(index);
         }
     }
 
     /// Disables or re-enables lingering.
-    pub fn set_hurry(&mut self, hurry: bool) {
-        if self.hurry != hurry {
-            self.hurry = hurry;
+    pub fn set_skip_linger(&mut self, skip_linger: bool) {
+        if self.skip_linger != skip_linger {
+            self.skip_linger = skip_linger;
             self.reschedule_all();
         }
     }
@@ -287,17 +287,17 @@ impl Accumulator {
     /// Returns true if a batch may be ready for some broker.
     #[inline]
     pub fn has_due(&self, now: Instant) -> bool {
-        !self.due_nodes.is_empty() || self.ready_at.first().is_some_and(|&(at, _)| at <= now)
+        !self.due_nodes.is_empty() || self.ready_at.first().is_some_and(|&(time, _)| time <= now)
     }
 
     /// Returns the brokers that have ready batches.
     pub fn due_nodes(&mut self, now: Instant) -> SmallVec<[i32; 8]> {
-        while let Some(&(ready_at, at)) = self.ready_at.first() {
+        while let Some(&(ready_at, index)) = self.ready_at.first() {
             if ready_at > now {
                 break;
             }
-            self.ready_at.remove(&(ready_at, at));
-            let slot = &mut self.slots[at.0 as usize];
+            self.ready_at.remove(&(ready_at, index));
+            let slot = &mut self.slots[index.0 as usize];
             slot.ready_at = None;
             let node = slot.node.expect("a ready slot has a leader");
             self.due_nodes.insert(node);
@@ -312,9 +312,9 @@ impl Accumulator {
     /// Returns the next time at which a batch becomes ready or expires.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        let ready = self.ready_at.first().map(|&(at, _)| at);
+        let ready = self.ready_at.first().map(|&(time, _)| time);
         let expires = self.expiry.front().map(|&(created, _, _)| created + self.delivery_timeout);
-        crate::net::sooner(ready, expires)
+        crate::net::min_deadline(ready, expires)
     }
 
     // --- draining
@@ -331,29 +331,30 @@ impl Accumulator {
         let Some(queue) = self.nodes.get_mut(&node) else { return Ok(Vec::new()) };
         queue.due_since = None;
         let mut order: SmallVec<[SlotIndex; 8]> = SmallVec::from_slice(queue.slots.iter().as_slice());
-        if let Some(from) = queue.from {
-            let before = order.partition_point(|at| *at < from);
+        if let Some(from) = queue.drain_start {
+            let before = order.partition_point(|index| *index < from);
             order.rotate_left(before);
         }
         let mut drained = Vec::with_capacity(order.len());
         let mut size = 0;
-        for &at in &order {
-            let ratio = self.ratio(self.slot(at).topic);
-            let slot = self.slot(at);
+        for &index in &order {
+            let ratio = self.ratio(self.slot(index).topic);
+            let slot = self.slot(index);
             let Some(first) = slot.queue.front().filter(|_| !slot.muted) else { continue };
-            if slot.backs_off_until(first) > now || self.is_held_back(at, first) {
+            if slot.backoff_end(first) > now || self.is_held_back(index, first) {
                 continue;
             }
             if size + first.size(self.codec, ratio) > self.max_request_size && !drained.is_empty() {
-                self.nodes.get_mut(&node).expect("the node's queue was looked up above").from = Some(at);
+                self.nodes.get_mut(&node).expect("the node's queue was looked up above").drain_start =
+                    Some(index);
                 break;
             }
-            let slot = &mut self.slots[at.0 as usize];
+            let slot = &mut self.slots[index.0 as usize];
             let mut batch = slot.queue.pop_front().expect("the slot's first batch was checked above");
-            let newly = batch.attempts == 0;
-            let anew = self.mutants.has(Mutant::NewSequenceOnRetry);
-            if let Some(identity) = self.identity.filter(|_| !batch.has_sequence() || anew) {
-                slot.number(&mut batch, identity);
+            let is_first_attempt = batch.attempts == 0;
+            let renumbers_retries = self.mutants.has(Mutant::NewSequenceOnRetry);
+            if let Some(identity) = self.identity.filter(|_| !batch.has_sequence() || renumbers_retries) {
+                slot.assign_sequence(&mut batch, identity);
             }
             let records = batch.close(self.codec, codecs)?;
             size += records.len();
@@ -363,44 +364,44 @@ impl Accumulator {
             slot.muted = self.keeps_order;
             let (plain, compressed) = batch.plain_and_compressed();
             drained.push(Drained {
-                slot: at,
+                slot: index,
                 partition: slot.partition.partition,
                 id: batch.id,
                 attempt: batch.attempts + 1,
-                made: batch.made(),
+                messages: batch.messages(),
                 records,
             });
             let topic = slot.topic;
             slot.in_flight.push_back(batch);
-            if newly && self.codec.compression != wire::Compression::None {
-                let ratio = self.topic(topic).ratio.get_or_insert(Ratio::START);
+            if is_first_attempt && self.codec.compression != wire::Compression::None {
+                let ratio = self.topic(topic).ratio.get_or_insert(CompressionRatio::INITIAL);
                 ratio.observe(compressed, plain);
             }
         }
-        for &at in &order {
-            self.settle(at);
+        for &index in &order {
+            self.on_queue_shrunk(index);
         }
         Ok(drained)
     }
 
     /// Updates the indexes after a slot's queue has become shorter.
-    fn settle(&mut self, at: SlotIndex) {
-        let slot = &mut self.slots[at.0 as usize];
+    fn on_queue_shrunk(&mut self, index: SlotIndex) {
+        let slot = &mut self.slots[index.0 as usize];
         if slot.queue.is_empty() {
             if let Some(node) = slot.node.take() {
-                self.nodes.get_mut(&node).expect("a slot's node has a queue").slots.remove(&at);
+                self.nodes.get_mut(&node).expect("a slot's node has a queue").slots.remove(&index);
             }
-            self.leaderless.remove(&at);
+            self.leaderless.remove(&index);
         }
-        self.reschedule(at);
+        self.reschedule(index);
     }
 
     // --- outcomes
 
     /// Removes a batch from those in flight, whether or not there was a response. `None` if it has already
     /// expired.
-    pub fn land(&mut self, at: SlotIndex, id: u64) -> Option<Box<ProducerBatch>> {
-        let slot = &mut self.slots[at.0 as usize];
+    pub fn take_in_flight(&mut self, index: SlotIndex, id: u64) -> Option<Box<ProducerBatch>> {
+        let slot = &mut self.slots[index.0 as usize];
         slot.muted = false;
         let batch = match slot.in_flight.front() {
             Some(oldest) if oldest.id == id => slot.in_flight.pop_front(),
@@ -410,7 +411,7 @@ impl Accumulator {
                 .position(|batch| batch.id == id)
                 .and_then(|found| slot.in_flight.remove(found)),
         };
-        self.reschedule(at);
+        self.reschedule(index);
         batch
     }
 
@@ -418,7 +419,7 @@ impl Accumulator {
     pub fn requeue(
         &mut self,
         now: Instant,
-        at: SlotIndex,
+        index: SlotIndex,
         mut batch: Box<ProducerBatch>,
         metadata: &Metadata,
         rng: &mut Rng,
@@ -426,50 +427,55 @@ impl Accumulator {
         batch.retry_at = now + self.retry_backoff.after(batch.attempts, rng);
         batch.attempts = batch.attempts.saturating_add(1);
         batch.last_attempt = now;
-        self.slots[at.0 as usize].put_back(batch);
-        self.place(at, metadata);
+        self.slots[index.0 as usize].insert_in_order(batch);
+        self.assign_to_leader(index, metadata);
     }
 
     /// Splits a batch that was too large for the broker and requeues the parts.
     pub fn split(
         &mut self,
-        at: SlotIndex,
+        index: SlotIndex,
         batch: Box<ProducerBatch>,
         metadata: &Metadata,
         codecs: &dyn Codecs,
     ) -> Result<(), BatchError> {
         let (plain, compressed) = batch.plain_and_compressed();
-        let topic = self.slot(at).topic;
-        self.topic(topic).ratio.get_or_insert(Ratio::START).reset(Ratio::of(compressed, plain));
+        let topic = self.slot(index).topic;
+        self.topic(topic)
+            .ratio
+            .get_or_insert(CompressionRatio::INITIAL)
+            .reset(CompressionRatio::from_sizes(compressed, plain));
         let parts = batch.split(&mut self.next_id, self.batch_size, self.codec, codecs)?;
         self.incomplete += parts.len();
         for part in parts.into_iter().rev() {
             self.memory_used += part.memory as u64;
             // The parts keep the original's creation time, so they expire before newer batches.
             let position = self.expiry.partition_point(|&(created, _, _)| created <= part.created);
-            self.expiry.insert(position, (part.created, at, part.id));
-            self.slots[at.0 as usize].put_back(part);
+            self.expiry.insert(position, (part.created, index, part.id));
+            self.slots[index.0 as usize].insert_in_order(part);
         }
-        self.forget(&batch);
-        self.place(at, metadata);
+        self.deallocate(&batch);
+        self.assign_to_leader(index, metadata);
         Ok(())
     }
 
     /// Frees the memory of a batch that has its outcome.
-    pub fn forget(&mut self, batch: &ProducerBatch) {
+    pub fn deallocate(&mut self, batch: &ProducerBatch) {
         self.memory_used -= batch.memory as u64;
         self.incomplete -= 1;
-        while let Some(&(_, at, id)) = self.expiry.front() {
-            if self.is_incomplete(at, id) {
+        while let Some(&(_, index, id)) = self.expiry.front() {
+            if self.is_incomplete(index, id) {
                 break;
             }
             self.expiry.pop_front();
         }
     }
 
-    fn is_incomplete(&self, at: SlotIndex, id: u64) -> bool {
-        let slot = self.slot(at);
-        [&slot.in_flight, &slot.queue].iter().any(|batches| (0..batches.len()).any(|at| batches[at].id == id))
+    fn is_incomplete(&self, index: SlotIndex, id: u64) -> bool {
+        let slot = self.slot(index);
+        [&slot.in_flight, &slot.queue]
+            .iter()
+            .any(|batches| (0..batches.len()).any(|index| batches[index].id == id))
     }
 
     /// Returns true if a delivery timeout may have expired.
@@ -483,23 +489,24 @@ impl Accumulator {
     #[inline(never)]
     pub fn expire(&mut self, now: Instant) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         loop {
-            let &(created, at, id) = self.expiry.front()?;
+            let &(created, index, id) = self.expiry.front()?;
             if created + self.delivery_timeout > now {
                 return None;
             }
             self.expiry.pop_front();
-            let slot = &mut self.slots[at.0 as usize];
+            let slot = &mut self.slots[index.0 as usize];
             if let Some(found) = slot.queue.iter().position(|batch| batch.id == id) {
                 let batch = slot.queue.remove(found).expect("the batch was found in the queue above");
-                self.settle(at);
-                return Some((at, batch));
+                self.on_queue_shrunk(index);
+                return Some((index, batch));
             }
             if let Some(found) = slot.in_flight.iter().position(|batch| batch.id == id) {
-                let mut batch = slot.in_flight.remove(found).expect("the batch was found among those in flight above");
+                let mut batch =
+                    slot.in_flight.remove(found).expect("the batch was found among those in flight above");
                 // The response may still arrive, or never.
                 batch.maybe_appended = true;
-                self.reschedule(at);
-                return Some((at, batch));
+                self.reschedule(index);
+                return Some((index, batch));
             }
         }
     }
@@ -511,18 +518,19 @@ impl Accumulator {
 
     /// Takes any batch without an outcome; batches of one partition come in order.
     pub fn take_any(&mut self) -> Option<(SlotIndex, Box<ProducerBatch>)> {
-        let at = self.slots.iter().position(|slot| !(slot.queue.is_empty() && slot.in_flight.is_empty()))?;
-        let slot = &mut self.slots[at];
-        let at = SlotIndex(at as u32);
+        let index =
+            self.slots.iter().position(|slot| !(slot.queue.is_empty() && slot.in_flight.is_empty()))?;
+        let slot = &mut self.slots[index];
+        let index = SlotIndex(index as u32);
         if slot.in_flight.is_empty() {
             let batch = slot.queue.pop_front().expect("the slot has a batch, and none is in flight");
-            self.settle(at);
-            return Some((at, batch));
+            self.on_queue_shrunk(index);
+            return Some((index, batch));
         }
         let mut batch = slot.in_flight.pop_front().expect("the slot has a batch in flight");
         batch.maybe_appended = true;
-        self.reschedule(at);
-        Some((at, batch))
+        self.reschedule(index);
+        Some((index, batch))
     }
 
     /// Returns true if any batch has never been sent.
@@ -533,11 +541,12 @@ impl Accumulator {
     /// Takes a batch that was never sent.
     pub fn take_unsent(&mut self) -> Option<(SlotIndex, Box<ProducerBatch>)> {
         let mut slots = self.slots.iter().enumerate();
-        let (at, found) = slots.find_map(|(at, slot)| Some((at, slot.first_unsent()?)))?;
-        let batch = self.slots[at].queue.remove(found).expect("the unsent batch was found in the queue above");
-        let at = SlotIndex(at as u32);
-        self.settle(at);
-        Some((at, batch))
+        let (index, found) = slots.find_map(|(index, slot)| Some((index, slot.first_unsent()?)))?;
+        let batch =
+            self.slots[index].queue.remove(found).expect("the unsent batch was found in the queue above");
+        let index = SlotIndex(index as u32);
+        self.on_queue_shrunk(index);
+        Some((index, batch))
     }
 
     /// Asserts the invariants that hold between inputs.
@@ -545,15 +554,15 @@ impl Accumulator {
     pub fn check_invariants(&self) {
         assert!(self.memory_used <= self.buffer_memory || self.incomplete > 0);
         assert!(self.incomplete > 0 || self.memory_used == 0, "memory is freed with the last batch");
-        for &(ready_at, at) in &self.ready_at {
-            assert_eq!(self.slot(at).ready_at, Some(ready_at));
+        for &(ready_at, index) in &self.ready_at {
+            assert_eq!(self.slot(index).ready_at, Some(ready_at));
         }
     }
 }
 
 impl Slot {
     /// Returns the end of a retry's backoff, which is skipped if the leader has changed (KIP-951).
-    fn backs_off_until(&self, first: &ProducerBatch) -> Instant {
+    fn backoff_end(&self, first: &ProducerBatch) -> Instant {
         if first.attempts > 0 && self.leader_epoch <= first.leader_epoch {
             first.retry_at
         } else {

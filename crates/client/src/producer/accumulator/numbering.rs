@@ -7,24 +7,24 @@ use alloc::vec::Vec;
 use wire::sorted::SortedSet;
 
 use super::super::batch::ProducerBatch;
-use super::super::sequences::Identity;
+use super::super::sequences::ProducerIdAndEpoch;
 use super::{Accumulator, Slot, SlotIndex};
 
 /// Number of a producer's batches that a leader retains for duplicate detection. If more were sent after an
 /// unacknowledged batch (stuck on an unresponsive leader while its successor accepts the following ones), its
 /// retry might no longer be recognized.
-const REMEMBERED: u64 = 5;
+const RETAINED_BATCHES: u64 = 5;
 
 impl Accumulator {
     /// Returns true if sequence numbers or the transaction require a slot's first batch to wait.
-    pub(super) fn is_held_back(&self, at: SlotIndex, first: &ProducerBatch) -> bool {
+    pub(super) fn is_held_back(&self, index: SlotIndex, first: &ProducerBatch) -> bool {
         if !self.idempotent {
             return false;
         }
-        if self.joined.as_ref().is_some_and(|joined| !joined.contains(&at)) {
+        if self.added_to_transaction.as_ref().is_some_and(|added| !added.contains(&index)) {
             return true;
         }
-        let slot = self.slot(at);
+        let slot = self.slot(index);
         let Some(identity) = self.identity else { return true };
         let sequences = &slot.sequences;
         if first.has_sequence() {
@@ -37,12 +37,12 @@ impl Accumulator {
         };
         // Under a new epoch the batch would start at 0 and overtake those in flight under the old one.
         let epoch_ends = sequences.identity != Some(identity);
-        let too_far = sequences.batches_since(oldest) >= REMEMBERED;
+        let too_far = sequences.batches_since(oldest) >= RETAINED_BATCHES;
         epoch_ends || too_far || sequences.none_acked() || sequences.unresolved
     }
 
     /// Sets the id and epoch for new sequence numbers. With `None`, nothing is sent.
-    pub fn set_identity(&mut self, identity: Option<Identity>) {
+    pub fn set_identity(&mut self, identity: Option<ProducerIdAndEpoch>) {
         if self.identity != identity {
             self.identity = identity;
             self.reschedule_all();
@@ -50,94 +50,97 @@ impl Accumulator {
     }
 
     /// Sets the partitions added to the transaction; nothing is sent to others. `None` lifts the restriction.
-    pub fn set_joined(&mut self, joined: Option<SortedSet<SlotIndex>>) {
-        if self.joined != joined {
-            self.joined = joined;
+    pub fn set_added_to_transaction(&mut self, added: Option<SortedSet<SlotIndex>>) {
+        if self.added_to_transaction != added {
+            self.added_to_transaction = added;
             self.reschedule_all();
         }
     }
 
     /// Records that more partitions were added to the transaction.
-    pub fn join(&mut self, slots: &[SlotIndex]) {
-        if let Some(joined) = &mut self.joined {
-            joined.extend(slots);
+    pub fn add_to_transaction(&mut self, slots: &[SlotIndex]) {
+        if let Some(added) = &mut self.added_to_transaction {
+            added.extend(slots);
         }
-        for &at in slots {
-            self.reschedule(at);
+        for &index in slots {
+            self.reschedule(index);
         }
     }
 
     /// Returns true if a partition must be added to the transaction before its records are sent.
-    pub fn must_join(&self, at: SlotIndex) -> bool {
-        self.joined.as_ref().is_some_and(|joined| !joined.contains(&at))
+    pub fn must_add_to_transaction(&self, index: SlotIndex) -> bool {
+        self.added_to_transaction.as_ref().is_some_and(|added| !added.contains(&index))
     }
 
     /// Returns true if no incomplete batch of the partition was numbered before this one.
-    pub fn is_oldest(&self, at: SlotIndex, batch: &ProducerBatch) -> bool {
-        let Slot { in_flight, queue, sequences, .. } = self.slot(at);
+    pub fn is_oldest(&self, index: SlotIndex, batch: &ProducerBatch) -> bool {
+        let Slot { in_flight, queue, sequences, .. } = self.slot(index);
         let age = sequences.age(batch);
         let numbered = queue.iter().take_while(|other| other.has_sequence());
         !in_flight.iter().chain(numbered).any(|other| sequences.age(other) > age)
     }
 
     /// Records that a batch was acknowledged.
-    pub fn acked(&mut self, at: SlotIndex, batch: &ProducerBatch) {
+    pub fn on_acked(&mut self, index: SlotIndex, batch: &ProducerBatch) {
         if batch.has_sequence() {
-            self.slots[at.0 as usize].sequences.acked(batch);
+            self.slots[index.0 as usize].sequences.on_acked(batch);
         }
     }
 
     /// Records that a sent batch has failed. No new batch is sent to its partition until the leader's next
     /// expected sequence number is known.
-    pub fn given_up(&mut self, at: SlotIndex, batch: &ProducerBatch) {
+    pub fn mark_unresolved(&mut self, index: SlotIndex, batch: &ProducerBatch) {
         if batch.has_sequence() {
-            self.slots[at.0 as usize].sequences.unresolved = true;
-            self.unresolved.insert(at);
-            self.reschedule(at);
+            self.slots[index.0 as usize].sequences.unresolved = true;
+            self.unresolved.insert(index);
+            self.reschedule(index);
         }
     }
 
     /// Takes a partition that had a failed batch and has no numbered batch outstanding, and returns whether
     /// its sequence numbers have a gap.
     pub fn next_resolved(&mut self) -> Option<(SlotIndex, bool)> {
-        let at = *self.unresolved.iter().find(|&&at| !self.slot(at).has_numbered())?;
-        self.unresolved.remove(&at);
-        let sequences = &mut self.slots[at.0 as usize].sequences;
+        let index = *self.unresolved.iter().find(|&&index| !self.slot(index).has_numbered())?;
+        self.unresolved.remove(&index);
+        let sequences = &mut self.slots[index.0 as usize].sequences;
         sequences.unresolved = false;
         let gap = !sequences.all_acked();
-        self.reschedule(at);
-        Some((at, gap))
+        self.reschedule(index);
+        Some((index, gap))
     }
 
     /// Returns true if [`Accumulator::next_resolved`] would return a partition.
     pub fn has_resolved(&self) -> bool {
-        self.unresolved.iter().any(|&at| !self.slot(at).has_numbered())
+        self.unresolved.iter().any(|&index| !self.slot(index).has_numbered())
     }
 
     /// Renumbers the in-flight and retried batches from 0.
-    pub fn renumber(&mut self, at: SlotIndex, identity: Identity) {
-        let slot = &mut self.slots[at.0 as usize];
+    pub fn renumber(&mut self, index: SlotIndex, identity: ProducerIdAndEpoch) {
+        let slot = &mut self.slots[index.0 as usize];
         let Slot { in_flight, queue, sequences, .. } = slot;
         let numbered = queue.iter_mut().filter(|batch| batch.has_sequence());
         let mut batches: Vec<_> = in_flight.iter_mut().chain(numbered).collect();
         batches.sort_by_key(|batch| core::cmp::Reverse(sequences.age(batch)));
-        sequences.begin(identity);
+        sequences.restart(identity);
         for batch in batches {
-            sequences.number(batch);
+            sequences.assign(batch);
         }
-        self.unresolved.remove(&at);
-        self.reschedule(at);
+        self.unresolved.remove(&index);
+        self.reschedule(index);
     }
 }
 
 impl Slot {
     /// Assigns sequence numbers to a batch that is sent for the first time.
-    pub(super) fn number(&mut self, batch: &mut ProducerBatch, identity: Identity) {
+    pub(super) fn assign_sequence(&mut self, batch: &mut ProducerBatch, identity: ProducerIdAndEpoch) {
         if self.sequences.identity != Some(identity) {
-            assert!(self.in_flight.is_empty(), "a new epoch starts only when no batch of the old one is in flight");
-            self.sequences.begin(identity);
+            assert!(
+                self.in_flight.is_empty(),
+                "a new epoch starts only when no batch of the old one is in flight"
+            );
+            self.sequences.restart(identity);
         }
-        self.sequences.number(batch);
+        self.sequences.assign(batch);
     }
 
     /// Returns true if any sent batch has no outcome yet.
@@ -151,7 +154,7 @@ impl Slot {
     }
 
     /// Inserts a batch ahead of unsent batches and behind those that were sent before it.
-    pub(super) fn put_back(&mut self, batch: Box<ProducerBatch>) {
+    pub(super) fn insert_in_order(&mut self, batch: Box<ProducerBatch>) {
         let sequences = &self.sequences;
         let earlier = |other: &ProducerBatch| {
             batch.has_sequence() && other.has_sequence() && sequences.age(other) > sequences.age(&batch)

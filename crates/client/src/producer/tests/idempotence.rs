@@ -5,14 +5,14 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Nanos;
 use wire::error::ErrorCode;
+use wire::sans_io::Nanos;
 
-use super::{falls, numbers, process, spec};
+use super::{numbers, process, produce_script, spec};
 use crate::backoff::below;
-use crate::event::{ClientEvent, Fate};
+use crate::event::{ClientEvent, FailureOutcome};
 use crate::io::Process;
-use crate::testing::{Fake, Fall, Seen, ms, rng, settings};
+use crate::testing::{FakeCluster, RequestAction, SeenRequest, ms, rng, settings};
 use crate::workload::{ProducerSpec, Rate};
 
 /// Creates a producer of `count` messages at 1,000/s, one per batch, so that several requests are in flight.
@@ -24,7 +24,7 @@ fn many(count: u64, config: &[(&str, &str)]) -> Process {
 }
 
 /// Returns the ids and epochs that the producer has had.
-fn identities(fake: &Fake) -> Vec<(i64, i16)> {
+fn identities(fake: &FakeCluster) -> Vec<(i64, i16)> {
     let identity = |event: &ClientEvent| match event {
         ClientEvent::ProducerIdentity { producer_id, producer_epoch } => {
             Some((*producer_id, *producer_epoch))
@@ -35,7 +35,7 @@ fn identities(fake: &Fake) -> Vec<(i64, i16)> {
 }
 
 /// Asserts that every message was acknowledged and is in the log once, in order, at the acknowledged offset.
-fn assert_all_once(fake: &Fake, count: u64) {
+fn assert_all_once(fake: &FakeCluster, count: u64) {
     assert_eq!(numbers(&fake.partitions[0].values()), (0..count).collect::<Vec<_>>());
     assert_eq!(fake.failed(), vec![]);
     let mut acked = fake.acked();
@@ -44,9 +44,14 @@ fn assert_all_once(fake: &Fake, count: u64) {
 }
 
 #[test]
-fn an_answer_that_is_lost_makes_no_duplicate() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::DoAndBreak, Fall::Answer, Fall::DoAndBreak, Fall::DoAndBreak]);
+fn lost_response_causes_no_duplicate() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[
+        RequestAction::ApplyAndDisconnect,
+        RequestAction::Respond,
+        RequestAction::ApplyAndDisconnect,
+        RequestAction::ApplyAndDisconnect,
+    ]);
     let mut shop = process(ProducerSpec { count: Some(20), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(5000));
@@ -55,15 +60,17 @@ fn an_answer_that_is_lost_makes_no_duplicate() {
 }
 
 #[test]
-fn nothing_is_sent_before_there_is_an_id() {
-    let mut fake = Fake::new(1, 1);
+fn nothing_is_sent_before_a_producer_id_is_assigned() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut asked = 0;
-    fake.rule = Box::new(move |seen: &Seen| {
+    fake.rule = Box::new(move |seen: &SeenRequest| {
         asked += u32::from(seen.key == ApiKey::InitProducerId);
         match seen.key {
-            ApiKey::InitProducerId if asked == 1 => Fall::Refuse(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS),
-            ApiKey::InitProducerId if asked == 2 => Fall::Break,
-            _ => Fall::Answer,
+            ApiKey::InitProducerId if asked == 1 => {
+                RequestAction::Reject(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
+            }
+            ApiKey::InitProducerId if asked == 2 => RequestAction::Disconnect,
+            _ => RequestAction::Respond,
         }
     });
     let mut shop = process(spec(&[]));
@@ -78,10 +85,18 @@ fn nothing_is_sent_before_there_is_an_id() {
 }
 
 #[test]
-fn a_refused_batch_stops_those_behind_it_and_all_keep_their_order() {
-    let mut fake = Fake::new(1, 1);
-    const REFUSE: Fall = Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS);
-    fake.rule = falls(&[Fall::Answer, Fall::Answer, REFUSE, Fall::Answer, Fall::Answer, REFUSE, REFUSE]);
+fn rejected_batch_blocks_later_ones_and_order_is_kept() {
+    let mut fake = FakeCluster::new(1, 1);
+    const REJECT: RequestAction = RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS);
+    fake.rule = produce_script(&[
+        RequestAction::Respond,
+        RequestAction::Respond,
+        REJECT,
+        RequestAction::Respond,
+        RequestAction::Respond,
+        REJECT,
+        REJECT,
+    ]);
     let mut shop = many(50, &[]);
     fake.start(&mut shop);
     fake.run(&mut shop, ms(5000));
@@ -94,9 +109,9 @@ fn a_refused_batch_stops_those_behind_it_and_all_keep_their_order() {
 }
 
 #[test]
-fn the_first_batch_to_a_leader_that_does_not_know_the_producer_goes_alone() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS)]);
+fn first_batch_of_an_epoch_is_sent_alone() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS)]);
     let mut shop = many(50, &[]);
     fake.start(&mut shop);
     fake.run(&mut shop, ms(5000));
@@ -104,8 +119,8 @@ fn the_first_batch_to_a_leader_that_does_not_know_the_producer_goes_alone() {
 }
 
 #[test]
-fn a_log_that_got_shorter_makes_the_producer_raise_its_epoch_and_number_anew() {
-    let mut fake = Fake::new(2, 1);
+fn log_truncation_bumps_the_epoch_and_renumbers() {
+    let mut fake = FakeCluster::new(2, 1);
     let mut shop = many(300, &[]);
     fake.start(&mut shop);
     fake.run(&mut shop, ms(250));
@@ -125,8 +140,8 @@ fn a_log_that_got_shorter_makes_the_producer_raise_its_epoch_and_number_anew() {
 }
 
 #[test]
-fn epochs_that_are_used_up_are_followed_by_another_id() {
-    let mut fake = Fake::new(2, 1);
+fn epoch_exhaustion_requests_a_new_producer_id() {
+    let mut fake = FakeCluster::new(2, 1);
     fake.first_producer_epoch = i16::MAX;
     let mut shop = many(300, &[]);
     fake.start(&mut shop);
@@ -143,44 +158,49 @@ fn epochs_that_are_used_up_are_followed_by_another_id() {
 }
 
 #[test]
-fn what_was_given_up_leaves_a_gap_that_a_new_epoch_closes() {
+fn sequence_gap_after_failed_batch_bumps_the_epoch() {
     // Batch 2 fails permanently; the later ones are out of order under their old sequence numbers.
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::Answer, Fall::Answer, Fall::Refuse(ErrorCode::INVALID_RECORD)]);
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[
+        RequestAction::Respond,
+        RequestAction::Respond,
+        RequestAction::Reject(ErrorCode::INVALID_RECORD),
+    ]);
     let mut shop = many(50, &[]);
     fake.start(&mut shop);
     fake.run(&mut shop, ms(5000));
-    let failed: Vec<_> = fake.failed().into_iter().map(|(n, fate, error, _)| (n, fate, error)).collect();
-    assert_eq!(failed, [(2, Fate::Failed, "INVALID_RECORD")]);
+    let failed: Vec<_> =
+        fake.failed().into_iter().map(|(n, outcome, error, _)| (n, outcome, error)).collect();
+    assert_eq!(failed, [(2, FailureOutcome::Failed, "INVALID_RECORD")]);
     let wanted: Vec<u64> = (0..50).filter(|n| *n != 2).collect();
     assert_eq!(numbers(&fake.partitions[0].values()), wanted);
     assert_eq!(identities(&fake), [(1000, 0), (1000, 1)]);
 }
 
 #[test]
-fn what_was_given_up_without_a_successor_is_followed_by_a_new_epoch() {
+fn failed_batch_without_successor_bumps_the_epoch() {
     // No later response reveals that the first batch is in the log.
-    let mut fake = Fake::new(1, 1);
-    const TOO_FEW: Fall = Fall::DoAndSay(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND);
-    fake.rule = falls(&[TOO_FEW, TOO_FEW]);
+    let mut fake = FakeCluster::new(1, 1);
+    const TOO_FEW: RequestAction = RequestAction::ApplyWithError(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+    fake.rule = produce_script(&[TOO_FEW, TOO_FEW]);
     let mut shop = many(50, &[("retries", "1")]);
     fake.start(&mut shop);
     fake.run(&mut shop, ms(5000));
     assert_eq!(identities(&fake), [(1000, 0), (1000, 1)]);
     assert_eq!(numbers(&fake.partitions[0].values()), (0..50).collect::<Vec<_>>());
-    let failed: Vec<_> = fake.failed().into_iter().map(|(n, fate, ..)| (n, fate)).collect();
-    assert_eq!(failed, [(0, Fate::Indefinite)]);
+    let failed: Vec<_> = fake.failed().into_iter().map(|(n, outcome, ..)| (n, outcome)).collect();
+    assert_eq!(failed, [(0, FailureOutcome::Indefinite)]);
 }
 
 #[test]
-fn what_was_given_up_and_is_in_the_log_needs_no_new_epoch() {
+fn expired_but_appended_batch_keeps_the_epoch() {
     // The batch expires without a response, but the next one is accepted, so there is no gap.
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[
-        Fall::Answer,
-        Fall::DoAndSay(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND),
-        Fall::Answer,
-        Fall::Answer,
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[
+        RequestAction::Respond,
+        RequestAction::ApplyWithError(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND),
+        RequestAction::Respond,
+        RequestAction::Respond,
     ]);
     let mut shop = many(50, &[("retries", "1")]);
     fake.start(&mut shop);
@@ -191,9 +211,9 @@ fn what_was_given_up_and_is_in_the_log_needs_no_new_epoch() {
 }
 
 #[test]
-fn a_duplicate_that_the_leader_forgot_counts_as_acknowledged_without_an_offset() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::DoAndSay(ErrorCode::DUPLICATE_SEQUENCE_NUMBER)]);
+fn duplicate_sequence_number_is_acknowledged_without_an_offset() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[RequestAction::ApplyWithError(ErrorCode::DUPLICATE_SEQUENCE_NUMBER)]);
     let mut shop = process(ProducerSpec { count: Some(2), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(2000));
@@ -201,9 +221,10 @@ fn a_duplicate_that_the_leader_forgot_counts_as_acknowledged_without_an_offset()
 }
 
 #[test]
-fn a_leader_that_knows_nothing_of_the_producer_any_more_gets_a_new_epoch() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::Answer, Fall::Refuse(ErrorCode::UNKNOWN_PRODUCER_ID)]);
+fn unknown_producer_id_bumps_the_epoch() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule =
+        produce_script(&[RequestAction::Respond, RequestAction::Reject(ErrorCode::UNKNOWN_PRODUCER_ID)]);
     let mut shop = process(ProducerSpec { count: Some(5), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(2000));
@@ -213,20 +234,20 @@ fn a_leader_that_knows_nothing_of_the_producer_any_more_gets_a_new_epoch() {
 }
 
 #[test]
-fn who_may_not_be_idempotent_fails_for_good() {
+fn idempotent_write_authorization_failure_is_fatal() {
     for key in [ApiKey::InitProducerId, ApiKey::Produce] {
-        let mut fake = Fake::new(1, 1);
-        fake.rule = Box::new(move |seen: &Seen| match seen.key {
-            refused if refused == key => Fall::Refuse(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
-            _ => Fall::Answer,
+        let mut fake = FakeCluster::new(1, 1);
+        fake.rule = Box::new(move |seen: &SeenRequest| match seen.key {
+            refused if refused == key => RequestAction::Reject(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
+            _ => RequestAction::Respond,
         });
         let mut shop = process(spec(&[]));
         fake.start(&mut shop);
         fake.run(&mut shop, ms(3000));
         let failed = fake.failed();
         assert_eq!(failed.iter().map(|failed| failed.0).collect::<Vec<_>>(), (0..10).collect::<Vec<_>>());
-        let (_, fate, error, text) = &failed[9];
-        assert_eq!((*fate, *error), (Fate::Failed, "UNKNOWN_SERVER_ERROR"));
+        let (_, outcome, error, text) = &failed[9];
+        assert_eq!((*outcome, *error), (FailureOutcome::Failed, "UNKNOWN_SERVER_ERROR"));
         assert_eq!(text, "Cannot execute transactional method because we are in an error state");
         assert_eq!(fake.partitions[0].end(), 0);
         fake.stop(&mut shop);
@@ -235,8 +256,8 @@ fn who_may_not_be_idempotent_fails_for_good() {
 }
 
 #[test]
-fn a_broker_without_producer_ids_is_too_old() {
-    let mut fake = Fake::new(1, 1);
+fn broker_without_init_producer_id_is_unsupported() {
+    let mut fake = FakeCluster::new(1, 1);
     fake.versions.insert(ApiKey::InitProducerId, (90, 91));
     let mut shop = process(spec(&[]));
     fake.start(&mut shop);
@@ -246,8 +267,8 @@ fn a_broker_without_producer_ids_is_too_old() {
 }
 
 #[test]
-fn acks_1_does_without() {
-    let mut fake = Fake::new(1, 1);
+fn acks_1_disables_idempotence() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut shop = process(spec(&[("acks", "1")]));
     fake.start(&mut shop);
     fake.run(&mut shop, ms(1000));
@@ -256,36 +277,36 @@ fn acks_1_does_without() {
 }
 
 /// Returns a rule that occasionally injects any of the possible request faults.
-fn trouble(seed: u64) -> Box<dyn FnMut(&Seen) -> Fall> {
+fn random_faults(seed: u64) -> Box<dyn FnMut(&SeenRequest) -> RequestAction> {
     let mut rng = rng(seed);
-    Box::new(move |seen: &Seen| {
+    Box::new(move |seen: &SeenRequest| {
         if seen.key != ApiKey::Produce || below(&mut rng, 12) > 0 {
-            return Fall::Answer;
+            return RequestAction::Respond;
         }
         match below(&mut rng, 5) {
-            0 => Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
-            1 => Fall::Refuse(ErrorCode::INVALID_RECORD),
-            2 => Fall::DoAndSay(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND),
-            3 => Fall::DoAndBreak,
-            _ => Fall::Break,
+            0 => RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
+            1 => RequestAction::Reject(ErrorCode::INVALID_RECORD),
+            2 => RequestAction::ApplyWithError(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND),
+            3 => RequestAction::ApplyAndDisconnect,
+            _ => RequestAction::Disconnect,
         }
     })
 }
 
 #[test]
-fn under_any_trouble_everything_is_there_at_most_once_and_in_its_order() {
-    survives_trouble(("batch.size", "1"), ("linger.ms", "0"), usize::MAX);
+fn random_faults_cause_no_duplicates_or_reordering() {
+    check_under_random_faults(("batch.size", "1"), ("linger.ms", "0"), usize::MAX);
 }
 
 #[test]
-fn the_same_when_batches_are_too_large_and_have_to_be_split() {
-    survives_trouble(("batch.size", "1000"), ("linger.ms", "50"), 300);
+fn random_faults_with_split_batches_cause_no_duplicates_or_reordering() {
+    check_under_random_faults(("batch.size", "1000"), ("linger.ms", "50"), 300);
 }
 
 #[test]
-fn a_batch_that_is_in_the_log_and_is_then_split_is_not_written_again() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::Answer, Fall::DoAndBreak]);
+fn appended_batch_that_is_later_split_is_not_duplicated() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[RequestAction::Respond, RequestAction::ApplyAndDisconnect]);
     let rate = Rate { messages: 200, per: Nanos::from_secs(1) };
     let config = [("linger.ms", "50"), ("retry.backoff.ms", "500")];
     let mut shop = process(ProducerSpec { rate, count: Some(200), ..spec(&config) });
@@ -293,21 +314,22 @@ fn a_batch_that_is_in_the_log_and_is_then_split_is_not_written_again() {
     fake.run(&mut shop, ms(300));
     assert_eq!(fake.partitions[0].log.len(), 2, "the second batch is in the log, and waits for its retry");
     let written = fake.partitions[0].end() as u64;
-    fake.partitions[0].largest = fake.partitions[0].log[1].len() - 1;
-    let unanswered: Vec<_> = (fake.acked().len() as u64..written).map(|n| (n, Fate::Indefinite)).collect();
+    fake.partitions[0].max_message_bytes = fake.partitions[0].log[1].len() - 1;
+    let unanswered: Vec<_> =
+        (fake.acked().len() as u64..written).map(|n| (n, FailureOutcome::Indefinite)).collect();
     fake.run(&mut shop, ms(20_000));
     assert_eq!(numbers(&fake.partitions[0].values()), (0..200).collect::<Vec<_>>());
-    let failed: Vec<_> = fake.failed().into_iter().map(|(n, fate, ..)| (n, fate)).collect();
+    let failed: Vec<_> = fake.failed().into_iter().map(|(n, outcome, ..)| (n, outcome)).collect();
     assert_eq!(failed, unanswered);
 }
 
-fn survives_trouble(size: (&str, &str), linger: (&str, &str), largest: usize) {
+fn check_under_random_faults(size: (&str, &str), linger: (&str, &str), largest: usize) {
     const COUNT: usize = 600;
     for seed in 0..60 {
-        let mut fake = Fake::new(3, 2);
-        fake.partitions.iter_mut().for_each(|partition| partition.largest = largest);
+        let mut fake = FakeCluster::new(3, 2);
+        fake.partitions.iter_mut().for_each(|partition| partition.max_message_bytes = largest);
         let mut rng = rng(1000 + seed);
-        fake.rule = trouble(seed);
+        fake.rule = random_faults(seed);
         let config = [
             size,
             linger,
@@ -324,12 +346,12 @@ fn survives_trouble(size: (&str, &str), linger: (&str, &str), largest: usize) {
             let (partition, broker) = (below(&mut rng, 2) as usize, 1 + below(&mut rng, 3) as i32);
             match below(&mut rng, 4) {
                 0 => fake.partitions[partition].elect(broker),
-                1 => fake.silent = vec![broker],
-                _ => fake.silent.clear(),
+                1 => fake.unresponsive = vec![broker],
+                _ => fake.unresponsive.clear(),
             }
         }
-        fake.silent.clear();
-        fake.rule = Box::new(|_| Fall::Answer);
+        fake.unresponsive.clear();
+        fake.rule = Box::new(|_| RequestAction::Respond);
         fake.run(&mut shop, ms(60_000));
         let (acked, failed) = (fake.acked(), fake.failed());
         assert_eq!(acked.len() + failed.len(), COUNT, "seed {seed}");
@@ -341,9 +363,12 @@ fn survives_trouble(size: (&str, &str), linger: (&str, &str), largest: usize) {
         for (number, offset, partition) in acked {
             assert!(offset < 0 || logs[partition as usize][offset as usize] == number, "seed {seed}");
         }
-        for (number, fate, error, _) in failed {
+        for (number, outcome, error, _) in failed {
             let there = logs.iter().any(|values| values.binary_search(&number).is_ok());
-            assert!(!there || fate == Fate::Indefinite, "seed {seed}: {number} failed with {error}");
+            assert!(
+                !there || outcome == FailureOutcome::Indefinite,
+                "seed {seed}: {number} failed with {error}"
+            );
             // A partition sees the epochs in order, so none is fenced by its own successor.
             assert_ne!(error, "INVALID_PRODUCER_EPOCH", "seed {seed}: {number}");
         }

@@ -1,21 +1,21 @@
 //! Tests of a producer against a scripted cluster.
 
+mod fast_path;
 mod idempotence;
 mod transactions;
-mod ways;
 
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::ApiKey;
-use wire::drive::Nanos;
 use wire::error::ErrorCode;
+use wire::sans_io::Nanos;
 
-use crate::event::{ClientEvent, Fate};
+use crate::event::{ClientEvent, FailureOutcome};
 use crate::io::Process;
 use crate::mutant::Mutants;
-use crate::testing::{Fake, Fall, Seen, bootstrap, ms, rng, settings, topic};
+use crate::testing::{FakeCluster, RequestAction, SeenRequest, bootstrap, ms, rng, settings, topic};
 use crate::workload::{ProducerClient, ProducerSpec, Rate};
 
 fn spec(config: &[(&str, &str)]) -> ProducerSpec {
@@ -40,14 +40,14 @@ fn process(spec: ProducerSpec) -> Process {
 
 /// Returns a rule that applies the given actions to the first Produce requests and responds normally to the
 /// rest.
-fn falls(falls: &'static [Fall]) -> Box<dyn FnMut(&Seen) -> Fall> {
+fn produce_script(produce_script: &'static [RequestAction]) -> Box<dyn FnMut(&SeenRequest) -> RequestAction> {
     let mut next = 0;
     Box::new(move |seen| {
         if seen.key != ApiKey::Produce {
-            return Fall::Answer;
+            return RequestAction::Respond;
         }
         next += 1;
-        falls.get(next - 1).copied().unwrap_or(Fall::Answer)
+        produce_script.get(next - 1).copied().unwrap_or(RequestAction::Respond)
     })
 }
 
@@ -57,20 +57,20 @@ fn numbers(values: &[alloc::string::String]) -> Vec<u64> {
 
 #[test]
 fn every_message_is_acknowledged_with_its_offset() {
-    let mut fake = Fake::new(3, 1);
+    let mut fake = FakeCluster::new(3, 1);
     let mut shop = process(spec(&[]));
     fake.start(&mut shop);
     fake.run(&mut shop, ms(1000));
-    let want: Vec<_> = (0..10).map(|n| (n, n as i64, 0)).collect();
-    assert_eq!(fake.acked(), want);
+    let expected: Vec<_> = (0..10).map(|n| (n, n as i64, 0)).collect();
+    assert_eq!(fake.acked(), expected);
     assert_eq!(numbers(&fake.partitions[0].values()), (0..10).collect::<Vec<_>>());
     fake.stop(&mut shop);
     assert_eq!(fake.exit, Some(0));
 }
 
 #[test]
-fn a_batch_lingers_for_five_milliseconds_and_takes_what_comes_meanwhile() {
-    let mut fake = Fake::new(1, 1);
+fn batch_lingers_for_5_ms_and_collects_records() {
+    let mut fake = FakeCluster::new(1, 1);
     let rate = Rate { messages: 1000, per: Nanos::from_secs(1) };
     let mut shop = process(ProducerSpec { rate, count: Some(1000), ..spec(&[]) });
     fake.start(&mut shop);
@@ -82,7 +82,7 @@ fn a_batch_lingers_for_five_milliseconds_and_takes_what_comes_meanwhile() {
 
 #[test]
 fn a_message_waits_for_its_topic_and_fails_after_max_block() {
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     fake.topic_exists = false;
     let mut shop = process(spec(&[("max.block.ms", "2000")]));
     fake.start(&mut shop);
@@ -90,7 +90,7 @@ fn a_message_waits_for_its_topic_and_fails_after_max_block() {
     assert!(fake.failed().is_empty());
     fake.run(&mut shop, ms(3000));
     let text = "Topic t not present in metadata after 2000 ms.";
-    assert_eq!(fake.failed(), vec![(0, Fate::Failed, "REQUEST_TIMED_OUT", text.into())]);
+    assert_eq!(fake.failed(), vec![(0, FailureOutcome::Failed, "REQUEST_TIMED_OUT", text.into())]);
     // The application is blocked meanwhile and catches up once the topic exists.
     fake.topic_exists = true;
     fake.run(&mut shop, ms(6000));
@@ -98,8 +98,8 @@ fn a_message_waits_for_its_topic_and_fails_after_max_block() {
 }
 
 #[test]
-fn a_topic_that_was_deleted_blocks_as_one_that_was_never_there() {
-    let mut fake = Fake::new(1, 1);
+fn deleted_topic_blocks_like_an_unknown_one() {
+    let mut fake = FakeCluster::new(1, 1);
     let config = [("max.block.ms", "2000"), ("metadata.max.age.ms", "500")];
     let mut shop = process(ProducerSpec { count: None, ..spec(&config) });
     fake.start(&mut shop);
@@ -113,12 +113,12 @@ fn a_topic_that_was_deleted_blocks_as_one_that_was_never_there() {
 }
 
 #[test]
-fn refused_batches_are_sent_again_with_backoff_and_in_the_end_acknowledged_once() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[
-        Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
-        Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
-        Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
+fn rejected_batches_are_retried_with_backoff_and_acknowledged_once() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[
+        RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
+        RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
+        RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
     ]);
     let mut shop = process(ProducerSpec { count: Some(1), ..spec(&[]) });
     fake.start(&mut shop);
@@ -147,9 +147,9 @@ fn refused_batches_are_sent_again_with_backoff_and_in_the_end_acknowledged_once(
 }
 
 #[test]
-fn a_lost_answer_and_a_retry_make_a_duplicate_without_idempotence() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::DoAndBreak]);
+fn retry_after_lost_response_duplicates_without_idempotence() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[RequestAction::ApplyAndDisconnect]);
     let config = [("enable.idempotence", "false")];
     let mut shop = process(ProducerSpec { count: Some(1), ..spec(&config) });
     fake.start(&mut shop);
@@ -159,66 +159,83 @@ fn a_lost_answer_and_a_retry_make_a_duplicate_without_idempotence() {
 }
 
 #[test]
-fn the_fate_of_what_is_given_up_depends_on_what_the_attempts_met() {
+fn failure_is_definite_or_indefinite_depending_on_the_attempts() {
     use ErrorCode as E;
-    let cases: &[(&[Fall], &str, Fate, &str)] = &[
-        (&[Fall::Refuse(E::INVALID_RECORD)], "all", Fate::Failed, "INVALID_RECORD"),
-        (&[Fall::Refuse(E::NOT_ENOUGH_REPLICAS); 9], "all", Fate::Failed, "REQUEST_TIMED_OUT"),
+    let cases: &[(&[RequestAction], &str, FailureOutcome, &str)] = &[
+        (&[RequestAction::Reject(E::INVALID_RECORD)], "all", FailureOutcome::Failed, "INVALID_RECORD"),
         (
-            &[Fall::DoAndSay(E::NOT_ENOUGH_REPLICAS_AFTER_APPEND); 9],
+            &[RequestAction::Reject(E::NOT_ENOUGH_REPLICAS); 9],
             "all",
-            Fate::Indefinite,
+            FailureOutcome::Failed,
             "REQUEST_TIMED_OUT",
         ),
         (
-            &[Fall::DoAndSay(E::NOT_ENOUGH_REPLICAS_AFTER_APPEND), Fall::Refuse(E::INVALID_RECORD)],
+            &[RequestAction::ApplyWithError(E::NOT_ENOUGH_REPLICAS_AFTER_APPEND); 9],
             "all",
-            Fate::Indefinite,
+            FailureOutcome::Indefinite,
+            "REQUEST_TIMED_OUT",
+        ),
+        (
+            &[
+                RequestAction::ApplyWithError(E::NOT_ENOUGH_REPLICAS_AFTER_APPEND),
+                RequestAction::Reject(E::INVALID_RECORD),
+            ],
+            "all",
+            FailureOutcome::Indefinite,
             "INVALID_RECORD",
         ),
-        (&[Fall::Break, Fall::Refuse(E::INVALID_RECORD)], "all", Fate::Indefinite, "INVALID_RECORD"),
         (
-            &[Fall::Refuse(E::NOT_LEADER_OR_FOLLOWER), Fall::Refuse(E::INVALID_RECORD)],
+            &[RequestAction::Disconnect, RequestAction::Reject(E::INVALID_RECORD)],
+            "all",
+            FailureOutcome::Indefinite,
+            "INVALID_RECORD",
+        ),
+        (
+            &[RequestAction::Reject(E::NOT_LEADER_OR_FOLLOWER), RequestAction::Reject(E::INVALID_RECORD)],
             "1",
-            Fate::Failed,
+            FailureOutcome::Failed,
             "INVALID_RECORD",
         ),
         (
-            &[Fall::Refuse(E::NOT_LEADER_OR_FOLLOWER), Fall::Refuse(E::INVALID_RECORD)],
+            &[RequestAction::Reject(E::NOT_LEADER_OR_FOLLOWER), RequestAction::Reject(E::INVALID_RECORD)],
             "all",
-            Fate::Indefinite,
+            FailureOutcome::Indefinite,
             "INVALID_RECORD",
         ),
     ];
-    for &(script, acks, fate, error) in cases {
-        let mut fake = Fake::new(1, 1);
-        fake.rule = falls(script);
+    for &(script, acks, outcome, error) in cases {
+        let mut fake = FakeCluster::new(1, 1);
+        fake.rule = produce_script(script);
         let config = [("delivery.timeout.ms", "1500"), ("request.timeout.ms", "1000"), ("acks", acks)];
         let mut shop = process(ProducerSpec { count: Some(1), ..spec(&config) });
         fake.start(&mut shop);
         fake.run(&mut shop, ms(5000));
-        let failed: Vec<_> = fake.failed().into_iter().map(|(n, fate, error, _)| (n, fate, error)).collect();
-        assert_eq!(failed, vec![(0, fate, error)], "{script:?} with acks={acks}");
+        let failed: Vec<_> =
+            fake.failed().into_iter().map(|(n, outcome, error, _)| (n, outcome, error)).collect();
+        assert_eq!(failed, vec![(0, outcome, error)], "{script:?} with acks={acks}");
         assert!(fake.acked().is_empty());
     }
 }
 
 #[test]
-fn what_never_left_expires_as_failed_and_what_was_sent_as_indefinite() {
+fn unsent_batch_expires_as_failed_and_sent_batch_as_indefinite() {
     // The only broker dies before the producer could reach it.
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     let mut shop = process(spec(&[("delivery.timeout.ms", "4000"), ("request.timeout.ms", "1000")]));
     fake.start(&mut shop);
     fake.run(&mut shop, ms(35));
-    fake.silent.push(1);
+    fake.unresponsive.push(1);
     fake.run(&mut shop, ms(20_000));
     let failed = fake.failed();
-    let told: Vec<(u64, Fate)> = failed.iter().map(|&(n, fate, ..)| (n, fate)).collect();
+    let reported: Vec<(u64, FailureOutcome)> = failed.iter().map(|&(n, outcome, ..)| (n, outcome)).collect();
     let acked = fake.acked().len() as u64;
     assert!(acked > 0 && acked < 10, "{acked}");
-    assert_eq!(told.iter().map(|&(n, _)| n).collect::<Vec<_>>(), (acked..10).collect::<Vec<_>>());
-    assert!(told.iter().any(|&(_, fate)| fate == Fate::Indefinite), "in flight when the broker fell silent");
-    assert!(told.iter().any(|&(_, fate)| fate == Fate::Failed), "never sent");
+    assert_eq!(reported.iter().map(|&(n, _)| n).collect::<Vec<_>>(), (acked..10).collect::<Vec<_>>());
+    assert!(
+        reported.iter().any(|&(_, outcome)| outcome == FailureOutcome::Indefinite),
+        "in flight when the broker fell silent"
+    );
+    assert!(reported.iter().any(|&(_, outcome)| outcome == FailureOutcome::Failed), "never sent");
     for (_, _, error, text) in failed {
         assert_eq!(error, "REQUEST_TIMED_OUT");
         assert!(text.contains("record(s) for t-0:40"), "{text}");
@@ -230,8 +247,8 @@ fn what_never_left_expires_as_failed_and_what_was_sent_as_indefinite() {
 }
 
 #[test]
-fn follows_the_leader_by_the_hint_of_the_answer_without_waiting() {
-    let mut fake = Fake::new(3, 1);
+fn follows_leader_hint_without_backoff() {
+    let mut fake = FakeCluster::new(3, 1);
     let mut shop = process(ProducerSpec { count: Some(100), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(500));
@@ -249,8 +266,8 @@ fn follows_the_leader_by_the_hint_of_the_answer_without_waiting() {
 }
 
 #[test]
-fn moves_on_after_a_kill_once_the_metadata_names_another_leader() {
-    let mut fake = Fake::new(3, 1);
+fn switches_to_new_leader_after_broker_kill() {
+    let mut fake = FakeCluster::new(3, 1);
     let mut shop = process(ProducerSpec { count: Some(1000), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(2003));
@@ -266,11 +283,11 @@ fn moves_on_after_a_kill_once_the_metadata_names_another_leader() {
 
 #[test]
 fn one_request_in_flight_keeps_the_order_over_retries() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[
-        Fall::Answer,
-        Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
-        Fall::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS),
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[
+        RequestAction::Respond,
+        RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
+        RequestAction::Reject(ErrorCode::NOT_ENOUGH_REPLICAS),
     ]);
     let config = [("max.in.flight.requests.per.connection", "1")];
     let mut shop = process(ProducerSpec { count: Some(100), ..spec(&config) });
@@ -281,8 +298,8 @@ fn one_request_in_flight_keeps_the_order_over_retries() {
 
 #[test]
 fn a_batch_that_is_too_large_for_the_broker_is_split() {
-    let mut fake = Fake::new(1, 1);
-    fake.rule = falls(&[Fall::Refuse(ErrorCode::MESSAGE_TOO_LARGE)]);
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = produce_script(&[RequestAction::Reject(ErrorCode::MESSAGE_TOO_LARGE)]);
     let rate = Rate { messages: 100_000, per: Nanos::from_secs(1) };
     let config = [("batch.size", "800"), ("compression.type", "gzip"), ("linger.ms", "100")];
     let mut shop = process(ProducerSpec { rate, count: Some(40), size: 100, ..spec(&config) });
@@ -296,9 +313,9 @@ fn a_batch_that_is_too_large_for_the_broker_is_split() {
 }
 
 #[test]
-fn every_codec_arrives_whole() {
+fn records_arrive_intact_with_every_codec() {
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
-        let mut fake = Fake::new(1, 1);
+        let mut fake = FakeCluster::new(1, 1);
         let mut shop = process(ProducerSpec { count: Some(50), ..spec(&[("compression.type", codec)]) });
         fake.start(&mut shop);
         fake.run(&mut shop, ms(2000));
@@ -308,7 +325,7 @@ fn every_codec_arrives_whole() {
 
 #[test]
 fn acks_0_counts_as_acknowledged_without_an_offset() {
-    let mut fake = Fake::new(1, 1);
+    let mut fake = FakeCluster::new(1, 1);
     let mut shop = process(spec(&[("acks", "0")]));
     fake.start(&mut shop);
     fake.run(&mut shop, ms(1000));
@@ -318,8 +335,8 @@ fn acks_0_counts_as_acknowledged_without_an_offset() {
 }
 
 #[test]
-fn keys_go_where_murmur2_says() {
-    let mut fake = Fake::new(3, 3);
+fn keyed_records_are_partitioned_by_murmur2() {
+    let mut fake = FakeCluster::new(3, 3);
     let mut shop = process(ProducerSpec { keys: 4, count: Some(40), partition: None, ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(2000));
@@ -333,9 +350,9 @@ fn keys_go_where_murmur2_says() {
 }
 
 #[test]
-fn with_the_round_robin_partitioner_partitions_take_turns() {
+fn round_robin_partitioner_cycles_through_partitions() {
     let class = ("partitioner.class", "org.apache.kafka.clients.producer.RoundRobinPartitioner");
-    let mut fake = Fake::new(3, 3);
+    let mut fake = FakeCluster::new(3, 3);
     let mut shop = process(ProducerSpec { keys: 2, count: Some(12), partition: None, ..spec(&[class]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(2000));
@@ -346,7 +363,7 @@ fn with_the_round_robin_partitioner_partitions_take_turns() {
 
 #[test]
 fn keyless_messages_stick_to_a_partition_for_a_batch() {
-    let mut fake = Fake::new(3, 3);
+    let mut fake = FakeCluster::new(3, 3);
     let mut shop = process(ProducerSpec { partition: None, size: 80, count: Some(600), ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(10_000));
@@ -365,8 +382,8 @@ fn keyless_messages_stick_to_a_partition_for_a_batch() {
 }
 
 #[test]
-fn a_full_buffer_blocks_and_then_refuses() {
-    let mut fake = Fake::new(1, 1);
+fn full_buffer_blocks_and_then_fails() {
+    let mut fake = FakeCluster::new(1, 1);
     let config = [
         ("buffer.memory", "16384"),
         ("batch.size", "8192"),
@@ -377,11 +394,11 @@ fn a_full_buffer_blocks_and_then_refuses() {
     let mut shop = process(ProducerSpec { rate, size: 1000, count: None, ..spec(&config) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(200));
-    fake.silent.push(1);
+    fake.unresponsive.push(1);
     fake.run(&mut shop, ms(4000));
     let failed = fake.failed();
     assert_eq!(failed.len(), 1, "{failed:?}");
-    assert_eq!((failed[0].1, failed[0].2), (Fate::Failed, "REQUEST_TIMED_OUT"));
+    assert_eq!((failed[0].1, failed[0].2), (FailureOutcome::Failed, "REQUEST_TIMED_OUT"));
     assert!(
         failed[0]
             .3
@@ -392,14 +409,14 @@ fn a_full_buffer_blocks_and_then_refuses() {
 }
 
 #[test]
-fn a_record_that_is_too_large_is_refused_at_once() {
-    let mut fake = Fake::new(1, 1);
+fn oversized_record_is_rejected_immediately() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut shop =
         process(ProducerSpec { size: 2000, count: Some(1), ..spec(&[("max.request.size", "1000")]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(100));
     let failed = fake.failed();
-    assert_eq!((failed[0].1, failed[0].2), (Fate::Failed, "MESSAGE_TOO_LARGE"));
+    assert_eq!((failed[0].1, failed[0].2), (FailureOutcome::Failed, "MESSAGE_TOO_LARGE"));
     assert!(
         failed[0].3.ends_with(
             "bytes when serialized which is larger than 1000, which is the value of the max.request.size configuration."
@@ -410,8 +427,8 @@ fn a_record_that_is_too_large_is_refused_at_once() {
 }
 
 #[test]
-fn stop_sends_what_lingers_and_then_exits() {
-    let mut fake = Fake::new(1, 1);
+fn stop_flushes_lingering_batches_and_exits() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut shop = process(ProducerSpec { count: None, ..spec(&[("linger.ms", "10000")]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(500));
@@ -424,8 +441,8 @@ fn stop_sends_what_lingers_and_then_exits() {
 }
 
 #[test]
-fn a_restarted_producer_goes_on_with_its_numbers() {
-    let mut fake = Fake::new(1, 1);
+fn restarted_producer_continues_its_message_numbers() {
+    let mut fake = FakeCluster::new(1, 1);
     let mut shop = process(ProducerSpec { count: Some(30), first_message: 20, ..spec(&[]) });
     fake.start(&mut shop);
     fake.run(&mut shop, ms(1000));
@@ -433,9 +450,9 @@ fn a_restarted_producer_goes_on_with_its_numbers() {
 }
 
 #[test]
-fn answers_that_are_damaged_break_nothing() {
+fn survives_corrupt_responses() {
     for seed in 0..200 {
-        let mut fake = Fake::new(2, 2);
+        let mut fake = FakeCluster::new(2, 2);
         fake.mangle = Some(rng(seed));
         let mut shop = process(ProducerSpec { partition: None, count: Some(200), ..spec(&[]) });
         fake.start(&mut shop);
@@ -443,19 +460,19 @@ fn answers_that_are_damaged_break_nothing() {
         // Once the responses are intact again, every message gets its outcome.
         fake.mangle = None;
         fake.run(&mut shop, ms(200_000));
-        let told = |fake: &Fake| fake.acked().len() + fake.failed().len();
-        if told(&fake) < 200 {
+        let reported = |fake: &FakeCluster| fake.acked().len() + fake.failed().len();
+        if reported(&fake) < 200 {
             // A corrupt response may have set a throttle time of up to 25 days.
             fake.run(&mut shop, ms(26 * 24 * 3_600_000));
         }
-        assert_eq!(told(&fake), 200, "seed {seed}");
+        assert_eq!(reported(&fake), 200, "seed {seed}");
     }
 }
 
 #[test]
-fn the_same_seed_puts_out_the_same_and_another_does_not() {
+fn output_is_determined_by_the_seed() {
     let run = |seed: u64| {
-        let mut fake = Fake::new(3, 3);
+        let mut fake = FakeCluster::new(3, 3);
         let spec = ProducerSpec { partition: None, count: Some(500), ..spec(&[("batch.size", "300")]) };
         let mut shop = Process::Producer(Box::new(ProducerClient::new(spec, rng(seed)).unwrap()));
         fake.start(&mut shop);

@@ -8,25 +8,26 @@ mod word;
 use std::sync::Arc;
 
 use crate::lang::syntax::{
-    BOTH, Command, Item, Joint, List, Part, Piece, Pipeline, Redirect, Shape, Target, What, Word,
+    Command, CommandKind, Connector, Expansion, Item, List, Part, Piece, Pipeline, Redirect, RedirectTarget,
+    STDOUT_AND_STDERR, Word,
 };
 
 /// Maximum nesting depth of commands.
-const DEPTH: u32 = 40;
+const MAX_DEPTH: u32 = 40;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unread {
+pub enum ParseError {
     /// The command continues on the next line.
-    More,
+    Incomplete,
     /// A syntax error that no further input can fix.
-    Wrong(String),
+    Syntax(String),
 }
 
-type Read<T> = Result<T, Unread>;
+type ParseResult<T> = Result<T, ParseError>;
 
 /// Parses a list of commands.
-pub fn parse(text: &str) -> Read<List> {
-    let mut parser = Parser { chars: text.chars().collect(), at: 0, here: None, depth: 0 };
+pub fn parse(text: &str) -> ParseResult<List> {
+    let mut parser = Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, depth: 0 };
     let list = parser.list(&[])?;
     match parser.peek() {
         None => Ok(list),
@@ -36,48 +37,48 @@ pub fn parse(text: &str) -> Read<List> {
 
 struct Parser {
     chars: Vec<char>,
-    at: usize,
+    pos: usize,
     /// Position at which parsing resumes after the here-documents of the current line.
-    here: Option<usize>,
+    heredoc_end: Option<usize>,
     depth: u32,
 }
 
 impl Parser {
     fn peek(&self) -> Option<char> {
-        self.chars.get(self.at).copied()
+        self.chars.get(self.pos).copied()
     }
 
     fn next_is(&self, text: &str) -> bool {
-        text.chars().enumerate().all(|(i, c)| self.chars.get(self.at + i) == Some(&c))
+        text.chars().enumerate().all(|(i, c)| self.chars.get(self.pos + i) == Some(&c))
     }
 
-    fn take(&mut self, text: &str) -> bool {
+    fn eat(&mut self, text: &str) -> bool {
         let found = self.next_is(text);
         if found {
-            self.at += text.chars().count();
+            self.pos += text.chars().count();
         }
         found
     }
 
-    fn unexpected(&self) -> Unread {
+    fn unexpected(&self) -> ParseError {
         let token = match self.peek() {
             None | Some('\n') => "newline".to_owned(),
-            Some(c @ ('|' | '&' | ';')) if self.chars.get(self.at + 1) == Some(&c) => format!("{c}{c}"),
+            Some(c @ ('|' | '&' | ';')) if self.chars.get(self.pos + 1) == Some(&c) => format!("{c}{c}"),
             Some(c) if is_meta(c) => c.to_string(),
-            Some(_) => self.reserved(),
+            Some(_) => self.peek_word(),
         };
-        Unread::Wrong(format!("syntax error near unexpected token `{token}'"))
+        ParseError::Syntax(format!("syntax error near unexpected token `{token}'"))
     }
 
     /// Skips blanks, comments and line continuations.
-    fn blank(&mut self) {
+    fn skip_blanks(&mut self) {
         while let Some(c) = self.peek() {
             match c {
-                ' ' | '\t' => self.at += 1,
-                '\\' if self.next_is("\\\n") => self.at += 2,
+                ' ' | '\t' => self.pos += 1,
+                '\\' if self.next_is("\\\n") => self.pos += 2,
                 '#' => {
                     while self.peek().is_some_and(|c| c != '\n') {
-                        self.at += 1;
+                        self.pos += 1;
                     }
                 }
                 _ => return,
@@ -86,32 +87,32 @@ impl Parser {
     }
 
     fn newline(&mut self) -> bool {
-        let found = self.take("\n");
-        if let Some(at) = self.here.take_if(|_| found) {
-            self.at = at;
+        let found = self.eat("\n");
+        if let Some(at) = self.heredoc_end.take_if(|_| found) {
+            self.pos = at;
         }
         found
     }
 
     /// Skips blanks, comments and newlines between commands.
-    fn gap(&mut self) {
-        self.blank();
+    fn skip_whitespace(&mut self) {
+        self.skip_blanks();
         while self.newline() {
-            self.blank();
+            self.skip_blanks();
         }
     }
 
     /// Returns the characters up to the next blank or operator, which may be a reserved word such as `done`.
-    fn reserved(&self) -> String {
-        self.chars[self.at..].iter().take_while(|c| !is_meta(**c)).take(40).collect()
+    fn peek_word(&self) -> String {
+        self.chars[self.pos..].iter().take_while(|c| !is_meta(**c)).take(40).collect()
     }
 
-    fn expect(&mut self, word: &str) -> Read<()> {
-        self.gap();
+    fn expect(&mut self, word: &str) -> ParseResult<()> {
+        self.skip_whitespace();
         match self.peek() {
-            None => Err(Unread::More),
-            _ if self.reserved() == word => {
-                self.take(word);
+            None => Err(ParseError::Incomplete),
+            _ if self.peek_word() == word => {
+                self.eat(word);
                 Ok(())
             }
             _ => Err(self.unexpected()),
@@ -119,39 +120,39 @@ impl Parser {
     }
 
     /// Parses commands up to one of the words in `ends`, a closing parenthesis or the end of input.
-    fn list(&mut self, ends: &[&str]) -> Read<List> {
+    fn list(&mut self, ends: &[&str]) -> ParseResult<List> {
         let mut items = Vec::new();
         loop {
-            self.gap();
+            self.skip_whitespace();
             match self.peek() {
-                None if !ends.is_empty() => return Err(Unread::More),
+                None if !ends.is_empty() => return Err(ParseError::Incomplete),
                 None | Some(')') => break,
                 _ if self.next_is(";;") && ends.contains(&";;") => break,
-                _ if ends.contains(&self.reserved().as_str()) => break,
+                _ if ends.contains(&self.peek_word().as_str()) => break,
                 _ => items.push(self.item()?),
             }
         }
         Ok(List(items))
     }
 
-    fn item(&mut self) -> Read<Item> {
-        let from = self.at;
+    fn item(&mut self) -> ParseResult<Item> {
+        let from = self.pos;
         let first = self.pipeline()?;
         let mut rest = Vec::new();
         let mut to;
         loop {
-            to = self.at;
-            self.blank();
-            let joint = match () {
-                () if self.take("&&") => Joint::And,
-                () if self.take("||") => Joint::Or,
+            to = self.pos;
+            self.skip_blanks();
+            let connector = match () {
+                () if self.eat("&&") => Connector::And,
+                () if self.eat("||") => Connector::Or,
                 () => break,
             };
-            rest.push((joint, self.following()?));
+            rest.push((connector, self.next_pipeline()?));
         }
-        let background = !self.next_is("&>") && self.take("&");
+        let background = !self.next_is("&>") && self.eat("&");
         // `;;` ends a `case` branch and is left for the caller.
-        let ends = self.next_is(";;") || self.take(";");
+        let ends = self.next_is(";;") || self.eat(";");
         if !background && !ends && !matches!(self.peek(), None | Some('\n' | ')')) {
             return Err(self.unexpected());
         }
@@ -160,98 +161,98 @@ impl Parser {
     }
 
     /// Parses the pipeline after `&&` or `||`, which may start on a later line.
-    fn following(&mut self) -> Read<Pipeline> {
-        self.gap();
-        if self.peek().is_none() { Err(Unread::More) } else { self.pipeline() }
+    fn next_pipeline(&mut self) -> ParseResult<Pipeline> {
+        self.skip_whitespace();
+        if self.peek().is_none() { Err(ParseError::Incomplete) } else { self.pipeline() }
     }
 
-    fn pipeline(&mut self) -> Read<Pipeline> {
-        let negated = self.reserved() == "!" && self.take("!");
-        self.blank();
+    fn pipeline(&mut self) -> ParseResult<Pipeline> {
+        let negated = self.peek_word() == "!" && self.eat("!");
+        self.skip_blanks();
         let mut commands = vec![self.command()?];
         loop {
-            self.blank();
-            if self.next_is("||") || !self.take("|") {
+            self.skip_blanks();
+            if self.next_is("||") || !self.eat("|") {
                 return Ok(Pipeline { negated, commands });
             }
-            if self.take("&") {
+            if self.eat("&") {
                 let last = commands.last_mut().expect("a pipeline starts with one command");
-                last.redirects.push(Redirect { fd: 2, to: Target::Same(1) });
+                last.redirects.push(Redirect { fd: 2, to: RedirectTarget::Duplicate(1) });
             }
-            self.gap();
+            self.skip_whitespace();
             if self.peek().is_none() {
-                return Err(Unread::More);
+                return Err(ParseError::Incomplete);
             }
             commands.push(self.command()?);
         }
     }
 
-    fn command(&mut self) -> Read<Command> {
+    fn command(&mut self) -> ParseResult<Command> {
         self.depth += 1;
-        if self.depth > DEPTH {
-            return Err(Unread::Wrong("commands are nested too deeply".to_owned()));
+        if self.depth > MAX_DEPTH {
+            return Err(ParseError::Syntax("commands are nested too deeply".to_owned()));
         }
         let mut redirects = Vec::new();
-        let what = match self.compound()? {
-            Some(what) => {
-                self.blank();
+        let kind = match self.compound()? {
+            Some(kind) => {
+                self.skip_blanks();
                 while let Some(redirect) = self.redirect()? {
                     redirects.push(redirect);
-                    self.blank();
+                    self.skip_blanks();
                 }
-                what
+                kind
             }
             None => self.simple(&mut redirects)?,
         };
         self.depth -= 1;
-        Ok(Command { what, redirects })
+        Ok(Command { kind, redirects })
     }
 
-    fn compound(&mut self) -> Read<Option<What>> {
-        if let Some(text) = self.sum() {
-            return Ok(Some(What::Sum(text)));
+    fn compound(&mut self) -> ParseResult<Option<CommandKind>> {
+        if let Some(text) = self.arithmetic() {
+            return Ok(Some(CommandKind::Arithmetic(text)));
         }
-        if self.take("(") {
+        if self.eat("(") {
             let list = self.list(&[])?;
-            self.gap();
-            return match self.take(")") {
-                true => Ok(Some(What::Apart(Arc::new(list)))),
-                false => Err(Unread::More),
+            self.skip_whitespace();
+            return match self.eat(")") {
+                true => Ok(Some(CommandKind::Subshell(Arc::new(list)))),
+                false => Err(ParseError::Incomplete),
             };
         }
-        let word = self.reserved();
+        let word = self.peek_word();
         match word.as_str() {
             "while" | "until" => {
-                self.take(&word);
+                self.eat(&word);
                 let test = Arc::new(self.list(&["do"])?);
-                Ok(Some(What::Loop { until: word == "until", first: None, test, body: self.body()? }))
+                Ok(Some(CommandKind::Loop { until: word == "until", first: None, test, body: self.body()? }))
             }
-            "for" => self.for_each().map(Some),
+            "for" => self.for_loop().map(Some),
             "case" => self.case().map(Some),
             "[[" => self.test().map(Some),
             "function" => {
-                self.take("function");
-                self.blank();
-                let name = self.reserved();
-                self.take(&name);
-                self.brackets();
+                self.eat("function");
+                self.skip_blanks();
+                let name = self.peek_word();
+                self.eat(&name);
+                self.empty_parens();
                 self.function(name).map(Some)
             }
-            "if" => self.branches().map(Some),
+            "if" => self.if_clause().map(Some),
             "{" => {
-                self.take("{");
+                self.eat("{");
                 let list = self.list(&["}"])?;
                 self.expect("}")?;
-                Ok(Some(What::Group(Arc::new(list))))
+                Ok(Some(CommandKind::Group(Arc::new(list))))
             }
             "do" | "done" | "then" | "else" | "elif" | "fi" | "}" => Err(self.unexpected()),
-            _ if is_function(&word) => {
-                let from = self.at;
-                self.take(&word);
-                if self.brackets() {
+            _ if is_function_name(&word) => {
+                let from = self.pos;
+                self.eat(&word);
+                if self.empty_parens() {
                     return self.function(word).map(Some);
                 }
-                self.at = from;
+                self.pos = from;
                 Ok(None)
             }
             _ => Ok(None),
@@ -260,18 +261,18 @@ impl Parser {
 
     /// Parses `(( … ))` and returns the expression. Parentheses that are closed separately are nested
     /// subshells instead.
-    fn sum(&mut self) -> Option<String> {
+    fn arithmetic(&mut self) -> Option<String> {
         if !self.next_is("((") {
             return None;
         }
         let mut depth = 0;
-        for (at, c) in self.chars.iter().enumerate().skip(self.at + 2) {
+        for (at, c) in self.chars.iter().enumerate().skip(self.pos + 2) {
             match c {
                 '(' => depth += 1,
                 ')' if depth > 0 => depth -= 1,
                 ')' if self.chars.get(at + 1) == Some(&')') => {
-                    let text = self.chars[self.at + 2..at].iter().collect();
-                    self.at = at + 2;
+                    let text = self.chars[self.pos + 2..at].iter().collect();
+                    self.pos = at + 2;
                     return Some(text);
                 }
                 ')' => return None,
@@ -282,85 +283,85 @@ impl Parser {
     }
 
     /// Consumes the `()` after a function name, if present.
-    fn brackets(&mut self) -> bool {
-        let from = self.at;
-        self.blank();
-        if self.take("(") {
-            self.blank();
-            if self.take(")") {
+    fn empty_parens(&mut self) -> bool {
+        let from = self.pos;
+        self.skip_blanks();
+        if self.eat("(") {
+            self.skip_blanks();
+            if self.eat(")") {
                 return true;
             }
         }
-        self.at = from;
+        self.pos = from;
         false
     }
 
-    fn function(&mut self, name: String) -> Read<What> {
-        if !is_function(&name) {
+    fn function(&mut self, name: String) -> ParseResult<CommandKind> {
+        if !is_function_name(&name) {
             return Err(self.unexpected());
         }
-        self.gap();
+        self.skip_whitespace();
         if self.peek().is_none() {
-            return Err(Unread::More);
+            return Err(ParseError::Incomplete);
         }
         let first = Pipeline { negated: false, commands: vec![self.command()?] };
         let body = Item { first, rest: Vec::new(), background: false, text: name.clone() };
-        Ok(What::Function { name, body: Arc::new(List(vec![body])) })
+        Ok(CommandKind::Function { name, body: Arc::new(List(vec![body])) })
     }
 
-    fn case(&mut self) -> Read<What> {
-        self.take("case");
+    fn case(&mut self) -> ParseResult<CommandKind> {
+        self.eat("case");
         let word = self.operand()?;
         self.expect("in")?;
         let mut arms = Vec::new();
         loop {
-            self.gap();
-            if self.reserved() == "esac" {
-                self.take("esac");
-                return Ok(What::Case { word, arms });
+            self.skip_whitespace();
+            if self.peek_word() == "esac" {
+                self.eat("esac");
+                return Ok(CommandKind::Case { word, arms });
             }
-            self.take("(");
+            self.eat("(");
             let mut patterns = Vec::new();
-            while patterns.is_empty() || self.take("|") {
-                self.blank();
+            while patterns.is_empty() || self.eat("|") {
+                self.skip_blanks();
                 if self.peek().is_none() {
-                    return Err(Unread::More);
+                    return Err(ParseError::Incomplete);
                 }
                 patterns.push(self.operand()?);
-                self.blank();
+                self.skip_blanks();
             }
-            if !self.take(")") {
-                return Err(if self.peek().is_none() { Unread::More } else { self.unexpected() });
+            if !self.eat(")") {
+                return Err(if self.peek().is_none() { ParseError::Incomplete } else { self.unexpected() });
             }
             arms.push((patterns, Arc::new(self.list(&[";;", "esac"])?)));
-            self.take(";;");
+            self.eat(";;");
         }
     }
 
     /// Parses `[[ … ]]`, where words are not split and `&&` and `<` are operators of the test.
-    fn test(&mut self) -> Read<What> {
+    fn test(&mut self) -> ParseResult<CommandKind> {
         let plain = |text: &str| Word(vec![Part { quoted: true, piece: Piece::Text(text.to_owned()) }]);
-        self.take("[[");
+        self.eat("[[");
         let mut words = vec![plain("[[")];
         loop {
-            self.gap();
+            self.skip_whitespace();
             if self.peek().is_none() {
-                return Err(Unread::More);
+                return Err(ParseError::Incomplete);
             }
             if words.last() == Some(&plain("=~")) {
-                let rest = self.chars[self.at..].iter();
+                let rest = self.chars[self.pos..].iter();
                 let pattern: String = rest.take_while(|c| !c.is_whitespace()).collect();
-                self.at += pattern.chars().count();
+                self.pos += pattern.chars().count();
                 words.push(plain(pattern.trim_matches(['"', '\''])));
                 continue;
             }
-            if let Some(operator) = ["&&", "||", "(", ")", "<", ">"].into_iter().find(|o| self.take(o)) {
+            if let Some(operator) = ["&&", "||", "(", ")", "<", ">"].into_iter().find(|o| self.eat(o)) {
                 words.push(plain(operator));
                 continue;
             }
             let mut word = self.operand()?;
             if word.plain() == Some("]]") {
-                return Ok(What::Simple { sets: Vec::new(), words });
+                return Ok(CommandKind::Simple { assignments: Vec::new(), words });
             }
             word.0.iter_mut().for_each(|part| part.quoted = true);
             words.push(word);
@@ -368,83 +369,91 @@ impl Parser {
     }
 
     /// `for (( FIRST; TEST; STEP ))`
-    fn counted(&mut self, text: &str) -> Read<What> {
+    fn arithmetic_for(&mut self, text: &str) -> ParseResult<CommandKind> {
         let parts: Vec<&str> = text.split(';').collect();
         let [first, test, step] = parts[..] else {
-            return Err(Unread::Wrong(format!("syntax error: arithmetic expression required: (({text}))")));
+            return Err(ParseError::Syntax(format!(
+                "syntax error: arithmetic expression required: (({text}))"
+            )));
         };
         let test = if test.trim().is_empty() { "1" } else { test };
-        let sums = |texts: [&str; 2]| {
+        let arithmetic_list = |texts: [&str; 2]| {
             let item = |text: &str| {
-                let command = Command { what: What::Sum(text.to_owned()), redirects: Vec::new() };
+                let command =
+                    Command { kind: CommandKind::Arithmetic(text.to_owned()), redirects: Vec::new() };
                 let first = Pipeline { negated: false, commands: vec![command] };
                 Item { first, rest: Vec::new(), background: false, text: format!("(({text}))") }
             };
             Arc::new(List(texts.map(item).to_vec()))
         };
-        self.blank();
-        self.take(";");
+        self.skip_blanks();
+        self.eat(";");
         let body = self.body()?;
-        Ok(What::Loop { until: false, first: Some(sums([first, test])), test: sums([step, test]), body })
+        Ok(CommandKind::Loop {
+            until: false,
+            first: Some(arithmetic_list([first, test])),
+            test: arithmetic_list([step, test]),
+            body,
+        })
     }
 
-    fn body(&mut self) -> Read<Arc<List>> {
+    fn body(&mut self) -> ParseResult<Arc<List>> {
         self.expect("do")?;
         let body = self.list(&["done"])?;
         self.expect("done")?;
         Ok(Arc::new(body))
     }
 
-    fn for_each(&mut self) -> Read<What> {
-        self.take("for");
-        self.blank();
-        if let Some(text) = self.sum() {
-            return self.counted(&text);
+    fn for_loop(&mut self) -> ParseResult<CommandKind> {
+        self.eat("for");
+        self.skip_blanks();
+        if let Some(text) = self.arithmetic() {
+            return self.arithmetic_for(&text);
         }
-        let name = self.reserved();
+        let name = self.peek_word();
         if !is_name(&name) {
             return Err(self.unexpected());
         }
-        self.take(&name);
-        self.gap();
+        self.eat(&name);
+        self.skip_whitespace();
         let mut values = Vec::new();
-        if self.reserved() == "in" {
-            self.take("in");
-            self.blank();
+        if self.peek_word() == "in" {
+            self.eat("in");
+            self.skip_blanks();
             while self.peek().is_some_and(|c| !is_meta(c)) {
                 values.push(self.word()?);
-                self.blank();
+                self.skip_blanks();
             }
         }
-        self.take(";");
-        Ok(What::For { name, values, body: self.body()? })
+        self.eat(";");
+        Ok(CommandKind::For { name, values, body: self.body()? })
     }
 
-    fn branches(&mut self) -> Read<What> {
-        self.take("if");
+    fn if_clause(&mut self) -> ParseResult<CommandKind> {
+        self.eat("if");
         let mut arms = Vec::new();
         loop {
             let test = Arc::new(self.list(&["then"])?);
             self.expect("then")?;
             arms.push((test, Arc::new(self.list(&["elif", "else", "fi"])?)));
-            if self.reserved() != "elif" {
+            if self.peek_word() != "elif" {
                 break;
             }
-            self.take("elif");
+            self.eat("elif");
         }
-        let mut other = None;
-        if self.reserved() == "else" {
-            self.take("else");
-            other = Some(Arc::new(self.list(&["fi"])?));
+        let mut otherwise = None;
+        if self.peek_word() == "else" {
+            self.eat("else");
+            otherwise = Some(Arc::new(self.list(&["fi"])?));
         }
         self.expect("fi")?;
-        Ok(What::If { arms, other })
+        Ok(CommandKind::If { arms, otherwise })
     }
 
-    fn simple(&mut self, redirects: &mut Vec<Redirect>) -> Read<What> {
-        let (mut sets, mut words) = (Vec::new(), Vec::new());
+    fn simple(&mut self, redirects: &mut Vec<Redirect>) -> ParseResult<CommandKind> {
+        let (mut assignments, mut words) = (Vec::new(), Vec::new());
         loop {
-            self.blank();
+            self.skip_blanks();
             if let Some(redirect) = self.redirect()? {
                 redirects.push(redirect);
                 continue;
@@ -455,78 +464,83 @@ impl Parser {
                 _ => {}
             }
             let word = self.word()?;
-            if let Some((name, adds)) = array(&word).filter(|_| words.is_empty() && self.take("(")) {
-                return self.array(name, adds);
+            if let Some((name, append)) =
+                array_assignment(&word).filter(|_| words.is_empty() && self.eat("("))
+            {
+                return self.array(name, append);
             }
             match assignment(&word).filter(|_| words.is_empty()) {
-                Some(set) => sets.push(set),
+                Some(set) => assignments.push(set),
                 None => words.push(word),
             }
         }
-        if sets.is_empty() && words.is_empty() && redirects.is_empty() {
+        if assignments.is_empty() && words.is_empty() && redirects.is_empty() {
             return Err(self.unexpected());
         }
-        Ok(What::Simple { sets, words })
+        Ok(CommandKind::Simple { assignments, words })
     }
 
     /// Parses the elements of an array up to the closing parenthesis.
-    fn array(&mut self, name: String, adds: bool) -> Read<What> {
+    fn array(&mut self, name: String, append: bool) -> ParseResult<CommandKind> {
         let mut values = Vec::new();
         loop {
-            self.gap();
+            self.skip_whitespace();
             match self.peek() {
-                None => return Err(Unread::More),
+                None => return Err(ParseError::Incomplete),
                 Some(')') => {
-                    self.at += 1;
-                    return Ok(What::Array { name, adds, values });
+                    self.pos += 1;
+                    return Ok(CommandKind::Array { name, append, values });
                 }
                 Some(_) => values.push(self.operand()?),
             }
         }
     }
 
-    fn redirect(&mut self) -> Read<Option<Redirect>> {
+    fn redirect(&mut self) -> ParseResult<Option<Redirect>> {
         let digit = self.peek().and_then(|c| c.to_digit(3)).map(|d| d as u8);
-        let given = digit.filter(|_| matches!(self.chars.get(self.at + 1), Some('<' | '>')));
-        if given.is_some() {
-            self.at += 1;
+        let explicit_fd = digit.filter(|_| matches!(self.chars.get(self.pos + 1), Some('<' | '>')));
+        if explicit_fd.is_some() {
+            self.pos += 1;
         }
-        if self.take("&>") {
-            return Ok(Some(Redirect { fd: BOTH, to: Target::Write(self.operand()?) }));
+        if self.eat("&>") {
+            return Ok(Some(Redirect { fd: STDOUT_AND_STDERR, to: RedirectTarget::Write(self.operand()?) }));
         }
-        let (out, input) = (given.unwrap_or(1), given.unwrap_or(0));
+        let (out, input) = (explicit_fd.unwrap_or(1), explicit_fd.unwrap_or(0));
         let redirect = |fd, to| Ok(Some(Redirect { fd, to }));
         match () {
-            () if self.take("<<<") => {
+            () if self.eat("<<<") => {
                 let mut word = self.operand()?;
                 word.0.push(Part { quoted: true, piece: Piece::Text("\n".to_owned()) });
-                redirect(input, Target::Here(word))
+                redirect(input, RedirectTarget::HereDocument(word))
             }
-            () if self.take("<<") => redirect(input, Target::Here(self.here_document()?)),
-            () if self.take("<") => {
-                self.blank();
+            () if self.eat("<<") => redirect(input, RedirectTarget::HereDocument(self.here_document()?)),
+            () if self.eat("<") => {
+                self.skip_blanks();
                 // `< <(COMMAND)` reads the output of a command.
-                if self.take("<(") {
-                    let piece = self.inner()?;
-                    return redirect(input, Target::Here(Word(vec![Part { quoted: false, piece }])));
+                if self.eat("<(") {
+                    let piece = self.command_substitution()?;
+                    return redirect(
+                        input,
+                        RedirectTarget::HereDocument(Word(vec![Part { quoted: false, piece }])),
+                    );
                 }
-                redirect(input, Target::Read(self.operand()?))
+                redirect(input, RedirectTarget::Read(self.operand()?))
             }
-            () if self.take(">>") => redirect(out, Target::Append(self.operand()?)),
-            () if self.take(">&") => match self.peek().and_then(|c| c.to_digit(3)) {
+            () if self.eat(">>") => redirect(out, RedirectTarget::Append(self.operand()?)),
+            () if self.eat(">&") => match self.peek().and_then(|c| c.to_digit(3)) {
                 Some(fd) => {
-                    self.at += 1;
-                    redirect(out, Target::Same(fd as u8))
+                    self.pos += 1;
+                    redirect(out, RedirectTarget::Duplicate(fd as u8))
                 }
                 None => Err(self.unexpected()),
             },
-            () if self.take(">") => redirect(out, Target::Write(self.operand()?)),
+            () if self.eat(">") => redirect(out, RedirectTarget::Write(self.operand()?)),
             () => Ok(None),
         }
     }
 
-    fn operand(&mut self) -> Read<Word> {
-        self.blank();
+    fn operand(&mut self) -> ParseResult<Word> {
+        self.skip_blanks();
         match self.peek() {
             Some(c) if !is_meta(c) => self.word(),
             _ => Err(self.unexpected()),
@@ -534,8 +548,8 @@ impl Parser {
     }
 
     /// Parses a here-document: the lines after the current one, up to the delimiter.
-    fn here_document(&mut self) -> Read<Word> {
-        let indented = self.take("-");
+    fn here_document(&mut self) -> ParseResult<Word> {
+        let indented = self.eat("-");
         let delimiter = self.operand()?;
         let quoted = delimiter.0.iter().any(|part| part.quoted);
         let end: String = delimiter
@@ -543,8 +557,8 @@ impl Parser {
             .iter()
             .map(|part| if let Piece::Text(text) = &part.piece { text.as_str() } else { "" })
             .collect();
-        let line_end = self.chars[self.at..].iter().position(|c| *c == '\n').map(|i| self.at + i + 1);
-        let mut at = self.here.or(line_end).ok_or(Unread::More)?;
+        let line_end = self.chars[self.pos..].iter().position(|c| *c == '\n').map(|i| self.pos + i + 1);
+        let mut at = self.heredoc_end.or(line_end).ok_or(ParseError::Incomplete)?;
         let mut text = String::new();
         loop {
             let rest = &self.chars[at..];
@@ -554,11 +568,11 @@ impl Parser {
             let is_last = length == rest.len();
             if line == end {
                 // Parsing resumes here after the newline that ends the command's own line.
-                self.here = Some(at + length + usize::from(!is_last));
+                self.heredoc_end = Some(at + length + usize::from(!is_last));
                 break;
             }
             if is_last {
-                return Err(Unread::More);
+                return Err(ParseError::Incomplete);
             }
             text.push_str(line);
             text.push('\n');
@@ -567,23 +581,24 @@ impl Parser {
         if quoted {
             return Ok(Word(vec![Part { quoted: true, piece: Piece::Text(text) }]));
         }
-        let mut inner = Parser { chars: text.chars().collect(), at: 0, here: None, depth: self.depth + 1 };
+        let mut inner =
+            Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, depth: self.depth + 1 };
         inner.quoted_until(None)
     }
 }
 
 /// True if `name` is a valid function name.
-fn is_function(name: &str) -> bool {
+fn is_function_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:".contains(c))
 }
 
 /// If `word` is exactly `NAME=` or `NAME+=`, returns the name and whether it appends.
-fn array(word: &Word) -> Option<(String, bool)> {
+fn array_assignment(word: &Word) -> Option<(String, bool)> {
     let name = word.plain()?.strip_suffix('=')?;
-    let adds = name.ends_with('+');
+    let append = name.ends_with('+');
     let name = name.trim_end_matches('+');
-    is_name(name).then(|| (name.to_owned(), adds))
+    is_name(name).then(|| (name.to_owned(), append))
 }
 
 fn is_meta(c: char) -> bool {

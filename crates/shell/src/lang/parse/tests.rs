@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 fn words(text: &str) -> Vec<String> {
     let list = parse(text).unwrap_or_else(|e| panic!("{text}: {e:?}"));
-    let What::Simple { words, .. } = &list.0[0].first.commands[0].what else { panic!("{list:?}") };
+    let CommandKind::Simple { words, .. } = &list.0[0].first.commands[0].kind else { panic!("{list:?}") };
     let text = |part: &Part| match &part.piece {
         Piece::Text(text) => text.clone(),
         other => format!("{other:?}"),
@@ -14,14 +14,14 @@ fn words(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn words_and_quotes() {
+fn parses_words_and_quotes() {
     assert_eq!(words("a 'b c' \"d e\" f\\ g # h"), ["a", "b c", "d e", "f g"]);
     assert_eq!(words("a \\\n  b\\\nc"), ["a", "bc"]);
     assert_eq!(words("x --property \"key.separator=:\" ''"), ["x", "--property", "key.separator=:", ""]);
 }
 
 #[test]
-fn what_is_not_complete_waits_for_more() {
+fn incomplete_input_needs_more_lines() {
     for text in [
         "a \\",
         "a 'b",
@@ -41,23 +41,23 @@ fn what_is_not_complete_waits_for_more() {
         "for ((i=0; i<3; i++)); do",
         "${a",
     ] {
-        assert_eq!(parse(text), Err(Unread::More), "{text}");
+        assert_eq!(parse(text), Err(ParseError::Incomplete), "{text}");
     }
 }
 
 #[test]
-fn what_is_wrong_is_told_as_bash_does() {
+fn syntax_errors_match_bash() {
     for (text, token) in [("a )", ")"), ("; a", ";"), ("done", "done"), ("a >", "newline"), ("a || | b", "|")]
     {
-        let why = format!("syntax error near unexpected token `{token}'");
-        assert_eq!(parse(text), Err(Unread::Wrong(why)), "{text}");
+        let error = format!("syntax error near unexpected token `{token}'");
+        assert_eq!(parse(text), Err(ParseError::Syntax(error)), "{text}");
     }
-    assert!(matches!(parse(&"(".repeat(5_000)), Err(Unread::Wrong(_))));
-    assert!(matches!(parse(&"$(".repeat(5_000)), Err(Unread::Wrong(_))));
+    assert!(matches!(parse(&"(".repeat(5_000)), Err(ParseError::Syntax(_))));
+    assert!(matches!(parse(&"$(".repeat(5_000)), Err(ParseError::Syntax(_))));
 }
 
 #[test]
-fn loops_lists_and_here_documents() {
+fn parses_loops_lists_and_here_documents() {
     let list = parse("while true; do\n  echo a | b\n  sleep 1\ndone & x && y || z").unwrap();
     assert_eq!(list.0.len(), 2);
     assert!(list.0[0].background);
@@ -118,18 +118,18 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(7), ..Default::default() })]
 
     #[test]
-    fn every_text_has_an_answer(pieces in prop::collection::vec(piece(), 0..12)) {
+    fn parse_never_panics(pieces in prop::collection::vec(piece(), 0..12)) {
         let _ = parse(&pieces.concat());
     }
 
     #[test]
-    fn a_quoted_text_comes_back(text in "\\PC{0,20}") {
-        let line = format!("echo {}", sim::text::word(&text));
+    fn quoted_text_round_trips(text in "\\PC{0,20}") {
+        let line = format!("echo {}", sim::text::shell_quote(&text));
         prop_assert_eq!(words(&line), ["echo".to_owned(), text]);
     }
 
     #[test]
-    fn a_prefix_of_a_good_text_is_never_a_panic(cut in 0usize..90) {
+    fn prefixes_of_valid_input_never_panic(cut in 0usize..90) {
         let text = "while true; do echo \"a $(seq 1 3)\" | cat <<EOF; sleep 1; done\nx ${y:-z}\nEOF\nls > 'a b' && b";
         let _ = parse(&text.chars().take(cut).collect::<String>());
     }

@@ -13,7 +13,7 @@ use std::ops::Range;
 
 use super::Exemption;
 use super::clock::Clock;
-use crate::checkers::Excuse;
+use crate::checkers::ExemptionKind;
 use crate::world::SimTime;
 
 /// A kind of fault that can remove or change data on a disk.
@@ -45,20 +45,20 @@ pub struct DiskFault {
 
 impl DiskFault {
     /// Returns the kind of exemption that this fault justifies.
-    pub fn excuse(self) -> Excuse {
+    pub fn exemption_kind(self) -> ExemptionKind {
         match self.kind {
-            FaultKind::PowerLoss => Excuse::PowerLoss,
-            FaultKind::Failed => Excuse::FailedDisk,
-            FaultKind::LyingSyncs => Excuse::LyingSyncs,
-            FaultKind::Wiped => Excuse::WipedDisk,
-            FaultKind::Stale => Excuse::StaleDisk,
-            FaultKind::Flipped => Excuse::FlippedBit,
+            FaultKind::PowerLoss => ExemptionKind::PowerLoss,
+            FaultKind::Failed => ExemptionKind::FailedDisk,
+            FaultKind::LyingSyncs => ExemptionKind::LyingSyncs,
+            FaultKind::Wiped => ExemptionKind::WipedDisk,
+            FaultKind::Stale => ExemptionKind::StaleDisk,
+            FaultKind::Flipped => ExemptionKind::FlippedBit,
         }
     }
 
     /// Describes the fault as a noun phrase: `a power loss at 5.000 s`.
     pub fn describe(self, clock: &Clock) -> String {
-        let what = match self.kind {
+        let noun = match self.kind {
             FaultKind::PowerLoss => "a power loss",
             FaultKind::Failed => "a disk failure",
             FaultKind::LyingSyncs => "a power loss after syncs that lied",
@@ -66,7 +66,7 @@ impl DiskFault {
             FaultKind::Stale => "a stale disk",
             FaultKind::Flipped => "a flipped bit",
         };
-        format!("{what} at {}", clock.format(self.at))
+        format!("{noun} at {}", clock.format(self.at))
     }
 }
 
@@ -136,7 +136,7 @@ impl CopyHistory {
 
     /// Returns the replica's latest fault of one kind.
     pub fn fault(&self, broker: i32, kind: FaultKind) -> Option<&ReplicaFault> {
-        self.faults.iter().find(|known| known.broker == broker && known.fault.kind == kind)
+        self.faults.iter().find(|entry| entry.broker == broker && entry.fault.kind == kind)
     }
 
     /// Records that a replica's log became shorter. It held the records below `offsets.end`, so it had repaired its
@@ -156,7 +156,7 @@ impl CopyHistory {
             lost.offsets.end = lost.offsets.end.min(common_end);
         }
         self.lost.retain(|lost| !lost.offsets.is_empty());
-        self.faults.iter_mut().filter(|known| known.broker == leader).for_each(|known| known.led = true);
+        self.faults.iter_mut().filter(|entry| entry.broker == leader).for_each(|entry| entry.led = true);
     }
 }
 
@@ -184,7 +184,7 @@ pub struct Copies {
 
 impl Copies {
     /// Returns why a leader or candidate may lack the committed record at `offset`.
-    pub fn why_missing(
+    pub fn missing_record_exemption(
         &self,
         broker: i32,
         offset: i64,
@@ -200,14 +200,14 @@ impl Copies {
         let by_fault = || self.destroyed_on_candidate(broker, offset, rules, clock).filter(|_| fault_decides);
         let by_election = || {
             let (at, allowed_by) = unclean?;
-            Some(Excuse::UncleanElection.because(format!(
+            Some(ExemptionKind::UncleanElection.because(format!(
                 "broker-{broker} did not have offset {offset}. It was elected from outside the ISR at {}, which {allowed_by} allowed.",
                 clock.format(at)
             )))
         };
         let by_return = || {
             let election = elections().find(|election| election.stayed_eligible)?;
-            Some(Excuse::StayedEligible.because(format!(
+            Some(ExemptionKind::StayedEligible.because(format!(
                 "broker-{broker} stayed in the ELR while it was no replica, and was elected at {} before it had copied offset {offset}.",
                 clock.format(election.at)
             )))
@@ -216,13 +216,13 @@ impl Copies {
     }
 
     /// Returns why no replica has the committed record at `offset`: a disk fault destroyed each copy.
-    pub fn why_all_lost(&self, offset: i64, rules: Durability, clock: &Clock) -> Option<Exemption> {
+    pub fn total_loss_exemption(&self, offset: i64, rules: Durability, clock: &Clock) -> Option<Exemption> {
         let lost: Option<Vec<(i32, DiskFault)>> =
             self.lost_at(offset).map(|lost| Some((lost.broker, lost.valid_fault(rules)?))).collect();
         let by_faults = lost.and_then(|lost| {
             let (_, worst) =
                 lost.iter().filter(|(_, fault)| !fault.covered).max_by_key(|(_, fault)| fault.kind)?;
-            Some(worst.excuse().because(destroyed(offset, &lost, clock)))
+            Some(worst.exemption_kind().because(describe_loss(offset, &lost, clock)))
         });
         by_faults.or_else(|| self.history.metadata_loss.clone())
     }
@@ -237,14 +237,14 @@ impl Copies {
         let with_fault = |lost: &LostCopy| Some((lost.broker, lost.valid_fault(rules)?));
         let lost: Vec<(i32, DiskFault)> = self.lost_at(offset).filter_map(with_fault).collect();
         let (_, own) = *lost.iter().find(|(other, _)| *other == broker)?;
-        let destroyed = destroyed(offset, &lost, clock);
+        let destroyed = describe_loss(offset, &lost, clock);
         let mut elections = self.history.elections.iter();
         if let Some(election) = elections.find(|e| e.broker == broker && e.last_known_leader) {
             let at = clock.format(election.at);
             let elected = format!(
                 "No replica was eligible, so broker-{broker} was elected at {at} as the last known leader."
             );
-            return Some(own.excuse().because(destroyed).and(&elected));
+            return Some(own.exemption_kind().because(destroyed).and(&elected));
         }
         if own.covered {
             return None;
@@ -254,13 +254,13 @@ impl Copies {
         if lost.iter().copied().chain(at_risk).filter(|(_, fault)| !fault.covered).count() >= rules.min_isr {
             let enough =
                 format!("With min.insync.replicas={}, Kafka survives fewer such losses.", rules.min_isr);
-            return Some(own.excuse().because(destroyed).and(&enough));
+            return Some(own.exemption_kind().because(destroyed).and(&enough));
         }
         let stays = format!(
             "Without eligible leader replicas, broker-{broker} stayed in the ISR as its last member."
         );
         let without_elr = rules.without_elr_until.is_some_and(|until| until >= own.at);
-        without_elr.then(|| Excuse::WithoutElr.because(destroyed).and(&stays))
+        without_elr.then(|| ExemptionKind::WithoutElr.because(destroyed).and(&stays))
     }
 
     /// Returns the copies of a record that were lost and have not been replicated again.
@@ -277,7 +277,7 @@ impl LostCopy {
     }
 }
 
-fn destroyed(offset: i64, lost: &[(i32, DiskFault)], clock: &Clock) -> String {
+fn describe_loss(offset: i64, lost: &[(i32, DiskFault)], clock: &Clock) -> String {
     let copy =
         |(broker, fault): &(i32, DiskFault)| format!("on broker-{broker} by {}", fault.describe(clock));
     format!("Offset {offset} was destroyed {}.", lost.iter().map(copy).collect::<Vec<_>>().join(", and "))

@@ -1,22 +1,22 @@
 //! Schema of an expectation.
 
 use super::{ExpectField, Subject};
-use crate::scenario::names::{REFERENCE, WHO};
-use crate::scenario::shape::{Object, ObjectId, Shape, opt, req};
+use crate::scenario::names::{REFERENCE, TARGET};
+use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
 
 const BOUNDS: Object = Object {
     id: ObjectId::Bounds,
     name: "bounds",
     doc: "A lower bound, an upper bound, or both; or a value that is not allowed.",
     fields: &[
-        opt("at_least", Shape::Number, "Inclusive lower bound."),
-        opt("at_most", Shape::Number, "Inclusive upper bound."),
-        opt("not", Shape::Json, "Any value except this one."),
+        opt("at_least", Schema::Number, "Inclusive lower bound."),
+        opt("at_most", Schema::Number, "Inclusive upper bound."),
+        opt("not", Schema::Json, "Any value except this one."),
     ],
 };
 
-const NUMBER: Shape = Shape::Either(
-    &[Shape::Number, Shape::Object(&BOUNDS)],
+const NUMBER: Schema = Schema::Either(
+    &[Schema::Number, Schema::Object(&BOUNDS)],
     "a number, { \"at_least\": …, \"at_most\": … } or { \"not\": … }",
 );
 
@@ -27,23 +27,23 @@ const TIME_BOUNDS: Object = Object {
     fields: &[
         opt("at_least", TIME, "Inclusive lower bound."),
         opt("at_most", TIME, "Inclusive upper bound."),
-        opt("not", Shape::Json, "Any value except this one."),
+        opt("not", Schema::Json, "Any value except this one."),
     ],
 };
 
-const TIME: Shape = Shape::Either(
-    &[Shape::Number, Shape::Duration],
+const TIME: Schema = Schema::Either(
+    &[Schema::Number, Schema::Duration],
     "a duration such as \"5s\", or milliseconds as a number",
 );
 
-const TIMES: Shape = Shape::Either(
-    &[Shape::Number, Shape::Duration, Shape::Object(&TIME_BOUNDS)],
+const TIMES: Schema = Schema::Either(
+    &[Schema::Number, Schema::Duration, Schema::Object(&TIME_BOUNDS)],
     "a duration, or { \"at_least\": …, \"at_most\": … }",
 );
 
-const PER_SECOND: Shape = Shape::Either(&[Shape::Number, Shape::Rate], "a rate such as \"90/s\"");
+const PER_SECOND: Schema = Schema::Either(&[Schema::Number, Schema::Rate], "a rate such as \"90/s\"");
 
-const RATE: Shape = Shape::Object(&Object {
+const RATE: Schema = Schema::Object(&Object {
     id: ObjectId::Rate,
     name: "a rate over a window",
     doc: "A rate is measured over a window of time. The last step that changed something must be \
@@ -51,8 +51,8 @@ const RATE: Shape = Shape::Object(&Object {
     fields: &[
         opt("at_least", PER_SECOND, "Inclusive lower bound."),
         opt("at_most", PER_SECOND, "Inclusive upper bound."),
-        opt("not", Shape::Json, "Any value except this one."),
-        req("over", Shape::Duration, "The length of the window, which ends at the current time."),
+        opt("not", Schema::Json, "Any value except this one."),
+        req("over", Schema::Duration, "The length of the window, which ends at the current time."),
     ],
 });
 
@@ -60,16 +60,16 @@ const NOT: Object = Object {
     id: ObjectId::Negation,
     name: "a negation",
     doc: "Any value except this one.",
-    fields: &[req("not", Shape::Json, "Any value except this one.")],
+    fields: &[req("not", Schema::Json, "Any value except this one.")],
 };
 
-const ID: Shape = Shape::Either(
-    &[Shape::Int(-1, 1_000_000), Shape::Text, REFERENCE],
+const ID: Schema = Schema::Either(
+    &[Schema::Int(-1, 1_000_000), Schema::Text, REFERENCE],
     "a broker id, an alias defined with \"as\", or a reference",
 );
 
-const LEADER: Shape = Shape::Either(
-    &[Shape::Int(-1, 1_000_000), Shape::Text, Shape::List(&ID), REFERENCE, Shape::Object(&NOT)],
+const LEADER: Schema = Schema::Either(
+    &[Schema::Int(-1, 1_000_000), Schema::Text, Schema::List(&ID), REFERENCE, Schema::Object(&NOT)],
     "a broker id, a list of ids, \"none\", an alias defined with \"as\", or { \"not\": … }",
 );
 
@@ -78,25 +78,25 @@ const HAS_LACKS: Object = Object {
     name: "has and lacks",
     doc: "The set must have some members, and must not have others.",
     fields: &[
-        opt("has", Shape::List(&ID), "The set has all of these."),
-        opt("lacks", Shape::List(&ID), "The set has none of these."),
-        opt("not", Shape::Json, "Any set except this one."),
+        opt("has", Schema::List(&ID), "The set has all of these."),
+        opt("lacks", Schema::List(&ID), "The set has none of these."),
+        opt("not", Schema::Json, "Any set except this one."),
     ],
 };
 
-const SET: Shape = Shape::Either(
-    &[Shape::List(&ID), Shape::Object(&HAS_LACKS)],
+const SET: Schema = Schema::Either(
+    &[Schema::List(&ID), Schema::Object(&HAS_LACKS)],
     "a list of broker ids, { \"has\": […], \"lacks\": […] } or { \"not\": […] }",
 );
 
-const ORDERED: Shape = Shape::Either(
-    &[Shape::List(&ID), Shape::Object(&NOT)],
+const ORDERED: Schema = Schema::Either(
+    &[Schema::List(&ID), Schema::Object(&NOT)],
     "a list of broker ids in order, or { \"not\": […] }",
 );
 
-const WORD: Shape = Shape::Either(&[Shape::Text, Shape::Object(&NOT)], "a word, or { \"not\": … }");
+const WORD: Schema = Schema::Either(&[Schema::Text, Schema::Object(&NOT)], "a word, or { \"not\": … }");
 
-const TRUTH: Shape = Shape::Either(&[Shape::Bool, Shape::Object(&NOT)], "true or false");
+const BOOLEAN: Schema = Schema::Either(&[Schema::Bool, Schema::Object(&NOT)], "true or false");
 
 /// Keys that select the subject of an expectation.
 pub(super) const SUBJECTS: [&str; 7] =
@@ -135,22 +135,22 @@ pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
     }
 }
 
-pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
+pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
     id: ObjectId::Expectation,
     name: "an expectation",
     doc: "An expectation has one subject (the keys from partition to violation) and conditions on its fields. All fields must hold at the same moment.",
     fields: &[
-        opt("partition", Shape::Text, "A partition such as purchases-0."),
-        opt("topic", Shape::Text, "All partitions of a topic."),
+        opt("partition", Schema::Text, "A partition such as purchases-0."),
+        opt("topic", Schema::Text, "All partitions of a topic."),
         opt(
             "client",
-            Shape::Text,
+            Schema::Text,
             "A client, with all its instances and restarts; or a background command, for which only \
              \"printed\" is available.",
         ),
-        opt("group", Shape::Text, "A consumer group."),
-        opt("quorum", Shape::Bool, "Set to true to select the metadata quorum."),
-        opt("node", WHO, "A node."),
+        opt("group", Schema::Text, "A consumer group."),
+        opt("quorum", Schema::Bool, "Set to true to select the metadata quorum."),
+        opt("node", TARGET, "A node."),
         opt("violation", WORD, "The name of a checker that has already reported a violation."),
         opt("leader", LEADER, "The broker id of the leader."),
         opt("isr", SET, "The in-sync replicas, in any order."),
@@ -160,7 +160,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         opt("leader_epoch", NUMBER, "The leader epoch."),
         opt("log_end", NUMBER, "The log end offset of the current leader."),
         opt("high_watermark", NUMBER, "The high watermark of the current leader."),
-        opt("same_log", TRUTH, "Whether all in-sync replicas have the same record bytes."),
+        opt("same_log", BOOLEAN, "Whether all in-sync replicas have the same record bytes."),
         opt("sent", NUMBER, "Messages that the client has produced."),
         opt("acked", NUMBER, "Messages that were acknowledged."),
         opt("failed", NUMBER, "Messages that failed and are certainly not in the log."),
@@ -177,8 +177,8 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         ),
         opt(
             "committed",
-            Shape::Either(
-                &[Shape::Number, Shape::Object(&BOUNDS), Shape::Map(&NUMBER)],
+            Schema::Either(
+                &[Schema::Number, Schema::Object(&BOUNDS), Schema::Map(&NUMBER)],
                 "a number, or offsets by partition",
             ),
             "For a client: committed transactions. For a group: committed offsets.",
@@ -188,7 +188,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         opt("received_rate", RATE, "Records received per second."),
         opt(
             "latency",
-            Shape::Object(&Object {
+            Schema::Object(&Object {
                 id: ObjectId::Latencies,
                 name: "latencies",
                 doc: "Time from send to acknowledgement. A plain duration is an upper bound.",
@@ -198,7 +198,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
                     opt("max", TIMES, "Maximum."),
                     opt(
                         "over",
-                        Shape::Duration,
+                        Schema::Duration,
                         "Consider only the acknowledgements in a window of this length that ends now. Default: the whole run.",
                     ),
                 ],
@@ -211,7 +211,7 @@ pub(in crate::scenario) const EXPECT: Shape = Shape::Object(&Object {
         opt("members", NUMBER, "The number of members of a group."),
         opt(
             "assigned",
-            Shape::Map(&Shape::List(&Shape::Text)),
+            Schema::Map(&Schema::List(&Schema::Text)),
             "The partitions of each member, by the member's name.",
         ),
         opt(

@@ -8,40 +8,40 @@ use std::ops::Range;
 
 use wire::sorted::SortedMap;
 
-use super::Form;
+use super::VerbSpec;
 use crate::checker_names::{Checker, HISTORY_ANOMALIES};
-use crate::problem::Problem;
-use crate::scenario::names::{Names, who};
+use crate::diagnostic::Diagnostic;
+use crate::scenario::names::{Names, target};
 use crate::scenario::nearest::suggestion;
-use crate::scenario::shape::{Field, Shape, opt};
+use crate::scenario::schema::{Field, Schema, opt};
 use crate::scenario::tree::{Entry, Kind, Tree};
-use crate::scenario::values::partition_of;
-use crate::scenario::{Duration, Step, Verb, Who, read, units};
+use crate::scenario::values::parse_partition;
+use crate::scenario::{Duration, Step, Target, Verb, read, units};
 pub use field::{ExpectField, Quantile};
 pub(in crate::scenario) use fields::EXPECT as EXPECT_SHAPE;
 use fields::{SUBJECTS, expectation_fields};
 
-pub(super) static EXPECT: Form = Form {
+pub(super) static EXPECT: VerbSpec = VerbSpec {
     key: opt("expect", EXPECT_SHAPE, "Check a condition. The run fails if it does not hold."),
-    beside: &["within", "for"],
-    read: |verb, names| {
+    extra_keys: &["within", "for"],
+    parse: |verb, names| {
         let (within, holds_for) = (verb.step.field("within"), verb.step.field("for"));
         Ok(Verb::Expect(Box::new(expect(verb.value, within, holds_for, names)?)))
     },
 };
 
 /// Keys that can accompany `expect`.
-pub(super) const BESIDE: [Field; 2] = [
-    opt("within", Shape::Duration, "expect: wait up to this long for the condition to hold."),
-    opt("for", Shape::Duration, "expect: once the condition holds, it must keep holding for this long."),
+pub(super) const EXTRA_KEYS: [Field; 2] = [
+    opt("within", Schema::Duration, "expect: wait up to this long for the condition to hold."),
+    opt("for", Schema::Duration, "expect: once the condition holds, it must keep holding for this long."),
 ];
 
 /// A condition that must hold.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expect {
-    pub on: Subject,
+    pub subject: Subject,
     /// Field names and their matchers, in file order.
-    pub fields: Vec<(ExpectField, Want)>,
+    pub fields: Vec<(ExpectField, Matcher)>,
     /// Maximum time to wait for the condition to become true.
     pub within: Option<Duration>,
     /// Time for which the condition must then keep holding.
@@ -50,8 +50,8 @@ pub struct Expect {
 
 impl Expect {
     /// Returns the condition on a field, if there is one.
-    pub fn get(&self, field: ExpectField) -> Option<&Want> {
-        self.fields.iter().find(|(known, _)| *known == field).map(|(_, want)| want)
+    pub fn get(&self, field: ExpectField) -> Option<&Matcher> {
+        self.fields.iter().find(|(known, _)| *known == field).map(|(_, matcher)| matcher)
     }
 
     /// Returns true if there is a condition on this field.
@@ -74,14 +74,14 @@ pub enum Subject {
     Client(String),
     Group(String),
     Quorum,
-    Node(Who),
+    Node(Target),
     /// A violation, matched by the name of its checker.
-    Violation(Want),
+    Violation(Matcher),
 }
 
 /// A condition on one field of an expectation.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Want {
+pub enum Matcher {
     /// An exact number. Times are in milliseconds, and rates per second.
     Number(f64),
     /// Inclusive lower and upper bounds.
@@ -94,32 +94,32 @@ pub enum Want {
     },
     /// An exact string.
     Word(String),
-    Truth(bool),
+    Bool(bool),
     /// One broker. The absence of a broker is the name `none`, and an id is its decimal string.
-    Id(Who),
+    Id(Target),
     /// Any of these brokers (`leader`).
-    AnyOf(Vec<Who>),
+    AnyOf(Vec<Target>),
     /// Exactly this set of brokers.
-    Set(Vec<Who>),
+    Set(Vec<Target>),
     /// Exactly these brokers, in this order.
-    Ordered(Vec<Who>),
+    Ordered(Vec<Target>),
     /// All of the first list, and none of the second.
-    HasLacks(Vec<Who>, Vec<Who>),
+    HasLacks(Vec<Target>, Vec<Target>),
     /// Offsets by partition.
-    Each(SortedMap<String, Want>),
+    Each(SortedMap<String, Matcher>),
     /// Latencies in milliseconds, over a window that ends now or else over the whole run.
-    Quantiles(Vec<(Quantile, Want)>, Option<Duration>),
+    Quantiles(Vec<(Quantile, Matcher)>, Option<Duration>),
     /// Partitions by member.
     Lists(SortedMap<String, Vec<String>>),
     /// Negation.
-    Not(Box<Want>),
+    Not(Box<Matcher>),
 }
 
 /// Rejects a name that belongs to neither a run checker nor a history checker.
-pub(in crate::scenario) fn checker_name(name: &str, span: &Range<usize>) -> Result<(), Problem> {
+pub(in crate::scenario) fn check_checker_name(name: &str, span: &Range<usize>) -> Result<(), Diagnostic> {
     let mut known: Vec<&str> = Checker::ALL.iter().map(|checker| checker.name()).collect();
-    let of_histories = HISTORY_ANOMALIES.iter().map(|(name, _)| *name);
-    of_histories.for_each(|name| {
+    let history_checkers = HISTORY_ANOMALIES.iter().map(|(name, _)| *name);
+    history_checkers.for_each(|name| {
         if !known.contains(&name) {
             known.push(name)
         }
@@ -127,8 +127,8 @@ pub(in crate::scenario) fn checker_name(name: &str, span: &Range<usize>) -> Resu
     if known.contains(&name) {
         return Ok(());
     }
-    let problem = Problem::new(span.clone(), format!("there is no checker \"{name}\""));
-    Err(problem.help(suggestion(name, &known).unwrap_or_else(|| known.join(", "))))
+    let diagnostic = Diagnostic::new(span.clone(), format!("there is no checker \"{name}\""));
+    Err(diagnostic.help(suggestion(name, &known).unwrap_or_else(|| known.join(", "))))
 }
 
 pub(in crate::scenario) fn expect(
@@ -136,7 +136,7 @@ pub(in crate::scenario) fn expect(
     within: Option<&Tree>,
     holds_for: Option<&Tree>,
     names: &mut Names<'_>,
-) -> Result<Expect, Problem> {
+) -> Result<Expect, Diagnostic> {
     let subject = subject_of(tree)?;
     let on = read_subject(subject, names)?;
     let allowed = expectation_fields(&on);
@@ -144,31 +144,35 @@ pub(in crate::scenario) fn expect(
     let mut fields = Vec::new();
     for entry in tree.entries().iter().filter(|e| e.key != subject.key) {
         let Some(&field) = allowed.iter().find(|field| field.key() == entry.key) else {
-            let problem = Problem::new(
+            let diagnostic = Diagnostic::new(
                 entry.key_span.clone(),
                 format!("\"{}\" is not a field of a {}", entry.key, subject.key),
             );
             return Err(match suggestion(&entry.key, &known) {
-                Some(help) => problem.help(help),
-                None => problem,
+                Some(help) => diagnostic.help(help),
+                None => diagnostic,
             });
         };
-        fields.push((field, want(field, &on, &entry.value, names)?));
+        fields.push((field, parse_matcher(field, &on, &entry.value, names)?));
     }
     if fields.is_empty() && !matches!(on, Subject::Violation(_)) {
-        return Err(Problem::new(
+        return Err(Diagnostic::new(
             tree.span.clone(),
             format!("this expectation on a {} has no field", subject.key),
         )
         .help(format!("fields: {}", known.join(", "))));
     }
     let (within, holds_for) = (within.map(read::duration), holds_for.map(read::duration));
-    Ok(Expect { on, fields, within: within.transpose()?, holds_for: holds_for.transpose()? })
+    Ok(Expect { subject: on, fields, within: within.transpose()?, holds_for: holds_for.transpose()? })
 }
 
 /// Rejects rate windows that can never fit, since a window must not start before the last step that changed
 /// something. `since` is an upper bound for the time since that step, in nanoseconds.
-pub(in crate::scenario) fn windows(steps: &[Step], trees: &[Tree], since: &mut u64) -> Result<(), Problem> {
+pub(in crate::scenario) fn check_rate_windows(
+    steps: &[Step],
+    trees: &[Tree],
+    since: &mut u64,
+) -> Result<(), Diagnostic> {
     for step in steps {
         let tree = &trees[step.index];
         match &step.verb {
@@ -177,13 +181,13 @@ pub(in crate::scenario) fn windows(steps: &[Step], trees: &[Tree], since: &mut u
             Verb::Expect(expect) => {
                 let within = expect.within.map_or(0, |within| within.0);
                 *since = since.saturating_add(within);
-                fits(tree.need("expect")?, *since)?;
+                check_window_fits(tree.required("expect")?, *since)?;
                 *since = since.saturating_add(expect.holds_for.map_or(0, |span| span.0));
             }
             Verb::Repeat(repeat) => {
-                let inner = tree.need("repeat")?.need("steps")?;
+                let inner = tree.required("repeat")?.required("steps")?;
                 let before = *since;
-                windows(&repeat.steps, inner.one_or_many(), since)?;
+                check_rate_windows(&repeat.steps, inner.one_or_many(), since)?;
                 let rounds = u64::from(repeat.times).max(repeat.each.len() as u64);
                 let each = since.saturating_sub(before);
                 *since = since.saturating_add(each.saturating_mul(rounds.saturating_sub(1)));
@@ -201,7 +205,7 @@ fn rate_entries(expect: &Tree) -> impl Iterator<Item = &Entry> {
     expect.entries().iter().filter(move |entry| keys.contains(&entry.key.as_str()))
 }
 
-fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
+fn check_window_fits(expect: &Tree, since: u64) -> Result<(), Diagnostic> {
     for entry in rate_entries(expect) {
         let Some(over) = negated(&entry.value).unwrap_or(&entry.value).field("over") else { continue };
         let window = read::duration(over)?;
@@ -210,7 +214,7 @@ fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
             let text = format!(
                 "a window of {window} is too long: the last step that changed something was at most {passed} ago"
             );
-            return Err(Problem::new(over.span.clone(), text).help(format!(
+            return Err(Diagnostic::new(over.span.clone(), text).help(format!(
                 "put {{ \"wait\": \"{window}\" }} before this step, or add \"within\" to it, which waits for the window"
             )));
         }
@@ -219,44 +223,44 @@ fn fits(expect: &Tree, since: u64) -> Result<(), Problem> {
 }
 
 /// Rejects rates in `finally`, when the clients have already stopped.
-pub(in crate::scenario) fn no_rates(expect: &Tree) -> Result<(), Problem> {
+pub(in crate::scenario) fn reject_rates(expect: &Tree) -> Result<(), Diagnostic> {
     rate_entries(expect).next().map_or(Ok(()), |entry| {
         let text = format!("{} cannot be measured at the end: all clients have stopped", entry.key);
-        Err(Problem::new(entry.key_span.clone(), text).help("move the expectation to the steps"))
+        Err(Diagnostic::new(entry.key_span.clone(), text).help("move the expectation to the steps"))
     })
 }
 
 /// Finds the entry that selects the subject. `partition` is an ordinary field if `node` is present.
-fn subject_of(tree: &Tree) -> Result<&Entry, Problem> {
+fn subject_of(tree: &Tree) -> Result<&Entry, Diagnostic> {
     if let Some(node) = tree.entries().iter().find(|e| e.key == "node") {
         return Ok(node);
     }
     let mut found = tree.entries().iter().filter(|e| SUBJECTS.contains(&e.key.as_str()));
     match (found.next(), found.next()) {
-        (Some(one), None) => Ok(one),
-        (Some(one), Some(two)) => Err(Problem::new(
-            two.key_span.clone(),
-            format!("this expectation is on both a {} and a {}, expected one subject", one.key, two.key),
+        (Some(first), None) => Ok(first),
+        (Some(first), Some(second)) => Err(Diagnostic::new(
+            second.key_span.clone(),
+            format!("this expectation is on both a {} and a {}, expected one subject", first.key, second.key),
         )
         .help("write two steps: without a wait between them, both are checked at the same moment")),
         (None, _) => {
-            Err(Problem::new(tree.span.start..tree.span.start + 1, "this expectation has no subject")
+            Err(Diagnostic::new(tree.span.start..tree.span.start + 1, "this expectation has no subject")
                 .help(format!("subjects: {}", SUBJECTS.join(", "))))
         }
     }
 }
 
-fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Problem> {
+fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Diagnostic> {
     let text = || read::text(&entry.value);
     Ok(match entry.key.as_str() {
         "partition" => {
-            let (topic, partition) = partition_of(text()?, &entry.value.span)?;
-            names.topic_used(&topic, &entry.value.span)?;
+            let (topic, partition) = parse_partition(text()?, &entry.value.span)?;
+            names.check_topic(&topic, &entry.value.span)?;
             Subject::Partition(topic, partition)
         }
         "topic" => {
             let topic = text()?.to_owned();
-            names.topic_used(&topic, &entry.value.span)?;
+            names.check_topic(&topic, &entry.value.span)?;
             Subject::Topic(topic)
         }
         "client" => {
@@ -264,11 +268,11 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Problem
             let known: Vec<&str> =
                 names.clients.iter().chain(&names.background).map(String::as_str).collect();
             if !known.contains(&name.as_str()) {
-                let problem =
-                    Problem::new(entry.value.span.clone(), format!("there is no client \"{name}\""));
+                let diagnostic =
+                    Diagnostic::new(entry.value.span.clone(), format!("there is no client \"{name}\""));
                 return Err(match suggestion(&name, &known) {
-                    Some(help) => problem.help(help),
-                    None => problem,
+                    Some(help) => diagnostic.help(help),
+                    None => diagnostic,
                 });
             }
             Subject::Client(name)
@@ -276,16 +280,19 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Problem
         "group" => Subject::Group(text()?.to_owned()),
         "quorum" => {
             if entry.value.boolean() != Some(true) {
-                return Err(Problem::new(entry.value.span.clone(), "found false, expected \"quorum\": true"));
+                return Err(Diagnostic::new(
+                    entry.value.span.clone(),
+                    "found false, expected \"quorum\": true",
+                ));
             }
             Subject::Quorum
         }
-        "node" => Subject::Node(who(&entry.value, names)?),
+        "node" => Subject::Node(target(&entry.value, names)?),
         _ => {
             let name = word(&entry.value)?;
-            let bare = if let Want::Not(inner) = &name { inner } else { &name };
-            if let Want::Word(w) = bare {
-                checker_name(w, &entry.value.span)?;
+            let bare = if let Matcher::Not(inner) = &name { inner } else { &name };
+            if let Matcher::Word(w) = bare {
+                check_checker_name(w, &entry.value.span)?;
             }
             Subject::Violation(name)
         }
@@ -293,21 +300,34 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Problem
 }
 
 /// Parses the matcher for a field, according to the field's type.
-fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
+fn parse_matcher(
+    field: ExpectField,
+    subject: &Subject,
+    tree: &Tree,
+    names: &mut Names<'_>,
+) -> Result<Matcher, Diagnostic> {
     if let Some(inner) = negated(tree) {
-        return Ok(Want::Not(Box::new(want(field, subject, inner, names)?)));
+        return Ok(Matcher::Not(Box::new(parse_matcher(field, subject, inner, names)?)));
     }
     match field {
         ExpectField::Leader if *subject != Subject::Quorum => leader(tree, names),
         ExpectField::Isr | ExpectField::Elr | ExpectField::Voters => set(tree, names),
-        ExpectField::Replicas => Ok(Want::Ordered(ids(tree, names)?)),
-        ExpectField::SameLog => tree.boolean().map(Want::Truth).ok_or_else(|| wrong(tree, "true or false")),
+        ExpectField::Replicas => Ok(Matcher::Ordered(ids(tree, names)?)),
+        ExpectField::SameLog => {
+            tree.boolean().map(Matcher::Bool).ok_or_else(|| mismatch(tree, "true or false"))
+        }
         ExpectField::State if matches!(subject, Subject::Node(_)) => {
             let known = ["starting", "running", "fenced", "stopping", "paused", "down", "halted"];
-            let found = tree.text().ok_or_else(|| wrong(tree, "a state"))?;
+            let found = tree.text().ok_or_else(|| mismatch(tree, "a state"))?;
             if !known.contains(&found) {
-                return Err(Problem::new(tree.span.clone(), format!("\"{found}\" is not a state of a node"))
-                    .help(suggestion(found, &known).expect("the list of states is short enough to be suggested in full")));
+                return Err(Diagnostic::new(
+                    tree.span.clone(),
+                    format!("\"{found}\" is not a state of a node"),
+                )
+                .help(
+                    suggestion(found, &known)
+                        .expect("the list of states is short enough to be suggested in full"),
+                ));
             }
             word(tree)
         }
@@ -316,12 +336,12 @@ fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_
         ExpectField::Committed if matches!(subject, Subject::Group(_)) => committed(tree),
         ExpectField::State | ExpectField::LastError | ExpectField::Event | ExpectField::Printed => word(tree),
         ExpectField::Partition => {
-            partition_of(tree.text().ok_or_else(|| wrong(tree, "a partition"))?, &tree.span)?;
+            parse_partition(tree.text().ok_or_else(|| mismatch(tree, "a partition"))?, &tree.span)?;
             word(tree)
         }
         ExpectField::AckedRate | ExpectField::ReceivedRate => rate(tree),
         ExpectField::Latency => latencies(tree),
-        ExpectField::Leader => id(tree, names).map(Want::Id),
+        ExpectField::Leader => id(tree, names).map(Matcher::Id),
         _ => number(tree),
     }
 }
@@ -330,51 +350,53 @@ fn want(field: ExpectField, subject: &Subject, tree: &Tree, names: &mut Names<'_
 const GROUP_STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Assigning", "Reconciling", "Dead"];
 
-fn group_state(tree: &Tree) -> Result<Want, Problem> {
-    let found = tree.text().ok_or_else(|| wrong(tree, "a state"))?;
+fn group_state(tree: &Tree) -> Result<Matcher, Diagnostic> {
+    let found = tree.text().ok_or_else(|| mismatch(tree, "a state"))?;
     if !GROUP_STATES.contains(&found) {
-        let problem = Problem::new(tree.span.clone(), format!("\"{found}\" is not a state of a group"));
-        return Err(problem.help(suggestion(found, &GROUP_STATES).unwrap_or_else(|| GROUP_STATES.join(", "))));
+        let diagnostic = Diagnostic::new(tree.span.clone(), format!("\"{found}\" is not a state of a group"));
+        return Err(
+            diagnostic.help(suggestion(found, &GROUP_STATES).unwrap_or_else(|| GROUP_STATES.join(", ")))
+        );
     }
     word(tree)
 }
 
 /// Parses lists of partitions, keyed by process name.
-fn assigned(tree: &Tree) -> Result<Want, Problem> {
+fn assigned(tree: &Tree) -> Result<Matcher, Diagnostic> {
     let mut lists = SortedMap::new();
     for entry in tree.entries() {
         let mut partitions = Vec::new();
         for item in entry.value.one_or_many() {
-            let text = item.text().ok_or_else(|| wrong(item, "a partition"))?;
-            partition_of(text, &item.span)?;
+            let text = item.text().ok_or_else(|| mismatch(item, "a partition"))?;
+            parse_partition(text, &item.span)?;
             partitions.push(text.to_owned());
         }
         partitions.sort();
         lists.insert(entry.key.clone(), partitions);
     }
-    Ok(Want::Lists(lists))
+    Ok(Matcher::Lists(lists))
 }
 
 /// Parses offsets by partition, or their sum.
-fn committed(tree: &Tree) -> Result<Want, Problem> {
+fn committed(tree: &Tree) -> Result<Matcher, Diagnostic> {
     let by_partition = tree.entries().iter().any(|e| !["at_least", "at_most"].contains(&e.key.as_str()));
     if !by_partition {
         return number(tree);
     }
     let mut each = SortedMap::new();
     for entry in tree.entries() {
-        partition_of(&entry.key, &entry.key_span)?;
-        let want = match negated(&entry.value) {
-            Some(inner) => Want::Not(Box::new(number(inner)?)),
+        parse_partition(&entry.key, &entry.key_span)?;
+        let matcher = match negated(&entry.value) {
+            Some(inner) => Matcher::Not(Box::new(number(inner)?)),
             None => number(&entry.value)?,
         };
-        each.insert(entry.key.clone(), want);
+        each.insert(entry.key.clone(), matcher);
     }
-    Ok(Want::Each(each))
+    Ok(Matcher::Each(each))
 }
 
-fn wrong(tree: &Tree, expected: &str) -> Problem {
-    Problem::new(tree.span.clone(), format!("found {}, expected {expected}", tree.what()))
+fn mismatch(tree: &Tree, expected: &str) -> Diagnostic {
+    Diagnostic::new(tree.span.clone(), format!("found {}, expected {expected}", tree.describe()))
 }
 
 /// Returns the operand of `{ "not": … }`, if `not` is the only key.
@@ -385,117 +407,117 @@ fn negated(tree: &Tree) -> Option<&Tree> {
     }
 }
 
-fn word(tree: &Tree) -> Result<Want, Problem> {
+fn word(tree: &Tree) -> Result<Matcher, Diagnostic> {
     if let Some(inner) = negated(tree) {
-        return Ok(Want::Not(Box::new(word(inner)?)));
+        return Ok(Matcher::Not(Box::new(word(inner)?)));
     }
-    tree.text().map(|t| Want::Word(t.to_owned())).ok_or_else(|| wrong(tree, "a word"))
+    tree.text().map(|t| Matcher::Word(t.to_owned())).ok_or_else(|| mismatch(tree, "a word"))
 }
 
-fn id(tree: &Tree, names: &mut Names<'_>) -> Result<Who, Problem> {
+fn id(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
     match &tree.kind {
         Kind::Number(_) => match tree.integer() {
-            Some(-1) => Ok(Who::Name("none".to_owned())),
+            Some(-1) => Ok(Target::Name("none".to_owned())),
             Some(n) => {
                 let known: Vec<&str> =
                     names.nodes.iter().filter_map(|n| n.rsplit_once('-')).map(|(_, id)| id).collect();
                 if known.contains(&n.to_string().as_str()) {
-                    Ok(Who::Name(n.to_string()))
+                    Ok(Target::Name(n.to_string()))
                 } else {
-                    Err(Problem::new(tree.span.clone(), format!("there is no node with the id {n}"))
+                    Err(Diagnostic::new(tree.span.clone(), format!("there is no node with the id {n}"))
                         .help(format!("ids: {}", known.join(", "))))
                 }
             }
-            None => Err(wrong(tree, "a broker id")),
+            None => Err(mismatch(tree, "a broker id")),
         },
-        Kind::Text(t) if t == "none" => Ok(Who::Name(t.clone())),
-        Kind::Text(_) | Kind::Map(_) => who(tree, names),
-        _ => Err(wrong(tree, "a broker id, an alias defined with \"as\", or a reference")),
+        Kind::Text(t) if t == "none" => Ok(Target::Name(t.clone())),
+        Kind::Text(_) | Kind::Map(_) => target(tree, names),
+        _ => Err(mismatch(tree, "a broker id, an alias defined with \"as\", or a reference")),
     }
 }
 
-fn ids(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Who>, Problem> {
+fn ids(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     match &tree.kind {
         Kind::List(items) => items.iter().map(|i| id(i, names)).collect(),
-        _ => Err(wrong(tree, "a list of broker ids")),
+        _ => Err(mismatch(tree, "a list of broker ids")),
     }
 }
 
-fn leader(tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
+fn leader(tree: &Tree, names: &mut Names<'_>) -> Result<Matcher, Diagnostic> {
     match &tree.kind {
-        Kind::List(_) => Ok(Want::AnyOf(ids(tree, names)?)),
-        _ => id(tree, names).map(Want::Id),
+        Kind::List(_) => Ok(Matcher::AnyOf(ids(tree, names)?)),
+        _ => id(tree, names).map(Matcher::Id),
     }
 }
 
-fn set(tree: &Tree, names: &mut Names<'_>) -> Result<Want, Problem> {
+fn set(tree: &Tree, names: &mut Names<'_>) -> Result<Matcher, Diagnostic> {
     match &tree.kind {
         Kind::Map(_) => {
             let mut part = |key: &str| tree.field(key).map_or(Ok(Vec::new()), |t| ids(t, names));
-            Ok(Want::HasLacks(part("has")?, part("lacks")?))
+            Ok(Matcher::HasLacks(part("has")?, part("lacks")?))
         }
-        _ => Ok(Want::Set(ids(tree, names)?)),
+        _ => Ok(Matcher::Set(ids(tree, names)?)),
     }
 }
 
 /// Parses a plain number, a duration (as milliseconds) or a rate (per second).
-fn quantity(tree: &Tree) -> Result<f64, Problem> {
+fn quantity(tree: &Tree) -> Result<f64, Diagnostic> {
     match &tree.kind {
-        Kind::Number(n) => n.parse().map_err(|_| wrong(tree, "a number")),
+        Kind::Number(n) => n.parse().map_err(|_| mismatch(tree, "a number")),
         Kind::Text(t) => units::rate(t)
             .or_else(|| units::duration(t).map(|d| d.0 as f64 / 1e6))
-            .ok_or_else(|| wrong(tree, "a number, a rate such as \"90/s\", or a duration such as \"5s\"")),
-        _ => Err(wrong(tree, "a number")),
+            .ok_or_else(|| mismatch(tree, "a number, a rate such as \"90/s\", or a duration such as \"5s\"")),
+        _ => Err(mismatch(tree, "a number")),
     }
 }
 
-fn bounds(tree: &Tree) -> Result<(Option<f64>, Option<f64>), Problem> {
+fn bounds(tree: &Tree) -> Result<(Option<f64>, Option<f64>), Diagnostic> {
     let bound = |key: &str| tree.field(key).map(quantity).transpose();
     let (low, high) = (bound("at_least")?, bound("at_most")?);
     if low.is_none() && high.is_none() {
-        return Err(Problem::new(tree.span.clone(), "expected at_least, at_most or both"));
+        return Err(Diagnostic::new(tree.span.clone(), "expected at_least, at_most or both"));
     }
     Ok((low, high))
 }
 
-fn number(tree: &Tree) -> Result<Want, Problem> {
+fn number(tree: &Tree) -> Result<Matcher, Diagnostic> {
     match &tree.kind {
         Kind::Map(_) => {
             let (low, high) = bounds(tree)?;
-            Ok(Want::Between(low, high))
+            Ok(Matcher::Between(low, high))
         }
-        _ => quantity(tree).map(Want::Number),
+        _ => quantity(tree).map(Matcher::Number),
     }
 }
 
 /// Parses a latency. A plain value is an upper bound, since latencies are never exact.
-fn limit(tree: &Tree) -> Result<Want, Problem> {
+fn limit(tree: &Tree) -> Result<Matcher, Diagnostic> {
     Ok(match number(tree)? {
-        Want::Number(most) => Want::Between(None, Some(most)),
+        Matcher::Number(max) => Matcher::Between(None, Some(max)),
         bounds => bounds,
     })
 }
 
-fn rate(tree: &Tree) -> Result<Want, Problem> {
+fn rate(tree: &Tree) -> Result<Matcher, Diagnostic> {
     if let Some(inner) = tree.field("not") {
-        return Err(wrong(inner, "at_least or at_most"));
+        return Err(mismatch(inner, "at_least or at_most"));
     }
     let (at_least, at_most) = bounds(tree)?;
-    Ok(Want::Rate { at_least, at_most, over: read::duration(tree.need("over")?)? })
+    Ok(Matcher::Rate { at_least, at_most, over: read::duration(tree.required("over")?)? })
 }
 
-fn latencies(tree: &Tree) -> Result<Want, Problem> {
+fn latencies(tree: &Tree) -> Result<Matcher, Diagnostic> {
     let mut quantiles = Vec::new();
     for quantile in Quantile::ALL {
         let Some(value) = tree.field(quantile.key()) else { continue };
-        let want = match negated(value) {
-            Some(inner) => Want::Not(Box::new(limit(inner)?)),
+        let matcher = match negated(value) {
+            Some(inner) => Matcher::Not(Box::new(limit(inner)?)),
             None => limit(value)?,
         };
-        quantiles.push((quantile, want));
+        quantiles.push((quantile, matcher));
     }
     if quantiles.is_empty() {
-        return Err(Problem::new(tree.span.clone(), "expected at least one of p50, p99, max"));
+        return Err(Diagnostic::new(tree.span.clone(), "expected at least one of p50, p99, max"));
     }
-    Ok(Want::Quantiles(quantiles, tree.maybe("over", read::duration)?))
+    Ok(Matcher::Quantiles(quantiles, tree.optional("over", read::duration)?))
 }

@@ -2,18 +2,18 @@
 
 use std::fmt;
 
-use super::{Expect, Subject, Want};
-use crate::scenario::{Duration, Who};
+use super::{Expect, Matcher, Subject};
+use crate::scenario::{Duration, Target};
 
 /// Writes subject, fields and `for`, but not `within`: `orders-0: leader 2, ISR [2, 3], for 5s`.
 impl fmt::Display for Expect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.on)?;
+        write!(f, "{}", self.subject)?;
         for (index, (field, want)) in self.fields.iter().enumerate() {
             f.write_str(if index == 0 { ": " } else { ", " })?;
             match want {
-                Want::Truth(true) => write!(f, "{field}")?,
-                Want::Truth(false) => write!(f, "not {field}")?,
+                Matcher::Bool(true) => write!(f, "{field}")?,
+                Matcher::Bool(false) => write!(f, "not {field}")?,
                 _ => write!(f, "{field} {}", describe(want, Unit::Count))?,
             }
         }
@@ -66,28 +66,28 @@ impl Unit {
     }
 }
 
-fn describe(want: &Want, unit: Unit) -> String {
-    let names = |all: &[Who]| join(all.iter().map(Who::to_string));
+fn describe(want: &Matcher, unit: Unit) -> String {
+    let names = |all: &[Target]| join(all.iter().map(Target::to_string));
     match want {
-        Want::Number(value) => unit.format(*value),
-        Want::Between(low, high) => unit.format_range(*low, *high),
-        Want::Rate { at_least, at_most, .. } => Unit::PerSecond.format_range(*at_least, *at_most),
-        Want::Word(word) => word.clone(),
-        Want::Truth(truth) => truth.to_string(),
-        Want::Id(node) => node.to_string(),
-        Want::AnyOf(all) => format!("one of {}", names(all)),
-        Want::Set(all) | Want::Ordered(all) => format!("[{}]", names(all)),
-        Want::HasLacks(has, lacks) => format!("with [{}], without [{}]", names(has), names(lacks)),
-        Want::Each(offsets) => {
+        Matcher::Number(value) => unit.format(*value),
+        Matcher::Between(low, high) => unit.format_range(*low, *high),
+        Matcher::Rate { at_least, at_most, .. } => Unit::PerSecond.format_range(*at_least, *at_most),
+        Matcher::Word(word) => word.clone(),
+        Matcher::Bool(truth) => truth.to_string(),
+        Matcher::Id(node) => node.to_string(),
+        Matcher::AnyOf(all) => format!("one of {}", names(all)),
+        Matcher::Set(all) | Matcher::Ordered(all) => format!("[{}]", names(all)),
+        Matcher::HasLacks(has, lacks) => format!("with [{}], without [{}]", names(has), names(lacks)),
+        Matcher::Each(offsets) => {
             join(offsets.iter().map(|(partition, want)| format!("{partition} {}", describe(want, unit))))
         }
-        Want::Quantiles(quantiles, _) => join(
+        Matcher::Quantiles(quantiles, _) => join(
             quantiles
                 .iter()
                 .map(|(quantile, want)| format!("{} {}", quantile.key(), describe(want, Unit::Milliseconds))),
         ),
-        Want::Lists(lists) => format!("{lists:?}"),
-        Want::Not(inner) => format!("not {}", describe(inner, unit)),
+        Matcher::Lists(lists) => format!("{lists:?}"),
+        Matcher::Not(inner) => format!("not {}", describe(inner, unit)),
     }
 }
 
@@ -100,24 +100,27 @@ mod tests {
     use super::super::{ExpectField, Quantile};
     use super::*;
 
-    fn of_client(field: ExpectField, want: Want) -> String {
-        let on = Subject::Client("shop".to_owned());
-        Expect { on, fields: vec![(field, want)], within: None, holds_for: None }.to_string()
+    fn of_client(field: ExpectField, want: Matcher) -> String {
+        let subject = Subject::Client("shop".to_owned());
+        Expect { subject, fields: vec![(field, want)], within: None, holds_for: None }.to_string()
     }
 
     #[test]
     fn bounds_are_printed_with_their_unit() {
         let quantiles = vec![
-            (Quantile::Max, Want::Not(Box::new(Want::Between(None, Some(0.25))))),
-            (Quantile::P50, Want::Between(Some(900.0), None)),
-            (Quantile::P99, Want::Between(Some(900.0), Some(2000.0))),
+            (Quantile::Max, Matcher::Not(Box::new(Matcher::Between(None, Some(0.25))))),
+            (Quantile::P50, Matcher::Between(Some(900.0), None)),
+            (Quantile::P99, Matcher::Between(Some(900.0), Some(2000.0))),
         ];
         assert_eq!(
-            of_client(ExpectField::Latency, Want::Quantiles(quantiles, None)),
+            of_client(ExpectField::Latency, Matcher::Quantiles(quantiles, None)),
             "shop: latency max not at most 250us, p50 at least 900ms, p99 900ms to 2s"
         );
-        let rate = Want::Rate { at_least: Some(90.0), at_most: Some(110.0), over: Duration(1) };
+        let rate = Matcher::Rate { at_least: Some(90.0), at_most: Some(110.0), over: Duration(1) };
         assert_eq!(of_client(ExpectField::AckedRate, rate), "shop: acked rate 90 to 110/s");
-        assert_eq!(of_client(ExpectField::Acked, Want::Between(Some(5.0), None)), "shop: acked at least 5");
+        assert_eq!(
+            of_client(ExpectField::Acked, Matcher::Between(Some(5.0), None)),
+            "shop: acked at least 5"
+        );
     }
 }

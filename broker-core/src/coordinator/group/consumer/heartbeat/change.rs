@@ -11,10 +11,10 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
 use super::super::assignor::{Assignor, GroupSpec, MemberSpec, Partitions};
-use super::super::reconcile::Goal;
+use super::super::reconcile::ReconcileTarget;
 use super::super::records::*;
 use super::super::state::*;
-use super::super::{Cx, preferred};
+use super::super::{Cx, preferred_assignor};
 use super::may_assign;
 use crate::coordinator::runtime::Records;
 use crate::mutant::Mutant;
@@ -23,19 +23,19 @@ use crate::mutant::Mutant;
 const REGEX_LIMIT: usize = 1 << 20;
 
 /// Compiles a regular expression with RE2 syntax, anchored to match whole topic names.
-pub(super) fn compile(pattern: &str) -> Result<Regex, Refusal> {
+pub(super) fn compile(pattern: &str) -> Result<Regex, GroupError> {
     let compiled = RegexBuilder::new(pattern).unicode(false).size_limit(REGEX_LIMIT).build();
-    let whole = compiled.and_then(|_| {
+    let anchored = compiled.and_then(|_| {
         RegexBuilder::new(&format!("^(?:{pattern})$")).unicode(false).size_limit(REGEX_LIMIT).build()
     });
-    whole.map_err(|error| {
+    anchored.map_err(|error| {
         let message = format!("SubscribedTopicRegex `{pattern}` is not a valid regular expression: {error}.");
-        Refusal::new(ErrorCode::INVALID_REGULAR_EXPRESSION, message)
+        GroupError::new(ErrorCode::INVALID_REGULAR_EXPRESSION, message)
     })
 }
 
 /// A change to one member of a group.
-pub(in crate::coordinator::group::consumer) struct Change<'a> {
+pub(in crate::coordinator::group::consumer) struct MemberChange<'a> {
     /// The group before the change.
     pub group: &'a ConsumerGroup,
     /// The member before the change; `None` if it is new.
@@ -49,17 +49,17 @@ pub(in crate::coordinator::group::consumer) struct Change<'a> {
 }
 
 /// Result of applying a [`MemberChange`].
-pub(in crate::coordinator::group::consumer) struct Outcome {
+pub(in crate::coordinator::group::consumer) struct ChangeResult {
     pub member: Member,
 }
 
-impl Change<'_> {
+impl MemberChange<'_> {
     /// Appends all records that follow from the change.
-    pub(in crate::coordinator::group::consumer) fn carry_out(
+    pub(in crate::coordinator::group::consumer) fn apply(
         mut self,
         cx: &Cx<'_, '_>,
         records: &mut Records,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<ChangeResult, GroupError> {
         let group = self.group;
         let id = &*group.id;
         if self.before.is_none_or(|before| !before.same_metadata(&self.member)) {
@@ -69,30 +69,30 @@ impl Change<'_> {
             |before: &Member| before.topics != self.member.topics || before.regex != self.member.regex;
         let mut bump = self.before.is_none_or(resubscribed);
         // A view of the group with the change applied.
-        let mut draft = Draft { regexes: Cow::Borrowed(&group.regexes), group, change: &self };
+        let mut draft = GroupDraft { regexes: Cow::Borrowed(&group.regexes), group, change: &self };
         bump |= draft.resolve(cx, records)?;
         let (mut epoch, mut target_epoch) = (group.epoch, group.target_epoch);
-        if bump || group.soft.stale {
-            let hash = metadata_hash(cx.image, &draft.all_names());
+        if bump || group.transient.stale {
+            let hash = metadata_hash(cx.image, &draft.all_subscribed_topics());
             if bump || hash != group.metadata_hash {
                 epoch = group.next_epoch();
                 push_epoch(records, id, epoch, hash);
             }
         }
-        let subscribed = topic_ids(cx.image, &draft.names_of(&self.member));
+        let subscribed = topic_ids(cx.image, &draft.subscribed_topics(&self.member));
         let mut target = group.target(self.replaces.unwrap_or(&self.member.id));
         if epoch > target_epoch && may_assign(cx, group) {
             let mut targets = draft.compute_targets(cx, epoch, records);
             target = Arc::new(targets.remove(&self.member.id).unwrap_or_default());
             target_epoch = epoch;
         }
-        let me = [Some(&self.member.id), self.replaces];
+        let own_ids = [Some(&self.member.id), self.replaces];
         let before_revoked = cx.ctx.config.mutants.has(Mutant::GivenBeforeRevoked);
         let is_free = |topic: Uuid, partition: i32| {
-            let free = |owner| me.contains(&Some(owner));
+            let free = |owner| own_ids.contains(&Some(owner));
             group.owners.get(&(topic, partition)).is_none_or(free) || before_revoked
         };
-        let goal = Goal {
+        let goal = ReconcileTarget {
             epoch: target_epoch,
             target: &target,
             subscribed: &subscribed,
@@ -104,18 +104,18 @@ impl Change<'_> {
             push_current(records, id, &moved);
         }
         self.member = moved;
-        Ok(Outcome { member: self.member })
+        Ok(ChangeResult { member: self.member })
     }
 }
 
 /// A group with a change that has not been written yet.
-struct Draft<'a> {
+struct GroupDraft<'a> {
     group: &'a ConsumerGroup,
-    change: &'a Change<'a>,
-    regexes: Cow<'a, SortedMap<Arc<str>, Resolved>>,
+    change: &'a MemberChange<'a>,
+    regexes: Cow<'a, SortedMap<Arc<str>, ResolvedRegex>>,
 }
 
-impl Draft<'_> {
+impl GroupDraft<'_> {
     /// Returns the members after the change.
     pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
         let changed = &self.change.member;
@@ -125,46 +125,46 @@ impl Draft<'_> {
         others.chain([changed])
     }
 
-    fn names_of(&self, member: &Member) -> Names {
-        names_of(&self.regexes, member)
+    fn subscribed_topics(&self, member: &Member) -> TopicNames {
+        subscribed_topics(&self.regexes, member)
     }
 
     /// Returns the topics that any member subscribes to.
-    fn all_names(&self) -> SortedSet<Arc<str>> {
-        all_names(&self.regexes, self.members())
+    fn all_subscribed_topics(&self) -> SortedSet<Arc<str>> {
+        all_subscribed_topics(&self.regexes, self.members())
     }
 
     /// Resolves the regular expressions if one is new or the topics have changed. Returns true if that
     /// requires a new group epoch.
-    fn resolve(&mut self, cx: &Cx<'_, '_>, records: &mut Records) -> Result<bool, Refusal> {
+    fn resolve(&mut self, cx: &Cx<'_, '_>, records: &mut Records) -> Result<bool, GroupError> {
         let pattern = &self.change.member.regex;
         let is_new = !pattern.is_empty() && !self.regexes.contains_key(pattern);
         let unused: Vec<Arc<str>> = (self.regexes.keys())
             .filter(|known| !self.members().any(|member| member.regex == **known))
             .cloned()
             .collect();
-        if !is_new && unused.is_empty() && (!self.group.soft.stale || self.regexes.is_empty()) {
+        if !is_new && unused.is_empty() && (!self.group.transient.stale || self.regexes.is_empty()) {
             return Ok(false);
         }
-        let wanted: SortedSet<Arc<str>> =
+        let patterns: SortedSet<Arc<str>> =
             self.members().map(|member| member.regex.clone()).filter(|pattern| !pattern.is_empty()).collect();
         let mut changed = false;
         let mut regexes = self.regexes.clone().into_owned();
-        for pattern in wanted {
+        for pattern in patterns {
             let compiled = compile(&pattern)?;
             let topics: SortedSet<Arc<str>> = (cx.image.topics.iter_by_name())
                 .filter(|topic| compiled.is_match(topic.name.as_bytes()))
                 .map(|topic| topic.name.clone())
                 .collect();
             if regexes.get(&pattern).is_none_or(|known| *known.topics != topics) {
-                let resolved = Resolved { topics: Arc::new(topics), version: cx.image.offset };
+                let resolved = ResolvedRegex { topics: Arc::new(topics), version: cx.image.offset };
                 push_regex(records, &self.group.id, &pattern, &resolved, cx.now_ms());
                 regexes.insert(pattern, resolved);
                 changed = true;
             }
         }
         for pattern in unused {
-            push_regex_gone(records, &self.group.id, &pattern);
+            push_regex_tombstone(records, &self.group.id, &pattern);
             regexes.remove(&pattern);
         }
         self.regexes = Cow::Owned(regexes);
@@ -177,16 +177,24 @@ impl Draft<'_> {
         epoch: i32,
         records: &mut Records,
     ) -> SortedMap<Arc<str>, Partitions> {
-        let target_of = |member: &Member| match self.change.replaces {
+        let previous_target = |member: &Member| match self.change.replaces {
             Some(old) if member.id == self.change.member.id => self.group.target(old),
             _ => self.group.target(&member.id),
         };
-        let assignor = preferred(cx.ctx.config, self.members());
-        compute_targets(cx, self.group, (assignor, epoch), &self.regexes, self.members(), target_of, records)
+        let assignor = preferred_assignor(cx.ctx.config, self.members());
+        compute_targets(
+            cx,
+            self.group,
+            (assignor, epoch),
+            &self.regexes,
+            self.members(),
+            previous_target,
+            records,
+        )
     }
 }
 
-fn names_of(regexes: &SortedMap<Arc<str>, Resolved>, member: &Member) -> Names {
+fn subscribed_topics(regexes: &SortedMap<Arc<str>, ResolvedRegex>, member: &Member) -> TopicNames {
     match regexes.get(&member.regex).filter(|_| !member.regex.is_empty()) {
         None => member.topics.clone(),
         Some(resolved) if member.topics.is_empty() => resolved.topics.clone(),
@@ -194,14 +202,14 @@ fn names_of(regexes: &SortedMap<Arc<str>, Resolved>, member: &Member) -> Names {
     }
 }
 
-pub(super) fn all_names<'m>(
-    regexes: &SortedMap<Arc<str>, Resolved>,
+pub(super) fn all_subscribed_topics<'m>(
+    regexes: &SortedMap<Arc<str>, ResolvedRegex>,
     members: impl Iterator<Item = &'m Member>,
 ) -> SortedSet<Arc<str>> {
     let mut all = SortedSet::new();
-    let mut last: Option<Names> = None;
+    let mut last: Option<TopicNames> = None;
     for member in members {
-        let names = names_of(regexes, member);
+        let names = subscribed_topics(regexes, member);
         // Most members share one set.
         if last.as_ref().is_none_or(|last| !Arc::ptr_eq(last, &names)) {
             all.extend(names.iter().cloned());
@@ -216,16 +224,16 @@ fn compute_targets<'m>(
     cx: &Cx<'_, '_>,
     group: &ConsumerGroup,
     (assignor, epoch): (Assignor, i32),
-    regexes: &SortedMap<Arc<str>, Resolved>,
+    regexes: &SortedMap<Arc<str>, ResolvedRegex>,
     members: impl Iterator<Item = &'m Member>,
-    target_of: impl Fn(&Member) -> Arc<Partitions>,
+    previous_target: impl Fn(&Member) -> Arc<Partitions>,
     records: &mut Records,
 ) -> SortedMap<Arc<str>, Partitions> {
     let mut partitions: SortedMap<Uuid, i32> = SortedMap::new();
-    let mut by_names: Vec<(Names, Arc<SortedSet<Uuid>>)> = Vec::new();
+    let mut by_names: Vec<(TopicNames, Arc<SortedSet<Uuid>>)> = Vec::new();
     let mut specs = SortedMap::new();
     for member in members {
-        let names = names_of(regexes, member);
+        let names = subscribed_topics(regexes, member);
         let known = by_names.iter().find(|(known, _)| Arc::ptr_eq(known, &names) || *known == names);
         let topics = match known {
             Some((_, topics)) => topics.clone(),
@@ -239,7 +247,7 @@ fn compute_targets<'m>(
                 topics
             }
         };
-        specs.insert(member.id.clone(), MemberSpec { topics, target: target_of(member) });
+        specs.insert(member.id.clone(), MemberSpec { topics, target: previous_target(member) });
     }
     let targets = assignor.assign(&GroupSpec { members: specs, partitions: &partitions });
     for (member, target) in &targets {

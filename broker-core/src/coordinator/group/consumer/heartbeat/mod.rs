@@ -13,31 +13,31 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use rand_core::Rng as _;
-use wire::drive::Nanos;
 use wire::messages::consumer_group_heartbeat_request as asked;
 use wire::messages::consumer_group_heartbeat_response as told;
 use wire::messages::*;
+use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
 use wire::{ErrorCode, Uuid};
 
 use super::super::membership::Sender;
-use super::super::rebalance::error_of_append;
+use super::super::rebalance::map_append_error;
 use super::super::{GroupShard, classic};
 use super::assignor::Partitions;
 use super::compat;
 use super::records::*;
 use super::state::*;
-use super::{Cx, Pending, assignors, group_setting, session_timeout};
+use super::{Cx, PendingWrite, assignors, group_setting, session_timeout};
 use crate::coordinator::runtime::Records;
 use crate::net::RequestToken;
-pub(super) use change::{Change, Outcome};
-use change::{all_names, compile};
+pub(super) use change::{ChangeResult, MemberChange};
+use change::{all_subscribed_topics, compile};
 
 /// The response to send once a write is committed.
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum DeferredResponse {
     /// No request is waiting.
-    Nobody,
+    None,
     Heartbeat {
         token: RequestToken,
         member: Arc<str>,
@@ -47,25 +47,25 @@ pub enum Answer {
         /// The member's assignment, if the response includes it.
         assignment: Option<Partitions>,
     },
-    Join(compat::Joined),
-    Sync(compat::Synced),
-    Leave(compat::Left),
+    Join(compat::PendingJoin),
+    Sync(compat::PendingSync),
+    Leave(compat::PendingLeave),
     /// The group was downgraded to the classic protocol, possibly by a JoinGroup.
-    Downgraded(Option<compat::Joined>),
+    Downgraded(Option<compat::PendingJoin>),
 }
 
-impl Answer {
-    pub(super) fn give(
+impl DeferredResponse {
+    pub(super) fn complete(
         self,
         shard: &mut GroupShard,
         cx: &mut Cx<'_, '_>,
         group: &Arc<str>,
         result: Result<(), ErrorCode>,
     ) {
-        let result = result.map_err(error_of_append);
+        let result = result.map_err(map_append_error);
         match self {
-            Answer::Nobody => {}
-            Answer::Heartbeat { token, member, epoch, interval_ms, assignment } => {
+            DeferredResponse::None => {}
+            DeferredResponse::Heartbeat { token, member, epoch, interval_ms, assignment } => {
                 let mut response = ConsumerGroupHeartbeatResponse::default();
                 match result {
                     Err(error) => response.error_code = error.0,
@@ -73,39 +73,39 @@ impl Answer {
                         response.member_id = Some(Cow::Borrowed(&*member));
                         response.member_epoch = epoch;
                         response.heartbeat_interval_ms = interval_ms;
-                        response.assignment = assignment.map(|partitions| told_assignment(&partitions));
+                        response.assignment = assignment.map(|partitions| response_assignment(&partitions));
                     }
                 }
                 cx.respond(token, &response);
             }
-            Answer::Join(joined) => joined.give(shard, cx, group, result),
-            Answer::Sync(synced) => synced.give(shard, cx, group, result),
-            Answer::Leave(left) => left.give(cx, result),
-            Answer::Downgraded(joined) => shard.downgraded(cx, group, joined, result),
+            DeferredResponse::Join(joined) => joined.complete(shard, cx, group, result),
+            DeferredResponse::Sync(synced) => synced.complete(shard, cx, group, result),
+            DeferredResponse::Leave(left) => left.complete(cx, result),
+            DeferredResponse::Downgraded(joined) => shard.on_downgraded(cx, group, joined, result),
         }
     }
 }
 
-fn told_assignment(partitions: &Partitions) -> told::Assignment {
-    let of_topic = |(topic_id, partitions): (&Uuid, &SortedSet<i32>)| told::TopicPartitions {
+fn response_assignment(partitions: &Partitions) -> told::Assignment {
+    let topic_entry = |(topic_id, partitions): (&Uuid, &SortedSet<i32>)| told::TopicPartitions {
         topic_id: *topic_id,
         partitions: partitions.iter().copied().collect(),
     };
-    told::Assignment { topic_partitions: partitions.iter().map(of_topic).collect() }
+    told::Assignment { topic_partitions: partitions.iter().map(topic_entry).collect() }
 }
 
 /// Sends the error response to a rejected heartbeat.
-pub fn refuse(cx: &mut Cx<'_, '_>, token: RequestToken, refusal: &Refusal) {
+pub fn respond_error(cx: &mut Cx<'_, '_>, token: RequestToken, error: &GroupError) {
     let response = ConsumerGroupHeartbeatResponse {
-        error_code: refusal.error.0,
-        error_message: Some(Cow::Borrowed(&*refusal.message)),
+        error_code: error.error.0,
+        error_message: Some(Cow::Borrowed(&*error.message)),
         ..ConsumerGroupHeartbeatResponse::default()
     };
     cx.respond(token, &response);
 }
 
-fn invalid(message: &str) -> Refusal {
-    Refusal::new(ErrorCode::INVALID_REQUEST, message)
+fn invalid(message: &str) -> GroupError {
+    GroupError::new(ErrorCode::INVALID_REQUEST, message)
 }
 
 /// Validates a request independently of the group's state.
@@ -113,7 +113,7 @@ fn validate(
     cx: &Cx<'_, '_>,
     version: i16,
     request: &ConsumerGroupHeartbeatRequest<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), GroupError> {
     let empty = |text: &Option<Cow<'_, str>>| text.as_ref().is_some_and(|text| text.trim().is_empty());
     // Since version 1, members generate their own ids.
     let needs_id = version >= 1 || request.member_epoch != 0;
@@ -131,10 +131,10 @@ fn validate(
     }
     match request.member_epoch {
         0 => validate_join(request)?,
-        LEFT_FOR_A_WHILE if request.instance_id.is_none() => {
+        LEAVE_GROUP_STATIC_MEMBER_EPOCH if request.instance_id.is_none() => {
             return Err(invalid("InstanceId can't be null."));
         }
-        LEFT_FOR_A_WHILE | LEAVING | 1.. => {}
+        LEAVE_GROUP_STATIC_MEMBER_EPOCH | LEAVE_GROUP_MEMBER_EPOCH | 1.. => {}
         _ => return Err(invalid("MemberEpoch is invalid.")),
     }
     if let Some(name) = &request.server_assignor {
@@ -143,13 +143,13 @@ fn validate(
             let known: Vec<&str> = known.iter().map(|assignor| assignor.name()).collect();
             let known = known.join(", ");
             let message = format!("ServerAssignor {name} is not supported. Supported assignors: {known}.");
-            return Err(Refusal::new(ErrorCode::UNSUPPORTED_ASSIGNOR, message));
+            return Err(GroupError::new(ErrorCode::UNSUPPORTED_ASSIGNOR, message));
         }
     }
     Ok(())
 }
 
-fn validate_join(request: &ConsumerGroupHeartbeatRequest<'_>) -> Result<(), Refusal> {
+fn validate_join(request: &ConsumerGroupHeartbeatRequest<'_>) -> Result<(), GroupError> {
     if request.rebalance_timeout_ms == -1 {
         return Err(invalid("RebalanceTimeoutMs must be provided in first request."));
     }
@@ -177,7 +177,7 @@ pub(super) fn is_time_to_assign(last_ms: i64, interval_ms: i64, now_ms: i64) -> 
 }
 
 /// A decoded heartbeat with its sender and member id.
-struct Beat<'a> {
+struct HeartbeatContext<'a> {
     sender: Sender<'a>,
     request: &'a ConsumerGroupHeartbeatRequest<'a>,
     member: Arc<str>,
@@ -193,21 +193,23 @@ impl GroupShard {
         request: &ConsumerGroupHeartbeatRequest<'_>,
     ) {
         let result = validate(cx, sender.token.version, request).and_then(|()| match request.member_epoch {
-            LEAVING | LEFT_FOR_A_WHILE => self.consumer_leave(cx, sender.token, request),
-            _ => self.consumer_beat(cx, sender, request),
+            LEAVE_GROUP_MEMBER_EPOCH | LEAVE_GROUP_STATIC_MEMBER_EPOCH => {
+                self.consumer_leave(cx, sender.token, request)
+            }
+            _ => self.consumer_join_or_renew(cx, sender, request),
         });
-        if let Err(refusal) = result {
-            refuse(cx, sender.token, &refusal);
+        if let Err(error) = result {
+            respond_error(cx, sender.token, &error);
         }
     }
 
-    fn consumer_beat(
+    fn consumer_join_or_renew(
         &mut self,
         cx: &mut Cx<'_, '_>,
         sender: Sender<'_>,
         request: &ConsumerGroupHeartbeatRequest<'_>,
-    ) -> Result<(), Refusal> {
-        let joins = request.member_epoch == 0;
+    ) -> Result<(), GroupError> {
+        let is_join = request.member_epoch == 0;
         let member: Arc<str> = match request.member_id.is_empty() {
             false => Arc::from(&*request.member_id),
             true => {
@@ -216,54 +218,60 @@ impl GroupShard {
                 Arc::from(format!("{}", Uuid::from_random(bytes)))
             }
         };
-        let beat =
-            Beat { sender, request, member, reported: request.topic_partitions.as_deref().map(partitions) };
+        let heartbeat = HeartbeatContext {
+            sender,
+            request,
+            member,
+            reported: request.topic_partitions.as_deref().map(partitions),
+        };
         let mut records = cx.records();
-        let (upgraded, upgrade) = self.consumer_or_upgraded(cx, &request.group_id, joins, &mut records)?;
+        let (upgraded, upgrade) = self.consumer_or_upgraded(cx, &request.group_id, is_join, &mut records)?;
         let known = self.consumer.get(&request.group_id);
-        let group = upgraded.as_ref().or(known).expect("the group either exists or was just created or upgraded");
-        check_size(cx, group, &beat.member)?;
-        let outcome = beat.decide(cx, group, &mut records)?;
-        let fresh = !group.members.contains_key(&beat.member);
-        let replaced = request.instance_id.as_deref().and_then(|i| group.statics.get(i)).cloned();
-        let had = known.and_then(|group| group.members.get(&beat.member)).map(|m| m.assigned.clone());
+        let group =
+            upgraded.as_ref().or(known).expect("the group either exists or was just created or upgraded");
+        check_size(cx, group, &heartbeat.member)?;
+        let outcome = heartbeat.apply(cx, group, &mut records)?;
+        let is_new = !group.members.contains_key(&heartbeat.member);
+        let replaced = request.instance_id.as_deref().and_then(|i| group.static_members.get(i)).cloned();
+        let previous =
+            known.and_then(|group| group.members.get(&heartbeat.member)).map(|m| m.assigned.clone());
         let id = group.id.clone();
         if upgrade {
             let sessions = compat::classic_sessions(group);
-            self.classic.answer_all(cx, &id, ErrorCode::REBALANCE_IN_PROGRESS);
-            self.begin_sessions(cx, &id, sessions);
+            self.classic.fail_parked_requests(cx, &id, ErrorCode::REBALANCE_IN_PROGRESS);
+            self.start_sessions(cx, &id, sessions);
         }
         let mut left = Vec::new();
-        if let Some(old) = replaced.filter(|old| *old != beat.member) {
+        if let Some(old) = replaced.filter(|old| *old != heartbeat.member) {
             left.push((old, "another one with its instance id took its place"));
         }
-        self.heard_of_consumer(cx, &id, &outcome, None, left.first().map(|(old, _)| old));
+        self.renew_consumer_timers(cx, &id, &outcome, None, left.first().map(|(old, _)| old));
         let assigned: Partitions =
             outcome.member.assigned.iter().map(|(t, p)| (*t, p.keys().copied().collect())).collect();
-        let full = joins
+        let full = is_join
             || request.rebalance_timeout_ms != -1
                 && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
                 && request.topic_partitions.is_some();
-        let changed = had.as_ref() != Some(&outcome.member.assigned);
+        let changed = previous.as_ref() != Some(&outcome.member.assigned);
         let interval = group_setting(cx.ctx.config, cx.image, &id, "consumer.heartbeat.interval.ms");
-        let answer = Answer::Heartbeat {
+        let response = DeferredResponse::Heartbeat {
             token: sender.token,
-            member: beat.member.clone(),
+            member: heartbeat.member.clone(),
             epoch: outcome.member.epoch,
             interval_ms: interval as i32,
             assignment: (full || changed).then_some(assigned),
         };
-        let joined = if fresh { alloc::vec![beat.member] } else { Vec::new() };
-        self.write_consumer(cx, records, Pending { group: id, answer, joined, left });
+        let joined = if is_new { alloc::vec![heartbeat.member] } else { Vec::new() };
+        self.write_consumer(cx, records, PendingWrite { group: id, response, joined, left });
         Ok(())
     }
 
     /// Renews the timers of a member that made contact. `session` is the session timeout of a classic member.
-    pub(super) fn heard_of_consumer(
+    pub(super) fn renew_consumer_timers(
         &mut self,
         cx: &Cx<'_, '_>,
         id: &Arc<str>,
-        outcome: &Outcome,
+        outcome: &ChangeResult,
         session: Option<Nanos>,
         replaced: Option<&Arc<str>>,
     ) {
@@ -272,20 +280,21 @@ impl GroupShard {
         let member = &outcome.member;
         let group = self.consumer.get_or_create(id);
         if let Some(old) = replaced {
-            group.soft.forget(old);
+            group.transient.cancel_timers(old);
         }
         let mut soonest = until;
-        group.soft.stale = false;
-        group.soft.sessions.insert(member.id.clone(), until);
+        group.transient.stale = false;
+        group.transient.sessions.insert(member.id.clone(), until);
         if member.state == MemberState::Unrevoked && member.classic.is_none() {
             let at = now + Nanos::from_millis(member.rebalance_timeout_ms.max(0) as u64);
-            let known = group.soft.revocations.get(&member.id).filter(|(epoch, _)| *epoch == member.epoch);
+            let known =
+                group.transient.revocations.get(&member.id).filter(|(epoch, _)| *epoch == member.epoch);
             if known.is_none() {
-                group.soft.revocations.insert(member.id.clone(), (member.epoch, at));
+                group.transient.revocations.insert(member.id.clone(), (member.epoch, at));
                 soonest = soonest.min(at);
             }
         } else {
-            group.soft.revocations.remove(&member.id);
+            group.transient.revocations.remove(&member.id);
         }
         self.consumer.arm(id, soonest);
     }
@@ -297,30 +306,34 @@ impl GroupShard {
         cx: &mut Cx<'_, '_>,
         token: RequestToken,
         request: &ConsumerGroupHeartbeatRequest<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), GroupError> {
         let group = self.consumer_group(&request.group_id)?;
         let member = match request.instance_id.as_deref() {
             None => group.member(&request.member_id)?,
-            Some(instance) => group.present_static(&request.member_id, instance)?,
+            Some(instance) => group.current_static_member(&request.member_id, instance)?,
         };
         let (id, member_id) = (group.id.clone(), member.id.clone());
-        let answer = Answer::Heartbeat {
+        let response = DeferredResponse::Heartbeat {
             token,
             member: member_id.clone(),
             epoch: request.member_epoch,
             interval_ms: 0,
             assignment: None,
         };
-        if request.member_epoch != LEFT_FOR_A_WHILE {
-            self.fence(cx, &id, alloc::vec![(member_id, "the member left")], answer);
+        if request.member_epoch != LEAVE_GROUP_STATIC_MEMBER_EPOCH {
+            self.fence(cx, &id, alloc::vec![(member_id, "the member left")], response);
             return Ok(());
         }
-        let mut away = member.clone();
-        away.epoch = LEFT_FOR_A_WHILE;
-        away.revoking.clear();
+        let mut inactive = member.clone();
+        inactive.epoch = LEAVE_GROUP_STATIC_MEMBER_EPOCH;
+        inactive.revoking.clear();
         let mut records = cx.records();
-        push_current(&mut records, &id, &away);
-        self.write_consumer(cx, records, Pending { group: id, answer, joined: Vec::new(), left: Vec::new() });
+        push_current(&mut records, &id, &inactive);
+        self.write_consumer(
+            cx,
+            records,
+            PendingWrite { group: id, response, joined: Vec::new(), left: Vec::new() },
+        );
         Ok(())
     }
 
@@ -329,44 +342,44 @@ impl GroupShard {
         &mut self,
         cx: &mut Cx<'_, '_>,
         id: &Arc<str>,
-        gone: Vec<(Arc<str>, &'static str)>,
-        answer: Answer,
+        removed: Vec<(Arc<str>, &'static str)>,
+        response: DeferredResponse,
     ) {
         let Some(group) = self.consumer.groups.get_mut(id) else { return };
-        for (member, _) in &gone {
-            group.soft.forget(member);
+        for (member, _) in &removed {
+            group.transient.cancel_timers(member);
         }
         let group = &self.consumer.groups[id];
-        let leaving: Vec<Arc<str>> = gone.iter().map(|(member, _)| member.clone()).collect();
+        let leaving: Vec<Arc<str>> = removed.iter().map(|(member, _)| member.clone()).collect();
         let mut records = cx.records();
         if self.may_downgrade(cx, group, &leaving) {
             compat::push_downgrade(cx, group, &leaving, None, &mut records);
             // The departing member also gets its response.
-            let pending = Pending { group: id.clone(), answer, joined: Vec::new(), left: gone };
+            let pending = PendingWrite { group: id.clone(), response, joined: Vec::new(), left: removed };
             self.write_consumer(cx, records, pending);
-            let answer = Answer::Downgraded(None);
-            let pending = Pending { group: id.clone(), answer, joined: Vec::new(), left: Vec::new() };
+            let response = DeferredResponse::Downgraded(None);
+            let pending = PendingWrite { group: id.clone(), response, joined: Vec::new(), left: Vec::new() };
             let none = cx.records();
             return self.write_consumer(cx, none, pending);
         }
         for member in &leaving {
-            push_member_gone(&mut records, id, member);
+            push_member_tombstones(&mut records, id, member);
         }
         let others = || group.members.values().filter(|m| !leaving.contains(&m.id));
-        let hash = metadata_hash(cx.image, &all_names(&group.regexes, others()));
+        let hash = metadata_hash(cx.image, &all_subscribed_topics(&group.regexes, others()));
         for pattern in group.regexes.keys().filter(|pattern| !others().any(|m| m.regex == **pattern)) {
-            push_regex_gone(&mut records, id, pattern);
+            push_regex_tombstone(&mut records, id, pattern);
         }
         push_epoch(&mut records, id, group.next_epoch(), hash);
         self.write_consumer(
             cx,
             records,
-            Pending { group: id.clone(), answer, joined: Vec::new(), left: gone },
+            PendingWrite { group: id.clone(), response, joined: Vec::new(), left: removed },
         );
     }
 
-    pub(super) fn consumer_group(&self, id: &str) -> Result<&ConsumerGroup, Refusal> {
-        let unknown = |message: String| Refusal::new(ErrorCode::GROUP_ID_NOT_FOUND, message);
+    pub(super) fn consumer_group(&self, id: &str) -> Result<&ConsumerGroup, GroupError> {
+        let unknown = |message: String| GroupError::new(ErrorCode::GROUP_ID_NOT_FOUND, message);
         match self.consumer.get(id) {
             Some(group) => Ok(group),
             None if self.classic.get(id).is_some() => {
@@ -383,46 +396,46 @@ impl GroupShard {
         &self,
         cx: &Cx<'_, '_>,
         id: &str,
-        joins: bool,
+        is_join: bool,
         records: &mut Records,
-    ) -> Result<(Option<ConsumerGroup>, bool), Refusal> {
+    ) -> Result<(Option<ConsumerGroup>, bool), GroupError> {
         if self.consumer.get(id).is_some() {
             return Ok((None, false));
         }
-        if !joins {
+        if !is_join {
             let message = format!("Consumer group {id} not found.");
-            let other_kind = self.classic.get(id).is_some();
-            return Err(match other_kind {
+            let is_classic = self.classic.get(id).is_some();
+            return Err(match is_classic {
                 true => self.consumer_group(id).expect_err("the id belongs to a classic group"),
-                false => Refusal::new(ErrorCode::GROUP_ID_NOT_FOUND, message),
+                false => GroupError::new(ErrorCode::GROUP_ID_NOT_FOUND, message),
             });
         }
         let Some(classic) = self.classic.get(id) else {
             return Ok((Some(ConsumerGroup::new(Arc::from(id))), false));
         };
         if classic.state == classic::State::Empty && classic.members.is_empty() {
-            push_classic_gone(records, id);
+            push_classic_tombstone(records, id);
             return Ok((Some(ConsumerGroup::new(Arc::from(id))), true));
         }
-        let group = compat::upgraded(cx, classic)?;
-        push_classic_gone(records, id);
+        let group = compat::upgrade(cx, classic)?;
+        push_classic_tombstone(records, id);
         push_group(records, &group);
         Ok((Some(group), true))
     }
 }
 
-pub(super) fn check_size(cx: &Cx<'_, '_>, group: &ConsumerGroup, member: &str) -> Result<(), Refusal> {
+pub(super) fn check_size(cx: &Cx<'_, '_>, group: &ConsumerGroup, member: &str) -> Result<(), GroupError> {
     let limit = cx.ctx.config.static_number("group.consumer.max.size");
     if group.members.len() as i64 >= limit && !group.members.contains_key(member) {
         let message = format!("The consumer group has reached its maximum capacity of {limit} members.");
-        return Err(Refusal::new(ErrorCode::GROUP_MAX_SIZE_REACHED, message));
+        return Err(GroupError::new(ErrorCode::GROUP_MAX_SIZE_REACHED, message));
     }
     Ok(())
 }
 
-fn partitions(asked: &[asked::TopicPartitions]) -> Partitions {
+fn partitions(reported: &[asked::TopicPartitions]) -> Partitions {
     let mut all = Partitions::new();
-    for topic in asked {
+    for topic in reported {
         all.entry(topic.topic_id).or_default().extend(&topic.partitions);
     }
     all
@@ -431,38 +444,41 @@ fn partitions(asked: &[asked::TopicPartitions]) -> Partitions {
 /// Appends the records that replace a static member. The new member inherits the old one's assignment.
 pub(super) fn push_replacement(records: &mut Records, group: &ConsumerGroup, old: &Member, new: &Member) {
     let id = &*group.id;
-    push_member_gone(records, id, &old.id);
+    push_member_tombstones(records, id, &old.id);
     push_member(records, id, new);
     push_target(records, id, &new.id, &group.target(&old.id));
     push_current(records, id, new);
 }
 
-impl Beat<'_> {
+impl HeartbeatContext<'_> {
     /// Appends the records that follow from the heartbeat.
-    fn decide(
+    fn apply(
         &self,
         cx: &Cx<'_, '_>,
         group: &ConsumerGroup,
         records: &mut Records,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<ChangeResult, GroupError> {
         let epoch = self.request.member_epoch;
-        let joins = epoch == 0;
+        let is_join = epoch == 0;
         let reported = self.reported.as_ref();
         let mut replacement: Option<Member> = None;
         let mut replaces: Option<Arc<str>> = None;
         let known = match self.request.instance_id.as_deref() {
-            None if joins => group.members.get(&self.member),
+            None if is_join => group.members.get(&self.member),
             None => Some(group.member(&self.member)?),
-            Some(instance) if joins => match group.static_member(instance) {
+            Some(instance) if is_join => match group.static_member(instance) {
                 None => group.members.get(&self.member),
                 Some(old) => {
-                    if old.classic.is_none() && old.epoch != LEFT_FOR_A_WHILE && old.id != self.member {
+                    if old.classic.is_none()
+                        && old.epoch != LEAVE_GROUP_STATIC_MEMBER_EPOCH
+                        && old.id != self.member
+                    {
                         return Err(unreleased(&self.member, instance, &old.id));
                     }
                     let mut new = old.clone();
                     new.id = self.member.clone();
                     (new.epoch, new.previous_epoch) = (0, 0);
-                    if old.id != new.id || old.epoch == LEFT_FOR_A_WHILE {
+                    if old.id != new.id || old.epoch == LEAVE_GROUP_STATIC_MEMBER_EPOCH {
                         push_replacement(records, group, old, &new);
                         replaces = Some(old.id.clone());
                         replacement = Some(new);
@@ -470,7 +486,7 @@ impl Beat<'_> {
                     Some(old)
                 }
             },
-            Some(instance) => Some(group.present_static(&self.member, instance)?),
+            Some(instance) => Some(group.current_static_member(&self.member, instance)?),
         };
         let before = replacement.as_ref().or(known);
         if let Some(before) = before {
@@ -480,24 +496,24 @@ impl Beat<'_> {
         if !member.regex.is_empty() && before.is_none_or(|before| before.regex != member.regex) {
             compile(&member.regex)?;
         }
-        let change = Change { group, before, replaces: replaces.as_ref(), member, reported };
-        change.carry_out(cx, records)
+        let change = MemberChange { group, before, replaces: replaces.as_ref(), member, reported };
+        change.apply(cx, records)
     }
 
     /// Returns the member updated from the request.
     fn updated(&self, before: Option<&Member>) -> Member {
         let request = self.request;
         let mut member = before.cloned().unwrap_or_else(|| Member::new(self.member.clone()));
-        let text = |text: &Option<Cow<'_, str>>, field: &mut Option<Arc<str>>| {
-            if let Some(text) = text
-                && field.as_deref() != Some(&**text)
+        let update = |update: &Option<Cow<'_, str>>, field: &mut Option<Arc<str>>| {
+            if let Some(update) = update
+                && field.as_deref() != Some(&**update)
             {
-                *field = Some(Arc::from(&**text));
+                *field = Some(Arc::from(&**update));
             }
         };
-        text(&request.instance_id, &mut member.instance);
-        text(&request.rack_id, &mut member.rack);
-        text(&request.server_assignor, &mut member.assignor);
+        update(&request.instance_id, &mut member.instance);
+        update(&request.rack_id, &mut member.rack);
+        update(&request.server_assignor, &mut member.assignor);
         if request.rebalance_timeout_ms != -1 {
             member.rebalance_timeout_ms = request.rebalance_timeout_ms;
         }
@@ -523,10 +539,10 @@ impl Beat<'_> {
     }
 }
 
-fn unreleased(member: &str, instance: &str, owner: &str) -> Refusal {
+fn unreleased(member: &str, instance: &str, owner: &str) -> GroupError {
     let message = format!(
         "Static member {member} with instance id {instance} cannot join the group because the instance id is owned \
          by {owner} member."
     );
-    Refusal::new(ErrorCode::UNRELEASED_INSTANCE_ID, message)
+    GroupError::new(ErrorCode::UNRELEASED_INSTANCE_ID, message)
 }

@@ -10,37 +10,37 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use wire::drive::{Instant, Nanos, Now};
 use wire::error::ErrorCode;
 use wire::framing::encode_versioned;
 use wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
 use wire::messages::join_group_response::JoinGroupResponse;
 use wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use wire::messages::sync_group_response::SyncGroupResponse;
+use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::SortedSet;
 use wire::{ApiKey, DecodeError};
 
 use super::super::{Call, Consumer};
-use super::classic::{Generation, Prepare, State};
-use super::commit::Purpose;
-use super::list;
+use super::classic::{Generation, JoinPrepare, State};
+use super::commit::CommitPurpose;
+use super::format_partitions;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Outputs;
-use crate::net::{Done, Outcome, SendOptions};
-pub(in crate::consumer) use leader::Leading;
-use protocol::{decode_assignment, subscription_of};
+use crate::net::{Completion, Outcome, SendOptions};
+pub(in crate::consumer) use leader::PendingAssignment;
+use protocol::{build_subscription, decode_assignment};
 
 /// Version in which subscriptions and assignments are written: Kafka's latest.
 const PROTOCOL_VERSION: i16 = 3;
 const PROTOCOL_TYPE: &str = "consumer";
 /// Added to the rebalance timeout for JoinGroup's request timeout, since the response comes only when the
 /// rebalance ends.
-const JOIN_LAPSE: Nanos = Nanos::from_millis(5000);
+const JOIN_TIMEOUT_LAPSE: Nanos = Nanos::from_millis(5000);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::consumer) enum Joining {
-    No,
+pub(in crate::consumer) enum JoinState {
+    Idle,
     /// JoinGroup or SyncGroup is in flight.
     Sent,
     /// The join failed; the next poll handles the error.
@@ -53,7 +53,7 @@ impl Consumer {
     /// Advances the rebalance as far as possible. Returns true if the member is up to date.
     pub(super) fn join_if_needed(&mut self, now: Now, out: &mut Outputs) -> bool {
         while self.needs_rejoin() {
-            if !self.knows_coordinator(now.mono, out) {
+            if !self.ensure_coordinator_known(now.mono, out) {
                 return false;
             }
             if self.group_mut().classic().needs_prepare {
@@ -63,25 +63,25 @@ impl Consumer {
                 self.group_mut().classic().needs_prepare = false;
             }
             let classic = self.group_mut().classic();
-            match core::mem::replace(&mut classic.joining, Joining::No) {
-                Joining::No => {
+            match core::mem::replace(&mut classic.join_state, JoinState::Idle) {
+                JoinState::Idle => {
                     self.send_join(now.mono, out);
                     return false;
                 }
-                Joining::Sent => {
-                    classic.joining = Joining::Sent;
+                JoinState::Sent => {
+                    classic.join_state = JoinState::Sent;
                     return false;
                 }
-                Joining::Synced(assignment) => {
+                JoinState::Synced(assignment) => {
                     if classic.generation_was_reset() || classic.state != State::Stable {
                         classic.reset("rebalance failed since the generation/state was modified", true);
                     } else {
                         classic.needs_prepare = true;
-                        self.joined(now.mono, &assignment, out);
+                        self.on_join_complete(now.mono, &assignment, out);
                     }
                 }
-                Joining::Failed(error) => {
-                    if !self.join_failed(now.mono, error) {
+                JoinState::Failed(error) => {
+                    if !self.on_join_failed(now.mono, error) {
                         return false;
                     }
                 }
@@ -91,19 +91,19 @@ impl Consumer {
     }
 
     /// Handles a failed join. Returns true to retry immediately.
-    fn join_failed(&mut self, now: Instant, error: ClientError) -> bool {
+    fn on_join_failed(&mut self, now: Instant, error: ClientError) -> bool {
         let backoff = self.config.common.retry_backoff.initial;
         let classic = self.group_mut().classic();
         if error.code != ErrorCode::MEMBER_ID_REQUIRED {
-            classic.request_rejoin(&format!("rebalance failed due to {}", error.class_simple()));
+            classic.request_rejoin(&format!("rebalance failed due to {}", error.simple_class_name()));
         }
-        let at_once = [
+        let retry_immediately = [
             ErrorCode::UNKNOWN_MEMBER_ID,
             ErrorCode::ILLEGAL_GENERATION,
             ErrorCode::REBALANCE_IN_PROGRESS,
             ErrorCode::MEMBER_ID_REQUIRED,
         ];
-        if at_once.contains(&error.code) {
+        if retry_immediately.contains(&error.code) {
             return true;
         }
         if !error.code.retriable() {
@@ -127,47 +127,47 @@ impl Consumer {
         let group = self.group.as_mut().expect("only a consumer with a group.id gets here");
         let topics = group.topics.clone();
         let classic = group.classic();
-        classic.prepare = Prepare::No;
+        classic.prepare = JoinPrepare::NotStarted;
         classic.is_leader = false;
         classic.group_topics.clear();
         let is_lost = classic.generation.id == Generation::NO_ID || classic.generation.member.is_empty();
         let keeps = |partition: &TopicPartition| topics.contains(&partition.topic);
-        let given_up = match classic.cooperative && !is_lost {
+        let revoked = match classic.cooperative && !is_lost {
             true => owned.into_iter().filter(|partition| !keeps(partition)).collect(),
             false => owned,
         };
-        self.give_up(given_up, is_lost, out);
+        self.revoke(revoked, is_lost, out);
         true
     }
 
     fn commit_before_join(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let interval = self.config.max_poll_interval;
         let classic = self.group_mut().classic();
-        if classic.prepare == Prepare::No {
-            classic.prepare = Prepare::Commit { at: now, until: now + interval };
+        if classic.prepare == JoinPrepare::NotStarted {
+            classic.prepare = JoinPrepare::Commit { at: now, deadline: now + interval };
         }
         match classic.prepare {
-            Prepare::Commit { at, until } if at > now && until > now => {
+            JoinPrepare::Commit { at, deadline } if at > now && deadline > now => {
                 self.group_mut().wake_at(at);
                 false
             }
-            Prepare::Committing { until } if until > now => {
-                self.group_mut().wake_at(until);
+            JoinPrepare::Committing { deadline } if deadline > now => {
+                self.group_mut().wake_at(deadline);
                 false
             }
-            Prepare::Commit { until, .. } => {
+            JoinPrepare::Commit { deadline, .. } => {
                 let eager = !classic.cooperative;
-                classic.prepare = Prepare::Committing { until };
+                classic.prepare = JoinPrepare::Committing { deadline };
                 if eager {
                     let keys: Vec<_> = self.partitions.keys().copied().collect();
                     self.mark_pending_revocation(keys.into_iter());
                 }
                 let offsets = self.all_consumed();
-                self.begin_commit(now, Purpose::Prepare, offsets, out);
-                self.group_mut().classic().prepare == Prepare::Committed
+                self.start_commit(now, CommitPurpose::Prepare, offsets, out);
+                self.group_mut().classic().prepare == JoinPrepare::Committed
             }
             // The commit has finished or timed out; the group does not wait any longer.
-            Prepare::Committing { .. } | Prepare::Committed | Prepare::No => true,
+            JoinPrepare::Committing { .. } | JoinPrepare::Committed | JoinPrepare::NotStarted => true,
         }
     }
 
@@ -188,7 +188,7 @@ impl Consumer {
         let (id, instance, topics) = (group.id.clone(), group.instance.clone(), group.topics.clone());
         let classic = group.classic();
         let mut subscription =
-            subscription_of(&topics, &owned, classic.generation.id, config.rack.as_deref());
+            build_subscription(&topics, &owned, classic.generation.id, config.rack.as_deref());
         let assigned = classic.assigned.as_ref().map(|(partitions, id)| (&partitions[..], *id));
         let protocols = config.assignors.iter().map(|assignor| {
             subscription.user_data = assignor.user_data(assigned);
@@ -199,7 +199,7 @@ impl Consumer {
         });
         let protocols: Vec<JoinGroupRequestProtocol<'_>> = protocols.collect();
         classic.state = State::Preparing;
-        classic.joining = Joining::Sent;
+        classic.join_state = JoinState::Sent;
         classic.fresh_after = None;
         let generation = classic.generation.clone();
         let reason = classic.rejoin_reason.clone();
@@ -214,46 +214,50 @@ impl Consumer {
             protocols,
             reason: (version >= 8).then_some(reason.into()),
         };
-        let timeout =
-            self.net.request_timeout().max(Nanos(config.max_poll_interval.0.saturating_add(JOIN_LAPSE.0)));
-        let options = SendOptions { version, timeout: Some(timeout), answered: true };
+        let timeout = self
+            .net
+            .request_timeout()
+            .max(Nanos(config.max_poll_interval.0.saturating_add(JOIN_TIMEOUT_LAPSE.0)));
+        let options = SendOptions { version, timeout: Some(timeout), expects_response: true };
         self.net.send(now, node, &request, options, Call::Join(generation.clone()), out);
     }
 
-    pub(in crate::consumer) fn join_done(
+    pub(in crate::consumer) fn on_join_group_completed(
         &mut self,
         now: Instant,
         sent: &Generation,
-        done: &Done<Call>,
+        completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
-        let result = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<JoinGroupRequest<'_>>(frame) {
-                Ok(response) => self.join_answered(now, sent, &response, out),
-                Err(error) => Err(self.undecodable(now, done, ApiKey::JoinGroup, &error, out)),
+        let result = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<JoinGroupRequest<'_>>(frame) {
+                Ok(response) => self.handle_join_response(now, sent, &response, out),
+                Err(error) => {
+                    Err(self.on_undecodable_response(now, completion, ApiKey::JoinGroup, &error, out))
+                }
             },
             outcome => Err(self.coordinator_disconnected(outcome)),
         };
         if let Err(error) = result {
             out.event(|| ClientEvent::RequestFailed { api: "JoinGroup", error: error.code.name() });
-            self.group_mut().classic().joining = Joining::Failed(error);
+            self.group_mut().classic().join_state = JoinState::Failed(error);
         }
     }
 
-    fn undecodable(
+    fn on_undecodable_response(
         &mut self,
         now: Instant,
-        done: &Done<Call>,
+        completion: &Completion<Call>,
         api: ApiKey,
         error: &DecodeError,
         out: &mut Outputs,
     ) -> ClientError {
-        self.net.undecodable_answer(now, done.node, api, error, out);
-        self.coordinator_lost();
+        self.net.on_decode_error(now, completion.node, api, error, out);
+        self.on_coordinator_lost();
         ClientError::disconnected(ErrorCode::NETWORK_EXCEPTION.message())
     }
 
-    fn join_answered(
+    fn handle_join_response(
         &mut self,
         now: Instant,
         sent: &Generation,
@@ -262,9 +266,9 @@ impl Consumer {
     ) -> Result<(), ClientError> {
         let error = ErrorCode(response.error_code);
         if error != ErrorCode::NONE {
-            return Err(self.join_refused(now, sent, error, response, out));
+            return Err(self.handle_join_error(now, sent, error, response, out));
         }
-        self.coordinator_answered();
+        self.on_coordinator_response();
         if response.protocol_type.as_deref().is_some_and(|kind| kind != PROTOCOL_TYPE) {
             return Err(ClientError::from_code(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, None));
         }
@@ -276,26 +280,26 @@ impl Consumer {
             return Err(ClientError { code: ErrorCode::REBALANCE_IN_PROGRESS, ..ClientError::kafka("") });
         }
         if !group.in_poll {
-            group.poll_until = Some(now + max_poll);
+            group.poll_deadline = Some(now + max_poll);
         }
         let classic = group.classic();
         classic.state = State::Completing;
-        classic.beats = true;
+        classic.heartbeats_enabled = true;
         classic.heartbeat_at = now + heartbeat;
-        classic.session_until = now + session;
+        classic.session_deadline = now + session;
         classic.generation = Generation {
             id: response.generation_id,
             member: response.member_id.as_ref().into(),
             protocol: Some(response.protocol_name.as_deref().unwrap_or("").into()),
         };
         if response.leader == response.member_id {
-            self.lead(now, response, out)
+            self.on_leader_elected(now, response, out)
         } else {
             self.send_sync(now, Vec::new(), out)
         }
     }
 
-    fn join_refused(
+    fn handle_join_error(
         &mut self,
         now: Instant,
         sent: &Generation,
@@ -312,7 +316,7 @@ impl Consumer {
                 }
             }
             ErrorCode::COORDINATOR_NOT_AVAILABLE | ErrorCode::NOT_COORDINATOR => {
-                self.coordinator_unknown(now, out);
+                self.mark_coordinator_unknown(now, out);
             }
             ErrorCode::MEMBER_ID_REQUIRED => {
                 let member: Arc<str> = response.member_id.as_ref().into();
@@ -372,31 +376,33 @@ impl Consumer {
             assignments: assignments.iter().map(assignment).collect(),
         };
         let call = Call::Sync(generation.clone());
-        self.net.send(now, node, &request, SendOptions::at(version), call, out);
+        self.net.send(now, node, &request, SendOptions::with_version(version), call, out);
         Ok(())
     }
 
-    pub(in crate::consumer) fn sync_done(
+    pub(in crate::consumer) fn on_sync_group_completed(
         &mut self,
         now: Instant,
         sent: &Generation,
-        done: &Done<Call>,
+        completion: &Completion<Call>,
         out: &mut Outputs,
     ) {
-        let result = match &done.outcome {
-            Outcome::Answered(frame) => match done.decode::<SyncGroupRequest<'_>>(frame) {
-                Ok(response) => self.sync_answered(now, sent, &response, out),
-                Err(error) => Err(self.undecodable(now, done, ApiKey::SyncGroup, &error, out)),
+        let result = match &completion.outcome {
+            Outcome::Response(frame) => match completion.decode::<SyncGroupRequest<'_>>(frame) {
+                Ok(response) => self.handle_sync_response(now, sent, &response, out),
+                Err(error) => {
+                    Err(self.on_undecodable_response(now, completion, ApiKey::SyncGroup, &error, out))
+                }
             },
             outcome => Err(self.coordinator_disconnected(outcome)),
         };
         let result = result.inspect_err(|error| {
             out.event(|| ClientEvent::RequestFailed { api: "SyncGroup", error: error.code.name() });
         });
-        self.group_mut().classic().joining = result.map_or_else(Joining::Failed, Joining::Synced);
+        self.group_mut().classic().join_state = result.map_or_else(JoinState::Failed, JoinState::Synced);
     }
 
-    fn sync_answered(
+    fn handle_sync_response(
         &mut self,
         now: Instant,
         sent: &Generation,
@@ -406,14 +412,15 @@ impl Consumer {
         let error = ErrorCode(response.error_code);
         let id = self.group_mut().id.clone();
         let classic = self.group_mut().classic();
-        let refused = || Err(ClientError::from_code(error, None));
+        let failure = || Err(ClientError::from_code(error, None));
         match error {
             ErrorCode::NONE => {
-                let other =
-                    |told: &Option<Cow<'_, str>>, own: &str| told.as_deref().is_some_and(|told| told != own);
+                let differs = |received: &Option<Cow<'_, str>>, own: &str| {
+                    received.as_deref().is_some_and(|received| received != own)
+                };
                 let protocol = classic.generation.protocol.clone();
-                if other(&response.protocol_type, PROTOCOL_TYPE)
-                    || protocol.is_some_and(|protocol| other(&response.protocol_name, &protocol))
+                if differs(&response.protocol_type, PROTOCOL_TYPE)
+                    || protocol.is_some_and(|protocol| differs(&response.protocol_name, &protocol))
                 {
                     return Err(ClientError::from_code(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, None));
                 }
@@ -429,16 +436,16 @@ impl Consumer {
                 let text = format!("Not authorized to access group: {id}");
                 Err(ClientError::from_code(error, Some(&text)))
             }
-            ErrorCode::REBALANCE_IN_PROGRESS | ErrorCode::FENCED_INSTANCE_ID => refused(),
+            ErrorCode::REBALANCE_IN_PROGRESS | ErrorCode::FENCED_INSTANCE_ID => failure(),
             ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::ILLEGAL_GENERATION => {
                 if classic.generation == *sent {
                     classic.reset_on_error("SYNC_GROUP", error);
                 }
-                refused()
+                failure()
             }
             ErrorCode::COORDINATOR_NOT_AVAILABLE | ErrorCode::NOT_COORDINATOR => {
-                self.coordinator_unknown(now, out);
-                refused()
+                self.mark_coordinator_unknown(now, out);
+                failure()
             }
             _ => Err(ClientError::kafka(format!("Unexpected error from SyncGroup: {}", error.message()))),
         }
@@ -447,7 +454,7 @@ impl Consumer {
     // --- after joining
 
     /// Applies the assignment (`onJoinComplete`).
-    fn joined(&mut self, now: Instant, assignment: &[u8], out: &mut Outputs) {
+    fn on_join_complete(&mut self, now: Instant, assignment: &[u8], out: &mut Outputs) {
         let assigned = match decode_assignment(assignment) {
             Ok(assigned) => assigned,
             Err(error) => return self.fail(error),
@@ -475,7 +482,7 @@ impl Consumer {
             false => Vec::new(),
         };
         if !revoked.is_empty() {
-            let reason = format!("need to revoke partitions {} and re-join", list(&revoked));
+            let reason = format!("need to revoke partitions {} and re-join", format_partitions(&revoked));
             classic.request_rejoin(&reason);
         }
         if is_pattern {
@@ -490,10 +497,10 @@ impl Consumer {
             }
         }
         group.auto_commit_at = now + interval;
-        self.tell_joined(out);
-        self.give_up(revoked, false, out);
+        self.emit_joined(out);
+        self.revoke(revoked, false, out);
         let added = assigned.into_iter().filter(|partition| !owned.contains(partition)).collect();
-        self.take_over(added, Vec::new(), out);
+        self.add_assigned(added, Vec::new(), out);
     }
 }
 

@@ -15,7 +15,7 @@ use crate::consumer::assignor::Member;
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 
-pub(super) fn subscription_of(
+pub(super) fn build_subscription(
     topics: &SortedSet<Arc<str>>,
     owned: &[TopicPartition],
     generation_id: i32,
@@ -40,7 +40,7 @@ pub(super) fn subscription_of(
     }
 }
 
-pub(super) fn assignment_of(partitions: Vec<TopicPartition>) -> ConsumerProtocolAssignment {
+pub(super) fn build_assignment(partitions: Vec<TopicPartition>) -> ConsumerProtocolAssignment {
     let mut topics: Vec<consumer_protocol_assignment::TopicPartition> = Vec::new();
     let mut partitions = partitions;
     partitions.sort_by(|a, b| a.topic.cmp(&b.topic));
@@ -56,7 +56,7 @@ pub(super) fn assignment_of(partitions: Vec<TopicPartition>) -> ConsumerProtocol
     ConsumerProtocolAssignment { assigned_partitions: topics, user_data: None }
 }
 
-pub(super) fn member_of(
+pub(super) fn decode_member(
     id: &str,
     instance: Option<&str>,
     subscription: &[u8],
@@ -64,25 +64,25 @@ pub(super) fn member_of(
     let undecodable = |error: DecodeError| {
         ClientError::kafka(format!("The subscription of member {id} cannot be read: {error}"))
     };
-    let (told, _) =
+    let (decoded, _) =
         decode_versioned_or_later::<ConsumerProtocolSubscription>(subscription).map_err(undecodable)?;
-    let mut topics: Vec<Arc<str>> = told.topics.iter().map(|topic| topic.as_str().into()).collect();
+    let mut topics: Vec<Arc<str>> = decoded.topics.iter().map(|topic| topic.as_str().into()).collect();
     topics.sort_unstable();
     topics.dedup();
     let mut owned = Vec::new();
-    for of_topic in &told.owned_partitions {
-        let topic: Arc<str> = of_topic.topic.as_str().into();
+    for entry in &decoded.owned_partitions {
+        let topic: Arc<str> = entry.topic.as_str().into();
         let partition = |&partition: &i32| TopicPartition { topic: topic.clone(), partition };
-        owned.extend(of_topic.partitions.iter().map(partition));
+        owned.extend(entry.partitions.iter().map(partition));
     }
     Ok(Member {
         id: id.into(),
         instance: instance.map(Arc::from),
         topics,
         owned,
-        generation: (told.generation_id >= 0).then_some(told.generation_id),
-        rack: told.rack_id.as_deref().map(Arc::from),
-        user_data: told.user_data,
+        generation: (decoded.generation_id >= 0).then_some(decoded.generation_id),
+        rack: decoded.rack_id.as_deref().map(Arc::from),
+        user_data: decoded.user_data,
     })
 }
 
@@ -96,13 +96,13 @@ pub(super) fn decode_assignment(bytes: &[u8]) -> Result<Vec<TopicPartition>, Cli
             bytes.len()
         )));
     }
-    let (told, _) = decode_versioned_or_later::<ConsumerProtocolAssignment>(bytes)
+    let (decoded, _) = decode_versioned_or_later::<ConsumerProtocolAssignment>(bytes)
         .map_err(|error| ClientError::kafka(format!("The assignment cannot be read: {error}")))?;
     let mut assigned = Vec::new();
-    for of_topic in &told.assigned_partitions {
-        let topic: Arc<str> = of_topic.topic.as_str().into();
+    for entry in &decoded.assigned_partitions {
+        let topic: Arc<str> = entry.topic.as_str().into();
         let partition = |&partition: &i32| TopicPartition { topic: topic.clone(), partition };
-        assigned.extend(of_topic.partitions.iter().map(partition));
+        assigned.extend(entry.partitions.iter().map(partition));
     }
     assigned.sort_unstable();
     assigned.dedup();

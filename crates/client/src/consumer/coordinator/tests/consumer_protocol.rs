@@ -3,11 +3,11 @@
 use alloc::borrow::ToOwned;
 
 use wire::Codecs;
-use wire::drive::{Instant, Now};
 use wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use wire::messages::consumer_group_heartbeat_response::{
     Assignment as Assigned, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
+use wire::sans_io::{Instant, Now};
 
 use super::*;
 use crate::config::{ConfigError, ConsumerConfig};
@@ -19,7 +19,7 @@ const PROTOCOL: (&str, &str) = ("group.protocol", "consumer");
 
 /// A heartbeat as received by the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Heard {
+struct ReceivedHeartbeat {
     epoch: i32,
     timeout: i32,
     topics: Option<Vec<String>>,
@@ -31,15 +31,15 @@ struct Heard {
 /// State and scripted responses of the KIP-848 coordinator.
 #[derive(Default)]
 struct Plan {
-    heard: Vec<Heard>,
+    received: Vec<ReceivedHeartbeat>,
     member: String,
     epoch: i32,
     target: Vec<i32>,
-    told: Option<Vec<i32>>,
+    sent: Option<Vec<i32>>,
     errors: VecDeque<ErrorCode>,
 }
 
-fn modern_cluster(partitions: i32) -> (Fake, Shared, Rc<RefCell<Plan>>) {
+fn consumer_protocol_cluster(partitions: i32) -> (FakeCluster, Shared, Rc<RefCell<Plan>>) {
     let (mut fake, script) = cluster(partitions);
     let plan: Rc<RefCell<Plan>> = Rc::default();
     plan.borrow_mut().target = (0..partitions).collect();
@@ -48,7 +48,7 @@ fn modern_cluster(partitions: i32) -> (Fake, Shared, Rc<RefCell<Plan>>) {
         let request = ConsumerGroupHeartbeatRequest::decode(r, version).unwrap();
         let mut plan = own.borrow_mut();
         let response = heartbeat(&mut plan, &request);
-        answer(ApiKey::ConsumerGroupHeartbeat, version, correlation, &response)
+        encode_reply(ApiKey::ConsumerGroupHeartbeat, version, correlation, &response)
     };
     fake.handlers.insert(ApiKey::ConsumerGroupHeartbeat, Box::new(handler));
     (fake, script, plan)
@@ -60,7 +60,7 @@ fn heartbeat(
 ) -> ConsumerGroupHeartbeatResponse<'static> {
     let owned = request.topic_partitions.as_ref();
     let owned = owned.map(|topics| topics.first().map_or(Vec::new(), |topic| topic.partitions.clone()));
-    plan.heard.push(Heard {
+    plan.received.push(ReceivedHeartbeat {
         epoch: request.member_epoch,
         timeout: request.rebalance_timeout_ms,
         topics: request
@@ -85,48 +85,48 @@ fn heartbeat(
     }
     if request.member_epoch == 0 {
         plan.epoch += 1;
-        plan.told = None;
+        plan.sent = None;
     }
     response.member_epoch = plan.epoch;
-    if plan.told.as_ref() != Some(&plan.target) {
-        plan.told = Some(plan.target.clone());
+    if plan.sent.as_ref() != Some(&plan.target) {
+        plan.sent = Some(plan.target.clone());
         let topic = TopicPartitions { topic_id: TOPIC_ID, partitions: plan.target.clone() };
         response.assignment = Some(Assigned { topic_partitions: vec![topic] });
     }
     response
 }
 
-fn modern(commit: Commit, config: &[(&str, &str)]) -> ConsumerSpec {
+fn consumer_protocol_spec(commit: Commit, config: &[(&str, &str)]) -> ConsumerSpec {
     let mut all = vec![PROTOCOL];
     all.extend(config);
     spec(commit, &all)
 }
 
 /// Returns the assignment history without the random member id.
-fn told(fake: &Fake, plan: &Rc<RefCell<Plan>>) -> Vec<String> {
-    story(fake).into_iter().map(|line| line.replace(&plan.borrow().member, "me")).collect()
+fn anonymized_history(fake: &FakeCluster, plan: &Rc<RefCell<Plan>>) -> Vec<String> {
+    assignment_history(fake).into_iter().map(|line| line.replace(&plan.borrow().member, "me")).collect()
 }
 
 fn epochs(plan: &Rc<RefCell<Plan>>) -> Vec<(i32, Option<Vec<i32>>)> {
-    plan.borrow().heard.iter().map(|heard| (heard.epoch, heard.owned.clone())).collect()
+    plan.borrow().received.iter().map(|received| (received.epoch, received.owned.clone())).collect()
 }
 
 #[test]
 fn joins_acknowledges_commits_with_its_epoch_and_leaves() {
-    let (mut fake, script, plan) = modern_cluster(2);
+    let (mut fake, script, plan) = consumer_protocol_cluster(2);
     fake.produce(0, &["shop-0", "shop-1"]);
-    let mut billing = process(modern(Commit::Auto, &[("group.remote.assignor", "range")]));
+    let mut billing = process(consumer_protocol_spec(Commit::Auto, &[("group.remote.assignor", "range")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(7_000));
-    assert_eq!(told(&fake, &plan), ["me joined 1", "+0,1 =0,1"]);
+    assert_eq!(anonymized_history(&fake, &plan), ["me joined 1", "+0,1 =0,1"]);
     assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
     // The first heartbeat has all fields, the second acknowledges at once, and later ones have no changes.
     assert_eq!(epochs(&plan), [(0, Some(vec![])), (1, Some(vec![0, 1])), (1, None)]);
     {
         let plan = plan.borrow();
-        let joins = &plan.heard[0];
+        let joins = &plan.received[0];
         assert_eq!((joins.timeout, joins.topics.as_deref()), (300_000, Some(&[TOPIC.to_string()][..])));
-        assert_eq!((joins.assignor.as_deref(), plan.heard[1].topics.as_ref()), (Some("range"), None));
+        assert_eq!((joins.assignor.as_deref(), plan.received[1].topics.as_ref()), (Some("range"), None));
         let member = &script.borrow().commits[0];
         assert_eq!((member.0, member.1.as_str()), (1, plan.member.as_str()));
     }
@@ -137,25 +137,25 @@ fn joins_acknowledges_commits_with_its_epoch_and_leaves() {
     );
     fake.stop(&mut billing);
     fake.run(&mut billing, ms(8_000));
-    assert_eq!((fake.exit, plan.borrow().heard.last().unwrap().epoch), (Some(0), -1));
-    assert_eq!(told(&fake, &plan)[2..], ["-0,1"]);
+    assert_eq!((fake.exit, plan.borrow().received.last().unwrap().epoch), (Some(0), -1));
+    assert_eq!(anonymized_history(&fake, &plan)[2..], ["-0,1"]);
 }
 
 #[test]
-fn gives_up_after_committing_and_keeps_the_rest() {
-    let (mut fake, script, plan) = modern_cluster(3);
+fn revokes_after_committing_and_keeps_other_partitions() {
+    let (mut fake, script, plan) = consumer_protocol_cluster(3);
     for partition in 0..3 {
         fake.produce(partition, &["shop-0"]);
     }
-    let mut billing = process(modern(Commit::Auto, &[("auto.commit.interval.ms", "600000")]));
+    let mut billing = process(consumer_protocol_spec(Commit::Auto, &[("auto.commit.interval.ms", "600000")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(3_000));
     assert_eq!(script.borrow().commits.len(), 0);
     plan.borrow_mut().target = vec![1, 2];
     plan.borrow_mut().epoch = 2;
-    script.borrow_mut().refuse(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS]);
+    script.borrow_mut().inject_errors(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS]);
     fake.run(&mut billing, ms(7_000));
-    assert_eq!(told(&fake, &plan)[2..], ["me joined 2", "-0", "+ =1,2"]);
+    assert_eq!(anonymized_history(&fake, &plan)[2..], ["me joined 2", "-0", "+ =1,2"]);
     assert_eq!(script.borrow().committed[&0], 1, "what is given up was committed before");
     assert_eq!(epochs(&plan)[2..], [(1, None), (2, Some(vec![1, 2]))]);
     // Reading of the retained partition was not interrupted.
@@ -164,89 +164,89 @@ fn gives_up_after_committing_and_keeps_the_rest() {
 
 /// Another member may have committed offsets for the partitions by then.
 #[test]
-fn nothing_is_given_up_while_a_synchronous_commit_is_tried_again() {
-    let (mut fake, script, plan) = modern_cluster(2);
+fn no_revocation_while_commit_sync_is_retried() {
+    let (mut fake, script, plan) = consumer_protocol_cluster(2);
     fake.produce(0, &["shop-0"]);
-    script.borrow_mut().refuse(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS; 8]);
-    let mut billing = process(modern(Commit::After, &[("retry.backoff.max.ms", "2000")]));
+    script.borrow_mut().inject_errors(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS; 8]);
+    let mut billing = process(consumer_protocol_spec(Commit::After, &[("retry.backoff.max.ms", "2000")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(2_000));
     plan.borrow_mut().target = vec![1];
     plan.borrow_mut().epoch = 2;
     fake.run(&mut billing, ms(6_000));
-    assert_eq!(told(&fake, &plan), ["me joined 1", "+0,1 =0,1", "me joined 2"]);
+    assert_eq!(anonymized_history(&fake, &plan), ["me joined 1", "+0,1 =0,1", "me joined 2"]);
     fake.run(&mut billing, ms(20_000));
     assert_eq!(script.borrow().committed[&0], 1);
-    assert_eq!(told(&fake, &plan)[3..], ["-0", "+ =1"]);
+    assert_eq!(anonymized_history(&fake, &plan)[3..], ["-0", "+ =1"]);
 }
 
 /// Otherwise the member would start at the offset from before that commit, and poll the same records again.
 #[test]
-fn nothing_is_taken_over_while_a_synchronous_commit_is_tried_again() {
-    let (mut fake, script, plan) = modern_cluster(1);
+fn no_assignment_while_commit_sync_is_retried() {
+    let (mut fake, script, plan) = consumer_protocol_cluster(1);
     fake.produce(0, &["shop-0"]);
-    script.borrow_mut().refuse(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS; 8]);
-    let mut billing = process(modern(Commit::After, &[("retry.backoff.max.ms", "2000")]));
+    script.borrow_mut().inject_errors(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS; 8]);
+    let mut billing = process(consumer_protocol_spec(Commit::After, &[("retry.backoff.max.ms", "2000")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(2_000));
     plan.borrow_mut().errors.push_back(ErrorCode::UNKNOWN_MEMBER_ID);
     fake.run(&mut billing, ms(6_000));
-    assert_eq!(told(&fake, &plan)[2..], ["lost 0", "me joined 2"]);
+    assert_eq!(anonymized_history(&fake, &plan)[2..], ["lost 0", "me joined 2"]);
     fake.run(&mut billing, ms(20_000));
     assert_eq!(script.borrow().committed[&0], 1);
-    assert_eq!(told(&fake, &plan)[4..], ["+0 =0"]);
+    assert_eq!(anonymized_history(&fake, &plan)[4..], ["+0 =0"]);
 }
 
 #[test]
-fn whom_the_coordinator_fences_joins_anew() {
+fn fenced_member_rejoins() {
     for error in [ErrorCode::FENCED_MEMBER_EPOCH, ErrorCode::UNKNOWN_MEMBER_ID] {
-        let (mut fake, _, plan) = modern_cluster(1);
-        let mut billing = process(modern(Commit::None, &[]));
+        let (mut fake, _, plan) = consumer_protocol_cluster(1);
+        let mut billing = process(consumer_protocol_spec(Commit::None, &[]));
         fake.start(&mut billing);
         fake.run(&mut billing, ms(3_000));
         plan.borrow_mut().errors.push_back(error);
         fake.run(&mut billing, ms(8_000));
-        assert_eq!(told(&fake, &plan)[2..], ["lost 0", "me joined 2", "+0 =0"], "{error:?}");
+        assert_eq!(anonymized_history(&fake, &plan)[2..], ["lost 0", "me joined 2", "+0 =0"], "{error:?}");
         assert_eq!(epochs(&plan)[3..], [(0, Some(vec![])), (2, Some(vec![0]))], "{error:?}");
     }
 }
 
 #[test]
-fn errors_that_pass_are_waited_for_and_others_end_it() {
-    let (mut fake, _, plan) = modern_cluster(1);
-    let passing = [ErrorCode::COORDINATOR_LOAD_IN_PROGRESS, ErrorCode::NOT_COORDINATOR];
-    plan.borrow_mut().errors.extend(passing);
-    let mut billing = process(modern(Commit::None, &[]));
+fn retriable_heartbeat_errors_are_retried_and_others_are_fatal() {
+    let (mut fake, _, plan) = consumer_protocol_cluster(1);
+    let retriable = [ErrorCode::COORDINATOR_LOAD_IN_PROGRESS, ErrorCode::NOT_COORDINATOR];
+    plan.borrow_mut().errors.extend(retriable);
+    let mut billing = process(consumer_protocol_spec(Commit::None, &[]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(3_000));
-    assert_eq!(told(&fake, &plan), ["me joined 1", "+0 =0"]);
+    assert_eq!(anonymized_history(&fake, &plan), ["me joined 1", "+0 =0"]);
     plan.borrow_mut().errors.push_back(ErrorCode::UNRELEASED_INSTANCE_ID);
     fake.run(&mut billing, ms(8_000));
-    assert_eq!(told(&fake, &plan)[2..], ["lost 0", "failed UNRELEASED_INSTANCE_ID"]);
+    assert_eq!(anonymized_history(&fake, &plan)[2..], ["lost 0", "failed UNRELEASED_INSTANCE_ID"]);
 }
 
 #[test]
-fn a_static_member_leaves_for_a_while_only() {
-    let (mut fake, _, plan) = modern_cluster(1);
-    let mut billing = process(modern(Commit::None, &[("group.instance.id", "one")]));
+fn static_member_leaves_temporarily() {
+    let (mut fake, _, plan) = consumer_protocol_cluster(1);
+    let mut billing = process(consumer_protocol_spec(Commit::None, &[("group.instance.id", "one")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(3_000));
     fake.stop(&mut billing);
     fake.run(&mut billing, ms(4_000));
-    assert_eq!(plan.borrow().heard.last().unwrap().epoch, -2);
+    assert_eq!(plan.borrow().received.last().unwrap().epoch, -2);
 }
 
 #[test]
-fn an_application_that_stays_away_leaves_and_joins_anew() {
-    let (mut fake, _, plan) = modern_cluster(1);
+fn poll_timeout_leaves_and_rejoins() {
+    let (mut fake, _, plan) = consumer_protocol_cluster(1);
     fake.produce(0, &["shop-0", "shop-1"]);
-    let mut slow = modern(Commit::Auto, &[("max.poll.interval.ms", "4000")]);
+    let mut slow = consumer_protocol_spec(Commit::Auto, &[("max.poll.interval.ms", "4000")]);
     slow.processing = Nanos::from_millis(3_000);
     let mut billing = process(slow);
     fake.start(&mut billing);
     fake.run(&mut billing, ms(8_000));
-    assert_eq!(told(&fake, &plan)[2..], ["lost 0", "me joined 2", "+0 =0"]);
-    let sent: Vec<i32> = plan.borrow().heard.iter().map(|heard| heard.epoch).collect();
+    assert_eq!(anonymized_history(&fake, &plan)[2..], ["lost 0", "me joined 2", "+0 =0"]);
+    let sent: Vec<i32> = plan.borrow().received.iter().map(|received| received.epoch).collect();
     assert_eq!(sent[..5], [0, 1, -1, 0, 2]);
     // Uncommitted records are read again.
     fake.run(&mut billing, ms(9_000));
@@ -284,32 +284,36 @@ fn app(subscription: Subscription, config: &[(&str, &str)]) -> App {
 }
 
 #[test]
-fn a_pattern_of_the_broker_is_resolved_by_topic_id() {
-    let (mut fake, _, plan) = modern_cluster(2);
+fn broker_side_pattern_is_resolved_by_topic_id() {
+    let (mut fake, _, plan) = consumer_protocol_cluster(2);
     let mut app = app(Subscription::BrokerPattern("t.*".into()), &[PROTOCOL]);
     fake.start(&mut app);
     fake.run(&mut app, ms(1_000));
-    assert_eq!(plan.borrow().heard[0].regex.as_deref(), Some("t.*"));
-    assert_eq!(plan.borrow().heard[1].owned, Some(vec![]), "nothing is known by name yet");
-    let story = told(&fake, &plan);
-    assert_eq!(story.last().unwrap(), "+0,1 =0,1", "{story:?}");
+    assert_eq!(plan.borrow().received[0].regex.as_deref(), Some("t.*"));
+    assert_eq!(plan.borrow().received[1].owned, Some(vec![]), "nothing is known by name yet");
+    let history = anonymized_history(&fake, &plan);
+    assert_eq!(history.last().unwrap(), "+0,1 =0,1", "{history:?}");
 }
 
 #[test]
-fn a_pattern_of_the_client_is_resolved_by_metadata() {
+fn client_side_pattern_is_resolved_from_metadata() {
     for config in [&[][..], &[PROTOCOL]] {
-        let (mut fake, script, plan) = modern_cluster(2);
+        let (mut fake, script, plan) = consumer_protocol_cluster(2);
         fake.topic_exists = false;
         let mut app = app(Subscription::Pattern("t".into()), config);
         fake.start(&mut app);
         fake.run(&mut app, ms(6_000));
-        let (given, _) = (script.borrow().joins.len(), plan.borrow().heard.len());
-        assert!(story(&fake).iter().all(|line| !line.starts_with("+0")), "{:?}", story(&fake));
+        let (given, _) = (script.borrow().joins.len(), plan.borrow().received.len());
+        assert!(
+            assignment_history(&fake).iter().all(|line| !line.starts_with("+0")),
+            "{:?}",
+            assignment_history(&fake)
+        );
         fake.topic_exists = true;
         // Metadata is refreshed only every five minutes.
         fake.run(&mut app, ms(310_000));
-        let story = story(&fake);
-        assert_eq!(story.last().unwrap(), "+0,1 =0,1", "{story:?}");
+        let history = assignment_history(&fake);
+        assert_eq!(history.last().unwrap(), "+0,1 =0,1", "{history:?}");
         if config.is_empty() {
             let last = script.borrow().joins.last().unwrap().clone();
             assert_eq!(
@@ -318,14 +322,15 @@ fn a_pattern_of_the_client_is_resolved_by_metadata() {
             );
             assert!(given >= 2);
         } else {
-            let topics = plan.borrow().heard.iter().filter_map(|heard| heard.topics.clone()).next_back();
+            let topics =
+                plan.borrow().received.iter().filter_map(|received| received.topics.clone()).next_back();
             assert_eq!(topics, Some(vec![TOPIC.to_string()]));
         }
     }
 }
 
 #[test]
-fn settings_of_the_other_protocol_are_refused() {
+fn configs_of_the_other_protocol_are_rejected() {
     let refused = |pairs: &[(&str, &str)]| ConsumerConfig::parse(&settings(pairs)).unwrap_err();
     let error = refused(&[PROTOCOL, ("session.timeout.ms", "6000"), ("heartbeat.interval.ms", "1000")]);
     assert_eq!(
@@ -342,9 +347,9 @@ fn settings_of_the_other_protocol_are_refused() {
 }
 
 #[test]
-fn damaged_answers_are_survived() {
+fn survives_corrupt_responses() {
     for seed in 0..40 {
-        let (mut fake, script, _) = modern_cluster(3);
+        let (mut fake, script, _) = consumer_protocol_cluster(3);
         for partition in 0..3 {
             fake.produce(partition, &["shop-0", "shop-1"]);
         }
@@ -365,16 +370,16 @@ fn damaged_answers_are_survived() {
 
 /// Their offsets can no longer be committed, so the revocation does not wait for a commit.
 #[test]
-fn partitions_of_a_topic_that_is_gone_are_given_up_at_once() {
-    let (mut fake, script, plan) = modern_cluster(2);
+fn partitions_of_deleted_topic_are_revoked_immediately() {
+    let (mut fake, script, plan) = consumer_protocol_cluster(2);
     fake.produce(0, &["shop-0"]);
-    let mut billing = process(modern(Commit::Auto, &[("auto.commit.interval.ms", "200")]));
+    let mut billing = process(consumer_protocol_spec(Commit::Auto, &[("auto.commit.interval.ms", "200")]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(7_000));
     (fake.topic_exists, fake.topic_id) = (false, wire::Uuid([8; 16]));
     script.borrow_mut().is_topic_gone = true;
     plan.borrow_mut().target = Vec::new();
     fake.run(&mut billing, ms(12_000));
-    assert_eq!(told(&fake, &plan), ["me joined 1", "+0,1 =0,1", "-0,1", "+ ="]);
-    assert_eq!(plan.borrow().heard.last().unwrap().owned, Some(vec![]), "and the coordinator knows");
+    assert_eq!(anonymized_history(&fake, &plan), ["me joined 1", "+0,1 =0,1", "-0,1", "+ ="]);
+    assert_eq!(plan.borrow().received.last().unwrap().owned, Some(vec![]), "and the coordinator knows");
 }

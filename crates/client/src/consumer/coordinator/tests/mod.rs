@@ -13,7 +13,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cell::RefCell;
 
-use wire::drive::Nanos;
 use wire::error::ErrorCode;
 use wire::frame::encode_response;
 use wire::framing::{decode_versioned, encode_versioned};
@@ -34,17 +33,18 @@ use wire::messages::sync_group_request::SyncGroupRequest;
 use wire::messages::sync_group_response::SyncGroupResponse;
 use wire::records::protocol::consumer_protocol_assignment;
 use wire::records::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
+use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Message, Reader, Rope};
 
 use crate::event::{ClientEvent, TopicPartition};
 use crate::io::Process;
 use crate::mutant::Mutants;
-use crate::testing::{Fake, TOPIC, bootstrap, ms, rng, settings};
+use crate::testing::{FakeCluster, TOPIC, bootstrap, ms, rng, settings};
 use crate::workload::{Assignment, Commit, ConsumerClient, ConsumerSpec, From, Names};
 
 /// Generation, member, and offsets by partition.
-type Told = (i32, String, Vec<(i32, i64)>);
+type ReceivedCommit = (i32, String, Vec<(i32, i64)>);
 
 /// State of the scripted coordinator and the requests it has received.
 #[derive(Default)]
@@ -52,14 +52,14 @@ struct Script {
     /// Errors to return for the next requests of each API.
     errors: SortedMap<ApiKey, VecDeque<ErrorCode>>,
     /// APIs that get no response.
-    silent: Vec<ApiKey>,
+    unresponsive: Vec<ApiKey>,
     generation: i32,
     joins: Vec<(String, ConsumerProtocolSubscription, String)>,
     syncs: Vec<ConsumerProtocolAssignment>,
     /// Assignment of the member as a follower; `None` makes it the leader.
     given: Option<Vec<i32>>,
     committed: SortedMap<i32, i64>,
-    commits: Vec<Told>,
+    commits: Vec<ReceivedCommit>,
     heartbeats: usize,
     left: Vec<String>,
     node: i32,
@@ -72,19 +72,24 @@ impl Script {
         self.errors.get_mut(&key).and_then(VecDeque::pop_front).unwrap_or(ErrorCode::NONE)
     }
 
-    fn refuse(&mut self, key: ApiKey, errors: &[ErrorCode]) {
+    fn inject_errors(&mut self, key: ApiKey, errors: &[ErrorCode]) {
         self.errors.entry(key).or_default().extend(errors);
     }
 }
 
 type Shared = Rc<RefCell<Script>>;
 
-fn answer<'a, M: Message<'a>>(key: ApiKey, version: i16, correlation: i32, response: &M) -> Option<Rope> {
+fn encode_reply<'a, M: Message<'a>>(
+    key: ApiKey,
+    version: i16,
+    correlation: i32,
+    response: &M,
+) -> Option<Rope> {
     Some(encode_response(key, version, correlation, response).unwrap())
 }
 
 fn on(
-    fake: &mut Fake,
+    fake: &mut FakeCluster,
     script: &Shared,
     key: ApiKey,
     mut act: impl FnMut(&mut Script, ErrorCode, i16, i32, &mut Reader<'_>) -> Option<Rope> + 'static,
@@ -92,7 +97,7 @@ fn on(
     let script = script.clone();
     let handler = move |version: i16, correlation: i32, r: &mut Reader<'_>| {
         let mut script = script.borrow_mut();
-        if script.silent.contains(&key) {
+        if script.unresponsive.contains(&key) {
             return None;
         }
         let error = script.error(key);
@@ -101,12 +106,12 @@ fn on(
     fake.handlers.insert(key, Box::new(handler));
 }
 
-fn cluster(partitions: i32) -> (Fake, Shared) {
-    let mut fake = Fake::new(2, partitions);
+fn cluster(partitions: i32) -> (FakeCluster, Shared) {
+    let mut fake = FakeCluster::new(2, partitions);
     let script: Shared = Rc::default();
     script.borrow_mut().node = 2;
     on(&mut fake, &script, ApiKey::FindCoordinator, |script, error, version, correlation, _| {
-        let told = Coordinator {
+        let entry = Coordinator {
             key: "billing".into(),
             node_id: if error.is_none() { script.node } else { -1 },
             host: format!("broker-{}", script.node).into(),
@@ -114,8 +119,8 @@ fn cluster(partitions: i32) -> (Fake, Shared) {
             error_code: error.0,
             error_message: None,
         };
-        let response = FindCoordinatorResponse { coordinators: vec![told], ..Default::default() };
-        answer(ApiKey::FindCoordinator, version, correlation, &response)
+        let response = FindCoordinatorResponse { coordinators: vec![entry], ..Default::default() };
+        encode_reply(ApiKey::FindCoordinator, version, correlation, &response)
     });
     on(&mut fake, &script, ApiKey::JoinGroup, join);
     on(&mut fake, &script, ApiKey::SyncGroup, sync);
@@ -124,13 +129,13 @@ fn cluster(partitions: i32) -> (Fake, Shared) {
         assert_eq!(&*request.group_id, "billing");
         script.heartbeats += 1;
         let response = HeartbeatResponse { error_code: error.0, ..Default::default() };
-        answer(ApiKey::Heartbeat, version, correlation, &response)
+        encode_reply(ApiKey::Heartbeat, version, correlation, &response)
     });
     on(&mut fake, &script, ApiKey::LeaveGroup, |script, _, version, correlation, r| {
         let request = LeaveGroupRequest::decode(r, version).unwrap();
         let reason = request.members[0].reason.as_deref().unwrap_or("").to_string();
         script.left.push(reason);
-        answer(ApiKey::LeaveGroup, version, correlation, &LeaveGroupResponse::default())
+        encode_reply(ApiKey::LeaveGroup, version, correlation, &LeaveGroupResponse::default())
     });
     on(&mut fake, &script, ApiKey::OffsetCommit, commit);
     on(&mut fake, &script, ApiKey::OffsetFetch, fetch);
@@ -167,7 +172,7 @@ fn join(
             response.members = vec![JoinGroupResponseMember { member_id, metadata, ..Default::default() }];
         }
     }
-    answer(ApiKey::JoinGroup, version, correlation, &response)
+    encode_reply(ApiKey::JoinGroup, version, correlation, &response)
 }
 
 fn sync(
@@ -200,7 +205,7 @@ fn sync(
         assignment: assignment.into(),
         ..Default::default()
     };
-    answer(ApiKey::SyncGroup, version, correlation, &response)
+    encode_reply(ApiKey::SyncGroup, version, correlation, &response)
 }
 
 fn commit(
@@ -233,7 +238,12 @@ fn commit(
             partitions: topic.partitions.iter().map(partition).collect(),
         });
     }
-    answer(ApiKey::OffsetCommit, version, correlation, &OffsetCommitResponse { topics, ..Default::default() })
+    encode_reply(
+        ApiKey::OffsetCommit,
+        version,
+        correlation,
+        &OffsetCommitResponse { topics, ..Default::default() },
+    )
 }
 
 fn fetch(
@@ -264,7 +274,7 @@ fn fetch(
         error_code: 0,
     };
     let response = OffsetFetchResponse { groups: vec![group], ..Default::default() };
-    answer(ApiKey::OffsetFetch, version, correlation, &response)
+    encode_reply(ApiKey::OffsetFetch, version, correlation, &response)
 }
 
 fn spec(commit: Commit, config: &[(&str, &str)]) -> ConsumerSpec {
@@ -288,7 +298,7 @@ fn process(spec: ConsumerSpec) -> Process {
 }
 
 /// Summarizes the events that concern the assignment.
-fn story(fake: &Fake) -> Vec<String> {
+fn assignment_history(fake: &FakeCluster) -> Vec<String> {
     let numbers = |partitions: &[TopicPartition]| {
         let numbers: Vec<String> = partitions.iter().map(|p| p.partition.to_string()).collect();
         numbers.join(",")
@@ -308,7 +318,7 @@ fn story(fake: &Fake) -> Vec<String> {
 }
 
 #[test]
-fn joins_reads_commits_by_itself_and_leaves() {
+fn joins_reads_auto_commits_and_leaves() {
     let (mut fake, script) = cluster(3);
     for partition in 0..3 {
         fake.produce(partition, &["shop-0", "shop-1"]);
@@ -316,7 +326,7 @@ fn joins_reads_commits_by_itself_and_leaves() {
     let mut billing = process(spec(Commit::Auto, &[]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(4_000));
-    assert_eq!(story(&fake), ["billing-1 joined 1", "+0,1,2 =0,1,2"]);
+    assert_eq!(assignment_history(&fake), ["billing-1 joined 1", "+0,1,2 =0,1,2"]);
     assert_eq!(fake.polled(1), vec![(0, 0), (1, 1)]);
     assert_eq!(script.borrow().commits.len(), 0, "auto.commit.interval.ms is not over");
     fake.run(&mut billing, ms(8_000));
@@ -331,14 +341,14 @@ fn joins_reads_commits_by_itself_and_leaves() {
     let script = script.borrow();
     assert_eq!(script.committed[&0], 3, "closing commits");
     assert_eq!(script.left, ["the consumer is being closed"]);
-    assert_eq!(story(&fake)[2..], ["-0,1,2"]);
+    assert_eq!(assignment_history(&fake)[2..], ["-0,1,2"]);
     assert_eq!(script.joins.len(), 2, "with no member id, then with the one that it was given");
     // JoinGroup goes to the broker that FindCoordinator named.
     assert!(fake.seen.iter().filter(|seen| seen.key == ApiKey::JoinGroup).all(|seen| seen.node == 2));
 }
 
 #[test]
-fn goes_on_where_the_group_has_committed() {
+fn resumes_at_committed_offsets() {
     let (mut fake, script) = cluster(1);
     fake.produce(0, &["shop-0", "shop-1", "shop-2"]);
     script.borrow_mut().committed.insert(0, 2);
@@ -349,23 +359,23 @@ fn goes_on_where_the_group_has_committed() {
 }
 
 #[test]
-fn unstable_offsets_and_loading_coordinators_are_waited_for() {
+fn retries_on_unstable_offsets_and_loading_coordinator() {
     let (mut fake, script) = cluster(1);
     fake.produce(0, &["shop-0", "shop-1"]);
     {
         let mut script = script.borrow_mut();
-        script.refuse(ApiKey::FindCoordinator, &[ErrorCode::COORDINATOR_NOT_AVAILABLE; 2]);
-        script.refuse(
+        script.inject_errors(ApiKey::FindCoordinator, &[ErrorCode::COORDINATOR_NOT_AVAILABLE; 2]);
+        script.inject_errors(
             ApiKey::JoinGroup,
             &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS, ErrorCode::NOT_COORDINATOR],
         );
-        script.refuse(ApiKey::SyncGroup, &[ErrorCode::REBALANCE_IN_PROGRESS]);
-        script.refuse(ApiKey::OffsetFetch, &[ErrorCode::UNSTABLE_OFFSET_COMMIT; 3]);
+        script.inject_errors(ApiKey::SyncGroup, &[ErrorCode::REBALANCE_IN_PROGRESS]);
+        script.inject_errors(ApiKey::OffsetFetch, &[ErrorCode::UNSTABLE_OFFSET_COMMIT; 3]);
     }
     let mut billing = process(spec(Commit::Auto, &[]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(4_000));
-    assert_eq!(story(&fake), ["billing-1 joined 2", "+0 =0"]);
+    assert_eq!(assignment_history(&fake), ["billing-1 joined 2", "+0 =0"]);
     assert_eq!(fake.polled(0), vec![(0, 0), (1, 1)]);
     assert_eq!(fake.count(ApiKey::OffsetFetch), 4);
     assert_eq!(
@@ -375,7 +385,7 @@ fn unstable_offsets_and_loading_coordinators_are_waited_for() {
 }
 
 #[test]
-fn a_rebalance_commits_revokes_and_takes_over() {
+fn rebalance_commits_revokes_and_assigns() {
     let (mut fake, script) = cluster(3);
     for partition in 0..3 {
         fake.produce(partition, &["shop-0", "shop-1"]);
@@ -384,9 +394,9 @@ fn a_rebalance_commits_revokes_and_takes_over() {
     fake.start(&mut billing);
     fake.run(&mut billing, ms(2_000));
     script.borrow_mut().given = Some(vec![1]);
-    script.borrow_mut().refuse(ApiKey::Heartbeat, &[ErrorCode::REBALANCE_IN_PROGRESS]);
+    script.borrow_mut().inject_errors(ApiKey::Heartbeat, &[ErrorCode::REBALANCE_IN_PROGRESS]);
     fake.run(&mut billing, ms(6_000));
-    assert_eq!(story(&fake)[2..], ["-0,1,2", "billing-1 joined 2", "+1 =1"]);
+    assert_eq!(assignment_history(&fake)[2..], ["-0,1,2", "billing-1 joined 2", "+1 =1"]);
     let script = script.borrow();
     assert_eq!(script.commits[0].0, 1, "before the partitions are gone, as the old generation");
     assert_eq!(script.committed, SortedMap::from([(0, 2), (1, 2), (2, 2)]));
@@ -398,17 +408,17 @@ fn a_rebalance_commits_revokes_and_takes_over() {
 }
 
 #[test]
-fn a_cooperative_member_keeps_what_it_may() {
+fn cooperative_member_keeps_unmoved_partitions() {
     let (mut fake, script) = cluster(3);
     let strategy = "org.apache.kafka.clients.consumer.CooperativeStickyAssignor";
     let mut billing = process(spec(Commit::Auto, &[("partition.assignment.strategy", strategy)]));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(2_000));
     script.borrow_mut().given = Some(vec![0, 1]);
-    script.borrow_mut().refuse(ApiKey::Heartbeat, &[ErrorCode::REBALANCE_IN_PROGRESS]);
+    script.borrow_mut().inject_errors(ApiKey::Heartbeat, &[ErrorCode::REBALANCE_IN_PROGRESS]);
     fake.run(&mut billing, ms(6_000));
     let expected = ["billing-1 joined 2", "-2", "+ =0,1", "billing-1 joined 3", "+ =0,1"];
-    assert_eq!(story(&fake)[2..], expected);
+    assert_eq!(assignment_history(&fake)[2..], expected);
     let script = script.borrow();
     let owned = |join: usize| script.joins[join].1.owned_partitions.first().map(|o| o.partitions.clone());
     assert_eq!((owned(2), owned(3)), (Some(vec![0, 1, 2]), Some(vec![0, 1])));
@@ -416,7 +426,7 @@ fn a_cooperative_member_keeps_what_it_may() {
 }
 
 #[test]
-fn a_member_that_nobody_knows_any_more_has_lost_everything() {
+fn unknown_member_loses_all_partitions() {
     for (error, rejoins_as) in
         [(ErrorCode::UNKNOWN_MEMBER_ID, ""), (ErrorCode::ILLEGAL_GENERATION, "billing-1")]
     {
@@ -424,38 +434,38 @@ fn a_member_that_nobody_knows_any_more_has_lost_everything() {
         let mut billing = process(spec(Commit::Auto, &[]));
         fake.start(&mut billing);
         fake.run(&mut billing, ms(2_000));
-        script.borrow_mut().refuse(ApiKey::Heartbeat, &[error]);
+        script.borrow_mut().inject_errors(ApiKey::Heartbeat, &[error]);
         fake.run(&mut billing, ms(6_000));
         let lost = "commit failed UNKNOWN_MEMBER_ID";
-        let story = story(&fake);
+        let history = assignment_history(&fake);
         let expected = [lost, "lost 0,1", "billing-1 joined 2", "+0,1 =0,1"];
         // Nothing is committed for a partition that was never read.
-        assert_eq!(story[story.len() - 3..], expected[1..], "{error:?}: {story:?}");
+        assert_eq!(history[history.len() - 3..], expected[1..], "{error:?}: {history:?}");
         assert_eq!(script.borrow().joins[2].0, rejoins_as, "{error:?}");
     }
 }
 
 /// Otherwise it would wait for the response to a SyncGroup that it never sent.
 #[test]
-fn a_leader_that_has_to_begin_again_before_it_assigns_does() {
+fn leader_reset_before_assigning_rejoins() {
     let (mut fake, script) = cluster(2);
     let config = [("metadata.max.age.ms", "1500"), ("request.timeout.ms", "10000")];
     let mut billing = process(spec(Commit::Auto, &config));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(1_000));
     fake.handlers.insert(ApiKey::Metadata, Box::new(|_, _, _| None));
-    let heard = [ErrorCode::REBALANCE_IN_PROGRESS, ErrorCode::ILLEGAL_GENERATION];
-    script.borrow_mut().refuse(ApiKey::Heartbeat, &heard);
+    let received = [ErrorCode::REBALANCE_IN_PROGRESS, ErrorCode::ILLEGAL_GENERATION];
+    script.borrow_mut().inject_errors(ApiKey::Heartbeat, &received);
     fake.run(&mut billing, ms(5_000));
     assert_eq!((script.borrow().generation, script.borrow().syncs.len()), (2, 1), "it waits for metadata");
     fake.handlers.remove(&ApiKey::Metadata);
     fake.run(&mut billing, ms(30_000));
-    assert_eq!(story(&fake).last().map(String::as_str), Some("+0,1 =0,1"));
+    assert_eq!(assignment_history(&fake).last().map(String::as_str), Some("+0,1 =0,1"));
     assert_eq!(script.borrow().syncs.len(), 2);
 }
 
 #[test]
-fn an_application_that_stays_away_leaves_the_group() {
+fn poll_timeout_leaves_the_group() {
     let (mut fake, script) = cluster(1);
     fake.produce(0, &["shop-0", "shop-1"]);
     let mut slow = spec(Commit::After, &[("max.poll.interval.ms", "8000")]);
@@ -467,7 +477,10 @@ fn an_application_that_stays_away_leaves_the_group() {
     assert_eq!(fake.exit, None);
     fake.run(&mut billing, ms(20_000));
     // The commit is too late, and the application does not handle the exception.
-    assert_eq!(story(&fake)[2..], ["commit failed UNKNOWN_MEMBER_ID", "failed UNKNOWN_MEMBER_ID"]);
+    assert_eq!(
+        assignment_history(&fake)[2..],
+        ["commit failed UNKNOWN_MEMBER_ID", "failed UNKNOWN_MEMBER_ID"]
+    );
     assert_eq!(fake.exit, Some(1));
 }
 
@@ -502,10 +515,10 @@ fn commits_come_before_or_after_processing() {
 }
 
 #[test]
-fn a_synchronous_commit_is_tried_again_and_a_fatal_one_thrown() {
+fn commit_sync_retries_retriable_errors_and_throws_fatal_ones() {
     let (mut fake, script) = cluster(1);
     fake.produce(0, &["shop-0"]);
-    script.borrow_mut().refuse(
+    script.borrow_mut().inject_errors(
         ApiKey::OffsetCommit,
         &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS, ErrorCode::NOT_COORDINATOR, ErrorCode::REQUEST_TIMED_OUT],
     );
@@ -515,14 +528,17 @@ fn a_synchronous_commit_is_tried_again_and_a_fatal_one_thrown() {
     assert_eq!(script.borrow().commits.len(), 4);
     assert_eq!(script.borrow().committed[&0], 1);
     assert_eq!(fake.exit, None);
-    script.borrow_mut().refuse(ApiKey::OffsetCommit, &[ErrorCode::ILLEGAL_GENERATION]);
+    script.borrow_mut().inject_errors(ApiKey::OffsetCommit, &[ErrorCode::ILLEGAL_GENERATION]);
     fake.produce(0, &["shop-1"]);
     fake.run(&mut billing, ms(6_000));
-    assert_eq!(story(&fake)[2..], ["commit failed ILLEGAL_GENERATION", "failed ILLEGAL_GENERATION"]);
+    assert_eq!(
+        assignment_history(&fake)[2..],
+        ["commit failed ILLEGAL_GENERATION", "failed ILLEGAL_GENERATION"]
+    );
 }
 
 #[test]
-fn a_coordinator_that_dies_is_looked_for_again() {
+fn dead_coordinator_is_rediscovered() {
     let (mut fake, script) = cluster(2);
     // No partition is led by broker 2, so that only the group notices.
     fake.partitions.iter_mut().for_each(|partition| partition.leader = 1);
@@ -533,7 +549,7 @@ fn a_coordinator_that_dies_is_looked_for_again() {
     fake.kill(2);
     script.borrow_mut().node = 1;
     fake.run(&mut billing, ms(12_000));
-    assert_eq!(story(&fake), ["billing-1 joined 1", "+0,1 =0,1"], "the member stays a member");
+    assert_eq!(assignment_history(&fake), ["billing-1 joined 1", "+0,1 =0,1"], "the member stays a member");
     assert_eq!(script.borrow().committed[&0], 1);
     assert!(fake.seen.iter().any(|seen| seen.key == ApiKey::Heartbeat && seen.node == 1));
     let lookups = fake.count(ApiKey::FindCoordinator);
@@ -549,12 +565,12 @@ fn new_partitions_make_the_leader_rejoin() {
     let second = fake.partitions[0].clone();
     fake.partitions.push(second);
     fake.run(&mut billing, ms(5_000));
-    assert_eq!(story(&fake)[2..], ["-0", "billing-1 joined 2", "+0,1 =0,1"]);
+    assert_eq!(assignment_history(&fake)[2..], ["-0", "billing-1 joined 2", "+0,1 =0,1"]);
     assert_eq!(script.borrow().joins.last().unwrap().2, "cached metadata has changed");
 }
 
 #[test]
-fn a_static_member_does_not_leave_and_is_fenced_for_good() {
+fn static_member_does_not_leave_and_fencing_is_fatal() {
     let (mut fake, script) = cluster(1);
     let config = [("group.instance.id", "one")];
     let mut billing = process(spec(Commit::Auto, &config));
@@ -568,10 +584,10 @@ fn a_static_member_does_not_leave_and_is_fenced_for_good() {
     let mut billing = process(spec(Commit::Auto, &config));
     fake.start(&mut billing);
     fake.run(&mut billing, ms(2_000));
-    script.borrow_mut().refuse(ApiKey::Heartbeat, &[ErrorCode::FENCED_INSTANCE_ID]);
+    script.borrow_mut().inject_errors(ApiKey::Heartbeat, &[ErrorCode::FENCED_INSTANCE_ID]);
     fake.run(&mut billing, ms(6_000));
     assert_eq!(fake.exit, Some(1));
-    assert_eq!(story(&fake).last().unwrap(), "failed FENCED_INSTANCE_ID");
+    assert_eq!(assignment_history(&fake).last().unwrap(), "failed FENCED_INSTANCE_ID");
 }
 
 /// The coordinator is down for ten auto-commit intervals and then receives only the last commit.
@@ -594,7 +610,7 @@ fn automatic_commits_do_not_queue() {
 }
 
 #[test]
-fn without_a_subscription_commits_are_nobodys() {
+fn commits_without_subscription_have_no_member_id() {
     let (mut fake, script) = cluster(1);
     fake.produce(0, &["shop-0", "shop-1"]);
     script.borrow_mut().committed.insert(0, 1);

@@ -10,7 +10,7 @@ fn tool(line: &str) -> Process {
 }
 
 /// Returns the output lines without their timestamps.
-fn lines(fake: &Fake) -> Vec<String> {
+fn lines(fake: &FakeCluster) -> Vec<String> {
     let line = |line: &str| {
         let (time, rest) = line.split_once(',').unwrap();
         let digits = time.strip_prefix("{\"timestamp\":").unwrap();
@@ -26,13 +26,13 @@ const LINE: &str =
 const BOTH: &str = "\"partitions\":[{\"topic\":\"t\",\"partition\":0},{\"topic\":\"t\",\"partition\":1}]}";
 
 #[test]
-fn tells_what_it_is_given_what_it_reads_and_what_it_commits() {
+fn prints_assignments_records_and_commits() {
     let (mut fake, script) = cluster(2);
     fake.produce(1, &["7.0", "a \"b\""]);
     let mut process = tool(LINE);
     fake.start(&mut process);
     fake.run(&mut process, ms(4_000));
-    script.borrow_mut().refuse(ApiKey::OffsetCommit, &[ErrorCode::GROUP_AUTHORIZATION_FAILED]);
+    script.borrow_mut().inject_errors(ApiKey::OffsetCommit, &[ErrorCode::GROUP_AUTHORIZATION_FAILED]);
     fake.produce(0, &["m1"]);
     fake.run(&mut process, ms(5_000));
     assert_eq!(fake.exit, None);
@@ -69,22 +69,22 @@ fn tells_what_it_is_given_what_it_reads_and_what_it_commits() {
 }
 
 #[test]
-fn ends_after_so_many_records_and_commits_no_more() {
+fn stops_at_max_messages_and_commits_no_further() {
     let (mut fake, script) = cluster(1);
     fake.produce(0, &["a", "b", "c"]);
     let mut process = tool(&format!("{LINE} --max-messages 2"));
     fake.start(&mut process);
     fake.run(&mut process, ms(5_000));
-    let told = lines(&fake);
+    let printed = lines(&fake);
     let consumed = "\"name\":\"records_consumed\",\"count\":3,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\
                     \"count\":2,\"minOffset\":0,\"maxOffset\":1}]}";
-    assert!(told.iter().any(|line| line == consumed), "{told:?}");
-    assert_eq!(told.iter().filter(|line| line.contains("record_data")).count(), 2);
+    assert!(printed.iter().any(|line| line == consumed), "{printed:?}");
+    assert_eq!(printed.iter().filter(|line| line.contains("record_data")).count(), 2);
     assert_eq!((fake.exit, script.borrow().committed.get(&0)), (Some(0), Some(&2)));
 }
 
 #[test]
-fn a_command_line_that_makes_no_sense_is_refused() {
+fn invalid_command_line_is_rejected() {
     let cases = [
         ("--topic t --group-id g", 1, "error: argument --bootstrap-server is required\n"),
         ("--bootstrap-server b:1 --topic t", 1, "argument --group-id is required\n"),
@@ -96,13 +96,13 @@ fn a_command_line_that_makes_no_sense_is_refused() {
         ("--help", 1, ""),
         ("", 0, ""),
     ];
-    for (line, code, told) in cases {
-        let mut fake = Fake::new(1, 1);
+    for (line, code, printed) in cases {
+        let mut fake = FakeCluster::new(1, 1);
         let mut process = tool(&format!("kafka-verifiable-consumer {line}"));
         fake.start(&mut process);
         fake.run(&mut process, ms(100));
         assert_eq!(fake.exit, Some(code), "{line}");
-        assert!(fake.stderr.ends_with(told), "{line}: {}", fake.stderr);
-        assert_eq!(fake.stdout.starts_with("usage: verifiable-consumer [-h]"), told.is_empty(), "{line}");
+        assert!(fake.stderr.ends_with(printed), "{line}: {}", fake.stderr);
+        assert_eq!(fake.stdout.starts_with("usage: verifiable-consumer [-h]"), printed.is_empty(), "{line}");
     }
 }

@@ -29,7 +29,7 @@ impl Machine for Careless {
                 key: None,
                 value: Some(&value),
                 headers: &[],
-                made: Made { number: partition as u64, at: now.mono },
+                message: SubmittedMessage { number: partition as u64, at: now.mono },
             };
             if self.producer.send(now, self.topic, &record, out) == Err(SendError::Blocked) {
                 break;
@@ -50,14 +50,14 @@ fn careless(sizes: [usize; 2]) -> Careless {
 }
 
 #[test]
-fn what_was_never_sent_fails_with_its_transaction_at_once() {
+fn unsent_batches_fail_immediately_with_their_transaction() {
     let mut fake = cluster(2);
-    Model::install(&mut fake, good());
+    Model::install(&mut fake, no_faults());
     // The second partition has no leader, so its batch stays queued.
     fake.partitions[1].leader = -1;
     fake.rule = Box::new(|seen| match seen.key {
-        ApiKey::Produce => Fall::Refuse(ErrorCode::INVALID_RECORD),
-        _ => Fall::Answer,
+        ApiKey::Produce => RequestAction::Reject(ErrorCode::INVALID_RECORD),
+        _ => RequestAction::Respond,
     });
     let mut app = careless([10, 10]);
     fake.start(&mut app);
@@ -68,9 +68,9 @@ fn what_was_never_sent_fails_with_its_transaction_at_once() {
 }
 
 #[test]
-fn a_record_that_is_not_taken_ends_its_transaction() {
+fn rejected_record_fails_its_transaction() {
     let mut fake = cluster(2);
-    Model::install(&mut fake, good());
+    Model::install(&mut fake, no_faults());
     let mut app = careless([10, 5000]);
     fake.start(&mut app);
     fake.run(&mut app, ms(1000));
@@ -79,21 +79,21 @@ fn a_record_that_is_not_taken_ends_its_transaction() {
 }
 
 #[test]
-fn a_batch_that_fails_ends_its_transaction_and_the_next_one_begins_anew() {
+fn failed_batch_fails_its_transaction_and_the_next_restarts_sequences() {
     for level in [1, 2] {
         let mut fake = cluster(level);
-        let model = Model::install(&mut fake, good());
+        let model = Model::install(&mut fake, no_faults());
         let mut count = 0;
         fake.rule = Box::new(move |seen| {
             count += u32::from(seen.key == ApiKey::Produce);
             let first = seen.key == ApiKey::Produce && count == 1;
-            if first { Fall::Refuse(ErrorCode::INVALID_RECORD) } else { Fall::Answer }
+            if first { RequestAction::Reject(ErrorCode::INVALID_RECORD) } else { RequestAction::Respond }
         });
         let mut app = App::new(&[], 3);
         fake.start(&mut app);
         fake.run(&mut app, ms(10_000));
-        assert_eq!(app.doing, Doing::Done, "{level}: {:?}", app.errors);
-        assert_eq!(app.told, SortedMap::from([(0, false), (1, true), (2, false)]), "{level}");
+        assert_eq!(app.app_state, AppState::Done, "{level}: {:?}", app.errors);
+        assert_eq!(app.outcomes, SortedMap::from([(0, false), (1, true), (2, false)]), "{level}");
         let epochs: Vec<i16> = writers(&fake).into_keys().collect();
         assert!(epochs.contains(&1), "{level}: numbers begin anew in another epoch: {epochs:?}");
         assert_eq!(model.borrow().ends, [false, true, false], "{level}");
@@ -101,20 +101,20 @@ fn a_batch_that_fails_ends_its_transaction_and_the_next_one_begins_anew() {
 }
 
 #[test]
-fn what_timed_out_is_not_taken_for_something_else() {
+fn timed_out_operation_must_be_retried_before_another() {
     let mut fake = cluster(2);
-    let silent = |key| if key == ApiKey::EndTxn { Luck::Silence } else { Luck::Good };
+    let silent = |key| if key == ApiKey::EndTxn { Action::ApplySilently } else { Action::Succeed };
     Model::install(&mut fake, Box::new(silent));
     let mut app = App::new(&[("max.block.ms", "1000")], 1);
     fake.start(&mut app);
     fake.run(&mut app, ms(1500));
-    assert_eq!(app.doing, Doing::End { commit: true });
+    assert_eq!(app.app_state, AppState::End { commit: true });
     fake.run(&mut app, ms(2500));
     assert!(!app.errors.is_empty());
     app.producer.take_transaction_result();
     app.producer.end_transaction(fake.now, false);
-    let refused = app.producer.take_transaction_result().unwrap().unwrap_err();
+    let rejected = app.producer.take_transaction_result().unwrap().unwrap_err();
     let text = "Cannot attempt operation `abortTransaction` because the previous call to `commitTransaction` timed out \
                 and must be retried";
-    assert_eq!(refused, ClientError::illegal_state(text));
+    assert_eq!(rejected, ClientError::illegal_state(text));
 }

@@ -2,7 +2,7 @@
 //! prescribes and a coordinator for transaction versions 1 and 2.
 
 mod careless;
-mod luck;
+mod faults;
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -14,7 +14,6 @@ use alloc::vec::Vec;
 use core::cell::RefCell;
 
 use wire::batch::Batch;
-use wire::drive::{Instant, Now};
 use wire::error::ErrorCode;
 use wire::frame::encode_response;
 use wire::messages::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
@@ -26,6 +25,7 @@ use wire::messages::init_producer_id_response::InitProducerIdResponse;
 use wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use wire::messages::txn_offset_commit_response::*;
 use wire::messages::{AddOffsetsToTxnRequest, EndTxnRequest, InitProducerIdRequest};
+use wire::sans_io::{Instant, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Codecs, Message, Reader, Rope};
 
@@ -34,14 +34,14 @@ use crate::backoff::below;
 use crate::config::ProducerConfig;
 use crate::consumer::{GroupMetadata, OffsetAndMetadata};
 use crate::error::ClientError;
-use crate::event::{Made, TopicPartition};
+use crate::event::{SubmittedMessage, TopicPartition};
 use crate::io::{Input, Outputs};
 use crate::metadata::TopicIndex;
 use crate::producer::{NewRecord, Producer, SendError, TransactionState};
-use crate::testing::{Fake, Fall, Machine, TOPIC, bootstrap, ms, rng, settings};
+use crate::testing::{FakeCluster, Machine, RequestAction, TOPIC, bootstrap, ms, rng, settings};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doing {
+enum AppState {
     Init,
     Sending(u32),
     Offsets,
@@ -57,12 +57,12 @@ enum Doing {
 struct App {
     producer: Producer,
     topic: TopicIndex,
-    doing: Doing,
-    began: bool,
+    app_state: AppState,
+    started: bool,
     count: u64,
     transaction: u64,
     /// Outcome of each transaction as reported to the application.
-    told: SortedMap<u64, bool>,
+    outcomes: SortedMap<u64, bool>,
     errors: Vec<ClientError>,
     last_end: Instant,
 }
@@ -76,21 +76,21 @@ impl App {
         App {
             topic: producer.topic(TOPIC),
             producer,
-            doing: Doing::Init,
-            began: false,
+            app_state: AppState::Init,
+            started: false,
             count,
             transaction: 0,
-            told: SortedMap::new(),
+            outcomes: SortedMap::new(),
             errors: Vec::new(),
             last_end: Instant(0),
         }
     }
 
     fn step(&mut self, now: Now, out: &mut Outputs) -> bool {
-        match self.doing {
-            Doing::Done | Doing::Dead => false,
-            Doing::Sending(sent) => self.send(now, sent, out),
-            Doing::Init | Doing::Offsets | Doing::End { .. } => {
+        match self.app_state {
+            AppState::Done | AppState::Dead => false,
+            AppState::Sending(sent) => self.send(now, sent, out),
+            AppState::Init | AppState::Offsets | AppState::End { .. } => {
                 match self.producer.take_transaction_result() {
                     None => return false,
                     Some(Ok(())) => self.succeeded(now),
@@ -102,9 +102,9 @@ impl App {
     }
 
     fn send(&mut self, now: Now, sent: u32, out: &mut Outputs) -> bool {
-        if !self.began {
+        if !self.started {
             self.producer.begin_transaction().unwrap();
-            self.began = true;
+            self.started = true;
         }
         if sent == 2 {
             self.offsets(now);
@@ -117,12 +117,12 @@ impl App {
             key: None,
             value: Some(value.as_bytes()),
             headers: &[],
-            made: Made { number: self.transaction, at: now.mono },
+            message: SubmittedMessage { number: self.transaction, at: now.mono },
         };
         match self.producer.send(now, self.topic, &record, out) {
-            Ok(_) => self.doing = Doing::Sending(sent + 1),
+            Ok(_) => self.app_state = AppState::Sending(sent + 1),
             Err(SendError::Blocked) => return false,
-            Err(SendError::Refused(error)) => self.failed(now, error),
+            Err(SendError::Rejected(error)) => self.failed(now, error),
         }
         true
     }
@@ -135,19 +135,19 @@ impl App {
             metadata: Default::default(),
         };
         self.producer.send_offsets(now.mono, group, vec![(TopicPartition::new("in", 0), offset)]);
-        self.doing = Doing::Offsets;
+        self.app_state = AppState::Offsets;
     }
 
     fn end(&mut self, now: Now, commit: bool) {
         self.producer.end_transaction(now.mono, commit);
-        self.doing = Doing::End { commit };
+        self.app_state = AppState::End { commit };
     }
 
     fn succeeded(&mut self, now: Now) {
-        match self.doing {
-            Doing::Offsets => self.end(now, self.transaction % 3 != 2),
-            Doing::End { commit } => {
-                self.told.insert(self.transaction, commit);
+        match self.app_state {
+            AppState::Offsets => self.end(now, self.transaction % 3 != 2),
+            AppState::End { commit } => {
+                self.outcomes.insert(self.transaction, commit);
                 self.last_end = now.mono;
                 self.transaction += 1;
                 self.next();
@@ -157,21 +157,21 @@ impl App {
     }
 
     fn next(&mut self) {
-        self.began = false;
+        self.started = false;
         let more = self.transaction < self.count;
-        self.doing = if more { Doing::Sending(0) } else { Doing::Done };
+        self.app_state = if more { AppState::Sending(0) } else { AppState::Done };
     }
 
     /// Retries a call that timed out, and aborts after an abortable error.
     fn failed(&mut self, now: Now, error: ClientError) {
         let late = error.message.starts_with("Timeout expired after");
         self.errors.push(error);
-        match self.doing {
+        match self.app_state {
             _ if self.producer.must_abort() => self.end(now, false),
-            Doing::Init if late => self.producer.init_transactions(now.mono),
-            Doing::Offsets if late => self.offsets(now),
-            Doing::End { commit } if late => self.end(now, commit),
-            _ => self.doing = Doing::Dead,
+            AppState::Init if late => self.producer.init_transactions(now.mono),
+            AppState::Offsets if late => self.offsets(now),
+            AppState::End { commit } if late => self.end(now, commit),
+            _ => self.app_state = AppState::Dead,
         }
     }
 }
@@ -189,7 +189,7 @@ impl Machine for App {
                 return;
             }
         }
-        panic!("the application does not come to rest: {:?}", self.doing);
+        panic!("the application does not come to rest: {:?}", self.app_state);
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -199,17 +199,17 @@ impl Machine for App {
 
 /// Scripted treatment of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Luck {
-    Good,
+enum Action {
+    Succeed,
     /// Not applied; the response has this error.
-    Refused(ErrorCode),
+    Reject(ErrorCode),
     /// Applied, but the response has this error.
-    DoneBut(ErrorCode),
+    ApplyWithError(ErrorCode),
     /// Applied, but there is no response.
-    Silence,
+    ApplySilently,
 }
 
-type Chance = Box<dyn FnMut(ApiKey) -> Luck>;
+type FaultScript = Box<dyn FnMut(ApiKey) -> Action>;
 
 /// Model of the transaction and group coordinators.
 struct Model {
@@ -220,12 +220,12 @@ struct Model {
     ended: SortedMap<i16, bool>,
     ends: Vec<bool>,
     last: Option<bool>,
-    luck: Chance,
+    action: FaultScript,
     calls: Vec<(ApiKey, i16)>,
 }
 
 impl Model {
-    fn install(fake: &mut Fake, luck: Chance) -> Rc<RefCell<Model>> {
+    fn install(fake: &mut FakeCluster, action: FaultScript) -> Rc<RefCell<Model>> {
         let model = Model {
             epoch: -1,
             open: false,
@@ -233,7 +233,7 @@ impl Model {
             ended: SortedMap::new(),
             ends: Vec::new(),
             last: None,
-            luck,
+            action,
             calls: Vec::new(),
         };
         let model = Rc::new(RefCell::new(model));
@@ -256,18 +256,18 @@ impl Model {
 
     fn request(&mut self, key: ApiKey, version: i16, correlation: i32, r: &mut Reader<'_>) -> Option<Rope> {
         self.calls.push((key, version));
-        let luck = (self.luck)(key);
-        let done = |code: ErrorCode| match luck {
-            Luck::DoneBut(error) => error.0,
+        let action = (self.action)(key);
+        let done = |code: ErrorCode| match action {
+            Action::ApplyWithError(error) => error.0,
             _ => code.0,
         };
-        let refused = match luck {
-            Luck::Refused(error) => Some(error),
+        let rejected = match action {
+            Action::Reject(error) => Some(error),
             _ => None,
         };
         let frame = match key {
             ApiKey::FindCoordinator => {
-                let code = refused.map_or_else(|| done(ErrorCode::NONE), |error| error.0);
+                let code = rejected.map_or_else(|| done(ErrorCode::NONE), |error| error.0);
                 let coordinator = Coordinator {
                     key: Cow::Borrowed("shop"),
                     node_id: 1,
@@ -282,7 +282,7 @@ impl Model {
             }
             ApiKey::InitProducerId => {
                 let request = InitProducerIdRequest::decode(r, version).unwrap();
-                let code = refused.unwrap_or_else(|| self.init(&request));
+                let code = rejected.unwrap_or_else(|| self.init(&request));
                 let (producer_id, producer_epoch) = (1000, self.epoch);
                 let response = InitProducerIdResponse {
                     error_code: done(code),
@@ -294,12 +294,12 @@ impl Model {
             }
             ApiKey::AddPartitionsToTxn => {
                 let request = AddPartitionsToTxnRequest::decode(r, version).unwrap();
-                let code = refused.unwrap_or_else(|| self.add(&request));
+                let code = rejected.unwrap_or_else(|| self.add(&request));
                 encode_response(key, version, correlation, &added(&request, ErrorCode(done(code))))
             }
             ApiKey::AddOffsetsToTxn => {
                 let request = AddOffsetsToTxnRequest::decode(r, version).unwrap();
-                let code = refused.unwrap_or_else(|| {
+                let code = rejected.unwrap_or_else(|| {
                     self.open |= request.producer_epoch == self.epoch;
                     self.fence(request.producer_epoch)
                 });
@@ -309,7 +309,7 @@ impl Model {
             ApiKey::TxnOffsetCommit => {
                 let request = TxnOffsetCommitRequest::decode(r, version).unwrap();
                 assert!(version >= 5 || self.open, "offsets of a group that has not joined");
-                let code = refused.unwrap_or_else(|| self.fence(request.producer_epoch));
+                let code = rejected.unwrap_or_else(|| self.fence(request.producer_epoch));
                 let partition =
                     TxnOffsetCommitResponsePartition { partition_index: 0, error_code: done(code) };
                 let topic = TxnOffsetCommitResponseTopic {
@@ -322,7 +322,7 @@ impl Model {
             }
             _ => {
                 let request = EndTxnRequest::decode(r, version).unwrap();
-                let code = refused.unwrap_or_else(|| self.end(&request, version));
+                let code = rejected.unwrap_or_else(|| self.end(&request, version));
                 let new = version >= 5 && code == ErrorCode::NONE;
                 let response = EndTxnResponse {
                     error_code: done(code),
@@ -333,7 +333,7 @@ impl Model {
                 encode_response(key, version, correlation, &response)
             }
         };
-        (luck != Luck::Silence).then(|| frame.unwrap())
+        (action != Action::ApplySilently).then(|| frame.unwrap())
     }
 
     fn fence(&self, epoch: i16) -> ErrorCode {
@@ -406,28 +406,28 @@ fn added(request: &AddPartitionsToTxnRequest<'_>, code: ErrorCode) -> AddPartiti
     }
 }
 
-fn cluster(level: i16) -> Fake {
-    let mut fake = Fake::new(2, 2);
+fn cluster(level: i16) -> FakeCluster {
+    let mut fake = FakeCluster::new(2, 2);
     fake.finalized = vec![("transaction.version", level)];
     fake
 }
 
-fn good() -> Chance {
-    Box::new(|_| Luck::Good)
+fn no_faults() -> FaultScript {
+    Box::new(|_| Action::Succeed)
 }
 
 /// Applies the action to the first request of an API and handles all others normally.
-fn once(wanted: ApiKey, luck: Luck) -> Chance {
+fn once(wanted: ApiKey, action: Action) -> FaultScript {
     let mut met = false;
     Box::new(move |key| {
         let now = key == wanted && !met;
         met |= now;
-        if now { luck } else { Luck::Good }
+        if now { action } else { Action::Succeed }
     })
 }
 
 /// Returns the transactions that wrote under each epoch.
-fn writers(fake: &Fake) -> SortedMap<i16, Vec<String>> {
+fn writers(fake: &FakeCluster) -> SortedMap<i16, Vec<String>> {
     let mut writers: SortedMap<i16, Vec<String>> = SortedMap::new();
     for partition in &fake.partitions {
         for (batch, value) in partition.log.iter().zip(partition.values()) {
@@ -448,13 +448,13 @@ fn expected(count: u64) -> SortedMap<u64, bool> {
 }
 
 #[test]
-fn with_version_2_every_transaction_has_an_epoch_of_its_own() {
+fn version_2_bumps_the_epoch_for_every_transaction() {
     let mut fake = cluster(2);
-    let model = Model::install(&mut fake, good());
+    let model = Model::install(&mut fake, no_faults());
     let mut app = App::new(&[], 7);
     fake.start(&mut app);
     fake.run(&mut app, ms(5000));
-    assert_eq!((app.doing, &app.told), (Doing::Done, &expected(7)));
+    assert_eq!((app.app_state, &app.outcomes), (AppState::Done, &expected(7)));
     assert_eq!(app.producer.transaction_state(), Some(TransactionState::Ready));
     let model = model.borrow();
     assert_eq!(model.ends, [true, true, false, true, true, false, true]);
@@ -468,13 +468,13 @@ fn with_version_2_every_transaction_has_an_epoch_of_its_own() {
 }
 
 #[test]
-fn with_version_1_partitions_and_groups_join_by_request() {
+fn version_1_adds_partitions_and_groups_explicitly() {
     let mut fake = cluster(1);
-    let model = Model::install(&mut fake, good());
+    let model = Model::install(&mut fake, no_faults());
     let mut app = App::new(&[], 7);
     fake.start(&mut app);
     fake.run(&mut app, ms(5000));
-    assert_eq!((app.doing, &app.told), (Doing::Done, &expected(7)));
+    assert_eq!((app.app_state, &app.outcomes), (AppState::Done, &expected(7)));
     let model = model.borrow();
     assert_eq!(model.ends, [true, true, false, true, true, false, true]);
     assert_eq!(writers(&fake).into_keys().collect::<Vec<_>>(), [0], "the epoch stays");
@@ -498,9 +498,9 @@ fn with_version_1_partitions_and_groups_join_by_request() {
 
 /// Effect of an error on the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Then {
+enum Consequence {
     /// None: the request is retried.
-    Again,
+    Retried,
     /// The transaction is aborted, and the next one proceeds.
     Aborted,
     /// The producer fails permanently.
@@ -508,25 +508,25 @@ enum Then {
 }
 
 #[test]
-fn every_error_has_its_consequence() {
+fn each_error_is_retriable_abortable_or_fatal() {
     use ApiKey::*;
-    use Then::*;
-    const AGAIN: [ErrorCode; 4] = [
+    use Consequence::*;
+    const RETRIABLE: [ErrorCode; 4] = [
         ErrorCode::COORDINATOR_NOT_AVAILABLE,
         ErrorCode::NOT_COORDINATOR,
         ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         ErrorCode::CONCURRENT_TRANSACTIONS,
     ];
-    let mut table: Vec<(i16, ApiKey, ErrorCode, Then)> = Vec::new();
+    let mut table: Vec<(i16, ApiKey, ErrorCode, Consequence)> = Vec::new();
     for key in [InitProducerId, TxnOffsetCommit, EndTxn] {
-        table.extend(AGAIN.map(|error| (2, key, error, Again)));
+        table.extend(RETRIABLE.map(|error| (2, key, error, Retried)));
         table.extend(
             [ErrorCode::INVALID_PRODUCER_EPOCH, ErrorCode::PRODUCER_FENCED].map(|e| (2, key, e, Fatal)),
         );
         table.push((2, key, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Fatal));
     }
     for key in [AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn] {
-        table.extend(AGAIN.map(|error| (1, key, error, Again)));
+        table.extend(RETRIABLE.map(|error| (1, key, error, Retried)));
         table.extend(
             [ErrorCode::INVALID_PRODUCER_EPOCH, ErrorCode::PRODUCER_FENCED].map(|e| (1, key, e, Fatal)),
         );
@@ -534,7 +534,7 @@ fn every_error_has_its_consequence() {
         table.push((1, key, ErrorCode::TRANSACTION_ABORTABLE, Aborted));
     }
     table.extend([
-        (2, FindCoordinator, ErrorCode::COORDINATOR_NOT_AVAILABLE, Again),
+        (2, FindCoordinator, ErrorCode::COORDINATOR_NOT_AVAILABLE, Retried),
         (2, FindCoordinator, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Fatal),
         // There is no transaction to abort yet.
         (2, FindCoordinator, ErrorCode::TRANSACTION_ABORTABLE, Fatal),
@@ -565,78 +565,82 @@ fn every_error_has_its_consequence() {
     ]);
     for (level, key, error, then) in table {
         let mut fake = cluster(level);
-        let model = Model::install(&mut fake, once(key, Luck::Refused(error)));
+        let model = Model::install(&mut fake, once(key, Action::Reject(error)));
         let mut app = App::new(&[], 2);
         fake.start(&mut app);
         fake.run(&mut app, ms(10_000));
-        let what = format!("{key:?} {error:?} with version {level}: {:?} {:?}", app.errors, app.doing);
+        let what = format!("{key:?} {error:?} with version {level}: {:?} {:?}", app.errors, app.app_state);
         let state = app.producer.transaction_state();
         match then {
-            Again => {
-                assert_eq!((app.doing, app.errors.len()), (Doing::Done, 0), "{what}");
+            Retried => {
+                assert_eq!((app.app_state, app.errors.len()), (AppState::Done, 0), "{what}");
                 assert_eq!(model.borrow().ends, [true, true], "{what}");
             }
             Aborted => {
-                assert_eq!((app.doing, app.errors.len()), (Doing::Done, 1), "{what}");
-                assert_eq!(app.told, SortedMap::from([(0, false), (1, true)]), "{what}");
+                assert_eq!((app.app_state, app.errors.len()), (AppState::Done, 1), "{what}");
+                assert_eq!(app.outcomes, SortedMap::from([(0, false), (1, true)]), "{what}");
             }
             Fatal => {
-                assert_eq!((app.doing, state), (Doing::Dead, Some(TransactionState::FatalError)), "{what}");
+                assert_eq!(
+                    (app.app_state, state),
+                    (AppState::Dead, Some(TransactionState::FatalError)),
+                    "{what}"
+                );
             }
         }
     }
 }
 
 #[test]
-fn an_abort_that_cannot_be_done_is_the_producers_last() {
+fn failed_abort_is_fatal() {
     let mut fake = cluster(2);
     let mut ends = 0;
     let third = move |key| {
         ends += u32::from(key == ApiKey::EndTxn);
         // Every third transaction is aborted.
-        let refused = key == ApiKey::EndTxn && ends == 3;
-        if refused { Luck::Refused(ErrorCode::TRANSACTION_ABORTABLE) } else { Luck::Good }
+        let rejected = key == ApiKey::EndTxn && ends == 3;
+        if rejected { Action::Reject(ErrorCode::TRANSACTION_ABORTABLE) } else { Action::Succeed }
     };
     Model::install(&mut fake, Box::new(third));
     let mut app = App::new(&[], 4);
     fake.start(&mut app);
     fake.run(&mut app, ms(10_000));
-    assert_eq!(app.doing, Doing::Dead);
+    assert_eq!(app.app_state, AppState::Dead);
     assert_eq!(app.errors[0].message, "Failed to abort transaction");
 }
 
 #[test]
-fn an_answer_about_offsets_is_none_about_the_abort_that_was_asked_for_meanwhile() {
-    for answer in [ErrorCode::NONE, ErrorCode::UNKNOWN_MEMBER_ID] {
+fn offset_commit_response_does_not_complete_a_later_abort() {
+    for reply in [ErrorCode::NONE, ErrorCode::UNKNOWN_MEMBER_ID] {
         let mut fake = cluster(2);
         let mut commits = 0;
-        let luck = move |key| {
+        let action = move |key| {
             commits += u32::from(key == ApiKey::TxnOffsetCommit);
-            let refused = key == ApiKey::TxnOffsetCommit && commits == 2 && answer.is_error();
-            if refused { Luck::Refused(answer) } else { Luck::Good }
+            let rejected = key == ApiKey::TxnOffsetCommit && commits == 2 && reply.is_error();
+            if rejected { Action::Reject(reply) } else { Action::Succeed }
         };
-        let model = Model::install(&mut fake, Box::new(luck));
+        let model = Model::install(&mut fake, Box::new(action));
         // The records of the second transaction are rejected while its offsets are in flight.
         let mut produced = 0;
         fake.rule = Box::new(move |seen| {
             produced += u32::from(seen.key == ApiKey::Produce);
-            let refused = seen.key == ApiKey::Produce && produced == 3;
-            if refused { Fall::Refuse(ErrorCode::INVALID_RECORD) } else { Fall::Answer }
+            let rejected = seen.key == ApiKey::Produce && produced == 3;
+            if rejected { RequestAction::Reject(ErrorCode::INVALID_RECORD) } else { RequestAction::Respond }
         });
         let mut app = App::new(&[], 3);
         fake.start(&mut app);
         fake.run(&mut app, ms(10_000));
-        assert_eq!((app.doing, app.errors.len()), (Doing::Done, 1), "{answer:?}: {:?}", app.errors);
-        assert_eq!(model.borrow().ends, [true, false, false], "{answer:?}");
+        assert_eq!((app.app_state, app.errors.len()), (AppState::Done, 1), "{reply:?}: {:?}", app.errors);
+        assert_eq!(model.borrow().ends, [true, false, false], "{reply:?}");
     }
 }
 
 /// A late marker from before version 2 has its transaction's epoch, and would end the next transaction if
 /// that had the same one.
 #[test]
-fn when_the_cluster_is_raised_to_version_2_an_epoch_stands_between() {
+fn upgrade_to_version_2_bumps_the_epoch() {
     let mut fake = cluster(1);
-    let model = Model::install(&mut fake, good());
+    let model = Model::install(&mut fake, no_faults());
     let mut app = App::new(&[], 200);
     fake.start(&mut app);
     fake.run(&mut app, ms(1000));
@@ -649,10 +653,10 @@ fn when_the_cluster_is_raised_to_version_2_an_epoch_stands_between() {
     fake.rule = Box::new(move |seen| {
         let breaks = seen.key == ApiKey::Produce && !broken;
         broken |= breaks;
-        if breaks { Fall::Break } else { Fall::Answer }
+        if breaks { RequestAction::Disconnect } else { RequestAction::Respond }
     });
     fake.run(&mut app, ms(20_000));
-    assert_eq!((app.doing, &app.errors[..]), (Doing::Done, &[][..]));
+    assert_eq!((app.app_state, &app.errors[..]), (AppState::Done, &[][..]));
     let calls = &model.borrow().calls;
     let last_by_request = calls.iter().rposition(|call| *call == (ApiKey::EndTxn, 4)).unwrap();
     let (older, newer) = calls.split_at(last_by_request + 1);

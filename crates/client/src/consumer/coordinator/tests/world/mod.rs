@@ -3,12 +3,11 @@
 //! Two invariants are checked: no two members own a partition in the same generation, and once the group is
 //! quiet, every partition belongs to exactly one member.
 
-mod modern;
+mod consumer_protocol;
 
 use alloc::borrow::Cow;
 
 use wire::Uuid;
-use wire::drive::{ConnId, Instant, Now};
 use wire::frame::RequestHeader;
 use wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
@@ -19,6 +18,7 @@ use wire::messages::fetch_response::FetchResponse;
 use wire::messages::list_offsets_request::ListOffsetsRequest;
 use wire::messages::list_offsets_response::*;
 use wire::messages::metadata_response::*;
+use wire::sans_io::{ConnId, Instant, Now};
 use wire::sorted::SortedSet;
 
 use super::*;
@@ -38,7 +38,7 @@ const FIRST_DELAY: Nanos = Nanos::from_millis(3_000);
 
 /// Destination of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct To {
+struct ReplyTo {
     process: usize,
     conn: ConnId,
     version: i16,
@@ -59,8 +59,8 @@ struct Process {
 struct Member {
     metadata: Vec<u8>,
     protocol: String,
-    joined: Option<To>,
-    synced: Option<To>,
+    joined: Option<ReplyTo>,
+    synced: Option<ReplyTo>,
     assignment: Vec<u8>,
     session: Instant0,
 }
@@ -79,7 +79,7 @@ enum Phase {
 }
 
 #[derive(Default)]
-struct Classic {
+struct ClassicGroup {
     members: SortedMap<String, Member>,
     pending: SortedSet<String>,
     phase: Phase,
@@ -91,18 +91,18 @@ struct Classic {
 
 /// A member as a KIP-848 coordinator sees it.
 #[derive(Default)]
-struct ModernMember {
+struct ConsumerGroupMember {
     epoch: i32,
     /// Partitions that the member owns, or may own until it reports otherwise.
     owned: SortedSet<i32>,
     target: SortedSet<i32>,
-    told: Option<SortedSet<i32>>,
+    sent_target: Option<SortedSet<i32>>,
     session: Instant0,
 }
 
 #[derive(Default)]
-struct Modern {
-    members: SortedMap<String, ModernMember>,
+struct ConsumerGroup {
+    members: SortedMap<String, ConsumerGroupMember>,
     epoch: i32,
 }
 
@@ -112,10 +112,10 @@ struct World {
     due: alloc::collections::BTreeMap<(Instant, u64), (usize, Input)>,
     next: u64,
     /// Arrival time of the last response on each connection.
-    answered: SortedMap<(usize, ConnId), Instant>,
+    last_response_at: SortedMap<(usize, ConnId), Instant>,
     partitions: i32,
-    classic: Classic,
-    modern: Modern,
+    classic: ClassicGroup,
+    consumer_group: ConsumerGroup,
     config: Vec<(&'static str, &'static str)>,
     /// Owner of each partition in each generation.
     owners: SortedMap<(i32, i32), usize>,
@@ -129,10 +129,10 @@ impl World {
             processes: Vec::new(),
             due: alloc::collections::BTreeMap::new(),
             next: 0,
-            answered: SortedMap::new(),
+            last_response_at: SortedMap::new(),
             partitions,
-            classic: Classic::default(),
-            modern: Modern::default(),
+            classic: ClassicGroup::default(),
+            consumer_group: ConsumerGroup::default(),
             config,
             owners: SortedMap::new(),
             joins: 0,
@@ -202,7 +202,7 @@ impl World {
         }
         for output in outputs {
             match output {
-                Output::Connect { conn, .. } => self.later(LATENCY, at, Input::Connected { conn }),
+                Output::Connect { conn, .. } => self.schedule(LATENCY, at, Input::Connected { conn }),
                 Output::Send { conn, frame } => self.request(at, conn, &frame),
                 Output::Event(event) => self.event(at, &event),
                 _ => {}
@@ -210,22 +210,22 @@ impl World {
         }
     }
 
-    fn later(&mut self, after: Nanos, process: usize, input: Input) {
+    fn schedule(&mut self, after: Nanos, process: usize, input: Input) {
         self.next += 1;
         let mut at = self.now + after;
         if let Input::Frame { conn, .. } = &input {
             // A broker responds in request order.
-            let last = self.answered.entry((process, *conn)).or_insert(at);
+            let last = self.last_response_at.entry((process, *conn)).or_insert(at);
             at = at.max(*last);
             *last = at;
         }
         self.due.insert((at, self.next), (process, input));
     }
 
-    fn answer<'a, M: Message<'a>>(&mut self, to: To, after: Nanos, key: ApiKey, response: &M) {
+    fn respond<'a, M: Message<'a>>(&mut self, to: ReplyTo, after: Nanos, key: ApiKey, response: &M) {
         let frame = encode_response(key, to.version, to.correlation, response).unwrap();
         let frame = frame.slice(4, frame.len() - 4);
-        self.later(after, to.process, Input::Frame { conn: to.conn, frame });
+        self.schedule(after, to.process, Input::Frame { conn: to.conn, frame });
     }
 
     fn event(&mut self, at: usize, event: &ClientEvent) {
@@ -248,9 +248,9 @@ impl World {
             }
             ClientEvent::PartitionsRevoked { partitions, .. }
             | ClientEvent::PartitionsLost { partitions, .. } => {
-                let given_up = numbers(partitions);
-                assert!(given_up.is_subset(&process.owned), "what is given up was owned");
-                process.owned = process.owned.difference(&given_up).copied().collect();
+                let revoked = numbers(partitions);
+                assert!(revoked.is_subset(&process.owned), "what is given up was owned");
+                process.owned = process.owned.difference(&revoked).copied().collect();
             }
             ClientEvent::ConsumerFailed { error, .. } => panic!("{error}"),
             _ => {}
@@ -258,7 +258,7 @@ impl World {
     }
 
     /// Checks the assignment once the group is quiet.
-    fn check_settled(&self, name: &str) {
+    fn check_converged(&self, name: &str) {
         let mut all: Vec<i32> = Vec::new();
         for at in self.alive() {
             let process = self.processes[at].as_ref().unwrap();
@@ -278,7 +278,7 @@ impl World {
         let mut r = Reader::new(&frame);
         let header = RequestHeader::decode(&mut r).unwrap();
         let (key, version) = (header.key().unwrap(), header.api_version);
-        let to = To { process, conn, version, correlation: header.correlation_id };
+        let to = ReplyTo { process, conn, version, correlation: header.correlation_id };
         match key {
             ApiKey::ApiVersions => {
                 let range = |info: &wire::ApiInfo| {
@@ -290,16 +290,17 @@ impl World {
                     })
                 };
                 let api_keys = wire::api::APIS.iter().filter_map(range).collect();
-                self.answer(to, LATENCY, key, &ApiVersionsResponse { api_keys, ..Default::default() });
+                self.respond(to, LATENCY, key, &ApiVersionsResponse { api_keys, ..Default::default() });
             }
-            ApiKey::Metadata => self.answer(to, LATENCY, key, &self.metadata()),
+            ApiKey::Metadata => self.respond(to, LATENCY, key, &self.metadata()),
             ApiKey::FindCoordinator => {
-                let told =
+                let sent_target =
                     Coordinator { node_id: 1, host: "broker-1".into(), port: 9092, ..Default::default() };
-                let response = FindCoordinatorResponse { coordinators: vec![told], ..Default::default() };
-                self.answer(to, LATENCY, key, &response);
+                let response =
+                    FindCoordinatorResponse { coordinators: vec![sent_target], ..Default::default() };
+                self.respond(to, LATENCY, key, &response);
             }
-            ApiKey::Fetch => self.answer(to, EMPTY_FETCH, key, &FetchResponse::default()),
+            ApiKey::Fetch => self.respond(to, EMPTY_FETCH, key, &FetchResponse::default()),
             ApiKey::ListOffsets => {
                 let request = ListOffsetsRequest::decode(&mut r, version).unwrap();
                 let partition = |p: &wire::messages::list_offsets_request::ListOffsetsPartition| {
@@ -314,21 +315,21 @@ impl World {
                     partitions: topic.partitions.iter().map(partition).collect(),
                 });
                 let response = ListOffsetsResponse { topics: topics.collect(), ..Default::default() };
-                self.answer(to, LATENCY, key, &response);
+                self.respond(to, LATENCY, key, &response);
             }
             ApiKey::OffsetFetch => {
                 let frame = fetch(&mut Script::default(), ErrorCode::NONE, version, to.correlation, &mut r);
                 let frame = frame.unwrap();
                 let frame = frame.slice(4, frame.len() - 4);
-                self.later(LATENCY, process, Input::Frame { conn, frame });
+                self.schedule(LATENCY, process, Input::Frame { conn, frame });
             }
             ApiKey::OffsetCommit => self.commit(to, &mut r),
             ApiKey::JoinGroup => self.join(to, &JoinGroupRequest::decode(&mut r, version).unwrap()),
             ApiKey::SyncGroup => self.sync(to, &SyncGroupRequest::decode(&mut r, version).unwrap()),
             ApiKey::Heartbeat => {
                 let request = HeartbeatRequest::decode(&mut r, version).unwrap();
-                let error = self.heard(&request.member_id, request.generation_id, true);
-                self.answer(
+                let error = self.on_member_request(&request.member_id, request.generation_id, true);
+                self.respond(
                     to,
                     LATENCY,
                     key,
@@ -338,13 +339,13 @@ impl World {
             ApiKey::LeaveGroup => {
                 let request = LeaveGroupRequest::decode(&mut r, version).unwrap();
                 let member = request.members[0].member_id.to_string();
-                self.answer(to, LATENCY, key, &LeaveGroupResponse::default());
+                self.respond(to, LATENCY, key, &LeaveGroupResponse::default());
                 self.remove(&member);
             }
             ApiKey::ConsumerGroupHeartbeat => {
                 let request = ConsumerGroupHeartbeatRequest::decode(&mut r, version).unwrap();
                 let response = self.consumer_heartbeat(&request);
-                self.answer(to, LATENCY, key, &response);
+                self.respond(to, LATENCY, key, &response);
             }
             other => panic!("{other}"),
         }
@@ -373,14 +374,14 @@ impl World {
         }
     }
 
-    fn commit(&mut self, to: To, r: &mut Reader<'_>) {
+    fn commit(&mut self, to: ReplyTo, r: &mut Reader<'_>) {
         let request = OffsetCommitRequest::decode(r, to.version).unwrap();
         let (member, generation) = (request.member_id.to_string(), request.generation_id_or_member_epoch);
-        let error = match self.modern.members.get(&member) {
+        let error = match self.consumer_group.members.get(&member) {
             Some(known) if known.epoch == generation => ErrorCode::NONE,
             Some(_) => ErrorCode::STALE_MEMBER_EPOCH,
             None if self.classic.phase == Phase::Completing => ErrorCode::REBALANCE_IN_PROGRESS,
-            None => self.heard(&member, generation, false),
+            None => self.on_member_request(&member, generation, false),
         };
         let partition = |p: &wire::messages::offset_commit_request::OffsetCommitRequestPartition<'_>| {
             OffsetCommitResponsePartition { partition_index: p.partition_index, error_code: error.0 }
@@ -391,7 +392,7 @@ impl World {
             partitions: topic.partitions.iter().map(partition).collect(),
         });
         let response = OffsetCommitResponse { topics: topics.collect(), ..Default::default() };
-        self.answer(to, LATENCY, ApiKey::OffsetCommit, &response);
+        self.respond(to, LATENCY, ApiKey::OffsetCommit, &response);
     }
 
     // --- classic
@@ -400,7 +401,7 @@ impl World {
         Instant0((self.now + after).0)
     }
 
-    fn heard(&mut self, member: &str, generation: i32, tells_rebalance: bool) -> ErrorCode {
+    fn on_member_request(&mut self, member: &str, generation: i32, reports_rebalance: bool) -> ErrorCode {
         let session = self.at(SESSION);
         let Some(known) = self.classic.members.get_mut(member) else { return ErrorCode::UNKNOWN_MEMBER_ID };
         if generation != self.classic.generation {
@@ -408,31 +409,31 @@ impl World {
         }
         known.session = session;
         match self.classic.phase {
-            Phase::Preparing if tells_rebalance => ErrorCode::REBALANCE_IN_PROGRESS,
+            Phase::Preparing if reports_rebalance => ErrorCode::REBALANCE_IN_PROGRESS,
             _ => ErrorCode::NONE,
         }
     }
 
-    fn refuse_join(&mut self, to: To, error: ErrorCode, member: &str) {
+    fn reject_join(&mut self, to: ReplyTo, error: ErrorCode, member: &str) {
         let response = JoinGroupResponse {
             error_code: error.0,
             generation_id: -1,
             member_id: Cow::Borrowed(member),
             ..Default::default()
         };
-        self.answer(to, LATENCY, ApiKey::JoinGroup, &response);
+        self.respond(to, LATENCY, ApiKey::JoinGroup, &response);
     }
 
-    fn join(&mut self, to: To, request: &JoinGroupRequest<'_>) {
+    fn join(&mut self, to: ReplyTo, request: &JoinGroupRequest<'_>) {
         let id = request.member_id.to_string();
         if id.is_empty() {
             self.next += 1;
             let id = format!("m{:04}", self.next);
             self.classic.pending.insert(id.clone());
-            return self.refuse_join(to, ErrorCode::MEMBER_ID_REQUIRED, &id);
+            return self.reject_join(to, ErrorCode::MEMBER_ID_REQUIRED, &id);
         }
         if !self.classic.pending.remove(&id) && !self.classic.members.contains_key(&id) {
-            return self.refuse_join(to, ErrorCode::UNKNOWN_MEMBER_ID, &id);
+            return self.reject_join(to, ErrorCode::UNKNOWN_MEMBER_ID, &id);
         }
         let session = self.at(SESSION);
         let member = self.classic.members.entry(id).or_default();
@@ -448,7 +449,7 @@ impl World {
         {
             let response =
                 SyncGroupResponse { error_code: ErrorCode::REBALANCE_IN_PROGRESS.0, ..Default::default() };
-            self.answer(to, LATENCY, ApiKey::SyncGroup, &response);
+            self.respond(to, LATENCY, ApiKey::SyncGroup, &response);
         }
         if self.classic.phase != Phase::Preparing {
             let is_first = self.classic.phase == Phase::Empty;
@@ -484,7 +485,7 @@ impl World {
         let (generation, leader) = (classic.generation, classic.leader.clone());
         let describe = |(id, member): (&String, &Member)| (id.clone(), member.metadata.clone());
         let all: Vec<(String, Vec<u8>)> = classic.members.iter().map(describe).collect();
-        let joined: Vec<(String, String, To)> = classic
+        let joined: Vec<(String, String, ReplyTo)> = classic
             .members
             .iter_mut()
             .filter_map(|(id, member)| Some((id.clone(), member.protocol.clone(), member.joined.take()?)))
@@ -505,16 +506,16 @@ impl World {
                 members,
                 ..Default::default()
             };
-            self.answer(to, LATENCY, ApiKey::JoinGroup, &response);
+            self.respond(to, LATENCY, ApiKey::JoinGroup, &response);
         }
     }
 
-    fn sync(&mut self, to: To, request: &SyncGroupRequest<'_>) {
+    fn sync(&mut self, to: ReplyTo, request: &SyncGroupRequest<'_>) {
         let id = request.member_id.to_string();
-        let error = self.heard(&id, request.generation_id, true);
+        let error = self.on_member_request(&id, request.generation_id, true);
         if !error.is_none() {
             let response = SyncGroupResponse { error_code: error.0, ..Default::default() };
-            return self.answer(to, LATENCY, ApiKey::SyncGroup, &response);
+            return self.respond(to, LATENCY, ApiKey::SyncGroup, &response);
         }
         self.classic.members.get_mut(&id).unwrap().synced = Some(to);
         if id == self.classic.leader && self.classic.phase == Phase::Completing {
@@ -528,7 +529,7 @@ impl World {
         if self.classic.phase != Phase::Stable {
             return;
         }
-        let synced: Vec<(To, Vec<u8>)> = self
+        let synced: Vec<(ReplyTo, Vec<u8>)> = self
             .classic
             .members
             .values_mut()
@@ -536,7 +537,7 @@ impl World {
             .collect();
         for (to, assignment) in synced {
             let response = SyncGroupResponse { assignment: assignment.into(), ..Default::default() };
-            self.answer(to, LATENCY, ApiKey::SyncGroup, &response);
+            self.respond(to, LATENCY, ApiKey::SyncGroup, &response);
         }
     }
 
@@ -551,7 +552,7 @@ impl World {
 
     fn next_tick(&self) -> Option<Instant> {
         let sessions = self.classic.members.values().map(|member| member.session.0);
-        let modern = self.modern.members.values().map(|member| member.session.0);
+        let modern = self.consumer_group.members.values().map(|member| member.session.0);
         let phase = match self.classic.phase {
             Phase::Preparing if self.classic.may_complete_at.0 > self.now.0 => {
                 Some(self.classic.may_complete_at.0)
@@ -575,31 +576,31 @@ impl World {
         for member in self.classic.members.values_mut().filter(|member| member.joined.is_some()) {
             member.session = session.max(member.session);
         }
-        let before = self.modern.members.len();
-        self.modern.members.retain(|_, member| member.session > now);
-        if self.modern.members.len() != before {
+        let before = self.consumer_group.members.len();
+        self.consumer_group.members.retain(|_, member| member.session > now);
+        if self.consumer_group.members.len() != before {
             self.retarget();
         }
         self.maybe_complete();
     }
 }
 
-fn play(seed: u64, config: &[(&'static str, &'static str)]) -> usize {
-    let mut chance = rng(seed);
-    let mut world = World::new(config.to_vec(), 1 + below(&mut chance, 8) as i32);
+fn run_seed(seed: u64, config: &[(&'static str, &'static str)]) -> usize {
+    let mut roll = rng(seed);
+    let mut world = World::new(config.to_vec(), 1 + below(&mut roll, 8) as i32);
     let name = format!("{seed} {config:?}");
     for step in 0..25 {
         let alive = world.alive();
-        let pick = |chance: &mut Rng| alive[below(chance, alive.len() as u64) as usize];
-        match below(&mut chance, 6) {
+        let pick = |roll: &mut Rng| alive[below(roll, alive.len() as u64) as usize];
+        match below(&mut roll, 6) {
             _ if alive.is_empty() => world.spawn(seed * 100 + step),
             0 | 1 if alive.len() < 5 => world.spawn(seed * 100 + step),
-            2 => world.processes[pick(&mut chance)] = None,
+            2 => world.processes[pick(&mut roll)] = None,
             3 => {
-                let at = pick(&mut chance);
+                let at = pick(&mut roll);
                 let process = world.processes[at].as_mut().unwrap();
                 let now = Now { mono: world.now, wall_ms: 0 };
-                process.consumer.begin_close(now, &mut process.out);
+                process.consumer.start_close(now, &mut process.out);
                 process.closing = true;
                 process.owned.clear();
                 process.out.items.retain(|output| !matches!(output, Output::Event(_)));
@@ -607,41 +608,41 @@ fn play(seed: u64, config: &[(&'static str, &'static str)]) -> usize {
             }
             4 if world.partitions < 12 => {
                 world.partitions += 1;
-                if !world.modern.members.is_empty() {
+                if !world.consumer_group.members.is_empty() {
                     world.retarget();
                 }
             }
             _ => {}
         }
-        let wait = Nanos::from_millis(below(&mut chance, if step % 4 == 0 { 20_000 } else { 3_000 }));
+        let wait = Nanos::from_millis(below(&mut roll, if step % 4 == 0 { 20_000 } else { 3_000 }));
         world.run(world.now + wait);
     }
     world.run(world.now + Nanos::from_millis(60_000));
-    world.check_settled(&name);
+    world.check_converged(&name);
     let joins = world.joins;
     world.run(world.now + Nanos::from_millis(60_000));
-    world.check_settled(&name);
+    world.check_converged(&name);
     assert_eq!(world.joins, joins, "{name}: a settled group is left alone");
     joins
 }
 
 #[test]
-fn members_come_go_and_die() {
+fn ownership_is_exclusive_while_members_join_leave_and_crash() {
     const RANGE: &[(&str, &str)] = &[];
     const STICKY: &[(&str, &str)] =
         &[("partition.assignment.strategy", "org.apache.kafka.clients.consumer.StickyAssignor")];
     const COOPERATIVE: &[(&str, &str)] =
         &[("partition.assignment.strategy", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor")];
-    const MODERN: &[(&str, &str)] = &[("group.protocol", "consumer")];
+    const CONSUMER_PROTOCOL: &[(&str, &str)] = &[("group.protocol", "consumer")];
     let mut joins = 0;
     for seed in 0..40 {
-        for config in [RANGE, STICKY, COOPERATIVE, MODERN] {
-            let timing: &[(&str, &str)] = match config == MODERN {
+        for config in [RANGE, STICKY, COOPERATIVE, CONSUMER_PROTOCOL] {
+            let timing: &[(&str, &str)] = match config == CONSUMER_PROTOCOL {
                 true => &[],
                 false => &[("session.timeout.ms", "6000"), ("heartbeat.interval.ms", "2000")],
             };
             let all: Vec<(&'static str, &'static str)> = config.iter().chain(timing).copied().collect();
-            joins += play(seed, &all);
+            joins += run_seed(seed, &all);
         }
     }
     assert!(joins > 3000, "{joins}: something happened");

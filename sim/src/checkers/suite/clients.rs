@@ -1,0 +1,289 @@
+//! Handles client events: writes, reads, commits and assignments.
+
+use std::sync::Arc;
+
+use client::event::PolledRecord;
+use client::event::TransactionEnd;
+use client::{ClientEvent, MessageId, Polled, SubmittedMessage, TopicPartition};
+
+use super::Checkers;
+use super::retries::first_message;
+use crate::checkers::evidence::resends::Reset;
+use crate::checkers::history::{FinalRead, Message, PartitionIndex};
+use crate::checkers::transactions::{Fate, Reader};
+
+/// The properties of a client process that the checkers need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientInfo {
+    /// Index among all client processes.
+    pub index: usize,
+    /// Index among the producers.
+    pub producer: Option<u32>,
+    /// True if the client writes in transactions.
+    pub transactional: bool,
+    /// True for `isolation.level=read_committed`.
+    pub reads_committed: bool,
+}
+
+const NOT_READ: FinalRead = FinalRead { start: 0, end: 0, complete: false };
+
+/// Returns the offsets and messages of the records that the scenario's producers wrote.
+fn messages(records: &[PolledRecord]) -> impl Iterator<Item = (i64, Message)> + Clone {
+    let known = records.iter().filter(|r| r.message.client != MessageId::FOREIGN);
+    known.map(|r| (r.offset, Message { client: r.message.client, number: r.message.number }))
+}
+
+impl Checkers {
+    /// Handles an event of a client.
+    #[inline(always)]
+    pub fn on_client_event(&mut self, client: ClientInfo, event: &ClientEvent) {
+        match event {
+            ClientEvent::BatchAcked { partition, base_offset, records } => {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                if client.transactional {
+                    self.transactions.written(client.index, at, *base_offset, records.len());
+                } else if let Some(producer) = client.producer {
+                    self.acked(partition, at, *base_offset, producer, records);
+                    self.positions.acked(producer, at, *base_offset, records, &self.history);
+                }
+            }
+            ClientEvent::MessagesMade { first, count, .. } => {
+                if let Some(producer) = client.producer {
+                    self.replicas.clock.created(producer, first + u64::from(*count));
+                }
+            }
+            ClientEvent::BatchSent { partition, node, records, .. } => {
+                let now = self.replicas.clock.now;
+                if let Some((producer, drops)) = client.producer.zip(self.replicas.drops_mut(partition)) {
+                    drops.sent(first_message(producer, records), *node, now);
+                }
+            }
+            ClientEvent::Polled(polled) => self.polled(client, polled),
+            _ => self.on_rare_client_event(client, event),
+        }
+    }
+
+    /// Handles the events that do not come with every batch or poll.
+    #[inline(never)]
+    fn on_rare_client_event(&mut self, client: ClientInfo, event: &ClientEvent) {
+        let now = self.replicas.clock.now;
+        self.record_owners_across_deletion();
+        if let Some(producer) = client.producer {
+            return self.on_producer_event(producer, event);
+        }
+        match event {
+            ClientEvent::TransactionBegan { transactional_id, number } => {
+                self.transactions.began(client.index, transactional_id, *number, now);
+                if let Some(group) = self.groups.group_of(client.index) {
+                    self.transactional_ids.entry(group.clone()).or_default().insert(transactional_id.clone());
+                }
+            }
+            ClientEvent::TransactionEnded { end, offsets, .. } => {
+                self.transaction_ended(client.index, *end, offsets)
+            }
+            ClientEvent::GroupJoined { group, generation, .. } => {
+                self.groups.on_joined(client.index, group, *generation);
+            }
+            ClientEvent::PartitionsAssigned { group, owned, outdated, .. } => {
+                self.groups.on_assignment(client.index, group, owned, outdated);
+                self.record_owners_across_deletion();
+            }
+            ClientEvent::PartitionsRevoked { group, partitions }
+            | ClientEvent::PartitionsLost { group, partitions } => {
+                self.groups.on_revoked(client.index, group, partitions);
+            }
+            ClientEvent::CommitUnanswered { group, offsets } => {
+                self.groups.on_commit_unacknowledged(client.index, group, offsets)
+            }
+            ClientEvent::PositionReset { partition, from, to, reason } => {
+                let reset = Reset { from: from.unwrap_or(*to), to: *to, reason: *reason, at: now };
+                self.position_reset(client, partition, reset);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_producer_event(&mut self, producer: u32, event: &ClientEvent) {
+        match event {
+            ClientEvent::ProducerIdentity { producer_id, .. } => {
+                _ = self.producer_ids.insert(*producer_id, producer)
+            }
+            ClientEvent::BatchRetried { partition, error, records } => {
+                self.retried(producer, partition, error, records)
+            }
+            ClientEvent::BatchFailed { topic, partition: Some(partition), records, .. } => {
+                let at = TopicPartition { topic: topic.clone(), partition: *partition };
+                if let Some(drops) = self.replicas.drops_mut(&at) {
+                    drops.failed(first_message(producer, records));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Records the exit of a client process. The outcome of its open transaction stays unknown.
+    pub fn on_client_exit(&mut self, index: usize) {
+        self.record_owners_across_deletion();
+        self.transactions.ended(index, Fate::Open);
+        self.groups.on_exit(index);
+        self.positions.on_exit(index);
+    }
+
+    fn transaction_ended(&mut self, index: usize, end: TransactionEnd, offsets: &[(TopicPartition, i64)]) {
+        let fate = match end {
+            TransactionEnd::Committed => Fate::Committed,
+            TransactionEnd::Aborted => Fate::Aborted,
+            TransactionEnd::Indefinite => Fate::Open,
+        };
+        if fate == Fate::Committed {
+            self.groups.transaction_committed(index, offsets);
+        }
+        self.transactions.ended(index, fate);
+        self.positions.transaction_ended(index, fate == Fate::Committed);
+    }
+
+    #[inline(never)]
+    fn acked(
+        &mut self,
+        partition: &TopicPartition,
+        at: PartitionIndex,
+        base: i64,
+        producer: u32,
+        records: &Arc<[SubmittedMessage]>,
+    ) {
+        if self.unchecked {
+            return;
+        }
+        let numbers = records.iter().map(|record| record.number as u32);
+        if let Some(drops) = self.replicas.drops_mut(partition) {
+            drops.acked(base, numbers.clone().map(|number| Message { client: producer, number }));
+        }
+        self.history.acked(at, base, producer, numbers);
+    }
+
+    #[inline(never)]
+    fn polled(&mut self, client: ClientInfo, polled: &Polled) {
+        let (topic, partition) = (&polled.partition.topic, polled.partition.partition);
+        let at = self.history.partition(topic, partition);
+        if !self.unchecked {
+            self.record_owners_across_deletion();
+            let deletion = self.deletions.get(topic);
+            // A record of a deleted topic says nothing about the log of the next topic of that name.
+            let is_current = |last: &&PolledRecord| {
+                let message = messages(std::slice::from_ref(*last)).next().map(|(_, message)| message);
+                deletion.is_none_or(|deletion| !deletion.may_have_held(partition, last.offset, message))
+            };
+            if let Some(last) = polled.records.last().filter(is_current) {
+                self.replicas.read(&polled.partition, last.offset + 1);
+            }
+            let transactions = &self.transactions;
+            // If a producer exited before the acknowledgement, the transaction of its record is unknown.
+            let unknown = !transactions.writes_to(topic);
+            let matters =
+                |offset| !client.reads_committed || transactions.is_committed(at, offset).unwrap_or(unknown);
+            self.positions.polled(client.index, at, &polled.records, &self.history, matters);
+        }
+        let reader = if client.reads_committed { Reader::Committed } else { Reader::Uncommitted };
+        let program = client.transactional.then_some(client.index);
+        if self.transactions.has_records() {
+            for record in &polled.records {
+                self.transactions.read(at, record.offset, reader, program);
+            }
+        }
+        if self.unchecked {
+            return;
+        }
+        self.history.read_all(at, messages(&polled.records));
+    }
+
+    /// Handles an event of the final reader.
+    pub fn on_final_reader_event(&mut self, event: &ClientEvent) {
+        match event {
+            ClientEvent::PositionReset { partition, to, .. } => {
+                let read = self.final_read_mut(partition);
+                (read.start, read.end) = (*to, *to);
+            }
+            ClientEvent::Polled(polled) => {
+                self.final_records(&polled.partition.topic, polled.partition.partition, &polled.records);
+                if let Some(last) = polled.records.last() {
+                    self.final_read_mut(&polled.partition).end = last.offset + 1;
+                }
+            }
+            ClientEvent::EndReached { partition, position } => {
+                let read = self.final_read_mut(partition);
+                (read.end, read.complete) = (*position, true);
+            }
+            _ => {}
+        }
+    }
+
+    fn final_records(&mut self, topic: &str, partition: i32, records: &[PolledRecord]) {
+        let at = self.history.partition(topic, partition);
+        if self.transactions.has_records() {
+            for record in records {
+                self.transactions.read(at, record.offset, Reader::Final, None);
+            }
+        }
+        self.history.record_final_reads(at, messages(records));
+    }
+
+    /// Records the contents of a partition as if the final reader had read them.
+    pub fn set_final_contents(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        records: &[PolledRecord],
+        read: FinalRead,
+    ) {
+        self.final_records(topic, partition, records);
+        self.final_reads.insert((topic.to_owned(), partition), read);
+    }
+
+    /// Excludes `acks=0` messages of running producers that may still be in flight.
+    pub fn exclude_in_flight(&mut self, is_running: impl Fn(&str) -> bool) {
+        let producers = &self.settings.producers;
+        self.history
+            .exclude_in_flight(|client| producers.get(client as usize).is_some_and(|p| is_running(&p.name)));
+    }
+
+    fn final_read_mut(&mut self, at: &TopicPartition) -> &mut FinalRead {
+        self.final_reads.entry((at.topic.to_string(), at.partition)).or_insert(NOT_READ)
+    }
+
+    /// Returns the progress of the final read in a partition.
+    pub fn final_read_progress(&self, topic: &str, partition: i32) -> Option<FinalRead> {
+        self.final_reads.get(&(topic.to_owned(), partition)).copied()
+    }
+
+    /// Marks a final read as incomplete because it stopped below the high watermark, even if the reader saw
+    /// an end.
+    pub fn mark_final_read_incomplete(&mut self, topic: &str, partition: i32) {
+        if let Some(read) = self.final_reads.get_mut(&(topic.to_owned(), partition)) {
+            read.complete = false;
+        }
+    }
+
+    /// Checks the history against the results of the final read.
+    pub fn check_history(&mut self) {
+        let reads = std::mem::take(&mut self.final_reads);
+        let read = |partition: (String, i32)| reads.get(&partition).copied().unwrap_or(NOT_READ);
+        for (at, offset) in self.transactions.aborted_records() {
+            self.history.aborted(at, offset);
+        }
+        self.history.check(|topic, partition| read((topic.to_owned(), partition)));
+        let history = &self.history;
+        self.transactions.check(history, |index| read(history.name(index)));
+        self.final_reads = reads;
+    }
+
+    /// Returns the acknowledged messages that the final read did not find.
+    pub fn lost_messages(&self) -> Vec<Message> {
+        let read = |topic: &str, partition| self.final_read_progress(topic, partition).unwrap_or(NOT_READ);
+        self.history.lost_messages(read)
+    }
+
+    /// Returns the numbers of lost and of duplicated messages of a producer.
+    pub fn lost_and_duplicated(&self, producer: u32) -> (u64, u64) {
+        (self.history.lost(producer), self.history.duplicated(producer))
+    }
+}

@@ -1,0 +1,151 @@
+//! Exemptions for what producers and consumers saw: lost messages, reused offsets, wrong order, positions that jump.
+
+use client::ResetReason;
+
+use super::PartitionView;
+use crate::checkers::ExemptionKind;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::evidence::drops::Dropped;
+use crate::checkers::evidence::resends::Reset;
+use crate::checkers::evidence::settings::Producer;
+use crate::checkers::history::Message;
+
+impl<'a> PartitionView<'a> {
+    /// Returns the settings of a message's producer, unless a transaction copied the message into this topic.
+    pub(super) fn producer(self, message: Message) -> Option<&'a Producer> {
+        self.checkers
+            .settings
+            .producers
+            .get(message.client as usize)
+            .filter(|producer| producer.topic == self.topic)
+    }
+
+    /// Exempts an acknowledged message that is gone. With `acks=0` it has no offset.
+    pub(super) fn lost_write(self, message: Message, offset: Option<i64>) -> Option<Exemption> {
+        let Some(offset) = offset else {
+            let producer = self
+                .producer(message)
+                .filter(|producer| producer.weak_acks == Some(ExemptionKind::AcksZero))?;
+            let name = &producer.name;
+            return Some(
+                ExemptionKind::AcksZero
+                    .because(format!("{name} sent it with acks=0, so no broker confirmed it.")),
+            );
+        };
+        let mut drops = self.drops().filter(|dropped| dropped.messages.contains(&(offset, message)));
+        let dropped =
+            drops.find_map(|dropped| self.dropped_message_exemption(dropped, offset, Some(message)));
+        dropped.or_else(|| self.missing_without_drop(offset, Some(message)))
+    }
+
+    pub(super) fn unreadable(self) -> Exemption {
+        let end = self.checkers.final_read_progress(self.topic, self.partition).map_or(0, |read| read.end);
+        ExemptionKind::Unreadable
+            .because(format!("The final read stopped at offset {end}, so the message may still be there."))
+    }
+
+    pub(super) fn reused_offset(self, offset: i64, messages: [Message; 2]) -> Option<Exemption> {
+        messages.into_iter().find_map(|message| self.record_gone(offset, Some(message)))
+    }
+
+    /// Exempts two acknowledged messages of one producer whose offsets are in the wrong order.
+    pub(super) fn wrong_order(self, records: [(Message, i64); 2]) -> Option<Exemption> {
+        // The older message has the higher offset: either it was dropped there, or it was appended after the newer one.
+        let (older, offset) = records[0].min(records[1]);
+        let overtaken = || {
+            let producer =
+                self.producer(older).filter(|producer| !producer.idempotent && producer.pipelined)?;
+            self.checkers.resends.was_retried(older).then(|| {
+                ExemptionKind::NotIdempotent.because(format!(
+                    "{} retried message {} without idempotence, with more than one request in flight.",
+                    producer.name, older.number
+                ))
+            })
+        };
+        self.record_gone(offset, Some(older)).or_else(overtaken)
+    }
+
+    /// Exempts a consumer that received `next` after `last`, and so skipped or repeated `offset`. `client` is the
+    /// consumer if its position can have been reset between the two.
+    pub(super) fn jump(self, client: Option<usize>, last: i64, next: i64, offset: i64) -> Option<Exemption> {
+        let resets = client
+            .zip(self.index())
+            .into_iter()
+            .flat_map(|(client, at)| self.checkers.resends.resets(client, at));
+        let mut resets =
+            resets.filter(|reset| (reset.from.min(reset.to)..reset.from.max(reset.to)).contains(&offset));
+        // A step back is explained by the last record that was read, a skip by the record that was skipped.
+        let missing = if next <= last { last } else { offset };
+        let aborted = || {
+            let outcome =
+                self.checkers.transactions.outcome(self.index()?, offset).filter(|_| next > last)?;
+            self.wrong_end(offset, &outcome)
+        };
+        (self.record_gone(missing, self.message_at(missing)))
+            .or_else(|| resets.find_map(|reset| self.reset_exemption(reset)))
+            .or_else(aborted)
+            .or_else(|| self.in_deleted_topic(last.min(next), None))
+            .or_else(|| self.corrupt_on_leader(last.min(next)))
+    }
+
+    fn reset_exemption(self, reset: &Reset) -> Option<Exemption> {
+        let Reset { from, to, reason, at } = *reset;
+        let moved =
+            format!("The consumer's position moved from {from} to {to} at {}", self.clock().format(at));
+        let dropped = self.committed_loss_at(from - 1).map(|loss| loss.and(&format!("{moved}.")));
+        let out_of_range =
+            || ExemptionKind::OutOfRange.because(format!("{moved}, after OFFSET_OUT_OF_RANGE."));
+        dropped.or_else(|| (reason == ResetReason::OutOfRange).then(out_of_range))
+    }
+
+    /// Returns why a record that a client saw at `offset` may no longer be there.
+    fn record_gone(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
+        let mut drops = self.drops().filter(|dropped| dropped.offsets.contains(&offset));
+        let dropped = drops.find_map(|dropped| self.dropped_message_exemption(dropped, offset, message));
+        dropped.or_else(|| self.missing_without_drop(offset, message))
+    }
+
+    fn dropped_message_exemption(
+        self,
+        dropped: &Dropped,
+        offset: i64,
+        message: Option<Message>,
+    ) -> Option<Exemption> {
+        if dropped.committed().contains(&offset) {
+            return self.drop_exemption(dropped, offset);
+        }
+        let message = message.filter(|message| dropped.messages.contains(&(offset, *message)))?;
+        let (producer, takeover) = (self.producer(message)?, &dropped.takeover);
+        producer.weak_acks.map(|acks| {
+            acks.because(format!(
+                "{} sent it with {acks}. Offset {offset} was never committed, and broker-{} led epoch {} without it.",
+                producer.name, takeover.leader, takeover.epoch
+            ))
+        })
+    }
+
+    fn missing_without_drop(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
+        let deleted = self.in_deleted_topic(offset, message);
+        deleted.or_else(|| self.corrupt_on_leader(offset)).or_else(|| self.missing_on_real_nodes(message))
+    }
+
+    /// Decides from what a client can observe on real nodes: its own settings, and the leaders in the
+    /// metadata.
+    fn missing_on_real_nodes(self, message: Option<Message>) -> Option<Exemption> {
+        let real_nodes = self.checkers.real_nodes.as_ref()?;
+        let weak_acks = message.and_then(|message| self.producer(message)).and_then(|producer| {
+            producer.weak_acks.map(|acks| acks.because(format!("{} sent it with {acks}.", producer.name)))
+        });
+        weak_acks
+            .or_else(|| real_nodes.power_loss(self.topic, self.partition, message, &self.checkers.settings))
+            .or_else(|| {
+                let seen = real_nodes.unclean_elections.get(&(self.topic.to_owned(), self.partition))?;
+                let at = self.clock().format(seen.at);
+                let evidence =
+                    format!("At {at}, the partition had a new leader that had not been in the ISR.");
+                message
+                    .is_none_or(|message| seen.follows(message))
+                    .then(|| ExemptionKind::UncleanElection.because(evidence))
+            })
+    }
+}

@@ -1,0 +1,103 @@
+//! Exemptions for transactions that are lost, torn, read although aborted, or never ended.
+
+use broker_core::coordinator::TRANSACTION_TOPIC;
+
+use super::PartitionView;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::suite::Checkers;
+use crate::checkers::transactions::{Fate, Outcome};
+use crate::checkers::{Checker, ExemptionKind};
+use crate::world::SimTime;
+
+impl Checkers {
+    fn transaction_log_loss(&self, id: &str, since: SimTime) -> Option<Exemption> {
+        self.coordinator_loss(TRANSACTION_TOPIC, id, |dropped| dropped.until.at >= since)
+    }
+}
+
+impl PartitionView<'_> {
+    pub(super) fn transaction(self, checker: Checker, offset: i64, outcome: &Outcome) -> Option<Exemption> {
+        let ended_by_another = || {
+            let commits = outcome.marker?.1;
+            let contradicts = match checker {
+                Checker::TornTransaction => !commits,
+                Checker::PrecommittedRead => commits,
+                _ => false,
+            };
+            self.shared_epoch(outcome).filter(|_| contradicts)
+        };
+        let deleted = || {
+            let deletion =
+                self.checkers.deletions.get(self.topic).filter(|deletion| outcome.began <= deletion.until.at);
+            deletion.and_then(|_| self.in_deleted_topic(offset, None))
+        };
+        ended_by_another().or_else(|| self.wrong_end(offset, outcome)).or_else(deleted)
+    }
+
+    /// Returns why the log may disagree with the program about the end of the record at `offset`.
+    pub(super) fn wrong_end(self, offset: i64, outcome: &Outcome) -> Option<Exemption> {
+        let marker = outcome.marker.map_or(i64::MAX, |(offset, _)| offset);
+        let contradicts = matches!(
+            (outcome.fate, outcome.marker),
+            (Fate::Aborted, Some((_, true))) | (Fate::Committed, Some((_, false)))
+        );
+        // The drop removed the record itself, or the marker that ended it.
+        let dropped = || {
+            self.committed_loss(|dropped| {
+                let committed = dropped.committed();
+                dropped.until.at >= outcome.began && offset < committed.end && committed.start <= marker
+            })
+        };
+        (self.shared_epoch(outcome).filter(|_| contradicts))
+            .or_else(dropped)
+            .or_else(|| self.marker_deleted(offset))
+            .or_else(|| self.checkers.transaction_log_loss(&outcome.id, outcome.since))
+            .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Exempts a transaction that has been open since `offset` and that no coordinator knows.
+    pub(super) fn hanging(self, producer_id: i64, offset: i64) -> Option<Exemption> {
+        let (checkers, settings) = (self.checkers, &self.checkers.settings);
+        let outcome = self.index().and_then(|at| checkers.transactions.outcome(at, offset));
+        let (began, since) =
+            outcome.as_ref().map_or_else(Default::default, |outcome| (outcome.began, outcome.since));
+        // Without verification, a leader accepts a batch that its producer has abandoned (KIP-890).
+        let late =
+            outcome.is_none() && settings.shared_transaction_epochs && !settings.verifies_transactions();
+        let unverified = late.then(|| {
+            ExemptionKind::VerificationDisabled.because(format!(
+                "The batch at offset {offset} was never acknowledged. The leader appended it without asking the coordinator whether its transaction was open."
+            ))
+        });
+        unverified
+            .or_else(|| self.marker_deleted(offset))
+            .or_else(|| {
+                self.committed_loss(|dropped| dropped.until.at >= began && offset < dropped.committed().end)
+            })
+            .or_else(|| checkers.transaction_log_loss(checkers.transactions.id_of(producer_id)?, since))
+            .or_else(|| self.corrupt_on_leader(offset))
+    }
+
+    /// Below `transaction.version` 2 a producer keeps its epoch, so a late request can end its next transaction.
+    fn shared_epoch(self, outcome: &Outcome) -> Option<Exemption> {
+        let (offset, commits) =
+            outcome.marker.filter(|_| self.checkers.settings.shared_transaction_epochs)?;
+        Some(ExemptionKind::SharedTransactionEpoch.because(format!(
+            "The marker at offset {offset} {} the record against the outcome of its transaction. Below transaction.version 2, a late request of {} can end its next transaction.",
+            if commits { "committed" } else { "aborted" },
+            outcome.id
+        )))
+    }
+
+    /// Returns the exemption for a record whose marker was compacted away before a replica had fetched it.
+    fn marker_deleted(self, offset: i64) -> Option<Exemption> {
+        let settings = &self.checkers.settings;
+        let out_of_isr_ms = self.checkers.out_of_isr.longest(self.topic, self.partition, Some(offset))?;
+        let retention = settings.marker_retention_ms(self.topic);
+        (out_of_isr_ms + settings.replica_lag_ms() >= retention).then(|| {
+            ExemptionKind::MarkersDeleted.because(format!(
+                "A replica had been out of the ISR for {out_of_isr_ms} ms when the others compacted offset {offset}, and delete.retention.ms is {retention}."
+            ))
+        })
+    }
+}

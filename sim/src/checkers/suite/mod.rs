@@ -1,0 +1,264 @@
+//! `Checkers` owns all checkers and the evidence, and decides for each finding whether it violates a
+//! guarantee.
+//!
+//! Nodes and clients are identified here by id or index (`ClientInfo`). Their names in the scenario, the
+//! statistics and the timeline belong to the observer (`sim/src/runner/observer.rs`).
+
+mod clients;
+mod describe;
+mod exemptions;
+mod faults;
+mod nodes;
+mod retries;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::evidence::deletions::Deletions;
+use super::evidence::min_isr_changes::MinIsrChanges;
+use super::evidence::out_of_isr::OutOfIsrIntervals;
+use super::evidence::readded::ReaddedReplicas;
+use super::evidence::real_nodes::RealNodeEvidence;
+use super::evidence::resends::Resends;
+use super::evidence::settings::Settings;
+use super::evidence::topology::Topology;
+use super::evidence::voters::Voters;
+use super::groups::Groups;
+use super::history::{FinalRead, History, PartitionIndex};
+use super::incarnations::Incarnations;
+use super::positions::Positions;
+use super::quorum::Quorum;
+use super::replicas::Replicas;
+use super::transactions::{OpenTransactions, Transactions};
+use super::{Checker, ExemptionKind, Violation};
+use crate::scenario::{ClientKind, Scenario};
+use crate::world::SimTime;
+pub use clients::ClientInfo;
+pub use nodes::Nodes;
+
+/// All violations of one checker with the same subject and cause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Finding {
+    /// The first occurrence.
+    pub violation: Violation,
+    /// The reason why the configuration does not rule this out; `None` if a guarantee is violated.
+    pub exemption_kind: Option<ExemptionKind>,
+    /// The events that justify the exemption of the first occurrence, as sentences.
+    pub evidence: Option<String>,
+    /// The time of the first occurrence.
+    pub at: SimTime,
+    /// The number of occurrences.
+    pub count: u64,
+}
+
+impl Finding {
+    /// Returns true if both findings have the same checker and subject, whatever their causes.
+    pub fn has_same_checker_and_subject(&self, other: &Finding) -> bool {
+        (self.violation.checker, &self.violation.subject)
+            == (other.violation.checker, &other.violation.subject)
+    }
+
+    /// Returns true if `name` in a scenario file refers to this finding. Files from release 0.1.0 use
+    /// `precommitted-read` for an aborted record that a `read_uncommitted` consumer read.
+    pub fn matches_name(&self, name: &str) -> bool {
+        let read_uncommitted = (self.violation.checker, self.exemption_kind)
+            == (Checker::AbortedRead, Some(ExemptionKind::ReadsUncommitted));
+        name == self.violation.checker.name() || read_uncommitted && name == Checker::PrecommittedRead.name()
+    }
+
+    /// Returns the finding's line in the timeline.
+    pub fn headline(&self) -> String {
+        let suffix = if self.exemption_kind.is_none() { ", guarantee broken" } else { "" };
+        format!("{} on {}{suffix}", self.violation.checker, self.violation.subject)
+    }
+}
+
+/// The checkers of a run, with their evidence and findings.
+#[derive(Clone)]
+pub struct Checkers {
+    history: History,
+    positions: Positions,
+    transactions: Transactions,
+    final_reads: BTreeMap<(String, i32), FinalRead>,
+    replicas: Replicas,
+    incarnations: Incarnations,
+    quorum: Quorum,
+    /// Partition ownership and committed offsets of consumer groups.
+    pub groups: Groups,
+    /// The settings that guarantees depend on.
+    pub settings: Settings,
+    topology: Topology,
+    resends: Resends,
+    deletions: Deletions,
+    voters: Voters,
+    out_of_isr: OutOfIsrIntervals,
+    min_isr_changes: MinIsrChanges,
+    readded: ReaddedReplicas,
+    /// The index of the producer that has each producer id.
+    producer_ids: SortedMap<i64, u32>,
+    /// The transactional ids of each group's members.
+    transactional_ids: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
+    /// Present only with real nodes, whose logs the checkers cannot see.
+    real_nodes: Option<RealNodeEvidence>,
+    /// The brokers that have started and are still opening their logs.
+    loading: SortedSet<i32>,
+    /// True while faults are chosen so that enough other nodes keep the data.
+    covered: bool,
+    pub findings: Vec<Finding>,
+    /// The process generation of the world at the last poll of the brokers' configuration.
+    polled_generation: Option<u64>,
+    /// Disables all checks, to measure the cost of the rest of a run.
+    unchecked: bool,
+}
+
+impl Checkers {
+    pub fn new(scenario: &Scenario) -> Checkers {
+        let mut history = History::default();
+        for (number, keys) in scenario.producer_keys().into_iter().enumerate() {
+            history.keys(number as u32, keys);
+        }
+        Checkers {
+            history,
+            positions: Positions::default(),
+            transactions: Transactions::new(scenario.clients.iter().filter_map(|c| match &c.kind {
+                ClientKind::Transactional { to, .. } => Some(to.to_string()),
+                _ => None,
+            })),
+            final_reads: BTreeMap::new(),
+            replicas: Replicas::default(),
+            incarnations: Incarnations::default(),
+            quorum: Quorum::default(),
+            groups: Groups::from_scenario(scenario),
+            settings: Settings::from_scenario(scenario),
+            topology: Topology::from_scenario(scenario),
+            resends: Resends::default(),
+            deletions: Deletions::default(),
+            voters: Voters::default(),
+            out_of_isr: OutOfIsrIntervals::default(),
+            min_isr_changes: MinIsrChanges::default(),
+            readded: ReaddedReplicas::default(),
+            producer_ids: SortedMap::new(),
+            transactional_ids: SortedMap::new(),
+            real_nodes: None,
+            loading: SortedSet::new(),
+            covered: false,
+            findings: Vec::new(),
+            polled_generation: None,
+            unchecked: false,
+        }
+    }
+
+    /// Sets the time that reports call 0.0 s.
+    pub fn set_origin(&mut self, origin: SimTime) {
+        self.replicas.clock.origin = origin;
+    }
+
+    /// Sets the time of the events that follow.
+    #[inline(always)]
+    pub fn set_time(&mut self, now: SimTime) {
+        self.replicas.clock.now = now;
+        self.groups.now = now;
+    }
+
+    /// Declares that the nodes are real ones. Exemptions then rely on what clients and the metadata show.
+    pub fn set_real_nodes(&mut self) {
+        self.real_nodes.get_or_insert_default();
+    }
+
+    /// Disables all checks. Intended only for benchmarks.
+    pub fn disable_checks(&mut self) {
+        self.unchecked = true;
+    }
+
+    /// Returns the index of a partition in the history, if it is known.
+    pub fn find(&self, topic: &str, partition: i32) -> Option<PartitionIndex> {
+        self.history.find(topic, partition)
+    }
+
+    /// Returns the topic of a partition in the history.
+    pub fn topic_of(&self, index: PartitionIndex) -> String {
+        self.history.name(index).0
+    }
+
+    /// Returns true if a topic of this name was ever deleted, which also deletes its groups' offsets.
+    pub fn was_deleted(&self, topic: &str) -> bool {
+        self.deletions.get(topic).is_some()
+    }
+
+    /// Returns the offsets in `from..to` that hold messages not known to be aborted.
+    pub fn messages_between(
+        &self,
+        at: PartitionIndex,
+        from: i64,
+        to: i64,
+    ) -> impl Iterator<Item = i64> + Clone + '_ {
+        let known = self.history.known_between(at, from, to);
+        known.filter(move |offset| self.transactions.is_committed(at, *offset) != Some(false))
+    }
+
+    /// Returns the index of a partition in the history, and adds the partition if it is new.
+    pub fn partition_index(&mut self, topic: &str, partition: i32) -> PartitionIndex {
+        self.history.partition(topic, partition)
+    }
+
+    /// Turns the violations detected since the last call into findings, and returns the index of the first
+    /// new finding. A violation that matches an existing finding only increments its count.
+    #[cold]
+    #[inline(never)]
+    pub fn collect_findings(&mut self, at: SimTime) -> usize {
+        let first_new = self.findings.len();
+        for anomaly in self.history.take_anomalies() {
+            let violation = self.history_violation(&anomaly);
+            self.add_violation(at, violation);
+        }
+        for finding in self.transactions.take() {
+            let violation = self.transaction_violation(&finding);
+            self.add_violation(at, violation);
+        }
+        let violations = self.replicas.take().into_iter().chain(self.quorum.take()).chain(self.groups.take());
+        for violation in violations.chain(self.positions.take()) {
+            self.add_violation(at, violation);
+        }
+        first_new
+    }
+
+    /// Returns true if a checker has a violation that `collect_findings` has not processed yet.
+    #[inline]
+    pub fn has_violations(&self) -> bool {
+        self.history.has_anomalies()
+            || self.transactions.has_violations()
+            || self.replicas.has_violations()
+            || self.quorum.has_violations()
+            || self.groups.has_violations()
+            || self.positions.has_violations()
+    }
+
+    fn add_violation(&mut self, at: SimTime, violation: Violation) {
+        let exemption = self.committed_too_early(&violation).or_else(|| self.exemption(&violation));
+        if let Some(expired) =
+            exemption.as_ref().filter(|exemption| exemption.kind == ExemptionKind::ProducerIdExpired)
+        {
+            self.accepted_after_expiry(&violation, expired);
+        }
+        let (exemption_kind, evidence) =
+            exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
+        // Records with different causes are different findings.
+        let is_same_finding = |f: &&mut Finding| {
+            (f.violation.checker, f.violation.cause, f.exemption_kind, &f.violation.subject)
+                == (violation.checker, violation.cause, exemption_kind, &violation.subject)
+        };
+        match self.findings.iter_mut().rfind(is_same_finding) {
+            Some(known) => known.count += 1,
+            None => self.findings.push(Finding { violation, exemption_kind, evidence, at, count: 1 }),
+        }
+    }
+
+    /// Reports the transactions that are open in a log although no coordinator will end them.
+    pub fn hanging(&mut self, at: SimTime, hanging: &OpenTransactions) {
+        for (partition, producer, since) in hanging.hanging() {
+            self.add_violation(at, describe::hanging(partition, *producer, *since));
+        }
+    }
+}

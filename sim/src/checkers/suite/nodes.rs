@@ -1,0 +1,319 @@
+//! Passes the events of nodes to the checkers and to the evidence.
+
+use std::sync::Arc;
+
+use broker_core::event::{Event, PartitionState, TopicPartition};
+use broker_core::metadata::MetadataImage;
+use broker_core::node::Node;
+use wire::sorted::SortedMap;
+
+use super::Checkers;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::evidence::min_isr_changes::MIN_ISR;
+use crate::checkers::quorum::flushed_before_counted::Voter;
+use crate::checkers::replicas::replication_quorum_superset::LeaderIsr;
+use crate::checkers::{Checker, ExemptionKind, Subject, Violation};
+use crate::world::{ProcId, World};
+
+/// A view of the scenario's nodes, by id.
+#[derive(Clone, Copy)]
+pub struct Nodes<'a> {
+    pub world: &'a World,
+    /// The process of each node.
+    pub procs: &'a SortedMap<i32, ProcId>,
+}
+
+impl<'a> Nodes<'a> {
+    /// Returns a node if it is running.
+    pub fn get(self, id: i32) -> Option<&'a Node> {
+        self.world.node(*self.procs.get(&id)?)
+    }
+
+    /// Returns the brokers whose running process is the registered one.
+    fn registered_and_running(self, image: &MetadataImage) -> Vec<i32> {
+        let is_running = |id: &i32| {
+            let registered = image.broker(*id).map(|known| known.incarnation_id);
+            registered.is_some() && registered == self.get(*id).and_then(Node::incarnation_id)
+        };
+        self.procs.keys().copied().filter(is_running).collect()
+    }
+}
+
+impl Checkers {
+    /// Tracks topic incarnations. Returns whether the event concerns a deleted topic, and the name of a topic
+    /// whose deletion it reveals.
+    pub fn track_incarnation(&mut self, id: i32, event: &Event) -> (bool, Option<Arc<str>>) {
+        let deleted = self.incarnations.on_event(id, event);
+        if let Some(topic) = &deleted {
+            self.on_topic_deleted(topic);
+        }
+        (self.is_of_deleted_topic(id, event), deleted)
+    }
+
+    /// Returns whether an event is about a replica of a deleted topic, and records appends to it.
+    #[inline(always)]
+    fn is_of_deleted_topic(&mut self, id: i32, event: &Event) -> bool {
+        let stale = self.incarnations.is_stale_event(id, event);
+        if stale && let Event::RecordsAppended { partition, log_end_offset, .. } = event {
+            self.deletions.appended(partition, *log_end_offset, self.replicas.clock.moment());
+        }
+        stale
+    }
+
+    /// Handles the deletion of a topic. A new topic of the same name may exist already.
+    fn on_topic_deleted(&mut self, topic: &Arc<str>) {
+        let ends = self.replicas.partitions(topic).iter().map(|partition| partition.highest_offset());
+        self.deletions.deleted(topic, ends, self.replicas.clock.moment());
+        self.replicas.topic_deleted(topic);
+        self.groups.topic_deleted(topic);
+        self.positions.topic_deleted(topic, &self.history);
+        self.transactions.topic_deleted(topic, &self.history);
+        self.history.topic_deleted(topic);
+        self.min_isr_changes.topic_deleted(topic);
+        self.settings.topic_deleted(topic);
+    }
+
+    /// Fast path for appends and high watermark changes, which only the replica invariants need. Returns true
+    /// if one of them is violated.
+    #[inline(always)]
+    pub fn on_replication_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) -> bool {
+        if !self.unchecked && !self.is_of_deleted_topic(id, event) {
+            self.poll_settings(nodes);
+            self.replicas.on_event(id, event);
+        }
+        self.replicas.has_violations()
+    }
+
+    /// Handles a node's event that does not concern a deleted topic.
+    pub fn on_node_event(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
+        self.poll_settings(nodes);
+        if !self.unchecked {
+            self.check(nodes, id, event);
+        }
+        match event {
+            Event::ConfigChanged { resource, name, value } => {
+                let topic = resource.strip_prefix("topic ");
+                let cluster_wide = (&**resource == "broker default").then_some("");
+                if let Some(target) = topic.or(cluster_wide).filter(|_| &**name == MIN_ISR) {
+                    self.min_isr_changes.changed(target, value.as_deref());
+                    self.polled_generation = None;
+                }
+                self.settings.changed(resource, name, value.as_deref(), self.replicas.written_topics());
+            }
+            Event::LogStartOffsetAdvanced { partition, to, .. } => {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                self.history.log_start(at, *to);
+                self.transactions.log_start(at, *to);
+            }
+            Event::LogCleaningBegan { partition, up_to: first_dirty }
+            | Event::LogCleaned { partition, first_dirty, .. } => {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                self.history.cleaned(at, *first_dirty);
+                let (now, at) = (nodes.world.now(), partition);
+                self.out_of_isr.on_cleaned(now, &at.topic, at.partition, id, *first_dirty);
+            }
+            Event::TransactionStateChanged { transactional_id, producer_id, .. } => {
+                self.transactions.producer(transactional_id, *producer_id);
+            }
+            Event::TransactionMarkerAppended { partition, producer_id, commit, offset, .. }
+                // A deposed leader that has not noticed yet appends markers that it will truncate later.
+                if !partition.topic.starts_with("__") && !self.replicas.is_deposed(id, partition) =>
+            {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                self.transactions.marker(at, *producer_id, *offset, *commit);
+            }
+            _ => {}
+        }
+    }
+
+    /// Passes an event to the invariants of replicas, of the quorum and of groups.
+    fn check(&mut self, nodes: Nodes<'_>, id: i32, event: &Event) {
+        if let Event::PartitionChanged { partition, after, .. } = event {
+            self.check_for_lost_metadata(partition, after);
+        }
+        self.replicas.on_event(id, event);
+        self.voters.on_event(id, event, self.replicas.clock.now);
+        self.quorum.on_event(id, event);
+        match event {
+            Event::Started { .. } => _ = self.loading.insert(id),
+            Event::BecameLeader { .. } => self.list_dropped_messages(),
+            Event::OffsetsCommitted { group, offsets } if self.replicas.is_deposed_coordinator(id, group) => {
+                self.groups.committed_late(group, offsets);
+            }
+            Event::MetadataCommitted { high_watermark } => {
+                self.metadata_committed(nodes, id, *high_watermark)
+            }
+            Event::BrokerRegistered { broker, broker_epoch, .. } => {
+                self.registered(nodes, id, *broker, *broker_epoch)
+            }
+            _ => self.groups.on_event(event),
+        }
+        for reset in self.groups.take_resets() {
+            let verb =
+                if reset.kind == ExemptionKind::OffsetsExpired { "expired" } else { "were reset or deleted" };
+            let event = format!("The committed offsets of {} {verb}", reset.topic);
+            self.reread(reset.group, reset.topic, reset.kind, &event);
+        }
+    }
+
+    /// Lists the messages that a takeover has just dropped, before their offsets are used again.
+    fn list_dropped_messages(&mut self) {
+        for at in self.replicas.take_new_drops() {
+            let index = self.history.find(&at.topic, at.partition);
+            if let Some((index, drops)) = index.zip(self.replicas.drops_mut(&at)) {
+                drops.attribute(|offsets| self.history.records_in(index, offsets));
+            }
+        }
+    }
+
+    /// Polls which brokers have applied changed settings. Once all have, only a restarted broker can be
+    /// outdated again.
+    #[inline]
+    fn poll_settings(&mut self, nodes: Nodes<'_>) {
+        if self.polled_generation == Some(nodes.world.process_generation()) && !self.config_change_pending() {
+            return;
+        }
+        self.poll_settings_slow(nodes);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn poll_settings_slow(&mut self, nodes: Nodes<'_>) {
+        self.polled_generation = Some(nodes.world.process_generation());
+        if self.min_isr_changes.has_changes() {
+            let running = nodes.procs.keys().filter_map(|id| Some((*id, nodes.get(*id)?)));
+            self.min_isr_changes.poll(nodes.world.now(), running);
+        }
+    }
+
+    /// Returns true while a configuration change is propagating, so that any step may change a broker's view
+    /// of it.
+    pub fn config_change_pending(&self) -> bool {
+        self.min_isr_changes.is_propagating()
+    }
+
+    /// Returns an exemption if the leader is committing under a `min.insync.replicas` that has since been
+    /// raised. An eligible replica may then lack the committed records, and a later loss of them has the same
+    /// cause.
+    pub(super) fn committed_too_early(&mut self, violation: &Violation) -> Option<Exemption> {
+        let Subject::Partition(topic, partition) = &violation.subject else { return None };
+        let eligible = violation.checker == Checker::LeaderCandidateCompleteness;
+        if !eligible && violation.checker != Checker::ReplicationQuorumSuperset {
+            return None;
+        }
+        let (leader, end) = self.replicas.leader_and_committed_end(topic, *partition)?;
+        if !self.min_isr_changes.is_outdated(topic, leader) {
+            return None;
+        }
+        if let Some(first) = violation.offset.filter(|_| eligible) {
+            self.min_isr_changes.raced(topic, *partition, first, end);
+        }
+        let evidence =
+            format!("The leader, broker-{leader}, had not applied the new min.insync.replicas yet.");
+        Some(ExemptionKind::MinIsrRaised.because(evidence))
+    }
+
+    /// Compares the quorum leader's high watermark with what the voters have flushed.
+    fn metadata_committed(&mut self, nodes: Nodes<'_>, id: i32, high_watermark: i64) {
+        let Some(raft) = nodes.get(id).map(|node| node.raft()).filter(|raft| raft.is_leader()) else {
+            return;
+        };
+        let voter = |id: i32| Voter {
+            id,
+            log: nodes.get(id).map(|node| (node.raft().log_end_offset(), node.raft().log().recovery_point())),
+        };
+        let voters: Vec<Voter> = raft.voters().ids().map(voter).collect();
+        if voters.len() == 1 {
+            self.voters.committed_alone(high_watermark);
+        }
+        self.quorum.leader_committed(id, high_watermark, &voters, raft.kraft_version() > 0);
+    }
+
+    fn registered(&mut self, nodes: Nodes<'_>, controller: i32, broker: i32, epoch: i64) {
+        let Some(image) = nodes.get(controller).map(|node| node.image()) else { return };
+        let is_current = image.broker(broker).is_some_and(|known| known.epoch == epoch);
+        if is_current && nodes.registered_and_running(image).contains(&broker) {
+            self.replicas.on_current_process_registered(broker);
+        }
+    }
+
+    /// Records the cluster's current features.
+    pub fn features(&mut self, image: &MetadataImage) {
+        let features = &image.features;
+        let now = self.replicas.clock.now;
+        self.settings.features(features.elr_enabled(), features.level("transaction.version"), now);
+        self.replicas.set_elr_enabled(features.elr_enabled());
+    }
+
+    /// Catches up with changes that the previous controller committed without emitting an event. Returns the
+    /// deleted topics.
+    pub fn controller_activated(&mut self, nodes: Nodes<'_>, image: &MetadataImage) -> Vec<Arc<str>> {
+        let topics = image.topics.iter().map(|topic| (&topic.name, topic.id));
+        let deleted = self.incarnations.refresh(topics);
+        deleted.iter().for_each(|topic| self.on_topic_deleted(topic));
+        self.settings.refresh(image, &self.replicas.written_topics().collect::<Vec<_>>());
+        for broker in nodes.registered_and_running(image) {
+            self.replicas.on_registered_without_event(broker);
+        }
+        deleted
+    }
+
+    /// Applies a partition's state from a new controller's image.
+    pub fn refresh_partition(&mut self, at: &TopicPartition, state: &PartitionState) {
+        self.check_for_lost_metadata(at, state);
+        let known =
+            self.replicas.partitions(&at.topic).get(at.partition as usize).and_then(|p| p.state.as_ref());
+        if let Some(before) = known.filter(|known| known.partition_epoch < state.partition_epoch).cloned() {
+            self.on_partition_change(self.replicas.clock.now, at, Some(&before), state);
+        }
+        self.replicas.refresh(at, state);
+    }
+
+    /// Compares the leaders' ISRs with the controller's if either has changed. Called after all events of a
+    /// step have been handled.
+    #[inline]
+    pub fn compare_isrs(&mut self, nodes: Nodes<'_>) -> bool {
+        self.poll_settings(nodes);
+        if !self.replicas.has_pending_comparisons() && self.loading.is_empty() {
+            return false;
+        }
+        self.compare_changed_isrs(nodes)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn compare_changed_isrs(&mut self, nodes: Nodes<'_>) -> bool {
+        self.finish_loading(nodes);
+        let incarnations = &self.incarnations;
+        self.replicas.compare(|broker, at| {
+            // The leader of a deleted topic is irrelevant to the new topic of that name, whose epochs
+            // restart.
+            if !incarnations.is_current(broker, at) {
+                return None;
+            }
+            let view = nodes.get(broker)?.replicas()?.partition(&at.topic, at.partition)?;
+            let isr = view.isr_state?;
+            let mut maximal: Vec<i32> = view.followers.iter().map(|f| f.id).chain([broker]).collect();
+            maximal.retain(|id| isr.maximal_contains(*id));
+            Some(LeaderIsr {
+                leader_epoch: view.leader_epoch,
+                committed: isr.committed.to_vec(),
+                maximal,
+                pending: isr.pending.is_some(),
+                min_isr: view.effective_min_isr,
+            })
+        });
+        true
+    }
+
+    /// Checks the brokers that have finished loading for missing logs.
+    fn finish_loading(&mut self, nodes: Nodes<'_>) {
+        let is_loading =
+            |id: i32| nodes.get(id).is_none_or(|node| node.replicas().is_some_and(|r| r.is_loading()));
+        let loaded: Vec<i32> = self.loading.iter().copied().filter(|id| !is_loading(*id)).collect();
+        for id in loaded {
+            self.loading.remove(&id);
+            self.replicas.logs_loaded(id);
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Collects the evidence that clients provide: retries, records of commands, and resets of positions.
+
+use std::sync::Arc;
+
+use client::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
+
+use super::{Checkers, ClientInfo};
+use crate::checkers::evidence::Exemption;
+use crate::checkers::evidence::resends::{Reset, Unrecognized};
+use crate::checkers::history::Message;
+use crate::checkers::{Detail, ExemptionKind, Subject, Violation};
+
+/// Returns the first message of a batch.
+pub(super) fn first_message(producer: u32, records: &[SubmittedMessage]) -> Message {
+    Message { client: producer, number: records.first().map_or(0, |record| record.number as u32) }
+}
+
+impl Checkers {
+    /// Records a retry. After OUT_OF_ORDER_SEQUENCE_NUMBER an idempotent producer starts a new epoch and sends all
+    /// unacknowledged batches again (`TransactionManager.canRetry`), whether or not they are in the log.
+    #[inline(never)]
+    pub(super) fn retried(
+        &mut self,
+        producer: u32,
+        partition: &TopicPartition,
+        error: &str,
+        records: &[SubmittedMessage],
+    ) {
+        self.resends.retried(producer, records.iter().map(|record| record.number as u32));
+        if error != "OUT_OF_ORDER_SEQUENCE_NUMBER" {
+            return;
+        }
+        let first = first_message(producer, records);
+        let at = self.history.partition(&partition.topic, partition.partition);
+        let clock = &self.replicas.clock;
+        // A restarted broker knows only the last batch of each producer (`scenarios/anomalies/A52.json`).
+        let state = self.replicas.partitions(&partition.topic).get(partition.partition as usize);
+        let restarted = state.and_then(|state| state.evidence.as_ref()?.restarted_leader.clone());
+        if let Some((broker, until)) = restarted.filter(|(_, closed)| closed.follows(first)) {
+            let exemption = ExemptionKind::LastBatchOnly.because(format!(
+                "The batch was unacknowledged when broker-{broker} went down at {}. After its restart it led the partition, and the retry got OUT_OF_ORDER_SEQUENCE_NUMBER at {}.",
+                clock.format(until.at),
+                clock.format(clock.now)
+            ));
+            self.resends.add_unrecognized(Unrecognized { partition: at, first, until, exemption });
+        }
+        if let Some(exemption) = self.view(&partition.topic, partition.partition).producer_expired(producer) {
+            self.resends.add_unrecognized(Unrecognized {
+                partition: at,
+                first,
+                until: clock.moment(),
+                exemption,
+            });
+        }
+    }
+
+    /// Records that a leader appended a batch out of sequence, because the producer's state had expired.
+    pub(super) fn accepted_after_expiry(&mut self, violation: &Violation, exemption: &Exemption) {
+        let (Subject::Partition(topic, partition), Detail::Batch { producer_id, .. }) =
+            (&violation.subject, &violation.detail)
+        else {
+            return;
+        };
+        let Some(&client) = self.producer_ids.get(producer_id) else { return };
+        self.resends.add_unrecognized(Unrecognized {
+            partition: self.history.partition(topic, *partition),
+            // The batch does not say which messages it has. Only those that were retried can be duplicates.
+            first: Message { client, number: 0 },
+            until: self.replicas.clock.moment(),
+            exemption: exemption.clone(),
+        });
+    }
+
+    /// Records the offsets that a command's producer wrote.
+    pub fn on_command_event(&mut self, event: &ClientEvent) {
+        match event {
+            ClientEvent::BatchAcked { partition, base_offset, records } if *base_offset >= 0 => {
+                let at = self.history.partition(&partition.topic, partition.partition);
+                self.resends.acked_to_command(at, *base_offset..base_offset + records.len() as i64);
+            }
+            ClientEvent::BatchAcked { partition: TopicPartition { topic, .. }, .. }
+            | ClientEvent::BatchFailed { topic, fate: client::FailureOutcome::Indefinite, .. } => {
+                self.resends.sent_by_command_without_offsets(topic)
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn position_reset(&mut self, client: ClientInfo, partition: &TopicPartition, reset: Reset) {
+        let at = self.history.partition(&partition.topic, partition.partition);
+        if reset.reason == ResetReason::Committed {
+            self.groups.resumed(client.index, partition, reset.to);
+        }
+        if matches!(reset.reason, ResetReason::Start | ResetReason::Committed) {
+            return self.positions.set(client.index, at);
+        }
+        self.groups.allow_rewind(client.index, partition);
+        self.resends.reset(client.index, at, reset);
+        let went_back = reset.reason == ResetReason::OutOfRange && reset.to < reset.from;
+        if let Some(group) = self.groups.group_of(client.index).filter(|_| went_back).cloned() {
+            let event =
+                format!("A member's position in {partition} was out of range and moved back to {}", reset.to);
+            self.reread(group, partition.topic.clone(), ExemptionKind::OutOfRange, &event);
+        }
+    }
+
+    /// Records the groups in which two members consume one partition because its topic was deleted and created again.
+    #[inline]
+    pub(super) fn record_owners_across_deletion(&mut self) {
+        if self.deletions.is_empty() {
+            return;
+        }
+        for (group, topic) in self.groups.owned_across_deletion() {
+            let event = format!(
+                "One member kept a partition of the deleted topic {topic}, and another one owned it in the new topic"
+            );
+            self.reread(group, topic, ExemptionKind::TopicDeleted, &event);
+        }
+    }
+
+    /// Records an event after which a group can consume the existing messages of a topic again.
+    pub(super) fn reread(&mut self, group: Arc<str>, topic: Arc<str>, kind: ExemptionKind, event: &str) {
+        let clock = &self.replicas.clock;
+        let exemption = kind.because(format!("{event} (group {group}, at {}).", clock.format(clock.now)));
+        self.resends.reread(group, topic, clock.moment(), exemption);
+    }
+}

@@ -1,0 +1,53 @@
+//! Diagnostics for invalid scenarios and histories. They show the source line, a caret, what was expected,
+//! and a remedy.
+
+use std::fmt;
+use std::ops::Range;
+
+use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
+
+/// An error in a source text, with its span and optional help.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Diagnostic {
+    /// Byte range of the offending text.
+    pub span: Range<usize>,
+    /// Message that says what was found and what was expected.
+    pub text: String,
+    /// A remedy, or the most similar valid word.
+    pub help: Option<String>,
+}
+
+impl Diagnostic {
+    /// Creates a diagnostic without help.
+    pub fn new(span: Range<usize>, text: impl Into<String>) -> Diagnostic {
+        Diagnostic { span, text: text.into(), help: None }
+    }
+
+    /// Adds a help text.
+    pub fn help(mut self, help: impl Into<String>) -> Diagnostic {
+        self.help = Some(help.into());
+        self
+    }
+
+    /// Renders the diagnostic for a terminal: `file:line:column`, the source line, and a caret under the
+    /// offending value.
+    pub fn render(&self, file: &str, source: &str, color: bool) -> String {
+        let end = self.span.end.min(source.len());
+        let start = self.span.start.min(end);
+        let snippet = Snippet::source(source)
+            .path(file)
+            .annotation(AnnotationKind::Primary.span(start..end.max(start)).label(""));
+        let mut group = Level::ERROR.primary_title(self.text.as_str()).element(snippet);
+        if let Some(help) = &self.help {
+            group = group.element(Level::HELP.message(help.as_str()));
+        }
+        let renderer = if color { Renderer::styled() } else { Renderer::plain() };
+        renderer.render(&[group])
+    }
+}
+
+impl fmt::Display for Diagnostic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}

@@ -1,0 +1,362 @@
+//! The liveness phase of a generated scenario: all faults are healed, and the clients must then make
+//! progress.
+//!
+//! After its last step, a run normally waits for the cluster to settle without its producers. That would miss
+//! a client that is stuck although all nodes are healthy, or a group that never becomes stable. Each
+//! generated scenario therefore gets further steps, which are produced while it runs:
+//!
+//! 1. All faults end, all nodes run, and admin and hostile clients stop.
+//! 2. Every partition has a leader.
+//! 3. Every group becomes stable, and every producer gets acknowledgements.
+//! 4. The producers stop, and every group reads and commits all records.
+//! 5. Some scenarios then idle for many minutes, during which groups must stay stable. The producers restart,
+//!    and 3 and 4 are repeated. Only this exercises Kafka's slow timers: those for rebalances, idle
+//!    connections, metadata age, retention and producer ids.
+//!
+//! [`LivenessBounds`] sets the deadlines and [`exemption`] the exemptions. These are ordinary steps, so the
+//! saved scenario file expects the same of any other build.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde_json::{Value, json};
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::GeneratedScenario;
+use super::bounds::LivenessBounds;
+use super::excuse::{self, LivenessExemption, Subject};
+use crate::runner::ScenarioRunner;
+use crate::runner::evaluate::View;
+use crate::runner::group_history::GroupHistory;
+use crate::runner::script::Script;
+use crate::runner::view::SimView;
+use crate::scenario::{ClientKind, Duration, parse_step};
+use crate::world::{ProcState, SimTime, World};
+
+/// Deadline for all partitions to have a leader. A longer outage is diagnosed at the end of the run.
+const LEADER_DEADLINE: Duration = Duration(10 * MINUTE);
+/// Maximum wait of one step, in nanoseconds. Exemptions are checked after each such wait, so an exempt client
+/// does not hold up the run for hours.
+const MAX_STEP_WAIT: u64 = 10 * MINUTE;
+const MINUTE: u64 = 60_000_000_000;
+/// Maximum number of rounds in which halted nodes are restarted and given a minute to come up.
+const MAX_RESTART_ROUNDS: usize = 8;
+
+/// The next stage of the liveness phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Heal,
+    Nodes { round: usize },
+    Leaders,
+    Progress,
+    StopProducers,
+    CaughtUp,
+    Idle,
+    RestartProducers,
+    Done,
+}
+
+/// A queued step, with the subject of its expectation.
+#[derive(Clone, Debug)]
+struct PendingStep {
+    step: Value,
+    subject: Option<Subject>,
+    /// The part of the deadline that remains after this step's wait, in nanoseconds.
+    remaining: u64,
+}
+
+impl PendingStep {
+    fn expecting(condition: &Value, within: Duration, subject: Subject) -> PendingStep {
+        let wait = within.0.min(MAX_STEP_WAIT);
+        let step = json!({ "expect": condition, "within": Duration(wait).to_string() });
+        PendingStep { step, subject: Some(subject), remaining: within.0 - wait }
+    }
+}
+
+/// The executed steps in scenario file syntax. They are shared so that they survive a crash of the run.
+#[derive(Clone, Debug, Default)]
+pub struct ExecutedSteps(Arc<Mutex<Vec<Value>>>);
+
+impl ExecutedSteps {
+    pub fn steps(&self) -> MutexGuard<'_, Vec<Value>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Generates the final steps of a scenario while it runs.
+#[derive(Clone, Debug)]
+pub struct LivenessPhase {
+    /// The number of steps that the file had originally.
+    initial_steps: usize,
+    stage: Stage,
+    /// True if an idle period is still to come.
+    idle: bool,
+    /// The producers that were stopped.
+    stopped_producers: Vec<String>,
+    queue: VecDeque<PendingStep>,
+    written: ExecutedSteps,
+    /// The last step, with its start time.
+    last: Option<(PendingStep, SimTime)>,
+    /// The kinds of exemption ([`LivenessExemption::kind`]) by which an expectation was waived.
+    pub waived: SortedSet<&'static str>,
+    /// The largest number of replicas on one broker at the end of the run, internal topics included.
+    pub partitions_per_broker: usize,
+}
+
+impl LivenessPhase {
+    /// Creates the phase for a generated scenario. Its steps are appended to `written`.
+    pub fn new(generated: &GeneratedScenario, written: ExecutedSteps) -> LivenessPhase {
+        LivenessPhase {
+            initial_steps: generated.scenario.steps.len(),
+            stage: Stage::Heal,
+            idle: generated.idle_period,
+            stopped_producers: Vec::new(),
+            queue: VecDeque::new(),
+            written,
+            last: None,
+            waived: SortedSet::new(),
+            partitions_per_broker: 0,
+        }
+    }
+
+    fn add(&mut self, step: Value) {
+        self.queue.push_back(PendingStep { step, subject: None, remaining: 0 });
+    }
+
+    fn expect(&mut self, condition: Value, within: Duration, subject: Subject) {
+        self.queue.push_back(PendingStep::expecting(&condition, within, subject));
+    }
+
+    /// Queues the steps of the current stage and advances to the next one.
+    fn advance(&mut self, view: &SimView<'_>) {
+        self.stage = match self.stage {
+            Stage::Heal => self.heal(view),
+            Stage::Nodes { round } => self.restart_nodes(view, round),
+            Stage::Leaders => self.expect_leaders(view),
+            Stage::Progress => self.expect_progress(view),
+            Stage::StopProducers => self.stop_producers(view),
+            Stage::CaughtUp => self.expect_caught_up(view),
+            Stage::Idle => self.idle(view),
+            Stage::RestartProducers => self.restart_producers(),
+            Stage::Done => Stage::Done,
+        };
+    }
+
+    fn heal(&mut self, view: &SimView<'_>) -> Stage {
+        self.add(json!({ "heal": "everything" }));
+        let nodes = view.runner.scenario.cluster.nodes.iter().map(|node| node.name.clone());
+        for name in nodes {
+            let Some(proc) = view.world.proc(&name) else { continue };
+            match view.world.state(proc) {
+                ProcState::Down | ProcState::Halted => self.add(json!({ "start": name })),
+                ProcState::Paused => self.add(json!({ "resume": name })),
+                // An offline log directory comes back only with a new process.
+                _ if view.world.node(proc).is_some_and(|node| node.has_offline_log_dir()) => {
+                    self.add(json!({ "kill": name }));
+                    self.add(json!({ "start": name }));
+                }
+                _ => {}
+            }
+        }
+        for client in &view.runner.scenario.clients {
+            let is_disruptive = matches!(client.kind, ClientKind::Admin { .. } | ClientKind::Hostile { .. });
+            for name in client.processes() {
+                match view.world.proc(&name).map(|proc| view.world.state(proc)) {
+                    Some(ProcState::Paused) => self.add(json!({ "resume": name })),
+                    Some(ProcState::Running) if is_disruptive => self.add(json!({ "stop": name })),
+                    _ => {}
+                }
+            }
+        }
+        Stage::Nodes { round: 0 }
+    }
+
+    /// Restarts halted nodes as a supervisor would, for example one that could not register in time.
+    fn restart_nodes(&mut self, view: &SimView<'_>, round: usize) -> Stage {
+        let names = view.runner.scenario.cluster.nodes.iter().map(|node| &node.name);
+        let missing: Vec<&String> = names.filter(|name| view.node_state(name) != "running").collect();
+        if missing.is_empty() {
+            return Stage::Leaders;
+        }
+        if round == MAX_RESTART_ROUNDS {
+            self.waived.extend(LivenessExemption::DeferredToFinalChecks.kind());
+            return Stage::Done;
+        }
+        let has_ended =
+            |name: &str| view.world.proc(name).is_some_and(|p| view.world.state(p) == ProcState::Halted);
+        if missing.iter().any(|name| has_ended(name)) {
+            self.add(json!({ "wait": format!("{}s", 1 << round) }));
+        }
+        for name in missing.iter().filter(|name| has_ended(name)) {
+            self.add(json!({ "start": name }));
+        }
+        for name in missing {
+            self.expect(json!({ "node": name, "state": "running" }), Duration(MINUTE), Subject::Cluster);
+        }
+        Stage::Nodes { round: round + 1 }
+    }
+
+    fn expect_leaders(&mut self, view: &SimView<'_>) -> Stage {
+        let partitions = view.runner.observer.cluster.partitions.iter();
+        let without = partitions.filter(|(_, state)| state.leader < 0).map(|((topic, _), _)| topic);
+        for topic in without.collect::<SortedSet<_>>() {
+            let has_leader = json!({ "topic": topic, "leader": { "not": "none" } });
+            self.expect(has_leader, LEADER_DEADLINE, Subject::Cluster);
+        }
+        Stage::Progress
+    }
+
+    fn expect_progress(&mut self, view: &SimView<'_>) -> Stage {
+        let bounds = LivenessBounds::of(view.runner);
+        for client in &view.runner.scenario.clients {
+            let subject = Subject::Producer(client.name.clone());
+            if matches!(client.kind, ClientKind::Producer { .. })
+                && excuse::find_in_advance(&subject, view).is_none()
+            {
+                let progress = json!({ "at_least": "1/s", "over": "1s" });
+                let progress = json!({ "client": client.name, "acked_rate": progress });
+                self.expect(progress, bounds.for_producer(client), subject);
+            }
+        }
+        for group in excuse::groups(view) {
+            let subject = Subject::Group(group.clone());
+            if excuse::find_in_advance(&subject, view).is_none() {
+                let stable = json!({ "group": group, "state": "Stable" });
+                self.expect(stable, bounds.for_stable_group(&group), subject);
+            }
+        }
+        Stage::StopProducers
+    }
+
+    fn stop_producers(&mut self, view: &SimView<'_>) -> Stage {
+        for client in &view.runner.scenario.clients {
+            let is_running = |name: &String| excuse::is_running(view, name);
+            if matches!(client.kind, ClientKind::Producer { .. }) && client.processes().iter().any(is_running)
+            {
+                self.add(json!({ "stop": client.name }));
+                self.stopped_producers.push(client.name.clone());
+            }
+        }
+        Stage::CaughtUp
+    }
+
+    fn expect_caught_up(&mut self, view: &SimView<'_>) -> Stage {
+        let bounds = LivenessBounds::of(view.runner);
+        for group in excuse::groups(view) {
+            let subject = Subject::Lag(group.clone());
+            if excuse::find_in_advance(&subject, view).is_none() {
+                let lag = view.group(&group).ok().and_then(|group| group.lag).unwrap_or(0);
+                let read = json!({ "group": group, "lag": { "at_most": excuse::allowed_lag(&group, view) } });
+                self.expect(read, bounds.for_lag(&group, lag), subject);
+            }
+        }
+        for client in &view.runner.scenario.clients {
+            let subject = Subject::Commits(client.name.clone());
+            if let ClientKind::Consumer { group: Some(group), topics, .. } = &client.kind
+                && topics.is_empty()
+                && excuse::find_in_advance(&subject, view).is_none()
+            {
+                self.expect(
+                    json!({ "group": group, "committed": { "at_least": 1 } }),
+                    bounds.for_committer(client),
+                    subject,
+                );
+            }
+        }
+        if std::mem::take(&mut self.idle) { Stage::Idle } else { Stage::Done }
+    }
+
+    fn idle(&mut self, view: &SimView<'_>) -> Stage {
+        let (bounds, groups) = (LivenessBounds::of(view.runner), excuse::groups(view));
+        let quiet_after = groups.iter().map(|group| bounds.until_quiet(group).0).max();
+        self.add(json!({ "wait": Duration(quiet_after.unwrap_or(MAX_STEP_WAIT)).to_string() }));
+        for group in groups {
+            let subject = Subject::StaysStable(group.clone());
+            if excuse::find_in_advance(&subject, view).is_none() {
+                let stable = json!({ "group": group, "state": "Stable" });
+                let step = json!({ "expect": stable, "for": bounds.for_rebalance(&group).to_string() });
+                self.queue.push_back(PendingStep { step, subject: Some(subject), remaining: 0 });
+            }
+        }
+        Stage::RestartProducers
+    }
+
+    fn restart_producers(&mut self) -> Stage {
+        for name in std::mem::take(&mut self.stopped_producers) {
+            self.add(json!({ "start": name }));
+        }
+        Stage::Nodes { round: 0 }
+    }
+}
+
+/// Returns whether all partitions without a leader need an unclean election.
+fn only_damaged_lack_leaders(view: &SimView<'_>) -> bool {
+    let damage = view.runner.damage(view);
+    view.runner
+        .observer
+        .cluster
+        .partitions
+        .iter()
+        .all(|(key, state)| state.leader >= 0 || damage.leaderless.contains(key))
+}
+
+impl Script for LivenessPhase {
+    fn before_run(&mut self, runner: &mut ScenarioRunner) {
+        runner.observer.group_history = Some(Box::new(GroupHistory::new(&runner.scenario)));
+    }
+
+    fn after_run(&mut self, runner: &ScenarioRunner, world: &World) {
+        let mut replicas: SortedMap<i32, usize> = SortedMap::new();
+        for broker in runner.observer.cluster.partitions.values().flat_map(|state| &state.replicas) {
+            *replicas.entry(*broker).or_default() += 1;
+        }
+        self.partitions_per_broker = replicas.values().copied().max().unwrap_or(0);
+        if !runner.damaged(&SimView { runner, world }).is_empty() {
+            self.waived.extend(LivenessExemption::Damaged.kind());
+        }
+    }
+
+    fn add_steps(&mut self, runner: &mut ScenarioRunner, world: &World) -> bool {
+        while self.queue.is_empty() && self.stage != Stage::Done {
+            self.advance(&SimView { runner, world });
+        }
+        let Some(next) = self.queue.pop_front() else { return false };
+        let index = self.initial_steps + self.written.steps().len();
+        let step = parse_step(&runner.scenario, index, &next.step, &SortedSet::new());
+        runner.add_step(step.unwrap_or_else(|problem| panic!("{}: {problem}", next.step)));
+        self.written.steps().push(next.step.clone());
+        self.last = Some((next, world.now()));
+        true
+    }
+
+    /// If the failed step is exempt, replaces it in the file by a wait of the same length.
+    fn tolerates_failure(&mut self, runner: &ScenarioRunner, world: &World) -> bool {
+        let Some((PendingStep { step, subject: Some(subject), remaining }, since)) = self.last.take() else {
+            return false;
+        };
+        let view = SimView { runner, world };
+        // Clients that do not depend on a damaged partition are still checked.
+        let only_damage =
+            subject == Subject::Cluster && self.stage == Stage::Progress && only_damaged_lack_leaders(&view);
+        let exemption =
+            if only_damage { Some(LivenessExemption::Damaged) } else { excuse::find(&subject, &view) };
+        // While nodes are being restarted, a failed step waives nothing: they are checked again.
+        let restarts = matches!(self.stage, Stage::Nodes { round } if round > 0);
+        self.waived.extend(exemption.filter(|_| !restarts).and_then(LivenessExemption::kind));
+        if exemption.is_none() {
+            if remaining == 0 {
+                return false;
+            }
+            self.queue.push_front(PendingStep::expecting(&step["expect"], Duration(remaining), subject));
+        } else if subject == Subject::Cluster {
+            self.queue.clear();
+            if !restarts && !only_damage {
+                self.stage = Stage::Done;
+            }
+        }
+        let passed = Duration(world.now().since(since).0);
+        *self.written.steps().last_mut().expect("the failed step was recorded when it started") =
+            json!({ "wait": passed.to_string() });
+        true
+    }
+}

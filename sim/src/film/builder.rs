@@ -1,0 +1,325 @@
+//! Builds a film from the events of a run in progress.
+
+use std::sync::Arc;
+
+use broker_core::event::{BatchMark, Event};
+use client::{ClientEvent, Polled, TopicPartition};
+use reports::{Tone, VerbKind};
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::fact::{Fact, FactKind};
+use super::messages::Messages;
+use super::{Fate, Film};
+use crate::checkers::Subject;
+use crate::checkers::history::Message as Known;
+use crate::world::{SimEvent, SimEventKind, World};
+
+/// An event with the identity of its process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProcessEvent<'a> {
+    pub sim_event: &'a SimEvent,
+    pub proc: u32,
+    /// The node id, if the process is a node.
+    pub node: Option<i32>,
+    /// The producer index, if the process is a producer.
+    pub producer: Option<u32>,
+    /// True for the final reader, which belongs to the checkers.
+    pub reader: bool,
+}
+
+/// A film under construction.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FilmBuilder {
+    /// True if the contents of frames are kept.
+    pub keeps_bytes: bool,
+    pub(super) film: Film,
+    pub(super) messages: Messages,
+    partition_indexes: SortedMap<TopicPartition, u32>,
+    /// The process of each node id.
+    pub(super) nodes: SortedMap<i32, u32>,
+    /// The process of each producer index.
+    producers: SortedMap<u32, u32>,
+    /// The partitions that each consumer process owns.
+    owned: SortedMap<u32, SortedSet<u32>>,
+    /// The process, frame and name of the current event.
+    current_event: (Option<u32>, Option<u32>, &'static str),
+    /// The process that last created messages, and the number of its first message whose original is not
+    /// known yet.
+    next_copy: (u32, u64),
+    /// The fact to which the next line of the timeline belongs.
+    open_fact: Option<usize>,
+    /// The verb of the next step in the timeline.
+    verb: Option<VerbKind>,
+}
+
+impl FilmBuilder {
+    /// Records the relevant parts of an event.
+    pub fn on_event(&mut self, input: ProcessEvent<'_>) {
+        let ProcessEvent { sim_event, proc, node, producer, reader } = input;
+        let at = sim_event.at;
+        self.open_fact = None;
+        self.current_event = (Some(proc), sim_event.frame, "");
+        if let Some(producer) = producer {
+            self.producers.insert(producer, proc);
+        }
+        if let Some(node) = node {
+            self.nodes.insert(node, proc);
+        }
+        let kind = match &sim_event.kind {
+            SimEventKind::Node(event) => {
+                self.current_event.2 = event.into();
+                if self.record_log_event(at.0 as i64, i64::from(proc), event) {
+                    return;
+                }
+                FactKind::from_node_event(event, |partition| self.partition_index(partition))
+            }
+            SimEventKind::Client(event) => {
+                self.current_event.2 = event.into();
+                self.on_client_event(at.0, proc, event, reader)
+            }
+            SimEventKind::Proc(event) if !reader => Some(FactKind::Process(event.clone())),
+            SimEventKind::Disk(_) | SimEventKind::BitFlipped { .. } => Some(FactKind::Disk),
+            SimEventKind::Clock(_) => Some(FactKind::Clock),
+            _ => None,
+        };
+        if let Some(kind) = kind {
+            self.open_fact = Some(self.film.facts.len());
+            self.film.facts.push(Fact { frame: sim_event.frame, ..Fact::new(at, Some(proc), kind) });
+        }
+    }
+
+    /// Returns the index of a partition, and adds it if it is new. Partitions of internal topics have none.
+    pub(super) fn partition_index(&mut self, partition: &TopicPartition) -> Option<u32> {
+        if let Some(partition_index) = self.partition_indexes.get(partition) {
+            return Some(*partition_index);
+        }
+        if partition.topic.starts_with("__") {
+            return None;
+        }
+        let partition_index = self.film.partitions.len() as u32;
+        self.film.partitions.push(partition.clone());
+        self.partition_indexes.insert(partition.clone(), partition_index);
+        Some(partition_index)
+    }
+
+    fn group(&mut self, group: &Arc<str>) -> i64 {
+        let groups = &mut self.film.groups;
+        let known = groups.iter().position(|known| known == group);
+        known.unwrap_or_else(|| {
+            groups.push(group.clone());
+            groups.len() - 1
+        }) as i64
+    }
+
+    /// Records the high-volume events of logs in the tables. Returns true if the event needs no fact.
+    fn record_log_event(&mut self, at: i64, proc: i64, event: &Event) -> bool {
+        let Some(partition) = event.replica() else {
+            let Event::OffsetsCommitted { group, offsets } = event else { return false };
+            let group = self.group(group);
+            for (partition, offset) in offsets {
+                if let Some(index) = self.partition_index(partition) {
+                    self.film.commits.push([at, group, index.into(), *offset]);
+                }
+            }
+            return true;
+        };
+        let Some(index) = self.partition_index(partition).map(i64::from) else { return false };
+        match event {
+            Event::RecordsAppended { batches, .. } => {
+                let runs = batches.chunk_by(|a: &BatchMark, b| a.epoch == b.epoch);
+                for (first, last) in runs.filter_map(|run| Some((run.first()?, run.last()?))) {
+                    let (from, to) = (first.base_offset, last.last_offset);
+                    self.film.appends.push([at, proc, index, from, to, first.epoch.into()]);
+                }
+            }
+            Event::HighWatermarkAdvanced { to, .. } => self.film.watermarks.push([at, proc, index, *to]),
+            Event::LogOpened { log_start_offset, log_end_offset, .. } => {
+                self.film.ends.push([at, proc, index, *log_end_offset]);
+                self.film.starts.push([at, proc, index, *log_start_offset]);
+            }
+            Event::LogStartOffsetAdvanced { to, .. } => self.film.starts.push([at, proc, index, *to]),
+            Event::TransactionMarkerAppended { offset, commit, .. } => {
+                self.film.markers.push([at, proc, index, *offset, i64::from(*commit)]);
+            }
+            Event::LogTruncated { to, .. } => {
+                self.film.ends.push([at, proc, index, *to]);
+                return false;
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn on_client_event(
+        &mut self,
+        now: u64,
+        proc: u32,
+        event: &ClientEvent,
+        reader: bool,
+    ) -> Option<FactKind> {
+        match event {
+            ClientEvent::Polled(polled) => self.polled(now, proc, polled, reader),
+            ClientEvent::PartitionsAssigned { owned, .. } => {
+                let owned = owned.iter().filter_map(|p| self.partition_index(p)).collect();
+                self.owned.insert(proc, owned);
+                return Some(self.owns(proc, false));
+            }
+            ClientEvent::PartitionsRevoked { partitions, .. }
+            | ClientEvent::PartitionsLost { partitions, .. } => {
+                for partition in partitions {
+                    let index = self.partition_index(partition);
+                    self.owned.entry(proc).or_default().retain(|owned| Some(*owned) != index);
+                }
+                return Some(self.owns(proc, matches!(event, ClientEvent::PartitionsLost { .. })));
+            }
+            ClientEvent::PositionReset { partition, from: Some(from), to, .. } => {
+                return Some(FactKind::Position {
+                    partition: self.partition_index(partition)?,
+                    from: *from,
+                    to: *to,
+                });
+            }
+            other => {
+                if let ClientEvent::MessagesMade { first, .. } = other {
+                    self.next_copy = (proc, *first);
+                }
+                self.on_producer_event(now, proc, other);
+            }
+        }
+        None
+    }
+
+    fn owns(&self, proc: u32, lost: bool) -> FactKind {
+        FactKind::Owns { partitions: self.owned.get(&proc).into_iter().flatten().copied().collect(), lost }
+    }
+
+    /// Records a poll, with one row for each run of consecutive offsets. The records may also reveal the
+    /// offsets of messages.
+    fn polled(&mut self, now: u64, proc: u32, polled: &Polled, reader: bool) {
+        let Some(index) = self.partition_index(&polled.partition) else { return };
+        if !reader {
+            for run in polled.records.chunk_by(|a, b| a.offset + 1 == b.offset) {
+                let (first, last) = (run[0].offset, run[run.len() - 1].offset);
+                self.film.reads.push([now as i64, proc.into(), index.into(), first, last]);
+            }
+        }
+        self.copied(proc, polled);
+        for record in &polled.records {
+            let Some(producer) = self.producers.get(&record.message.client) else { continue };
+            let messages = self.messages.0.get_mut(producer);
+            let message = messages.and_then(|all| all.get_mut(record.message.number as usize));
+            if let Some(message) = message.filter(|m| m.offset.is_none() && m.partition == Some(index)) {
+                message.offset = Some(record.offset);
+            }
+        }
+    }
+
+    /// Links copies to their originals. A transactional client reports the records that it has read right
+    /// after it has sent their copies.
+    fn copied(&mut self, proc: u32, polled: &Polled) {
+        let (copier, next) = &mut self.next_copy;
+        if *copier == proc && self.messages.0.contains_key(&proc) {
+            for record in &polled.records {
+                self.film.copies.insert((proc, *next), record.message);
+                *next += 1;
+            }
+        }
+    }
+
+    /// Sets the verb for the next step in the timeline.
+    pub fn step(&mut self, verb: VerbKind) {
+        self.verb = Some(verb);
+    }
+
+    /// Records the timeline line with the index `line`.
+    pub fn line(&mut self, at: crate::world::SimTime, tone: Tone, line: usize) {
+        let (proc, frame, event) = self.current_event;
+        let kind = match tone {
+            Tone::Step => FactKind::Step { verb: self.verb.take().unwrap_or(VerbKind::Expect) },
+            Tone::Note => FactKind::Note,
+            Tone::Section => FactKind::Section,
+            Tone::Output => FactKind::Output,
+            _ => match self.open_fact.take() {
+                Some(open) => {
+                    self.film.facts[open].line = Some(line);
+                    return;
+                }
+                None => FactKind::Line { event },
+            },
+        };
+        let known = matches!(kind, FactKind::Line { .. }).then_some((proc, frame));
+        let (proc, frame) = known.unwrap_or_default();
+        self.film.facts.push(Fact { frame, line: Some(line), ..Fact::new(at, proc, kind) });
+    }
+
+    /// Records that the timeline entry with index `line` reports a violation.
+    pub fn violation(&mut self, at: crate::world::SimTime, line: usize) {
+        self.film
+            .facts
+            .push(Fact { line: Some(line), ..Fact::new(at, None, FactKind::Violation { number: 0 }) });
+    }
+
+    /// Clears the current event, so that later timeline lines are not attributed to it.
+    pub fn clear_current_event(&mut self) {
+        (self.open_fact, self.current_event) = (None, (None, None, ""));
+    }
+
+    /// Marks the start of step 0. Of the earlier facts, only those that describe the current state are kept.
+    pub fn set_origin(&mut self, origin: crate::world::SimTime) {
+        self.film.origin = origin;
+        let mut known = SortedSet::new();
+        let facts = std::mem::take(&mut self.film.facts);
+        let last =
+            facts.into_iter().rev().filter(|fact| fact.state_key().is_some_and(|key| known.insert(key)));
+        self.film.facts = last.map(|fact| Fact { at: origin, frame: None, ..fact }).collect();
+        self.film.facts.reverse();
+    }
+
+    /// Completes the film at the end of the run. `lost` are the messages that the final read did not find,
+    /// and `subjects` are the subjects of the findings.
+    pub fn finish<'a>(
+        mut self,
+        world: &mut World,
+        lost: impl Iterator<Item = Known>,
+        subjects: impl Iterator<Item = &'a Subject>,
+    ) -> Film {
+        for known in lost {
+            let producer = self.producers.get(&known.client);
+            let messages = producer.and_then(|producer| self.messages.0.get_mut(producer));
+            if let Some(message) = messages.and_then(|all| all.get_mut(known.number as usize)) {
+                message.fate = Fate::Lost;
+            }
+        }
+        let index = |subject: &Subject| match subject {
+            Subject::Partition(topic, partition) => {
+                self.partition_indexes.get(&TopicPartition::new(topic.as_str(), *partition)).copied()
+            }
+            _ => None,
+        };
+        let subjects = subjects.map(index).collect();
+        let mut film = self.film;
+        film.subjects = subjects;
+        film.end = world.now();
+        (film.frames, film.contents) = world.take_capture().into_frames();
+        let host = |proc| (world.host_name(proc).clone(), world.address(proc).to_owned());
+        film.hosts = world.procs().map(|proc| host(world.host_of(proc))).collect();
+        film.processes = world.procs().map(|proc| world.name(proc).clone()).collect();
+        film.messages = self.messages.0;
+        film.add_stalls();
+        film.number_violations();
+        film.find_causes(&self.nodes);
+        film
+    }
+}
+
+impl Film {
+    /// Numbers the violation facts. Findings and their timeline lines are in the same order.
+    fn number_violations(&mut self) {
+        let mut next = 0..;
+        for fact in &mut self.facts {
+            if let FactKind::Violation { number } = &mut fact.kind {
+                *number = next.next().unwrap_or_default();
+            }
+        }
+    }
+}

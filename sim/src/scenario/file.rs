@@ -1,0 +1,243 @@
+//! Loads a scenario file, validates it with all its variants, and applies overrides.
+
+use std::path::{Path, PathBuf};
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::tree::{self, Tree};
+use super::{Scenario, build, format, nearest, settings, swarm};
+use crate::diagnostic::Diagnostic;
+use crate::text::{self, ReadError};
+
+/// Default help for an invalid `--set`.
+const OVERRIDE_HELP: &str = "use a JSON pointer into the scenario file, and write the value as in the file";
+
+/// A parsed and validated scenario file, before a variant is chosen.
+#[derive(Clone, Debug)]
+pub struct ScenarioFile {
+    /// File name without `.json`.
+    pub name: String,
+    /// Path as given by the user.
+    pub path: PathBuf,
+    pub text: String,
+    root: Tree,
+    /// Names of the variants, in file order.
+    pub variants: Vec<String>,
+}
+
+/// An error in loading a scenario, formatted for display.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum LoadError {
+    /// The file cannot be read.
+    #[error("error: {path}: {why}\n  = help: {help}")]
+    Unreadable {
+        /// Path as given by the user, followed by the position in the file if there is one.
+        path: String,
+        why: String,
+        help: String,
+    },
+    /// The text is not a valid scenario.
+    #[error("{rendered}")]
+    Invalid {
+        /// The diagnostic, rendered without colours.
+        rendered: String,
+        /// The diagnostic, rendered for a terminal.
+        colored: String,
+        diagnostic: Diagnostic,
+    },
+}
+
+/// Reads a scenario file and validates it with all its variants.
+pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
+    let text = text::read(path).map_err(|e| LoadError::Unreadable {
+        path: format!("{}{}", path.display(), e.position_suffix()),
+        help: match e {
+            ReadError::Io(_) => "`highwater scenarios` lists the scenarios that come with Highwater",
+            ReadError::Decode(_) => "a scenario is a JSON file in UTF-8 or UTF-16",
+        }
+        .to_owned(),
+        why: e.to_string(),
+    })?;
+    parse(path, text)
+}
+
+fn invalid(path: &Path, text: &str, diagnostic: Diagnostic) -> LoadError {
+    let render = |color: bool| diagnostic.render(&path.display().to_string(), text, color);
+    LoadError::Invalid { rendered: render(false), colored: render(true), diagnostic }
+}
+
+/// Parses the text of a scenario file and validates it with all its variants.
+pub fn parse(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
+    let name = path.file_stem().map_or_else(|| "scenario".to_owned(), |s| s.to_string_lossy().into_owned());
+    let invalid = |diagnostic: Diagnostic| invalid(path, &text, diagnostic);
+    let root = tree::parse(&text).map_err(invalid)?;
+    format::SCENARIO.check(&root).map_err(invalid)?;
+    let variants: Vec<String> =
+        root.field("variants").map_or_else(Vec::new, |v| v.entries().iter().map(|e| e.key.clone()).collect());
+    let file = ScenarioFile { name, path: path.to_owned(), text: text.clone(), root, variants };
+    file.build(None).map_err(invalid)?;
+    for variant in &file.variants {
+        file.build(Some(variant)).map_err(invalid)?;
+    }
+    Ok(file)
+}
+
+impl ScenarioFile {
+    /// Returns the scenario with a variant applied, or the base scenario for `None`. Fails if the variant is
+    /// unknown.
+    pub fn variant(&self, name: Option<&str>) -> Result<Scenario, LoadError> {
+        self.with_overrides(name, &[])
+    }
+
+    /// Returns the scenario with a variant applied, followed by overrides of the form `POINTER=VALUE`. A
+    /// value that is not valid JSON is taken as a string.
+    pub fn with_overrides(&self, variant: Option<&str>, overrides: &[String]) -> Result<Scenario, LoadError> {
+        let root = self.overridden_tree(variant, overrides)?;
+        self.finish(&root, variant).map_err(|diagnostic| self.invalid_override(overrides, diagnostic))
+    }
+
+    /// Like `with_overrides`, but returns a JSON document without `variants` and without the steps of other
+    /// variants.
+    pub fn document(
+        &self,
+        variant: Option<&str>,
+        overrides: &[String],
+    ) -> Result<serde_json::Value, LoadError> {
+        let mut document = self.overridden_tree(variant, overrides)?.to_json();
+        let about = self.about_of(variant);
+        let map = document.as_object_mut().expect("a validated scenario is a JSON object");
+        map.shift_remove("variants");
+        if let Some(about) = about {
+            map.insert("about".to_owned(), about.into());
+        }
+        if let Some(steps) = map.get_mut("steps") {
+            retain_variant_steps(steps, variant);
+        }
+        Ok(document)
+    }
+
+    /// Returns a hash that identifies this scenario with its overrides. Comments and the file name do not
+    /// affect it.
+    pub fn fingerprint(&self, overrides: &[String]) -> String {
+        let json = serde_json::json!([self.root.to_json(), overrides]).to_string();
+        format!("{:016x}", xxh3_64(json.as_bytes()))
+    }
+
+    fn invalid(&self, diagnostic: Diagnostic) -> LoadError {
+        invalid(&self.path, &self.text, diagnostic)
+    }
+
+    /// Converts an error that overrides caused. The file was valid without them, so an error that has no span
+    /// in the file belongs to an override.
+    fn invalid_override(&self, overrides: &[String], diagnostic: Diagnostic) -> LoadError {
+        if overrides.is_empty() || diagnostic.span.start > 0 {
+            return self.invalid(diagnostic);
+        }
+        let help = diagnostic.help.unwrap_or_else(|| OVERRIDE_HELP.to_owned());
+        LoadError::Unreadable {
+            path: format!("--set {}", overrides.join(" --set ")),
+            why: diagnostic.text,
+            help,
+        }
+    }
+
+    fn overridden_tree(&self, variant: Option<&str>, overrides: &[String]) -> Result<Tree, LoadError> {
+        if let Some(name) = variant
+            && !self.variants.iter().any(|v| v == name)
+        {
+            let known: Vec<&str> = self.variants.iter().map(String::as_str).collect();
+            let help = match nearest::suggestion(name, &known) {
+                Some(help) => help,
+                None => "this scenario has no variants".to_owned(),
+            };
+            return Err(LoadError::Unreadable {
+                path: self.path.display().to_string(),
+                why: format!("there is no variant \"{name}\""),
+                help,
+            });
+        }
+        let mut root = self.variant_tree(variant).map_err(|diagnostic| self.invalid(diagnostic))?;
+        for change in overrides {
+            let override_error = |why: String| LoadError::Unreadable {
+                path: format!("--set {change}"),
+                why,
+                help: OVERRIDE_HELP.to_owned(),
+            };
+            let (pointer, value) = change.split_once('=').ok_or_else(|| {
+                override_error(
+                    "expected POINTER=VALUE, such as /topics/0/config/min.insync.replicas=1".to_owned(),
+                )
+            })?;
+            let mut value =
+                tree::parse(value).unwrap_or(Tree { span: 0..0, kind: tree::Kind::Text(value.to_owned()) });
+            value.clear_spans();
+            root.set(pointer, 0..0, value).map_err(|diagnostic| override_error(diagnostic.text))?;
+            // An overridden value is no longer drawn by `swarm`.
+            root.remove_entry("swarm", pointer);
+        }
+        if !overrides.is_empty() {
+            format::SCENARIO
+                .check(&root)
+                .map_err(|diagnostic| self.invalid_override(overrides, diagnostic))?;
+        }
+        Ok(root)
+    }
+
+    fn variant_tree(&self, variant: Option<&str>) -> Result<Tree, Diagnostic> {
+        let mut root = self.root.clone();
+        if let Some(name) = variant {
+            let entry = self
+                .root
+                .field("variants")
+                .and_then(|v| v.field(name))
+                .expect("the caller checked that the variant exists");
+            for change in entry.field("set").map_or(&[][..], |s| s.entries()) {
+                root.set(&change.key, change.key_span.clone(), change.value.clone())?;
+            }
+            if let Some(finally) = entry.field("finally") {
+                root.set("/finally", finally.span.clone(), finally.clone())?;
+            }
+            format::SCENARIO.check(&root)?;
+        }
+        Ok(root)
+    }
+
+    fn about_of(&self, variant: Option<&str>) -> Option<String> {
+        let entry = self.root.field("variants").and_then(|v| v.field(variant?))?;
+        entry.field("about").and_then(|a| a.text()).map(str::to_owned)
+    }
+
+    fn finish(&self, root: &Tree, variant: Option<&str>) -> Result<Scenario, Diagnostic> {
+        let mut scenario = build::scenario(root, &self.name, &self.text, variant, &self.variants)?;
+        if let Some(about) = self.about_of(variant) {
+            scenario.about = Some(about);
+        }
+        settings::check_combined(root, &scenario)?;
+        super::limits::check(root, &scenario)?;
+        scenario.swarm = swarm::swarm(root, &scenario, &self.text, &self.variants)?;
+        Ok(scenario)
+    }
+
+    fn build(&self, variant: Option<&str>) -> Result<Scenario, Diagnostic> {
+        self.finish(&self.variant_tree(variant)?, variant)
+    }
+}
+
+/// Removes the steps of other variants, and the `only` and `not_in` keys.
+fn retain_variant_steps(steps: &mut serde_json::Value, variant: Option<&str>) {
+    let Some(list) = steps.as_array_mut() else { return };
+    list.retain_mut(|step| {
+        let Some(step) = step.as_object_mut() else { return true };
+        let names = |value: Option<serde_json::Value>| {
+            let value = value.filter(|v| v.as_array().is_none_or(|list| !list.is_empty()))?;
+            let named = |v: &serde_json::Value| v.as_str().is_some_and(|v| Some(v) == variant);
+            Some(value.as_array().map_or_else(|| named(&value), |list| list.iter().any(named)))
+        };
+        let only = names(step.shift_remove("only"));
+        let not_in = names(step.shift_remove("not_in"));
+        if let Some(inner) = step.get_mut("steps") {
+            retain_variant_steps(inner, variant);
+        }
+        only.unwrap_or(true) && !not_in.unwrap_or(false)
+    });
+}

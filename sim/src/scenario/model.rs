@@ -1,0 +1,297 @@
+//! The scenario model: cluster, topics and clients.
+
+use std::sync::Arc;
+
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::{Attack, Duration, DurationRange, Finally, Step, Swarm};
+use crate::mutants::Mutant;
+
+/// A runnable scenario, with its variant already applied.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Scenario {
+    /// File name without `.json`.
+    pub name: String,
+    pub variant: Option<String>,
+    /// One-line summary.
+    pub title: String,
+    /// The question that the scenario or its variant answers.
+    pub about: Option<String>,
+    /// The lab sheet, paper or bug report that the scenario is based on.
+    pub from: Option<String>,
+    pub cluster: Cluster,
+    /// Topics that exist at 0.0 s.
+    pub topics: Vec<Topic>,
+    /// Clients, in file order.
+    pub clients: Vec<Client>,
+    /// Steps in order, without those of other variants.
+    pub steps: Vec<Step>,
+    pub finally: Finally,
+    /// Domain events that at least one run of a sweep should reach.
+    pub sometimes: Vec<String>,
+    /// Maximum virtual time of a run.
+    pub limit: Duration,
+    /// Warnings for the user, such as probable typos.
+    pub warnings: Vec<String>,
+    /// Values that each seed draws at random.
+    pub swarm: Option<Arc<Swarm>>,
+    /// JSON pointer and value of everything that the seed drew.
+    pub drawn: Vec<(String, String)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Cluster {
+    /// Sorted by id.
+    pub nodes: Vec<NodeDef>,
+    /// Settings for all nodes.
+    pub config: SortedMap<String, String>,
+    /// Initial settings of all links.
+    pub network: LinkSettings,
+    /// Processing times of the nodes.
+    pub host: HostCost,
+    /// Injected bugs that are enabled.
+    pub mutants: Vec<Mutant>,
+}
+
+impl Cluster {
+    /// Returns the broker ids in ascending order.
+    pub fn brokers(&self) -> Vec<i32> {
+        self.nodes.iter().filter(|n| n.broker).map(|n| n.id).collect()
+    }
+
+    /// Returns a node's configured log directories, including that of the metadata log.
+    pub fn log_dirs(&self, node: &NodeDef) -> Vec<String> {
+        let setting = |key: &str| node.config.get(key).or_else(|| self.config.get(key)).cloned();
+        let dirs = setting("log.dirs").or_else(|| setting("log.dir"));
+        let dirs = dirs.unwrap_or_else(|| LOG_DIR.to_owned());
+        let mut dirs: Vec<String> = dirs.split(',').map(|d| d.trim().to_owned()).collect();
+        dirs.extend(setting("metadata.log.dir").filter(|m| !dirs.iter().any(|d| same_dir(d, m))));
+        dirs
+    }
+
+    /// Returns the controller ids in ascending order.
+    pub fn controllers(&self) -> Vec<i32> {
+        self.nodes.iter().filter(|n| n.controller).map(|n| n.id).collect()
+    }
+}
+
+/// Default log directory of every node.
+pub const LOG_DIR: &str = "/var/lib/kafka/data";
+
+/// Returns true if two paths name the same directory.
+pub(crate) fn same_dir(a: &str, b: &str) -> bool {
+    a.trim_matches('/') == b.trim_matches('/')
+}
+
+/// If this key is in `cluster.config`, the quorum is dynamic: its voters are stored in the metadata log
+/// (KIP-853).
+pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+
+/// Definition of a node.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NodeDef {
+    /// Role and id: `broker-1`, `controller-101`.
+    pub name: String,
+    pub id: i32,
+    /// Has the broker role.
+    pub broker: bool,
+    /// Has the controller role.
+    pub controller: bool,
+    /// `broker.rack`
+    pub rack: Option<String>,
+    /// True for a controller that is a voter when the cluster starts.
+    pub voter: bool,
+    /// Settings for this node only.
+    pub config: SortedMap<String, String>,
+}
+
+/// Settings of a link. `None` leaves a setting unchanged.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct LinkSettings {
+    /// One-way latency.
+    pub latency: Option<DurationRange>,
+    /// Bytes per second.
+    pub bandwidth: Option<u64>,
+    /// Fraction of packets that are retransmitted.
+    pub loss: Option<f64>,
+    /// Tail latency: a fraction of the messages, and their latency.
+    pub tail: Option<(f64, DurationRange)>,
+    /// Extra time to establish a connection.
+    pub connect: Option<DurationRange>,
+}
+
+/// Processing times of a node and its disk.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct HostCost {
+    /// Time per request.
+    pub request: Duration,
+    /// Extra time per KiB of a request.
+    pub per_kib: Duration,
+    /// Time per fsync.
+    pub fsync: DurationRange,
+    /// Time from process start until the node is listening.
+    pub start: DurationRange,
+}
+
+/// A topic that exists at 0.0 s.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Topic {
+    pub name: String,
+    pub partitions: i32,
+    /// Number of replicas per partition.
+    pub replication_factor: i16,
+    /// Replicas of each partition, if the file assigns them explicitly.
+    pub assignment: Option<Vec<Vec<i32>>>,
+    pub config: SortedMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Client {
+    /// A producer sends the values `NAME-0`, `NAME-1`, …
+    pub name: String,
+    pub config: SortedMap<String, String>,
+    /// True if the client does not run until a step starts it.
+    pub starts_later: bool,
+    /// Number of processes.
+    pub instances: u32,
+    /// `client.rack`
+    pub rack: Option<String>,
+    pub kind: ClientKind,
+}
+
+impl Client {
+    /// Returns the process names: the client's name, or `NAME.1`, `NAME.2`, … if it has several instances.
+    pub fn processes(&self) -> Vec<String> {
+        if self.instances == 1 {
+            vec![self.name.clone()]
+        } else {
+            (1..=self.instances).map(|i| format!("{}.{i}", self.name)).collect()
+        }
+    }
+}
+
+impl Scenario {
+    /// Returns the names of all producer processes in file order. They identify the origin of a record's
+    /// value.
+    pub fn producer_names(&self) -> Vec<String> {
+        let produces = |c: &&Client| matches!(c.kind, ClientKind::Producer { .. });
+        self.clients.iter().filter(produces).flat_map(Client::processes).collect()
+    }
+
+    /// Returns the number of distinct keys of each producer, in the order of [`producer_names`]; 0 means no
+    /// keys.
+    pub fn producer_keys(&self) -> Vec<u64> {
+        let keys = |c: &Client| match c.kind {
+            ClientKind::Producer { keys, .. } => vec![keys; c.processes().len()],
+            _ => Vec::new(),
+        };
+        self.clients.iter().flat_map(keys).collect()
+    }
+
+    /// Returns the topics that the clients of a group read.
+    pub fn topics_of_group(&self, group: &str) -> SortedSet<String> {
+        let mut topics = SortedSet::new();
+        for client in &self.clients {
+            match &client.kind {
+                ClientKind::Consumer { topics: read, group: Some(client_group), .. }
+                    if client_group == group =>
+                {
+                    topics.extend(read.iter().cloned());
+                }
+                ClientKind::Transactional { from, group: client_group, .. } if client_group == group => {
+                    topics.insert(from.clone());
+                }
+                _ => {}
+            }
+        }
+        topics
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ClientKind {
+    /// Sends messages at a constant rate.
+    Producer {
+        topic: String,
+        /// Messages per second.
+        rate: f64,
+        /// Number of messages to send, after which the producer flushes and stays idle.
+        count: Option<u64>,
+        /// Number of distinct keys; 0 means no keys.
+        keys: u64,
+        /// Size of a value, in bytes.
+        size: u32,
+        /// Fixed partition for all messages.
+        partition: Option<i32>,
+    },
+    /// Reads messages, in a group or from assigned partitions.
+    Consumer {
+        /// Topics to subscribe to; requires `group`.
+        topics: Vec<String>,
+        group: Option<String>,
+        /// Manually assigned partitions.
+        partitions: Vec<(String, i32)>,
+        /// Start position in manually assigned partitions.
+        from: StartPosition,
+        /// Processing time per record.
+        processing: Duration,
+        commit: Commit,
+    },
+    /// Runs a consume-transform-produce loop.
+    Transactional {
+        /// Input topic.
+        from: String,
+        /// Output topic.
+        to: String,
+        group: String,
+        /// Number of records per transaction.
+        transaction_size: u32,
+        /// Every Nth transaction is aborted; 0 means never.
+        abort_every: u32,
+        /// Processing time per record.
+        processing: Duration,
+    },
+    /// Runs a command repeatedly.
+    Admin {
+        /// Pause between runs of the command.
+        every: DurationRange,
+        command: String,
+        /// `command`, split into arguments.
+        words: Vec<String>,
+    },
+    /// Sends invalid requests.
+    Hostile {
+        /// Frames per second.
+        rate: f64,
+        /// Number of frames to send, after which the client stays idle.
+        count: Option<u64>,
+        targets: Vec<String>,
+        /// Attacks to choose from; empty means all.
+        sends: Vec<Attack>,
+    },
+}
+
+/// Start position of a consumer with manually assigned partitions.
+#[derive(Clone, Debug, PartialEq)]
+pub enum StartPosition {
+    /// According to `auto.offset.reset`.
+    Reset,
+    /// At the log start offset.
+    Beginning,
+    /// At the end of the log.
+    End,
+    /// At the given offsets. Other partitions use `auto.offset.reset`.
+    Offsets(SortedMap<(String, i32), i64>),
+}
+
+/// Commit mode of a consumer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Commit {
+    /// Every `auto.commit.interval.ms`.
+    Auto,
+    /// Before a poll's records are processed.
+    Before,
+    /// After a poll's records are processed.
+    After,
+    None,
+}

@@ -1,0 +1,344 @@
+//! Types that describe the schema of a scenario file: which values are allowed where.
+//!
+//! One description serves three purposes. Files are validated against it, with a span and a suggestion for
+//! each unknown key, wrong type or bad unit. The JSON Schema for editors is generated from it. And a file
+//! that passes can be converted to typed values without further errors.
+
+use serde_json::{Map, Value, json};
+
+use super::format::MISPLACED_KEYS;
+use super::nearest::suggestion;
+use super::tree::{Kind, Tree};
+use super::units;
+use crate::diagnostic::Diagnostic;
+
+/// The set of values that are allowed at one position in the file.
+#[derive(Clone, Copy)]
+pub enum Schema {
+    Text,
+    /// `true` or `false`.
+    Bool,
+    /// An integer within these inclusive bounds.
+    Int(i64, i64),
+    Number,
+    /// `"10s"`
+    Duration,
+    /// `"10s"` or `"1s..5s"`
+    DurationRange,
+    /// `"100/s"`
+    Rate,
+    /// `100` or `"64KiB"`
+    Size,
+    /// `"100KiB/s"`
+    Bandwidth,
+    /// A number from 0 to 1.
+    Share,
+    /// One of these words.
+    Words(&'static [&'static str]),
+    /// A string, number or boolean: the value of a Kafka setting.
+    Scalar,
+    /// Any JSON value.
+    Json,
+    /// A list of elements with this schema.
+    List(&'static Schema),
+    /// A list of exactly two elements.
+    Pair(&'static Schema),
+    /// An object with arbitrary keys.
+    Map(&'static Schema),
+    /// An object with known keys.
+    Object(&'static Object),
+    /// Alternatives, of which the first with a matching JSON type applies, and their description for error
+    /// messages.
+    Either(&'static [Schema], &'static str),
+}
+
+/// An object with known keys.
+pub struct Object {
+    pub id: ObjectId,
+    /// Name in the JSON Schema and in messages, such as "a step".
+    pub name: &'static str,
+    /// Description for the JSON Schema and the reference page.
+    pub doc: &'static str,
+    pub fields: &'static [Field],
+}
+
+/// Identifies an [`Object`] in code, so that its name can be reworded without changing any behaviour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectId {
+    AdminClient,
+    Bounds,
+    Chaos,
+    ChaosKeep,
+    Client,
+    ClockChange,
+    Cluster,
+    Consumer,
+    Cut,
+    DiskFault,
+    Expectation,
+    FaultWeights,
+    Finally,
+    HasLacks,
+    Host,
+    HostileClient,
+    Latencies,
+    LatencyTail,
+    Link,
+    NamesFault,
+    Negation,
+    Network,
+    Node,
+    NodeReference,
+    Producer,
+    Rate,
+    Repeat,
+    Reset,
+    Restore,
+    Scenario,
+    Snapshot,
+    Step,
+    TimeBounds,
+    Topic,
+    TransactionalClient,
+    Variant,
+    Violation,
+    Violations,
+}
+
+/// A key of an object.
+#[derive(Clone, Copy)]
+pub struct Field {
+    pub name: &'static str,
+    /// Schema of the value.
+    pub schema: Schema,
+    pub required: bool,
+    /// Description for the JSON Schema and the reference page.
+    pub doc: &'static str,
+}
+
+/// Defines an optional key.
+pub const fn opt(name: &'static str, schema: Schema, doc: &'static str) -> Field {
+    Field { name, schema, required: false, doc }
+}
+
+/// Defines a required key.
+pub const fn req(name: &'static str, schema: Schema, doc: &'static str) -> Field {
+    Field { name, schema, required: true, doc }
+}
+
+impl Schema {
+    /// Describes the allowed values for an error message.
+    pub(super) fn expected(&self) -> String {
+        match self {
+            Schema::Text => "a string".to_owned(),
+            Schema::Bool => "true or false".to_owned(),
+            Schema::Int(low, high) if *high == i64::MAX => format!("a whole number from {low}"),
+            Schema::Int(low, high) => format!("a whole number from {low} to {high}"),
+            Schema::Number => "a number".to_owned(),
+            Schema::Duration => "a duration such as \"250us\", \"10ms\", \"5s\", \"2m\" or \"1h\"".to_owned(),
+            Schema::DurationRange => {
+                "a duration such as \"10ms\" or \"5s\", or a range such as \"1s..5s\"".to_owned()
+            }
+            Schema::Rate => "a rate such as \"100/s\"".to_owned(),
+            Schema::Size => "a size such as 100 or \"64KiB\"".to_owned(),
+            Schema::Bandwidth => "a bandwidth such as \"100KiB/s\"".to_owned(),
+            Schema::Share => "a share from 0 to 1 such as 0.01".to_owned(),
+            Schema::Words(words) => format!("one of \"{}\"", words.join("\", \"")),
+            Schema::Scalar => "a string, a number, true or false".to_owned(),
+            Schema::Json => "anything".to_owned(),
+            Schema::List(inner) => format!("a list (each element: {})", inner.expected()),
+            Schema::Pair(inner) => format!("a list of two (each element: {})", inner.expected()),
+            Schema::Map(_) => "an object".to_owned(),
+            Schema::Object(object) => format!("{} (an object)", object.name),
+            Schema::Either(_, words) => (*words).to_owned(),
+        }
+    }
+
+    /// Returns true if a value has this schema's JSON type. Used to choose between alternatives.
+    fn matches_type(&self, tree: &Tree) -> bool {
+        match (self, &tree.kind) {
+            (Schema::Json, _) => true,
+            (Schema::Bool, Kind::Bool(_)) => true,
+            (Schema::Int(..) | Schema::Number | Schema::Size | Schema::Share, Kind::Number(_)) => true,
+            (Schema::Words(words), Kind::Text(t)) => words.contains(&t.as_str()),
+            (
+                Schema::Text
+                | Schema::Duration
+                | Schema::DurationRange
+                | Schema::Rate
+                | Schema::Size
+                | Schema::Bandwidth,
+                Kind::Text(_),
+            ) => true,
+            (Schema::Scalar, Kind::Text(_) | Kind::Number(_) | Kind::Bool(_)) => true,
+            (Schema::List(_) | Schema::Pair(_), Kind::List(_)) => true,
+            (Schema::Map(_), Kind::Map(_)) => true,
+            // The keys decide between two object alternatives.
+            (Schema::Object(object), Kind::Map(entries)) => {
+                entries.iter().all(|e| object.fields.iter().any(|f| f.name == e.key))
+            }
+            (Schema::Either(alternatives, _), _) => alternatives.iter().any(|s| s.matches_type(tree)),
+            _ => false,
+        }
+    }
+
+    /// Builds the diagnostic for a value that does not match this schema.
+    pub(super) fn mismatch(&self, tree: &Tree) -> Diagnostic {
+        Diagnostic::new(tree.span.clone(), format!("found {}, expected {}", tree.describe(), self.expected()))
+    }
+
+    /// Validates a value and returns the first error.
+    pub fn check(&self, tree: &Tree) -> Result<(), Diagnostic> {
+        let wrong = || Err(self.mismatch(tree));
+        let ensure = |ok: bool| if ok { Ok(()) } else { wrong() };
+        match (self, &tree.kind) {
+            (Schema::Json, _) => Ok(()),
+            (Schema::Text, Kind::Text(_)) | (Schema::Bool, Kind::Bool(_)) => Ok(()),
+            (Schema::Scalar, Kind::Text(_) | Kind::Number(_) | Kind::Bool(_)) => Ok(()),
+            (Schema::Int(low, high), Kind::Number(n)) => {
+                ensure(n.parse().is_ok_and(|n: i64| (*low..=*high).contains(&n)))
+            }
+            (Schema::Number, Kind::Number(n)) => ensure(n.parse().is_ok_and(|n: f64| n.is_finite())),
+            (Schema::Share, Kind::Number(n)) => {
+                ensure(n.parse().is_ok_and(|n: f64| (0.0..=1.0).contains(&n)))
+            }
+            (Schema::Size, Kind::Number(n)) => ensure(n.parse::<u32>().is_ok()),
+            (Schema::Size, Kind::Text(t)) => ensure(units::size(t).is_some()),
+            (Schema::Duration, Kind::Text(t)) => ensure(units::duration(t).is_some()),
+            (Schema::DurationRange, Kind::Text(t)) => ensure(units::duration_range(t).is_some()),
+            (Schema::Rate, Kind::Text(t)) => ensure(units::rate(t).is_some()),
+            (Schema::Bandwidth, Kind::Text(t)) => ensure(units::bandwidth(t).is_some()),
+            (Schema::Words(words), Kind::Text(t)) if words.contains(&t.as_str()) => Ok(()),
+            (Schema::Words(words), Kind::Text(t)) => {
+                wrong().map_err(|p: Diagnostic| match suggestion(t, words) {
+                    Some(help) => p.help(help),
+                    None => p,
+                })
+            }
+            (Schema::List(inner), Kind::List(items)) => items.iter().try_for_each(|i| inner.check(i)),
+            (Schema::Pair(inner), Kind::List(items)) if items.len() == 2 => {
+                items.iter().try_for_each(|i| inner.check(i))
+            }
+            (Schema::Map(inner), Kind::Map(entries)) => {
+                entries.iter().try_for_each(|e| inner.check(&e.value))
+            }
+            (Schema::Object(object), Kind::Map(_)) => object.check(tree),
+            (Schema::Either(alternatives, _), _) => {
+                match alternatives.iter().find(|s| s.matches_type(tree)) {
+                    Some(schema) => schema.check(tree),
+                    // No alternative has all of these keys. If exactly one alternative is an object, its error is
+                    // more specific.
+                    None => match (
+                        &tree.kind,
+                        alternatives
+                            .iter()
+                            .filter(|s| matches!(s, Schema::Object(_)))
+                            .collect::<Vec<_>>()
+                            .as_slice(),
+                    ) {
+                        (Kind::Map(_), [one]) => one.check(tree),
+                        _ => wrong(),
+                    },
+                }
+            }
+            _ => wrong(),
+        }
+    }
+
+    /// Returns this schema as JSON Schema (draft-07). Objects are added to `definitions`.
+    pub fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {
+        match self {
+            Schema::Text => json!({ "type": "string" }),
+            Schema::Bool => json!({ "type": "boolean" }),
+            Schema::Int(low, high) if *high == i64::MAX => json!({ "type": "integer", "minimum": low }),
+            Schema::Int(low, high) => json!({ "type": "integer", "minimum": low, "maximum": high }),
+            Schema::Number => json!({ "type": "number" }),
+            Schema::Share => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
+            Schema::Duration => json!({ "type": "string", "pattern": DURATION }),
+            Schema::DurationRange => json!({ "type": "string", "pattern": DURATION_RANGE }),
+            Schema::Rate => json!({ "type": "string", "pattern": "^[0-9]+(\\.[0-9]+)?/[smh]$" }),
+            Schema::Size => {
+                json!({ "anyOf": [{ "type": "integer", "minimum": 0 }, { "type": "string", "pattern": SIZE }] })
+            }
+            Schema::Bandwidth => json!({ "type": "string", "pattern": "^[0-9]+(\\.[0-9]+)?(B|[KMG]i?B)/s$" }),
+            Schema::Words(words) => json!({ "enum": words }),
+            Schema::Scalar => json!({ "type": ["string", "number", "boolean"] }),
+            Schema::Json => json!(true),
+            Schema::List(inner) => json!({ "type": "array", "items": inner.json_schema(definitions) }),
+            Schema::Pair(inner) => {
+                json!({ "type": "array", "items": inner.json_schema(definitions), "minItems": 2, "maxItems": 2 })
+            }
+            Schema::Map(inner) => {
+                json!({ "type": "object", "additionalProperties": inner.json_schema(definitions) })
+            }
+            Schema::Object(object) => object.json_schema(definitions),
+            Schema::Either(alternatives, words) => {
+                let any: Vec<Value> = alternatives.iter().map(|s| s.json_schema(definitions)).collect();
+                json!({ "anyOf": any, "description": words })
+            }
+        }
+    }
+}
+
+const DURATION: &str = "^[0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h)$";
+const DURATION_RANGE: &str =
+    "^[0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h)(\\.\\.[0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))?$";
+const SIZE: &str = "^[0-9]+(\\.[0-9]+)?(B|[KMG]i?B)?$";
+
+impl Object {
+    fn check(&self, tree: &Tree) -> Result<(), Diagnostic> {
+        for entry in tree.entries() {
+            match self.fields.iter().find(|f| f.name == entry.key) {
+                Some(field) => field.schema.check(&entry.value)?,
+                None => {
+                    let known: Vec<&str> = self.fields.iter().map(|f| f.name).collect();
+                    let kind = if self.id == ObjectId::Step { "verb or key" } else { "key" };
+                    let diagnostic = Diagnostic::new(
+                        entry.key_span.clone(),
+                        format!("unknown {kind} \"{}\" in {}", entry.key, self.name),
+                    );
+                    let misplaced = MISPLACED_KEYS
+                        .iter()
+                        .find(|(object, key, _)| (*object, *key) == (self.id, entry.key.as_str()));
+                    let help = match misplaced {
+                        Some((_, _, hint)) => Some((*hint).to_owned()),
+                        None => suggestion(&entry.key, &known),
+                    };
+                    return Err(Diagnostic { help, ..diagnostic });
+                }
+            }
+        }
+        match self.fields.iter().find(|f| f.required && tree.field(f.name).is_none()) {
+            Some(missing) => Err(Diagnostic::new(
+                tree.span.start..tree.span.start + 1,
+                format!("{} needs the key \"{}\"", self.name, missing.name),
+            )
+            .help(format!("{}: {}", missing.name, missing.doc))),
+            None => Ok(()),
+        }
+    }
+
+    fn json_schema(&self, definitions: &mut Map<String, Value>) -> Value {
+        if !definitions.contains_key(self.name) {
+            // Insert a placeholder while the fields are visited, since schemas can be recursive.
+            definitions.insert(self.name.to_owned(), Value::Null);
+            let mut properties = Map::new();
+            for field in self.fields {
+                let mut json_schema = field.schema.json_schema(definitions);
+                if let Value::Object(map) = &mut json_schema
+                    && !map.contains_key("$ref")
+                {
+                    map.insert("description".to_owned(), json!(field.doc));
+                }
+                properties.insert(field.name.to_owned(), json_schema);
+            }
+            let required: Vec<&str> = self.fields.iter().filter(|f| f.required).map(|f| f.name).collect();
+            let mut json_schema = json!({ "type": "object", "description": self.doc, "properties": properties, "additionalProperties": false });
+            if !required.is_empty() {
+                json_schema["required"] = json!(required);
+            }
+            definitions.insert(self.name.to_owned(), json_schema);
+        }
+        json!({ "$ref": format!("#/definitions/{}", self.name.replace(' ', "%20")) })
+    }
+}

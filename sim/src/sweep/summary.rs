@@ -1,0 +1,239 @@
+//! The summary of one run of a sweep. It is written as a line of JSON, which other programs read and from
+//! which shards are merged.
+
+use std::collections::BTreeSet;
+
+use reports::coverage::Sketch;
+use reports::{RunReport, Verdict};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::plan::Plan;
+
+/// The result of one run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RunSummary {
+    /// Index of the case in the plan.
+    pub case: usize,
+    pub seed: u64,
+    pub verdict: Verdict,
+    /// The reason for the failure; empty if the run passed.
+    pub reason: String,
+    /// `b3…`; empty if the run has none.
+    pub digest: String,
+    pub virtual_seconds: f64,
+    /// Frames delivered.
+    pub frames: u64,
+    pub violations: Vec<FindingSummary>,
+    /// Names of the domain events.
+    pub events: BTreeSet<String>,
+    /// An estimate of the distinct cluster states.
+    pub states: Sketch,
+    /// The line of the scenario file at which a failure is reported.
+    pub source_line: usize,
+}
+
+/// The reason why a line cannot be merged into a sweep.
+#[derive(Debug, thiserror::Error)]
+pub enum LineError {
+    #[error("not a line of JSON: {0}")]
+    NotJson(serde_json::Error),
+    /// A key is absent, or its value has another type.
+    #[error("the run's line has no valid field \"{0}\"")]
+    MissingKey(&'static str),
+    #[error("seed {seed} with variant {} and matrix {matrix} is not a run of this sweep", variant.as_deref().unwrap_or("none"))]
+    NotInPlan { seed: u64, variant: Option<String>, matrix: Box<Value> },
+    #[error("this run belongs to another scenario, or was made with other --set or --mutant options")]
+    OtherScenario,
+}
+
+/// The summary of a finding.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FindingSummary {
+    pub name: String,
+    /// True if a guarantee was broken.
+    pub promised: bool,
+    /// A partition, a client, the quorum.
+    pub subject: String,
+    /// The time of the first occurrence, in virtual seconds.
+    pub at_seconds: f64,
+    /// The number of occurrences.
+    pub count: u64,
+}
+
+/// The format of a line of `sweep --jsonl`. The names and the order of its fields are a public interface.
+#[derive(Serialize)]
+struct LineJson<'a> {
+    of: &'a str,
+    variant: Option<&'a str>,
+    matrix: &'a Map<String, Value>,
+    seed: u64,
+    verdict: &'static str,
+    why: &'a str,
+    digest: &'a str,
+    virtual_seconds: f64,
+    frames: u64,
+    violations: Vec<FoundJson<'a>>,
+    events: &'a BTreeSet<String>,
+    states: u64,
+    sketch: String,
+    line: usize,
+    reproduce: Option<String>,
+}
+
+#[derive(Serialize)]
+struct FoundJson<'a> {
+    name: &'a str,
+    promised: bool,
+    subject: &'a str,
+    at_seconds: f64,
+    count: u64,
+}
+
+/// Describes why a run did not pass.
+pub fn failure_reason(report: &RunReport) -> String {
+    let failed_step = report.steps.iter().find(|s| s.held == Some(false));
+    match (&report.reason, failed_step, report.violations.iter().find(|v| v.guaranteed)) {
+        (Some(reason), _, _) => reason.clone(),
+        (None, Some(step), _) => format!("step {} ({}): {}", step.index, step.verb, step.detail),
+        (None, None, Some(v)) => format!("{} on {}: {}", v.name, v.subject, v.explanation),
+        (None, None, None) => String::new(),
+    }
+}
+
+impl RunSummary {
+    /// Summarizes a run from its report.
+    pub fn from_report(case: usize, report: &RunReport) -> RunSummary {
+        let violations = report.violations.iter().map(|v| FindingSummary {
+            name: v.name.clone(),
+            promised: v.guaranteed,
+            subject: v.subject.clone(),
+            at_seconds: v.at_seconds,
+            count: v.count,
+        });
+        RunSummary {
+            case,
+            seed: report.seed,
+            verdict: report.verdict,
+            reason: if report.verdict == Verdict::Pass { String::new() } else { failure_reason(report) },
+            digest: report.digest.clone(),
+            virtual_seconds: report.virtual_seconds,
+            frames: report.frames,
+            violations: violations.collect(),
+            events: report.coverage.events.iter().map(|name| (*name).to_owned()).collect(),
+            states: report.coverage.states.clone(),
+            source_line: reports::ci::failure_line(report),
+        }
+    }
+
+    /// Summarizes a run that ended without a report.
+    pub fn failed(case: usize, seed: u64, verdict: Verdict, reason: String) -> RunSummary {
+        RunSummary {
+            case,
+            seed,
+            verdict,
+            reason,
+            digest: String::new(),
+            virtual_seconds: 0.0,
+            frames: 0,
+            violations: Vec::new(),
+            events: BTreeSet::new(),
+            states: Sketch::default(),
+            source_line: 1,
+        }
+    }
+
+    /// Returns the JSON object, which contains nothing machine-dependent.
+    pub fn to_json(&self, plan: &Plan) -> Value {
+        let case = &plan.cases[self.case];
+        let reproduce = (self.verdict != Verdict::Pass).then(|| plan.reproduce(self.seed, self.case));
+        let json = LineJson {
+            of: &plan.fingerprint,
+            variant: case.variant.as_deref(),
+            matrix: &case.matrix,
+            seed: self.seed,
+            verdict: self.verdict.name(),
+            why: &self.reason,
+            digest: &self.digest,
+            virtual_seconds: round(self.virtual_seconds),
+            frames: self.frames,
+            violations: self.violations.iter().map(FindingSummary::to_json).collect(),
+            events: &self.events,
+            states: self.states.count(),
+            sketch: self.states.to_text(),
+            line: self.source_line,
+            reproduce,
+        };
+        reports::json::to_value(&json)
+    }
+
+    /// Parses the output of [`RunSummary::to_json`]. An error names what is missing or does not belong to the
+    /// plan.
+    pub fn parse(text: &str, plan: &Plan) -> Result<RunSummary, LineError> {
+        let value: Value = serde_json::from_str(text).map_err(LineError::NotJson)?;
+        // Lines from older builds have no fingerprint of the scenario.
+        match value["of"].as_str() {
+            Some(of) if of != plan.fingerprint => Err(LineError::OtherScenario),
+            _ => RunSummary::from_json(&value, plan),
+        }
+    }
+
+    fn from_json(value: &Value, plan: &Plan) -> Result<RunSummary, LineError> {
+        let lacks = LineError::MissingKey;
+        let number = |key: &'static str| value[key].as_u64().ok_or_else(|| lacks(key));
+        let string = |key: &'static str| value[key].as_str().map(str::to_owned).ok_or_else(|| lacks(key));
+        let list = |key: &'static str| value[key].as_array().ok_or_else(|| lacks(key));
+        let matrix = value["matrix"].as_object().ok_or_else(|| lacks("matrix"))?;
+        let (variant, seed) = (value["variant"].as_str(), number("seed")?);
+        let index = plan.cases.iter().position(|c| c.variant.as_deref() == variant && c.matrix == *matrix);
+        let case = index.filter(|_| (plan.seeds.0..=plan.seeds.1).contains(&seed)).ok_or_else(|| {
+            let matrix = Box::new(value["matrix"].clone());
+            LineError::NotInPlan { seed, variant: variant.map(str::to_owned), matrix }
+        })?;
+        let verdict = string("verdict")?;
+        let events: Option<BTreeSet<String>> =
+            list("events")?.iter().map(|e| e.as_str().map(str::to_owned)).collect();
+        Ok(RunSummary {
+            case,
+            seed,
+            verdict: Verdict::ALL
+                .into_iter()
+                .find(|v| v.name() == verdict)
+                .ok_or_else(|| lacks("verdict"))?,
+            reason: string("why")?,
+            digest: string("digest")?,
+            virtual_seconds: value["virtual_seconds"].as_f64().ok_or_else(|| lacks("virtual_seconds"))?,
+            frames: number("frames")?,
+            violations: list("violations")?
+                .iter()
+                .map(FindingSummary::parse)
+                .collect::<Option<_>>()
+                .ok_or_else(|| lacks("violations"))?,
+            events: events.ok_or_else(|| lacks("events"))?,
+            states: Sketch::parse(&string("sketch")?).ok_or_else(|| lacks("sketch"))?,
+            source_line: number("line")? as usize,
+        })
+    }
+}
+
+impl FindingSummary {
+    fn to_json(&self) -> FoundJson<'_> {
+        let FindingSummary { name, promised, subject, at_seconds, count } = self;
+        FoundJson { name, promised: *promised, subject, at_seconds: round(*at_seconds), count: *count }
+    }
+
+    fn parse(value: &Value) -> Option<FindingSummary> {
+        Some(FindingSummary {
+            name: value["name"].as_str()?.to_owned(),
+            promised: value["promised"].as_bool()?,
+            subject: value["subject"].as_str()?.to_owned(),
+            at_seconds: value["at_seconds"].as_f64()?,
+            count: value["count"].as_u64()?,
+        })
+    }
+}
+
+/// Rounds seconds to the millisecond.
+pub fn round(seconds: f64) -> f64 {
+    (seconds * 1e3).round() / 1e3
+}

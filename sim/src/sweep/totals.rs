@@ -1,0 +1,229 @@
+//! Aggregates the runs of a sweep without keeping them, so memory does not grow with their number.
+
+use std::collections::BTreeMap;
+
+use reports::Verdict;
+use reports::coverage::Sketch;
+
+use super::plan::Plan;
+use super::summary::RunSummary;
+use crate::checkers::Checker;
+
+/// The number of failed runs that are kept for display: those with the lowest seeds.
+pub const MAX_FAILURES_SHOWN: usize = 10;
+
+/// The aggregate of a sweep's runs. The order in which they are added does not matter.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct SweepTotals {
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of runs for each case and verdict.
+    pub verdicts: BTreeMap<(usize, Verdict), u64>,
+    /// The findings by checker name.
+    pub violations: BTreeMap<String, Tally>,
+    /// The number of runs that passed although acknowledged messages were lost.
+    pub passed_with_loss: u64,
+    /// The number of runs that passed although messages are in a log more than once.
+    pub passed_with_duplicates: u64,
+    /// The first runs that did not pass, by seed and case.
+    pub failing: BTreeMap<(u64, usize), RunSummary>,
+    /// The number of runs in which each kind of domain event occurred.
+    pub events: BTreeMap<String, u64>,
+    /// An estimate of the distinct cluster states.
+    pub states: Sketch,
+    /// Virtual time in milliseconds.
+    pub virtual_ms: u64,
+    /// Frames delivered.
+    pub frames: u64,
+    sum: [u64; 4],
+}
+
+/// The number of runs in which a checker fired.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Tally {
+    pub runs: u64,
+    /// The number of these runs in which a guarantee was broken.
+    pub broken_guarantees: u64,
+    /// The seed and case of the first run.
+    pub first: (u64, usize),
+}
+
+impl SweepTotals {
+    /// Adds a run.
+    pub fn add(&mut self, plan: &Plan, summary: &RunSummary) {
+        let at = (summary.seed, summary.case);
+        self.runs += 1;
+        *self.verdicts.entry((summary.case, summary.verdict)).or_default() += 1;
+        let mut names: BTreeMap<&str, bool> = BTreeMap::new();
+        for found in &summary.violations {
+            *names.entry(&found.name).or_default() |= found.promised;
+        }
+        let passed_with = |checker: Checker| {
+            u64::from(summary.verdict == Verdict::Pass && names.contains_key(checker.name()))
+        };
+        self.passed_with_loss += passed_with(Checker::LostWrite);
+        self.passed_with_duplicates += passed_with(Checker::Duplicate);
+        for (name, promised) in names {
+            let tally = self.violations.entry(name.to_owned()).or_insert(Tally {
+                runs: 0,
+                broken_guarantees: 0,
+                first: at,
+            });
+            tally.runs += 1;
+            tally.broken_guarantees += u64::from(promised);
+            tally.first = tally.first.min(at);
+        }
+        for name in &summary.events {
+            match self.events.get_mut(name) {
+                Some(runs) => *runs += 1,
+                None => drop(self.events.insert(name.clone(), 1)),
+            }
+        }
+        self.states.merge(&summary.states);
+        self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
+        self.frames += summary.frames;
+        self.add_to_digest(plan, summary);
+        if summary.verdict != Verdict::Pass {
+            self.failing.insert(at, summary.clone());
+            if self.failing.len() > MAX_FAILURES_SHOWN {
+                self.failing.pop_last();
+            }
+        }
+    }
+
+    fn add_to_digest(&mut self, plan: &Plan, summary: &RunSummary) {
+        let case = &plan.cases[summary.case];
+        let key = serde_json::json!([
+            case.variant,
+            case.matrix,
+            summary.seed,
+            summary.verdict.name(),
+            summary.digest
+        ]);
+        let hash = blake3::hash(key.to_string().as_bytes());
+        for (word, bytes) in self.sum.iter_mut().zip(hash.as_bytes().as_chunks::<8>().0) {
+            *word = word.wrapping_add(u64::from_le_bytes(*bytes));
+        }
+    }
+
+    /// Returns the digest of the sweep: the sum of the runs' hashes.
+    pub fn digest(&self) -> String {
+        let bytes: Vec<String> =
+            self.sum.iter().flat_map(|word| word.to_le_bytes()).map(|b| format!("{b:02x}")).collect();
+        format!("b3{}", bytes.concat())
+    }
+
+    /// Returns the verdict that decides the exit code.
+    pub fn worst(&self) -> Verdict {
+        self.verdicts
+            .keys()
+            .map(|(_, verdict)| *verdict)
+            .max_by_key(|v| severity(*v))
+            .unwrap_or(Verdict::Pass)
+    }
+
+    /// Returns the number of runs with this verdict.
+    pub fn count(&self, verdict: Verdict) -> u64 {
+        self.verdicts.iter().filter(|((_, v), _)| *v == verdict).map(|(_, count)| count).sum()
+    }
+
+    /// Returns the events that a case lists in `sometimes` and that no run reached.
+    pub fn sometimes_missed(&self, plan: &Plan) -> Vec<String> {
+        let mut missed: Vec<String> = plan.cases.iter().flat_map(|c| c.scenario.sometimes.clone()).collect();
+        missed.retain(|name| !self.events.contains_key(name));
+        missed.sort_unstable();
+        missed.dedup();
+        missed
+    }
+}
+
+/// Ranks the verdicts. The highest one decides a sweep's exit code.
+pub fn severity(verdict: Verdict) -> u8 {
+    match verdict {
+        Verdict::Pass | Verdict::Interrupted => 0,
+        Verdict::Expectation => 1,
+        Verdict::Liveness => 2,
+        Verdict::Violation => 3,
+        Verdict::Crash => 4,
+        Verdict::Nondeterministic => 5,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::plan::{cases, variants};
+    use super::super::summary::FindingSummary;
+    use super::*;
+
+    fn plan() -> Plan {
+        let text = r#"{ "title": "t", "cluster": { "brokers": 1 }, "steps": [], "variants": { "a": {} },
+            "sometimes": ["LogTruncated", "BecameLeader"] }"#;
+        let file = crate::scenario::parse("t.json".as_ref(), text.to_owned()).unwrap();
+        let apply = |variant: Option<&str>, set: &[String]| file.with_overrides(variant, set);
+        Plan {
+            scenario: "t".into(),
+            seeds: (1, 50),
+            cases: cases(&variants(&file, None), &[], &[], "", apply).unwrap(),
+            shard: (1, 1),
+            fingerprint: "a".into(),
+        }
+    }
+
+    fn summary(plan: &Plan, number: u64) -> RunSummary {
+        let (seed, case) = plan.seed_and_case(number);
+        let mut summary = RunSummary::failed(case, seed, Verdict::Pass, String::new());
+        summary.digest = format!("b3{seed}");
+        summary.virtual_seconds = 1.25;
+        summary.events.insert("BecameLeader".to_owned());
+        summary.states.add(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        if seed % 3 == 0 {
+            summary.verdict = Verdict::Violation;
+            let found = |promised| FindingSummary {
+                name: "lost-write".into(),
+                promised,
+                subject: "t-0".into(),
+                at_seconds: 1.5,
+                count: 2,
+            };
+            summary.violations = vec![found(false), found(true)];
+        }
+        summary
+    }
+
+    #[test]
+    fn totals_ignore_order_and_sharding_and_summaries_round_trip() {
+        let plan = plan();
+        let (mut combined, mut parts) = (SweepTotals::default(), SweepTotals::default());
+        (0..plan.len()).for_each(|n| combined.add(&plan, &summary(&plan, n)));
+        for index in (1..=3).rev() {
+            let part = Plan { shard: (index, 3), ..plan.clone() };
+            for n in (0..part.len()).rev() {
+                let text = summary(&part, n).to_json(&part).to_string();
+                parts.add(&plan, &RunSummary::parse(&text, &plan).unwrap());
+            }
+        }
+        assert_eq!(combined, parts);
+        assert_eq!(combined.digest(), parts.digest());
+        assert_eq!(combined.runs, 100);
+        assert_eq!(combined.failing.len(), MAX_FAILURES_SHOWN);
+        assert_eq!(
+            combined.violations["lost-write"],
+            Tally { runs: 32, broken_guarantees: 32, first: (3, 0) }
+        );
+        assert_eq!(combined.worst(), Verdict::Violation);
+        assert_eq!(combined.sometimes_missed(&plan), ["LogTruncated"]);
+    }
+
+    #[test]
+    fn sweep_digest_depends_on_every_run_digest() {
+        let plan = plan();
+        let mut digests = Vec::new();
+        for digest in ["b3x", "b3y"] {
+            let mut totals = SweepTotals::default();
+            totals.add(&plan, &RunSummary { digest: digest.into(), ..summary(&plan, 0) });
+            digests.push(totals.digest());
+        }
+        assert_ne!(digests[0], digests[1]);
+        assert_eq!(digests[0].len(), 66);
+    }
+}
