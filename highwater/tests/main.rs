@@ -5,6 +5,7 @@
 mod command_line;
 mod course;
 mod docs;
+mod environments;
 mod files_and_output;
 mod film;
 mod golden;

@@ -148,7 +148,10 @@ impl ConfigKey {
             Check::GzipLevel => match value {
                 Value::Number(-1 | 1..=9) => return Ok(()),
                 other => {
-                    return Err((display_value(other), "Value must be between 1 and 9 or equal to -1".into()));
+                    return Err((
+                        display_value(other),
+                        "Value must be between 1 and 9 or equal to -1".into(),
+                    ));
                 }
             },
         };

@@ -3,8 +3,9 @@
 use broker_core::event::PartitionState;
 use client::TopicPartition;
 use sim::runner::ScenarioRunner;
+use sim::runner::TargetError;
 use sim::runner::environment::ClusterProbe;
-use sim::runner::evaluate::{GroupState, QuorumView, View};
+use sim::runner::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
 use sim::runner::stats::ClientStats;
 use sim::scenario::Target;
 use sim::world::ProcState;
@@ -95,10 +96,13 @@ impl View for LiveView<'_> {
         events.map(|(event, partition)| ((*event).to_owned(), partition.clone())).collect()
     }
 
-    fn group(&self, name: &str) -> Result<GroupState, String> {
+    fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {
         let known = self.env.snapshot.groups.get(name);
-        let known = known.ok_or_else(|| format!("group {name}: no coordinator responds now"))?;
-        let known = known.as_ref().map_err(|error| format!("group {name}: {}", error.message))?;
+        let known = known.ok_or_else(|| GroupUnavailable::NoResponse { group: name.to_owned() })?;
+        let known = known.as_ref().map_err(|error| GroupUnavailable::ErrorResponse {
+            group: name.to_owned(),
+            message: error.message.to_string(),
+        })?;
         let mut group = GroupState {
             state: known.description.state.clone(),
             members: known.description.members.len(),
@@ -134,11 +138,11 @@ impl View for LiveView<'_> {
         self.runner.observer.checkers.findings.iter().any(|finding| finding.matches_name(name))
     }
 
-    fn resolve(&self, target: &Target) -> Result<Vec<i32>, String> {
-        self.runner.resolve_node_ids(self.env, target).map_err(|error| error.to_string())
+    fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError> {
+        self.runner.resolve_node_ids(self.env, target)
     }
 
-    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, String> {
-        self.runner.resolve(self.env, target).map_err(|error| error.to_string())
+    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, TargetError> {
+        self.runner.resolve(self.env, target)
     }
 }

@@ -279,7 +279,7 @@ impl Grader {
         expect: &Expect,
     ) -> Result<(), RunFailure> {
         let holds = |runner: &ScenarioRunner, world: &World| {
-            evaluate::holds(expect, &SimView { runner, world }).is_ok()
+            evaluate::evaluate(expect, &SimView { runner, world }).holds
         };
         self.advance(runner, stage, expect.within.map_or(0, |within| within.0), holds)?;
         self.advance(runner, stage, expect.holds_for.map_or(0, |span| span.0), |_, _| false)
@@ -293,7 +293,10 @@ impl Grader {
             let found = match (&goal.condition, currently_down == goal.down) {
                 (Condition::Read(command), _) => self.was_read(command, &goal.down),
                 (_, false) => Err(phase_mismatch(&goal.down, &currently_down)),
-                (Condition::Holds(expect), true) => evaluate::holds(expect, &SimView { runner, world }),
+                (Condition::Holds(expect), true) => {
+                    let evaluation = evaluate::evaluate(expect, &SimView { runner, world });
+                    if evaluation.holds { Ok(evaluation.found) } else { Err(evaluation.found) }
+                }
             };
             let span = match &goal.condition {
                 Condition::Holds(expect) => expect.holds_for.map_or(0, |span| span.0),

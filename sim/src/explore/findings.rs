@@ -7,7 +7,7 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::liveness::{ExecutedSteps, LivenessPhase};
 use super::{generate, name};
-use crate::runner::{self, RunError, RunOptions};
+use crate::runner::{self, RunError, RunFailure, RunOptions};
 use crate::shrink::{CandidateRun, Goal, write};
 use crate::sweep::summary::RunSummary;
 
@@ -58,9 +58,10 @@ pub fn run(seed: u64) -> Result<Run, ExploreError> {
             waived_expectations = liveness.waived.clone();
             waived_expectations.extend(outcome.only_lacks_progress.then_some(SILENT_CLIENT));
             partitions_per_broker = liveness.partitions_per_broker;
-            let tried = CandidateRun { report: outcome.report, waits: outcome.waits };
+            let only_lacks_progress = outcome.only_lacks_progress;
+            let tried = CandidateRun::from(outcome);
             // Random settings do not guarantee that every client can make progress.
-            let cause = if outcome.only_lacks_progress { None } else { cause(&tried) };
+            let cause = if only_lacks_progress { None } else { cause(&tried) };
             (RunSummary::from_report(0, &tried.report), cause)
         }
         Err(RunError::Crash(crash)) => {
@@ -87,10 +88,13 @@ fn cause(run: &CandidateRun) -> Option<String> {
     if goal.cause.is_none() {
         return Some(goal.to_string());
     }
-    // The text after the colon lists what the cluster is waiting for; its first item is enough.
-    let reason = run.report.reason.as_deref().unwrap_or_default();
-    let (_, waits) = reason.split_once(": ").unwrap_or(("", reason));
-    Some(format!("{}: {}", goal.verdict.name(), normalize(waits.split("; ").next().unwrap_or(waits))))
+    let text = match &run.failure {
+        Some(RunFailure::Expectation(failure)) => &failure.reason,
+        // The first condition that the cluster is waiting for is enough.
+        Some(RunFailure::Liveness(reason)) => run.waits.first().unwrap_or(reason),
+        _ => run.report.reason.as_deref().unwrap_or_default(),
+    };
+    Some(format!("{}: {}", goal.verdict.name(), normalize(text)))
 }
 
 /// Replaces the words that contain digits, because names, offsets and times differ between runs.

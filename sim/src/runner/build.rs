@@ -26,8 +26,8 @@ use crate::scenario::{
 use crate::world::net::is_localhost;
 use crate::world::rng::derive;
 use crate::world::{
-    Between, ClientBoot, ClientFactory, DiskSpec, LinkSpec, MachineFactory, NodeSetup, ProcSpec,
-    ProcessFactory, VerbError, World, WorldSpec,
+    Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
+    ProcSpec, ProcessFactory, VerbError, World, WorldSpec,
 };
 
 /// The reason why a scenario's node cannot be set up.
@@ -279,7 +279,7 @@ fn producer_factory(common: CommonParams<'_>, kind: &ClientKind, first_message: 
         let mut spec = spec.clone();
         spec.bootstrap = resolvable(&boot, &spec.bootstrap)?;
         let created = ProducerClient::new(spec, client::Rng::from_seed(boot.seed));
-        Ok(Process::Producer(Box::new(created.map_err(|e| e.to_string())?)))
+        Ok(Process::Producer(Box::new(created?)))
     })
 }
 
@@ -323,7 +323,7 @@ fn consumer_factory(mut common: CommonParams<'_>, kind: &ClientKind) -> ClientFa
         let mut spec = spec.clone();
         spec.bootstrap = resolvable(&boot, &spec.bootstrap)?;
         let created = ConsumerClient::new(spec, client::Rng::from_seed(boot.seed));
-        Ok(Process::Consumer(Box::new(created.map_err(|e| e.to_string())?)))
+        Ok(Process::Consumer(Box::new(created?)))
     })
 }
 
@@ -350,7 +350,7 @@ fn transactional_factory(common: CommonParams<'_>, kind: &ClientKind, first: (u6
         let mut spec = spec.clone();
         spec.bootstrap = resolvable(&boot, &spec.bootstrap)?;
         let created = TransactionalClient::new(spec, client::Rng::from_seed(boot.seed));
-        Ok(Process::Transactional(Box::new(created.map_err(|e| e.to_string())?)))
+        Ok(Process::Transactional(Box::new(created?)))
     })
 }
 
@@ -377,9 +377,9 @@ fn commit_mode(commit: crate::scenario::Commit, in_group: bool) -> Commit {
 }
 
 /// Returns the bootstrap servers whose names resolve. Kafka's clients resolve them once, at construction.
-fn resolvable(boot: &ClientBoot<'_>, bootstrap: &[Endpoint]) -> Result<Vec<Endpoint>, String> {
+fn resolvable(boot: &ClientBoot<'_>, bootstrap: &[Endpoint]) -> Result<Vec<Endpoint>, ClientStartError> {
     let found: Vec<Endpoint> = bootstrap.iter().filter(|to| (boot.resolves)(&to.host)).cloned().collect();
-    if found.is_empty() { Err(client::NO_BOOTSTRAP.to_owned()) } else { Ok(found) }
+    if found.is_empty() { Err(ClientStartError::NoBootstrapServer) } else { Ok(found) }
 }
 
 /// Parses `host:port`, or a bare host with Kafka's default port.
@@ -407,7 +407,7 @@ pub fn reader(scenario: &Scenario, topics: &[String]) -> ProcSpec {
     };
     let factory: ClientFactory = Arc::new(move |boot| {
         let created = ReaderClient::new(spec.clone(), client::Rng::from_seed(boot.seed));
-        Ok(Process::Reader(Box::new(created.map_err(|e| e.to_string())?)))
+        Ok(Process::Reader(Box::new(created?)))
     });
     ProcSpec::client("final-reader", LAB, factory)
 }

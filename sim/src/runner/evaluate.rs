@@ -3,6 +3,7 @@
 use broker_core::event::PartitionState;
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::TargetError;
 use super::stats::ClientStats;
 use crate::scenario::{Duration, Expect, ExpectField, Matcher, Subject, Target};
 
@@ -32,10 +33,10 @@ pub trait View {
     /// other than `expect`.
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)>;
     /// Returns a group's state according to its coordinator, or the reason why it is unavailable.
-    fn group(&self, name: &str) -> Result<GroupState, String>;
+    fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable>;
     /// Like [`View::group`], but may omit the fields that the expectation does not use, since it is evaluated
     /// after every event.
-    fn group_for(&self, name: &str, _expect: &Expect) -> Result<GroupState, String> {
+    fn group_for(&self, name: &str, _expect: &Expect) -> Result<GroupState, GroupUnavailable> {
         self.group(name)
     }
     /// Returns the number of records below a group's committed offsets that it should have processed but did
@@ -49,11 +50,29 @@ pub trait View {
     fn has_violation(&self, name: &str) -> bool {
         self.violations().contains(name)
     }
-    /// Resolves a target to node ids, where -1 means `none`. Fails with a message if a reference cannot be
-    /// resolved.
-    fn resolve(&self, target: &Target) -> Result<Vec<i32>, String>;
+    /// Resolves a target to node ids, where -1 means `none`.
+    fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError>;
     /// Resolves a target to node names.
-    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, String>;
+    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, TargetError>;
+}
+
+/// The reason why the state of a group is unknown.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum GroupUnavailable {
+    #[error("group {group}: no coordinator is running")]
+    NoCoordinator { group: String },
+    #[error("group {group}: no coordinator responds now")]
+    NoResponse { group: String },
+    #[error("group {group}: {message}")]
+    ErrorResponse { group: String, message: String },
+}
+
+/// The result of evaluating an expectation once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Evaluation {
+    pub holds: bool,
+    /// The actual values, or the reason why they are unknown, for the report.
+    pub found: String,
 }
 
 /// A consumer group's state and the statistics of its clients.
@@ -86,10 +105,20 @@ pub struct QuorumView {
     pub lag: Option<i64>,
 }
 
+/// Evaluates an expectation against the current state.
+pub fn evaluate(expect: &Expect, view: &dyn View) -> Evaluation {
+    let result = holds(expect, view);
+    Evaluation { holds: result.is_ok(), found: result.unwrap_or_else(|found| found) }
+}
+
+fn describe(error: impl std::error::Error) -> String {
+    error.to_string()
+}
+
 /// Evaluates an expectation: `Ok` if it holds now, `Err` if not.
 ///
 /// Both variants describe the actual values, for the report.
-pub fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
+pub(super) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> {
     match &expect.subject {
         Subject::Partition(topic, partition) => {
             let found = on_partition(expect, view, topic, *partition)?;
@@ -222,7 +251,7 @@ fn printed(matcher: &Matcher, output: &str) -> (String, bool) {
 }
 
 fn on_group(expect: &Expect, view: &dyn View, name: &str) -> Result<String, String> {
-    let group = view.group_for(name, expect)?;
+    let group = view.group_for(name, expect).map_err(describe)?;
     let mut found = Vec::new();
     for &(field, ref matcher) in &expect.fields {
         let (text, ok) = match field {
@@ -399,7 +428,7 @@ fn on_quorum(expect: &Expect, view: &dyn View) -> Result<String, String> {
 
 fn on_node(expect: &Expect, view: &dyn View, target: &Target) -> Result<String, String> {
     let mut found = Vec::new();
-    for name in view.resolve_names(target)? {
+    for name in view.resolve_names(target).map_err(describe)? {
         if let Some(matcher) = expect.get(ExpectField::State) {
             let (text, ok) = word(matcher, &view.node_state(&name), &name);
             if !ok {
@@ -469,14 +498,14 @@ pub(super) fn word(matcher: &Matcher, found: &str, label: &str) -> (String, bool
 fn ids(all: &[Target], view: &dyn View) -> Result<Vec<i32>, String> {
     let mut ids = Vec::new();
     for target in all {
-        ids.extend(view.resolve(target)?);
+        ids.extend(view.resolve(target).map_err(describe)?);
     }
     Ok(ids)
 }
 
 fn one_of(matcher: &Matcher, found: i32, view: &dyn View) -> Result<bool, String> {
     Ok(match matcher {
-        Matcher::Id(target) => view.resolve(target)?.contains(&found),
+        Matcher::Id(target) => view.resolve(target).map_err(describe)?.contains(&found),
         Matcher::AnyOf(all) => ids(all, view)?.contains(&found),
         Matcher::Not(inner) => !one_of(inner, found, view)?,
         _ => false,

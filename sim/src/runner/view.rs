@@ -7,7 +7,8 @@ use broker_core::replica::ReplicaView;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::ScenarioRunner;
-use super::evaluate::{GroupState, QuorumView, View};
+use super::TargetError;
+use super::evaluate::{GroupState, GroupUnavailable, QuorumView, View};
 use super::logs::LogContent;
 use super::stats::ClientStats;
 use crate::scenario::{Expect, ExpectField, Target};
@@ -156,11 +157,11 @@ impl View for SimView<'_> {
         events.map_or_else(Vec::new, |all| all.iter().map(|(e, p)| ((*e).to_owned(), p.clone())).collect())
     }
 
-    fn group(&self, name: &str) -> Result<GroupState, String> {
+    fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {
         self.group_with(name, &|_| true)
     }
 
-    fn group_for(&self, name: &str, expect: &Expect) -> Result<GroupState, String> {
+    fn group_for(&self, name: &str, expect: &Expect) -> Result<GroupState, GroupUnavailable> {
         self.group_with(name, &|wanted| expect.has(wanted))
     }
 
@@ -214,12 +215,12 @@ impl View for SimView<'_> {
         self.runner.observer.checkers.findings.iter().any(|finding| finding.matches_name(name))
     }
 
-    fn resolve(&self, target: &Target) -> Result<Vec<i32>, String> {
-        self.runner.resolve_node_ids(self.world, target).map_err(|error| error.to_string())
+    fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError> {
+        self.runner.resolve_node_ids(self.world, target)
     }
 
-    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, String> {
-        self.runner.resolve(self.world, target).map_err(|error| error.to_string())
+    fn resolve_names(&self, target: &Target) -> Result<Vec<String>, TargetError> {
+        self.runner.resolve(self.world, target)
     }
 }
 
@@ -231,8 +232,14 @@ impl SimView<'_> {
     }
 
     /// Returns a group's state. Expensive fields are computed only if `needed` accepts their names.
-    fn group_with(&self, name: &str, wanted: &dyn Fn(ExpectField) -> bool) -> Result<GroupState, String> {
-        let view = self.group_view(name).ok_or_else(|| format!("group {name}: no coordinator is running"))?;
+    fn group_with(
+        &self,
+        name: &str,
+        wanted: &dyn Fn(ExpectField) -> bool,
+    ) -> Result<GroupState, GroupUnavailable> {
+        let view = self
+            .group_view(name)
+            .ok_or_else(|| GroupUnavailable::NoCoordinator { group: name.to_owned() })?;
         let mut group = GroupState {
             state: view.state.to_owned(),
             members: view.members.len(),

@@ -2,12 +2,22 @@
 
 use reports::{RunReport, Verdict, ViolationReport};
 
+use crate::runner::{Outcome, RunFailure, StepFailure};
+
 /// The result of running a candidate scenario.
 #[derive(Clone, Debug)]
 pub struct CandidateRun {
     pub report: RunReport,
     /// The conditions that the cluster was still waiting for, if the run ended early.
     pub waits: Vec<String>,
+    /// The reason why the run ended early.
+    pub failure: Option<RunFailure>,
+}
+
+impl From<Outcome> for CandidateRun {
+    fn from(outcome: Outcome) -> CandidateRun {
+        CandidateRun { report: outcome.report, waits: outcome.waits, failure: outcome.failure }
+    }
 }
 
 /// The failure to reproduce.
@@ -37,11 +47,13 @@ impl Cause {
     fn from_run(run: &CandidateRun) -> Cause {
         let message = run.report.reason.clone().unwrap_or_default();
         let waits = run.waits.iter().map(|text| mask_counts(text)).collect();
-        let reason = match (run.report.verdict, message.split_once("; found ")) {
+        let reason = match &run.failure {
             // The expected value comes from the scenario file, so it is not masked.
-            (_, Some((expected, found))) => format!("{expected}; found {}", mask_counts(found)),
+            Some(RunFailure::Expectation(StepFailure { reason, found: Some(found) })) => {
+                format!("{reason}; found {}", mask_counts(found))
+            }
             // The pending conditions follow the reason, and are compared separately.
-            (Verdict::Liveness, _) => mask_counts(message.split(": ").next().unwrap_or_default()),
+            Some(RunFailure::Liveness(reason)) => mask_counts(reason),
             _ => mask_counts(&message),
         };
         Cause { reason, waits, message }

@@ -70,7 +70,7 @@ pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<C
     }
     let options = RunOptions::of_seed(seed);
     let outcome = runner::run(&scenario, &options)?;
-    Ok(CandidateRun { report: outcome.report, waits: outcome.waits })
+    Ok(outcome.into())
 }
 
 /// Shrinks a scenario whose run reproduces `goal`. Returns `None` if the failure disappears once the steps

@@ -44,8 +44,8 @@ pub use disk::{After, CorruptionTarget, DiskFault, DiskImage, DiskSpec, FaultKin
 pub use event::{ProcEvent, SimEvent, SimEventKind};
 pub use link::LinkSpec;
 pub use process::{
-    Boot, ClientBoot, ClientFactory, Machine, MachineFactory, NODE_START_TIME, NodeSetup, ProcId, ProcSpec,
-    ProcState, ProcessFactory, WorkCost,
+    Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,
+    ProcId, ProcSpec, ProcState, ProcessFactory, WorkCost,
 };
 pub use runtime::{Crash, Runtime, Simulation, run, run_in};
 pub use step::{Step, WorldError};

@@ -112,7 +112,18 @@ pub struct ClientBoot<'a> {
 }
 
 /// Creates the client process of a new incarnation, or returns an error message.
-pub type ClientFactory = Arc<dyn Fn(ClientBoot<'_>) -> Result<client::Process, String> + Send + Sync>;
+pub type ClientFactory =
+    Arc<dyn Fn(ClientBoot<'_>) -> Result<client::Process, ClientStartError> + Send + Sync>;
+
+/// The reason why a client process cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientStartError {
+    /// None of the bootstrap servers resolves.
+    #[error("{}", client::NO_BOOTSTRAP)]
+    NoBootstrapServer,
+    #[error(transparent)]
+    Config(#[from] client::config::ConfigError),
+}
 
 /// Parameters for creating a Kafka node.
 #[derive(Clone)]

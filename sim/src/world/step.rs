@@ -564,7 +564,7 @@ impl World {
             }
             ProcessFactory::Client(factory) => {
                 let boot = ClientBoot { seed, incarnation, now: clocks, resolves: &resolves };
-                Ok(Slot::Client(Box::new(factory(boot)?)))
+                Ok(Slot::Client(Box::new(factory(boot).map_err(|error| error.to_string())?)))
             }
             ProcessFactory::Machine(factory) => {
                 Ok(Slot::Machine(factory(Boot { seed, incarnation, now: clocks, disk: &mut disk })))

@@ -35,6 +35,12 @@ impl Scheduled {
     }
 }
 
+/// Returns true if the body of a `repeat` step has a `chaos` step at any depth.
+fn contains_chaos(repeat: &Value) -> bool {
+    let mut steps = repeat["steps"].as_array().into_iter().flatten();
+    steps.any(|step| step.get("chaos").is_some() || contains_chaos(&step["repeat"]))
+}
+
 /// Returns the scenario's JSON with each `chaos` step replaced by the steps that it executed in one run, at
 /// the same times. With the same seed, the result gives the same run. Fails for a `chaos` step inside a
 /// `repeat`.
@@ -44,7 +50,7 @@ pub fn fixed(scenario: &Value, schedule: &[ScheduledStep]) -> Result<Value, Sche
     let mut all = Vec::new();
     for (index, step) in steps.iter().enumerate() {
         let Some(chaos) = step.get("chaos") else {
-            if step["repeat"].to_string().contains("\"chaos\":") {
+            if contains_chaos(&step["repeat"]) {
                 return Err(ScheduleError::RepeatedChaos(index));
             }
             all.push(step.clone());

@@ -125,8 +125,15 @@ macro_rules! for_each_subscriber {
     (@each $subscriber:ident, $call:expr; $($each:expr),*) => {{
         $({
             let $subscriber = &mut $each;
+            let $subscriber = $crate::runner::observer::subscriber::opaque($subscriber);
             $call;
         })*
     }};
 }
 pub(super) use for_each_subscriber;
+
+/// Hides a subscriber's inherent methods, which would take precedence over trait methods of the same name.
+#[inline(always)]
+pub(super) fn opaque(subscriber: &mut impl Subscriber) -> &mut impl Subscriber {
+    subscriber
+}
