@@ -88,7 +88,7 @@ fn child(seed: u64, path: &str, variant: Option<&str>) {
     let options = RunOptions::of_seed(seed);
     let start = cpu_time::ProcessTime::now();
     let report = run(&scenario, &options).expect("the scenario runs").report;
-    let taken = start.elapsed();
+    let cpu_time = start.elapsed();
     assert_eq!(report.verdict.name(), "pass", "{:?}", report.reason);
     let (virtual_seconds, frames) = (report.virtual_seconds, report.frames);
     println!("{}", Measurement { cpu_time, virtual_seconds, frames, peak_mib: peak_mib() }.line());

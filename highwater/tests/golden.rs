@@ -119,7 +119,7 @@ async fn tool(stage: &mut Simulation, line: &str, stdin: &str) -> String {
     while stage.world().state(tool) != ProcState::Down && stage.world().now() < until {
         stage.step().expect("the simulator does not fail");
     }
-    for happened in stage.world_mut().take_events() {
+    for event in stage.world_mut().take_events() {
         match event.kind {
             SimEventKind::Stdout(text) if event.proc == Some(tool) => stdout += &text,
             SimEventKind::Stderr(text) if event.proc == Some(tool) => stderr += &text,

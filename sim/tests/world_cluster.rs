@@ -127,9 +127,7 @@ fn lab(seed: u64) -> World {
             mutants: Mutants::NONE,
         };
         let rng = rand_chacha::rand_core::SeedableRng::from_seed(boot.seed);
-        ProducerClient::new(spec, rng)
-            .map(|p| client::Process::Producer(Box::new(p)))
-            .map_err(|e| e.to_string())
+        ProducerClient::new(spec, rng).map(|p| client::Process::Producer(Box::new(p))).map_err(Into::into)
     });
     world.add_proc(ProcSpec::client("shop", "shop", shop));
     world
@@ -145,7 +143,7 @@ struct Observed {
 }
 
 fn collect_events(sim: &mut Simulation, observed: &mut Observed) {
-    for happened in sim.world_mut().take_events() {
+    for event in sim.world_mut().take_events() {
         let ms = event.at.0 / 1_000_000;
         match event.kind {
             SimEventKind::Client(ClientEvent::BatchAcked { records, .. }) => observed.acked += records.len(),

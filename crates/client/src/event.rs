@@ -122,6 +122,8 @@ pub enum ClientEvent {
         error: &'static str,
         records: Arc<[SubmittedMessage]>,
     },
+    /// A batch was rejected with MESSAGE_TOO_LARGE, and its messages will be sent again in smaller batches.
+    BatchSplit { records: Arc<[SubmittedMessage]> },
     /// A batch was acknowledged: message `i` is at offset `base_offset + i`.
     BatchAcked {
         partition: TopicPartition,

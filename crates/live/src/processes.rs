@@ -276,8 +276,9 @@ impl ProcessTable {
                             .map_err(spawn_error)?,
                     ))
                 }
-                Err(reason) => {
-                    events.send(proc, SimEventKind::Proc(ProcEvent::OpenFailed { reason }));
+                Err(error) => {
+                    events
+                        .send(proc, SimEventKind::Proc(ProcEvent::OpenFailed { reason: error.to_string() }));
                     None
                 }
             };

@@ -16,5 +16,5 @@ pub fn command_name(word: &str) -> &str {
 pub fn parse_duration(text: &str) -> Option<u64> {
     let with_unit =
         if text.ends_with(|c: char| c.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
-    sim::scenario::units::duration(&with_unit).map(|span| parse_duration.0)
+    sim::scenario::units::duration(&with_unit).map(|span| span.0)
 }

@@ -269,7 +269,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (seeds, write) = (parse_seeds("7..7").unwrap(), Some(dir.path().to_owned()));
         let args = ExploreArgs {
-            parse_seeds,
+            seeds,
             jobs: 1,
             budget: None,
             jsonl: None,

@@ -24,11 +24,11 @@ pub struct ImportArgs {
 /// Writes the scenario and reports whether any settings were dropped or changed.
 pub fn import(args: &ImportArgs) -> u8 {
     let outputs = [("--out", args.out.as_ref())];
-    let result = import_files(&args.files, &outputs).map(|(imported, _)| import_files);
-    match result.and_then(|imported| write(args, &import_files).map(|()| import_files)) {
+    let result = import_files(&args.files, &outputs).map(|(imported, _)| imported);
+    match result.and_then(|imported| write(args, &imported).map(|()| imported)) {
         Ok(imported) => {
-            let nodes: Vec<&str> = import_files.nodes.iter().map(|alias| alias.node.as_str()).collect();
-            let remarks = match import_files.remarks.is_empty() {
+            let nodes: Vec<&str> = imported.nodes.iter().map(|alias| alias.node.as_str()).collect();
+            let remarks = match imported.remarks.is_empty() {
                 true => "All settings were imported.",
                 false => {
                     "Some settings were dropped or changed: see the comments at the top of the scenario."
@@ -66,7 +66,7 @@ pub fn import_files(
     let sources: Vec<Source<'_>> = texts.iter().map(|(name, text)| Source { name, text }).collect();
     let others: Vec<Source<'_>> = others.iter().map(|(name, text)| Source { name, text }).collect();
     let imported = ::import::import(&sources, &others).map_err(|refused| refused.to_string())?;
-    Ok((import_files, texts))
+    Ok((imported, texts))
 }
 
 /// Reads the files that the compose files refer to, keyed by the names used there. Missing files are reported
@@ -109,11 +109,11 @@ fn read(path: &Path) -> Result<String, String> {
 
 fn write(args: &ImportArgs, imported: &Imported) -> Result<(), String> {
     let Some(path) = &args.out else {
-        out::plain(&import_files.scenario);
+        out::plain(&imported.scenario);
         return Ok(());
     };
     let file = OpenOptions::new().write(true).create_new(true).open(path);
-    file.and_then(|mut file| file.write_all(import_files.scenario.as_bytes())).map_err(|e| {
+    file.and_then(|mut file| file.write_all(imported.scenario.as_bytes())).map_err(|e| {
         let (problem, help) = match e.kind() {
             ErrorKind::AlreadyExists => ("this file already exists".to_owned(), "choose another file"),
             _ => (format!("it cannot be written: {e}"), "choose a file in an existing directory"),

@@ -99,7 +99,7 @@ pub fn up(args: &UpArgs) -> u8 {
         Err(error) => return fail(&error),
     };
     let metrics = match serve_metrics(metrics_listener, cluster.clone()) {
-        Ok(metrics) => serve_metrics,
+        Ok(metrics) => metrics,
         Err(error) => return fail(&error),
     };
     install_signal_handler(&cluster, sender.clone());
@@ -110,7 +110,7 @@ pub fn up(args: &UpArgs) -> u8 {
     let control = Control::listen(cluster.clone())
         .map_err(|e| out::eprintln(&format!("warning: `highwater ctl` is unavailable: {e}")));
     out::print(&control::status(&cluster));
-    if let Some(metrics) = &serve_metrics {
+    if let Some(metrics) = &metrics {
         out::print(&format!("metrics  http://localhost:{}/metrics\n", metrics.port));
     }
     let dir_note = if args.dir.is_some() { "" } else { " (removed on exit)" };
@@ -121,7 +121,7 @@ pub fn up(args: &UpArgs) -> u8 {
     ));
     ready.store(true, Ordering::Relaxed);
     print_until_stopped(&cluster, &sender, &receiver);
-    drop((control, serve_metrics));
+    drop((control, metrics));
     0
 }
 
@@ -209,7 +209,7 @@ fn print_until_stopped(
 /// Sends a command to a running cluster.
 pub fn ctl(args: &CtlArgs) -> u8 {
     let words: Vec<String> = std::iter::once(&args.verb).chain(&args.nodes).cloned().collect();
-    match control::send_request(args.port, &describe_event) {
+    match control::send_request(args.port, &words) {
         Ok(text) => {
             out::plain(&text);
             0

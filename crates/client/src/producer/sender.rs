@@ -330,6 +330,7 @@ impl Producer {
         batch.maybe_appended |= may_be_appended(result.error, self.config.acks);
         if result.error == ErrorCode::MESSAGE_TOO_LARGE && batch.count() > 1 {
             self.warn_of_split(slot, &batch, result);
+            out.event(|| ClientEvent::BatchSplit { records: batch.messages() });
             if self.accumulator.split(slot, batch, &self.net.metadata, codecs).is_err() {
                 unreachable!("a producer reads the batches that it made");
             }

@@ -162,7 +162,7 @@ fn on_node(host: &Host, node: &str, folder: &str) -> Vec<String> {
 /// `mkdir`, `touch`, `cp`, `mv`, `rm`.
 fn change_files(host: &mut Host, env: &ShellEnv, words: &[String], paths: &[&String]) -> BuiltinOutput {
     let name = words[0].as_str();
-    if paths.is_empty() || (glob_matches!(name, "cp" | "mv") && paths.len() < 2) {
+    if paths.is_empty() || (matches!(name, "cp" | "mv") && paths.len() < 2) {
         return failure(format!("{name}: missing file operand\n"));
     }
     // Lab sheets copy Kafka's properties files within `config` and often forget to `cd` there first.

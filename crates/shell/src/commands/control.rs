@@ -41,7 +41,7 @@ pub fn leave_loop(Call { host, script, io, name, .. }: Call<'_>) -> Outcome {
 pub fn sleep(call: Call<'_>) -> Outcome {
     let (name, time) = (call.name, call.argument());
     match parse_duration(time) {
-        Some(span) => Outcome::Sleeps(parse_duration),
+        Some(span) => Outcome::Sleeps(span),
         None => {
             fail(call.host, call.io, &format!("{name}: {time}: expected a time such as 10s, 500ms or 2m"))
         }

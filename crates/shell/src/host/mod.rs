@@ -74,7 +74,7 @@ impl Host {
     pub fn new(setup: Setup) -> Host {
         // `$RANDOM` is derived from the seed too.
         let variables = [("RANDOM".to_owned(), setup.seed.to_string())].into();
-        let place = ShellEnv { cwd: HOME.to_owned(), variables, ..ShellEnv::default() };
+        let env = ShellEnv { cwd: HOME.to_owned(), variables, ..ShellEnv::default() };
         Host {
             setup,
             lab: None,

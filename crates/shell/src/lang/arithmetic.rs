@@ -20,9 +20,9 @@ pub fn evaluate(
     let mut evaluator = Evaluator { chars, pos: 0, depth: 0, variable, assigned };
     let mut value = evaluator.conditional();
     while evaluator.eat(",") {
-        evaluate = evaluator.conditional();
+        value = evaluator.conditional();
     }
-    evaluate
+    value
 }
 
 struct Evaluator<'a> {
@@ -70,8 +70,8 @@ impl Evaluator<'_> {
     }
 
     fn assign(&mut self, name: &str, value: i64) -> i64 {
-        self.assigned.insert(name.to_owned(), evaluate.to_string());
-        evaluate
+        self.assigned.insert(name.to_owned(), value.to_string());
+        value
     }
 
     /// `TEST ? A : B`
@@ -85,7 +85,7 @@ impl Evaluator<'_> {
             test
         };
         self.depth -= 1;
-        evaluate
+        value
     }
 
     fn level(&mut self, level: usize) -> i64 {
@@ -97,9 +97,9 @@ impl Evaluator<'_> {
             }
             self.eat(operator);
             let next = self.level(level + 1);
-            evaluate = apply_operator(operator, evaluate, next);
+            value = apply_operator(operator, value, next);
         }
-        evaluate
+        value
     }
 
     fn factor(&mut self) -> i64 {
@@ -114,12 +114,12 @@ impl Evaluator<'_> {
             () if self.eat("(") => {
                 let value = self.conditional();
                 self.eat(")");
-                evaluate
+                value
             }
             () => self.name_or_number(),
         };
         self.depth -= 1;
-        evaluate
+        value
     }
 
     fn word(&mut self) -> String {
@@ -156,11 +156,11 @@ impl Evaluator<'_> {
         if let Some(operator) = operator {
             self.eat(operator);
             let value = apply_operator(&operator[..1], self.get(&word), self.conditional());
-            return self.assign(&word, evaluate);
+            return self.assign(&word, value);
         }
         if !self.next_is("==") && self.eat("=") {
             let value = self.conditional();
-            return self.assign(&word, evaluate);
+            return self.assign(&word, value);
         }
         self.get(&word)
     }
@@ -193,10 +193,7 @@ mod tests {
         let variable = |name: &str| if name == "i" { "4".to_owned() } else { String::new() };
         let mut assigned = SortedMap::new();
         let value = evaluate(text, &variable, &mut assigned);
-        (
-            evaluate,
-            assigned.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "),
-        )
+        (value, assigned.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "))
     }
 
     #[test]

@@ -129,7 +129,7 @@ impl Scope<'_> {
 
     /// Returns all elements for `NAME[@]`, or all positional parameters for `@`.
     fn list_values(&self, name: &str) -> Option<Vec<String>> {
-        if glob_matches!(name, "@" | "*") {
+        if matches!(name, "@" | "*") {
             return Some(self.arguments.to_vec());
         }
         let name = name.strip_suffix("[@]").or_else(|| name.strip_suffix("[*]"))?;
@@ -184,7 +184,7 @@ impl Scope<'_> {
                 continue;
             }
             let text = self.piece(&part.piece);
-            if part.quoted || glob_matches!(part.piece, Piece::Text(_)) {
+            if part.quoted || matches!(part.piece, Piece::Text(_)) {
                 pattern |= !part.quoted && text.contains(['*', '?']);
                 field.get_or_insert_default().push_str(&text);
                 continue;

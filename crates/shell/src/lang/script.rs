@@ -90,7 +90,7 @@ pub fn runs_forever(script: &Script) -> bool {
                 [Command { kind: CommandKind::Arithmetic(text), .. }] => text.trim() == "1",
                 [Command { kind: CommandKind::Simple { words, .. }, .. }] => {
                     let words: Vec<&str> = words.iter().filter_map(|word| word.plain()).collect();
-                    glob_matches!(words[..], ["true" | ":" | "sleep", ..] | ["[", "1" | "true", "]"])
+                    matches!(words[..], ["true" | ":" | "sleep", ..] | ["[", "1" | "true", "]"])
                 }
                 _ => false,
             }
@@ -99,10 +99,7 @@ pub fn runs_forever(script: &Script) -> bool {
         [_, Item { text, .. }] => text == "((1))",
         _ => false,
     };
-    script
-        .frames
-        .iter()
-        .any(|frame| glob_matches!(frame, Frame::Loop { until: false, test, .. } if always(test)))
+    script.frames.iter().any(|frame| matches!(frame, Frame::Loop { until: false, test, .. } if always(test)))
 }
 
 fn one_command(command: Command, text: String) -> List {
@@ -324,7 +321,7 @@ impl<C: Context> Interpreter<'_, C> {
                 env: script.env.clone(),
                 ..Script::default()
             };
-            let input = if glob_matches!(io.input, Source::Pipe(_)) { io.input } else { Source::Null };
+            let input = if matches!(io.input, Source::Pipe(_)) { io.input } else { Source::Null };
             let task_io = Io { input, out: Sink::Pipe(pipe), err: io.err.clone() };
             let task = self.context.spawn(job, inner.into(), task_io, false);
             script.frames.push(Frame::Command(Box::new(command), outputs, Some(pipe)));

@@ -140,8 +140,8 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
 /// True if the line is a `key=value` setting of a properties file.
 pub fn is_setting(line: &str) -> bool {
     let Some((key, _)) = line.trim().split_once('=') else { return false };
-    let letters = control_key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.');
-    letters && (control_key.contains('.') || control_key == "listeners") && !control_key.starts_with('.')
+    let letters = key.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '.');
+    letters && (key.contains('.') || key == "listeners") && !key.starts_with('.')
 }
 
 /// A kind of file whose contents are pasted into the shell.

@@ -47,6 +47,9 @@ type Reread = (Moment, Exemption);
 pub struct Resends {
     /// By producer: the messages that it sent more than once.
     retried: Vec<Bits>,
+    /// By producer: the messages of batches that were split. The rejected attempt was not appended, so a split explains
+    /// a wrong order but no duplicate.
+    split: SortedMap<u32, Bits>,
     unrecognized: Vec<Unrecognized>,
     /// The offsets that were acknowledged to commands, as ends by partition and start.
     by_command: BTreeMap<(PartitionIndex, i64), i64>,
@@ -70,6 +73,17 @@ impl Resends {
     /// Returns whether the producer sent this message more than once.
     pub fn was_retried(&self, message: Message) -> bool {
         self.retried.get(message.client as usize).is_some_and(|bits| bits.has(message.number))
+    }
+
+    /// Records that a producer will send these messages again in smaller batches.
+    pub fn split(&mut self, producer: u32, numbers: impl Iterator<Item = u32>) {
+        let split = self.split.entry(producer).or_default();
+        numbers.for_each(|number| _ = split.add(number));
+    }
+
+    /// Returns whether this message was in a batch that was split.
+    pub fn was_split(&self, message: Message) -> bool {
+        self.split.get(&message.client).is_some_and(|bits| bits.has(message.number))
     }
 
     /// Records messages that a leader could not recognize.

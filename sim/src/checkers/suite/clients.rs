@@ -108,6 +108,9 @@ impl Checkers {
             ClientEvent::ProducerIdentity { producer_id, .. } => {
                 _ = self.producer_ids.insert(*producer_id, producer)
             }
+            ClientEvent::BatchSplit { records } => {
+                self.resends.split(producer, records.iter().map(|record| record.number as u32))
+            }
             ClientEvent::BatchRetried { partition, error, records } => {
                 self.retried(producer, partition, error, records)
             }

@@ -55,7 +55,8 @@ impl<'a> PartitionView<'a> {
         let overtaken = || {
             let producer =
                 self.producer(older).filter(|producer| !producer.idempotent && producer.pipelined)?;
-            self.checkers.resends.was_retried(older).then(|| {
+            let resends = &self.checkers.resends;
+            (resends.was_retried(older) || resends.was_split(older)).then(|| {
                 ExemptionKind::NotIdempotent.because(format!(
                     "{} retried message {} without idempotence, with more than one request in flight.",
                     producer.name, older.number
