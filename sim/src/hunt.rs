@@ -212,12 +212,10 @@ pub fn document(results: &[HuntResult]) -> String {
             None => ("not caught".to_owned(), "-".to_owned()),
         };
         text.push_str(&format!(
-            "| `{}` | {} | {} | {checker} | {run} | {} | {:.1} |\n",
+            "| `{}` | {} | {} | {checker} | {run} |\n",
             mutant.name(),
             mutant.description(),
-            mutant.origin(),
-            result.runs,
-            result.seconds
+            mutant.origin()
         ));
     }
     text.push_str(UNPROVEN_HEAD);
@@ -236,19 +234,20 @@ pub fn document(results: &[HuntResult]) -> String {
 const UNPROVEN_HEAD: &str = "
 These can be switched on as well, but no checker is required to catch them:
 
-| mutant | what it does | from | why not |
+| mutant | what it does | origin | why not |
 | --- | --- | --- | --- |
 ";
 
 const HEAD: &str = "\
 # Mutants
 
-A checker that has never fired proves nothing. Each of these bugs can be switched on (`cluster.mutants` in a scenario,
-`--mutant NAME` of `highwater run` and `sweep`), and is found by blind exploration: the scenarios in `scenarios/explore`
-know nothing of mutants, and are swept from seed 1 on, in turn, until the checker that is named for the mutant fires.
-Without a mutant nothing fires. Written by `cargo run --release -p highwater-sim --example mutants -- --write`; runs and
-seconds were measured on two shared cores.
+Mutants are bugs that can be switched on to test the checkers: `cluster.mutants` in a scenario, or `--mutant NAME` of
+`highwater run` and `sweep`. Some were once bugs of Kafka, and the others are synthetic.
 
-| mutant | what it does | from | found by | first in | runs | seconds |
-| --- | --- | --- | --- | --- | --- | --- |
+The scenarios in `scenarios/explore` target no particular mutant. They are swept in turn, from seed 1, until the checker
+that is expected for the mutant fires. Without a mutant, no checker fires.
+`cargo run --release -p highwater-sim --example mutants -- --write` does this and generates this page.
+
+| mutant | what it does | origin | found by | scenario and seed |
+| --- | --- | --- | --- | --- |
 ";

@@ -11,12 +11,12 @@ wire::mutants! {
     pub struct Mutants;
 
     /// A retried batch gets a new sequence number, so the leader does not recognize it as a duplicate.
-    NewSequenceOnRetry = "new-sequence-on-retry", "a slip";
+    NewSequenceOnRetry = "new-sequence-on-retry", "synthetic";
     /// A read_committed consumer returns records of transactions that the broker reported as aborted.
-    AbortedNotFiltered = "aborted-not-filtered", "a slip";
+    AbortedNotFiltered = "aborted-not-filtered", "synthetic";
     /// After a leader epoch change, a consumer continues at its offset without checking whether the new
     /// leader's log was truncated.
     PositionNotValidated = "position-not-validated", "KIP-320, Kafka up to 2.0";
     /// The group leader assigns one partition to two members.
-    PartitionGivenTwice = "partition-given-twice", "a slip";
+    PartitionGivenTwice = "partition-given-twice", "synthetic";
 }
