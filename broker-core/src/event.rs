@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 pub use wire::{TopicPartition, Uuid};
 
-/// The `why` of an [`Event::GroupMemberLeft`] whose member missed its heartbeats.
+/// The `reason` of an [`Event::GroupMemberLeft`] whose member missed its heartbeats.
 pub const SESSION_EXPIRED: &str = "session expired";
 
 /// Summary of a batch in a log, sufficient to check whether two logs contain the same batch.

@@ -3,6 +3,8 @@
 //! The core performs no I/O: it is `no_std` and has no clock, threads, sockets, files or entropy source. A
 //! driver passes it timestamped inputs and executes its outputs in order (see [`io`]). Files are accessed
 //! through [`disk::Disk`]. The same code runs in the simulator and behind real sockets.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 #![no_std]
 extern crate alloc;
 

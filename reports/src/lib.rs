@@ -3,6 +3,8 @@
 //! The simulator fills in a [`RunReport`], which this crate only reads. [`json::document`] builds the output
 //! of `highwater run --json` and [`terminal::render`] the human-readable report. [`ci`] turns a report into
 //! test cases, which [`junit`], [`github`] and [`sarif`] serialize.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 pub mod chart;
 pub mod ci;
@@ -21,7 +23,7 @@ use std::collections::BTreeMap;
 
 pub use verb::VerbKind;
 
-/// The `who` of the timeline entries and decisive events that report a violation.
+/// The `actor` of the timeline entries and decisive events that report a violation.
 pub const CHECKER: &str = "checker";
 
 /// The outcome of a run. A failed expectation takes precedence over a violation.

@@ -2,6 +2,8 @@
 //!
 //! [`world`] is a seeded world in virtual time: hosts, processes, links, disks and clocks. madsim drives it
 //! or, in a build without `--cfg madsim`, a built-in event loop.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod checker_names;
 pub mod checkers;

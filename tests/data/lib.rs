@@ -1,4 +1,6 @@
 //! Log directories that Apache Kafka 4.3.1 wrote, and the output of `kafka-dump-log` for them. README.md lists them.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 use codecs::StdCodecs;
 use wire::{Codecs, Compression};

@@ -3,6 +3,8 @@
 //! The clients use no clock, socket or thread: a driver passes them timestamped inputs and executes their
 //! outputs (see [`io`]). They send the frames that a Java client would send, in the same order and with the
 //! timeouts, backoffs and defaults of Kafka 4.3.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 #![no_std]
 extern crate alloc;
 

@@ -1,8 +1,10 @@
 //! Implements `wire`'s [`Codecs`] trait (CRC-32C and compression) for both simulated and real nodes.
 //!
 //! Decompression stops at the caller's limit, so that a small batch cannot exhaust memory. Every Kafka client
-//! can read the compressed output, but its exact bytes vary with library versions and must not enter a
-//! digest.
+//! can read the compressed output. Its exact bytes vary with library versions and enter a run's digest, so
+//! upgrading a compression library can change digests.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 use wire::{CodecError, Codecs, Compression};
 

@@ -11,6 +11,8 @@
 //!
 //! **Nothing is dropped silently.** Everything that is read appears either in the scenario or in a
 //! [`Remark`], and every remark is a comment in the scenario.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod cluster;
 mod compose;

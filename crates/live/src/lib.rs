@@ -4,6 +4,8 @@
 //! [`Environment`](sim::runner::environment::Environment) over nodes with sockets and files: Highwater's own
 //! ([`server::Cluster`]) or Apache Kafka's. Their state is known from admin requests and from their log segments, so both
 //! are checked in the same way. [`check`] refuses what they do not support before anything starts.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod admin;
 mod capabilities;

@@ -23,7 +23,7 @@ pub struct Measurement {
     pub p99_ms: Option<f64>,
 }
 
-/// Why a seed cannot be measured.
+/// An error in measuring a seed.
 #[derive(Debug, thiserror::Error)]
 pub enum MeasureError {
     #[error("error: seed {seed}: {source}")]

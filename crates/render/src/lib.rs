@@ -1,4 +1,6 @@
 //! Renders the film of a run as an SVG picture ([`svg`]) or as a packet capture for Wireshark ([`pcap`]).
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 pub mod pcap;
 pub mod svg;

@@ -1,4 +1,4 @@
-//! Why a node ends by itself, and why an operation on a node fails.
+//! Failures that terminate a node, and errors of operations on a node.
 
 use std::io;
 use std::path::PathBuf;
@@ -113,10 +113,10 @@ pub enum NodeError {
         known: Vec<String>,
     },
     /// The node is down.
-    #[error("{0} does not run")]
+    #[error("{0} is not running")]
     NotRunning(String),
     /// The node to be started is not down.
-    #[error("{0} runs already")]
+    #[error("{0} is already running")]
     AlreadyRunning(String),
     /// A paused node cannot shut down in order.
     #[error("{0} is paused and cannot shut down: resume it first, or kill it")]
@@ -133,7 +133,7 @@ pub enum NodeError {
         phase: Phase,
     },
     /// A started node was not serving within the timeout. It keeps starting.
-    #[error("{name} is {phase}, and goes on with it: has it its controllers?")]
+    #[error("{name} is still {phase}: check that its controllers are running")]
     StartTimeout {
         /// The node.
         name: String,

@@ -8,6 +8,8 @@
 //!
 //! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
 //! independent of their environment.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 pub mod client;
 mod clock;

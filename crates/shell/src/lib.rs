@@ -20,6 +20,8 @@
 //! - `cluster`, `filter`, `tutorial`: the simulated cluster; `grep` and its like; tolerance for pasted text.
 //! - `lang`: the parser and the interpreter.
 //! - `date`, `files`, `words`: small utilities.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod cluster;
 mod commands;

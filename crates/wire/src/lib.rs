@@ -3,6 +3,8 @@
 //! This is Highwater's base crate: it depends on no other crate of the project and uses no clock, socket,
 //! file or thread (`no_std` + `alloc`). Decoding borrows from the frame and never reserves more memory than
 //! the frame's size justifies.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 #![no_std]
 extern crate alloc;
 

@@ -30,7 +30,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, DecodeError> {
     Ok(if cr_only { text.replace('\r', "\n") } else { text })
 }
 
-/// Whether a file is UTF-16, judged by its first four bytes.
+/// Returns true if a file is UTF-16, judged by its first four bytes.
 pub fn is_utf16(start: &[u8]) -> bool {
     ByteOrder::detect(start).is_some()
 }

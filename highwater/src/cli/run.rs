@@ -53,7 +53,7 @@ pub struct RunArgs {
     /// Write an SVG picture for slides and papers
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
-    /// What the picture shows: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
+    /// Subject of the picture: orders-0 for the ISR, logs:orders-0 for the replicas' logs, group:billing for
     /// a group's assignments [default: the most informative]
     #[arg(long, value_name = "WHAT", requires = "svg", value_parser = svg::parse_selection)]
     pub svg_of: Option<svg::Selection>,

@@ -3,6 +3,8 @@
 //!
 //! `page/build` compiles the TypeScript sources to `page/dist/page.html`, so building this crate needs no
 //! Node. Films are embedded compressed and in base64, so no scenario text can be interpreted as markup.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 use std::io::Write;
 

@@ -8,6 +8,8 @@
 //!
 //! A failed assertion is reported in the response, as in the native program. If the module traps anyway, the
 //! caller creates a new instance.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod codec;
 mod request;

@@ -1,10 +1,10 @@
 //! Explains findings: the history of the affected record, the decisive events, and a change that would have
 //! prevented the finding.
 //!
-//! The run itself keeps nothing for that. When it has found something, the same seed runs again and keeps what concerns
-//! the findings ([`Recording`]): that is the same run, event by event, and costs as little. [`story`] tells it in at most
-//! five sentences and a table; [`remedy`] lists what might have prevented it, and [`trial`] runs the same seed with one
-//! change after the other until one has.
+//! The first run records nothing for this purpose. If it has findings, the same seed is replayed, event for
+//! event and at the same cost, while a [`Recording`] keeps the events that concern them. [`explanation`]
+//! summarizes these in at most five sentences and a table. [`remedy`] lists changes that might have prevented
+//! the finding, and [`trial`] runs the same seed with each change in turn until one does.
 
 pub mod change;
 pub mod circumstances;

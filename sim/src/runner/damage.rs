@@ -64,7 +64,7 @@ impl DamageEvents {
     }
 }
 
-/// What does not recover by itself at one moment of a run.
+/// The partitions and transactions that cannot recover by themselves, at one moment of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Damage {
     /// Partitions that only an unclean election gives a leader.

@@ -201,9 +201,9 @@ impl ConditionInputs {
 pub enum TimeDependence {
     #[default]
     None,
-    /// It counts processed records, whose processing ends at a known time.
+    /// The condition counts processed records, whose processing ends at a known time.
     Processing,
-    /// It is computed over a sliding window.
+    /// The condition is computed over a sliding window.
     Window,
 }
 

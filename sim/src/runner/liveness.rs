@@ -4,8 +4,8 @@
 //! leader and a full ISR, all groups are stable, all transactions have ended, and the consumers have read
 //! everything. [`pending`] lists what is missing; every liveness failure message ends with that list.
 //!
-//! A node may end by itself, as one does that cannot register in time. Whoever looks after Kafka's nodes starts them again,
-//! and so does `ScenarioRunner::come_to_rest`.
+//! A node may halt by itself, for example if it cannot register in time. A process supervisor would restart
+//! it, and so does `ScenarioRunner::await_convergence`.
 
 use broker_core::coordinator::GROUP_TOPIC;
 use broker_core::event::PartitionState;

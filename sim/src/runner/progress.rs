@@ -1,8 +1,8 @@
 //! Measures the progress of clients: finds those that made none, and the records that a group has skipped.
 //!
-//! A run in which a client fails at its start, or never gets a message through, has not tested what it was written for.
-//! It does not pass unless an expectation of the scenario allows zero progress. Clients that were never started, and
-//! consumers of empty topics, are exempt.
+//! A run in which a client fails at its start, or never gets a message through, has not tested what it was
+//! written for. Such a run does not pass unless an expectation of the scenario allows zero progress. Clients
+//! that were never started, and consumers of empty topics, are exempt.
 
 use broker_core::event::TopicPartition;
 

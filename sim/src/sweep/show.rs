@@ -1,4 +1,4 @@
-//! What came of a sweep: a page of 80 columns, and what CI systems read.
+//! Renders the outcome of a sweep as an 80-column summary and as a test suite for CI systems.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! Any bytes as a properties file: the parser and a node's configuration accept them or return an error.
+//! Fuzzes properties files: the parser and a node's configuration accept the input or return an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

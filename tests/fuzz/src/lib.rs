@@ -1,5 +1,7 @@
 //! A single-node cluster on an in-memory disk, with untrusted clients. Its behaviour depends only on what
 //! they send.
+//!
+//! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

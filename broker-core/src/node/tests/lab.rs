@@ -109,12 +109,12 @@ impl TestCluster {
         lab
     }
 
-    /// Like [`Lab::new`], but with a dynamic quorum (KIP-853): nodes know only the bootstrap servers.
+    /// Like [`TestCluster::new`], but with a dynamic quorum (KIP-853): nodes know only the bootstrap servers.
     pub fn dynamic(brokers: i32, controllers: i32) -> TestCluster {
         TestCluster::growing(brokers, controllers, 0)
     }
 
-    /// Like [`Lab::dynamic`], with `more` additional controllers that are not voters.
+    /// Like [`TestCluster::dynamic`], with `more` additional controllers that are not voters.
     pub fn growing(brokers: i32, controllers: i32, more: i32) -> TestCluster {
         let mut lab = TestCluster::empty();
         let ids: Vec<i32> = (101..101 + controllers).collect();

@@ -1,4 +1,4 @@
-//! What the tools owe to Java: the order in which a `HashMap` is walked, its random numbers, log lines.
+//! Java behaviour that the tools reproduce: `HashMap` iteration order, random numbers and log lines.
 //!
 //! Kafka's tools print several lists in the iteration order of a `HashMap`. That order depends only on the
 //! keys, so a lab's output can match Kafka's line by line.

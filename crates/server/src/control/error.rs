@@ -15,13 +15,13 @@ pub enum RequestError {
     #[error(transparent)]
     SocketDir(io::Error),
     /// No cluster of this user has this first port.
-    #[error("no cluster of yours runs at port {0}: start one with `highwater up`")]
+    #[error("no cluster of this user is running on port {0}: start one with `highwater up`")]
     NoCluster(u16),
     /// The connection broke.
-    #[error("the cluster went away before it answered: {0}")]
+    #[error("the cluster closed the connection before responding: {0}")]
     Connection(io::Error),
     /// The connection was closed without a response.
-    #[error("the cluster went away before it answered")]
+    #[error("the cluster closed the connection before responding")]
     NoResponse,
     /// The cluster refused the command with this message.
     #[error("{0}")]
@@ -33,15 +33,15 @@ pub enum RequestError {
 pub(super) enum CommandError {
     #[error("no command given")]
     Empty,
-    #[error("{0:?} cannot be done, but {verbs}", verbs = VERBS.join(", "))]
+    #[error("unknown command {0:?}; the commands are {verbs}", verbs = VERBS.join(", "))]
     UnknownVerb(String),
-    #[error("{0} whom? For example: {0} broker-1")]
+    #[error("{0} needs at least one node, for example: {0} broker-1")]
     NoNode(String),
     #[error("cut needs at least one node, for example: cut broker-1 broker-2")]
     CutUsage,
     #[error("{SLOW_USAGE}")]
     SlowUsage,
-    #[error("{0:?} is no time such as 200ms. {SLOW_USAGE}")]
+    #[error("{0:?} is not a valid delay; {SLOW_USAGE}")]
     InvalidDelay(String),
     #[error(transparent)]
     Node(#[from] NodeError),

@@ -1,4 +1,4 @@
-//! Why a single node cannot be configured, formatted or started.
+//! Errors in configuring, formatting and starting a single node.
 
 use std::io;
 use std::path::PathBuf;
@@ -13,13 +13,13 @@ use crate::{DirectoryError, StorageError};
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {error}", path.display())]
 pub struct FileError {
-    /// The file as it was named.
+    /// The path as the user gave it.
     pub path: PathBuf,
-    /// What is wrong with it.
+    /// The problem with the file.
     pub error: PropertiesError,
 }
 
-/// Why a `server.properties` is refused.
+/// An error in a `server.properties` file.
 #[derive(Debug, thiserror::Error)]
 pub enum PropertiesError {
     /// The file cannot be read.
@@ -34,7 +34,7 @@ pub enum PropertiesError {
     /// A directory cannot be made absolute, for example because it is empty.
     #[error("{setting}: {error}")]
     Directory {
-        /// The setting that names it.
+        /// The setting that names the directory.
         setting: String,
         /// The operating system's error.
         error: io::Error,
@@ -42,7 +42,7 @@ pub enum PropertiesError {
     /// The absolute path of a directory is not UTF-8.
     #[error("{setting}: the path of {dir} is not UTF-8")]
     DirectoryNotUtf8 {
-        /// The setting that names it.
+        /// The setting that names the directory.
         setting: String,
         /// The directory as it was given.
         dir: String,
@@ -55,7 +55,7 @@ pub enum PropertiesError {
     Removed {
         /// The error that names the setting.
         error: ConfigError,
-        /// What has replaced it.
+        /// A hint that names its replacement.
         hint: &'static str,
     },
     /// A listener has a security protocol other than PLAINTEXT.
@@ -63,7 +63,7 @@ pub enum PropertiesError {
     UnsupportedProtocol {
         /// The listener's name.
         listener: String,
-        /// Its protocol.
+        /// The listener's security protocol.
         protocol: String,
     },
 }
@@ -81,18 +81,18 @@ impl From<ConfigError> for PropertiesError {
     }
 }
 
-/// Why a single node does not start.
+/// An error in starting a single node.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// A listener is not on loopback, and that was not allowed.
     #[error(
-        "listeners: others could reach {listener}://{endpoint}, and there is no security yet: use localhost, or add \
-         --insecure-listen"
+        "listeners: other machines could reach {listener}://{endpoint}, and security is not supported yet: \
+         use localhost, or add --insecure-listen"
     )]
     Exposed {
         /// The listener's name.
         listener: String,
-        /// Its address.
+        /// The listener's address.
         endpoint: Endpoint,
     },
     /// The metadata directory has no `meta.properties`.
@@ -111,7 +111,7 @@ pub enum StartError {
     Thread(io::Error),
 }
 
-/// Why the directories of a single node were not formatted.
+/// An error in formatting the directories of a single node.
 #[derive(Debug, thiserror::Error)]
 pub enum FormatError {
     /// The cluster id is not a UUID in Kafka's text form.

@@ -43,7 +43,7 @@ pub fn sleep(call: Call<'_>) -> Outcome {
     match parse_duration(time) {
         Some(span) => Outcome::Sleeps(span),
         None => {
-            fail(call.host, call.io, &format!("{name}: {time}: expected a time such as 10s, 500ms or 2m"))
+            fail(call.host, call.io, &format!("{name}: {time}: expected a duration such as 10s, 500ms or 2m"))
         }
     }
 }

@@ -24,7 +24,7 @@ use call::{Call, fail, subshell};
 
 type Command = fn(Call<'_>) -> Outcome;
 
-/// Every command by its names, except Kafka's tools.
+/// Maps command names to their handlers. Kafka's tools are not listed.
 const COMMANDS: &[(&[&str], Command)] = &[
     (&["docker", "docker-compose", "podman"], |c| docker::docker(c.host, c.script, c.io, c.words, dispatch)),
     (&["kafka-server-start"], |c| servers::start_server(c.host, &c.script.env, c.io, c.words)),
@@ -77,7 +77,7 @@ pub fn knows(host: &Host, env: &ShellEnv, word: &str) -> bool {
         || host.files.text(&absolute(&env.cwd, word)).is_some()
 }
 
-/// Whether a name is that of a builtin or a filter.
+/// True if the name belongs to a built-in or a filter.
 pub fn is_utility(name: &str) -> bool {
     builtins::NAMES.contains(&name) || filter::NAMES.contains(&name)
 }

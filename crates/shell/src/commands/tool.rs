@@ -17,7 +17,7 @@ use crate::tutorial::unsupported;
 const ADDRESS_OPTIONS: [&str; 4] =
     ["--bootstrap-server", "--bootstrap-controller", "--broker-list", "--bootstrap-servers"];
 
-/// Whether a tool reads its standard input.
+/// True if a tool reads its standard input.
 pub fn reads_input(words: &[String]) -> bool {
     words.first().is_some_and(|name| name == "kafka-console-producer")
 }
@@ -247,7 +247,7 @@ fn of_addresses(host: &Host, words: &[String]) -> Option<String> {
         lists.flat_map(|(_, list)| list.split(',')).filter_map(|address| address.rsplit_once(':')).collect();
     if let Some((name, port)) = bootstrap.iter().find(|(host, _)| lab.proc(host).is_none()) {
         let known = host.addresses().join(", ");
-        return Some(format!("nobody listens at {name}:{port}; the brokers are at {known}"));
+        return Some(format!("nothing is listening at {name}:{port}; the brokers are at {known}"));
     }
     let is_down = |name: &str| lab.proc(name).is_some_and(|proc| lab.has_ended(proc));
     let other = lab.brokers().into_iter().find(|name| !is_down(name))?;

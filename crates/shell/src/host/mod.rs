@@ -1,6 +1,6 @@
 //! The lab host: terminals, files, running tasks and the cluster. `back` restores a snapshot of all of it.
 //!
-//! This is the state that commands work on. Neither a command nor the scheduler is reachable from here.
+//! Commands operate on this state. It depends on neither the commands nor the scheduler.
 
 pub mod task;
 

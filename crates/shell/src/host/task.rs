@@ -1,7 +1,7 @@
 //! Tasks on the lab host (scripts, filters, Kafka tools and servers) and the pipes between them.
 //!
-//! They are data, so that a session can be copied in the middle of a loop. The session's scheduler
-//! lets each go on until it waits.
+//! Tasks are plain data, so a session can be cloned in the middle of a loop. The session's scheduler runs
+//! each task until it blocks.
 
 use sim::world::ProcId;
 use wire::sorted::SortedMap;

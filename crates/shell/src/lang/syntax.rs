@@ -97,7 +97,7 @@ pub enum CommandKind {
 /// A redirection of input or output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redirect {
-    /// 0, 1 or 2; [`BOTH`] for standard output and standard error.
+    /// 0, 1 or 2; `STDOUT_AND_STDERR` for standard output and standard error.
     pub fd: u8,
     pub to: RedirectTarget,
 }

@@ -22,7 +22,7 @@ const MAX_FOLLOW_TIME: u64 = 10_000_000_000;
 /// The prompt returns earlier if such a command has printed something and then been quiet for this long.
 const QUIET_PERIOD: u64 = 500_000_000;
 
-/// Simulated time that it takes to think of a line and type it into a command, in nanoseconds.
+/// Simulated delay for each line that the user types into a command, in nanoseconds.
 pub const TYPING_DELAY: u64 = 1_200_000_000;
 
 /// True for lines that precede a tool's real output: connection warnings, notes and deprecation notices.

@@ -91,7 +91,11 @@ fn any(messages: &[Message], apis: &[Api]) -> String {
         for api in apis {
             writeln!(out, "{name}::{0}(it) => it.encode(w, version),", api.name).unwrap();
         }
-        writeln!(out, "}} }}\n\n/// Its API.\npub fn key(&self) -> ApiKey {{ match self {{").unwrap();
+        writeln!(
+            out,
+            "}} }}\n\n/// Returns the message's API key.\npub fn key(&self) -> ApiKey {{ match self {{"
+        )
+        .unwrap();
         for api in apis {
             writeln!(out, "{name}::{0}(_) => ApiKey::{0},", api.name).unwrap();
         }
@@ -113,7 +117,7 @@ pub fn api_table(files: &mut Files, apis: &[Api], messages: &[Message]) {
     for api in apis {
         writeln!(out, "{} => ApiKey::{},", api.key, api.name).unwrap();
     }
-    out += "_ => return None, }) }\n\n/// The place in the table.\npub(super) const fn index(self) -> usize { match self {\n";
+    out += "_ => return None, }) }\n\n/// Returns the API's index in the table.\npub(super) const fn index(self) -> usize { match self {\n";
     for (i, api) in apis.iter().enumerate() {
         writeln!(out, "ApiKey::{} => {i},", api.name).unwrap();
     }

@@ -291,7 +291,7 @@ impl ApiKey {
         })
     }
 
-    /// The place in the table.
+    /// Returns the API's index in the table.
     pub(super) const fn index(self) -> usize {
         match self {
             ApiKey::Produce => 0,

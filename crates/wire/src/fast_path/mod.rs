@@ -6,7 +6,7 @@
 //!
 //! The fast path complements [`crate::messages`] and never replaces it: any other frame yields `None` and
 //! takes the general path. For frames of this form, both paths produce the same bytes and fields, which
-//! `crates/wire/tests/direct.rs` verifies.
+//! `crates/wire/tests/fast_path.rs` verifies.
 
 pub mod fetch;
 pub mod produce;

@@ -500,7 +500,7 @@ impl<'a> AnyRequest<'a> {
         }
     }
 
-    /// Its API.
+    /// Returns the message's API key.
     pub fn key(&self) -> ApiKey {
         match self {
             AnyRequest::Produce(_) => ApiKey::Produce,
@@ -1106,7 +1106,7 @@ impl<'a> AnyResponse<'a> {
         }
     }
 
-    /// Its API.
+    /// Returns the message's API key.
     pub fn key(&self) -> ApiKey {
         match self {
             AnyResponse::Produce(_) => ApiKey::Produce,

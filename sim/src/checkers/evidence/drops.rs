@@ -1,7 +1,7 @@
 //! Records that a new leader did not have, and that the partition has therefore dropped.
 //!
 //! Clients see a loss only after such a change of the leader. A dropped record was either not committed, which only
-//! `acks=1` allows to be acknowledged, or it was committed, which needs a reason from `copies.rs`.
+//! `acks=1` allows to be acknowledged, or it was committed, which needs a reason from `copies/`.
 //!
 //! Offsets are used again after a drop, so an offset does not identify a record. Each drop therefore lists the
 //! acknowledged messages that it removed.

@@ -2,7 +2,7 @@
 //! guarantee.
 //!
 //! Nodes and clients are identified here by id or index (`ClientInfo`). Their names in the scenario, the
-//! statistics and the timeline belong to the observer (`sim/src/runner/observer.rs`).
+//! statistics and the timeline belong to the observer (`sim/src/runner/observer/`).
 
 mod clients;
 mod describe;

@@ -5,8 +5,9 @@
 //!   candidate is injected; if there is none, the slot is skipped.
 //! - Each fault lasts for a random time, after which chaos undoes it by starting, resuming or healing. At the
 //!   end of the step, all remaining faults are undone.
-//! - What it does are steps as a file has them, played by the [`ScenarioRunner`] like any other, told in the timeline and kept in
-//!   the [`schedule`]: a scenario with these steps in place of `chaos` is the same run.
+//! - Faults are ordinary scenario steps. The [`ScenarioRunner`] executes them like any other, and they appear
+//!   in the timeline and in the [`schedule`]. A scenario with these steps in place of `chaos` gives the same
+//!   run.
 
 mod admin;
 pub mod draw;

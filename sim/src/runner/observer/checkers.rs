@@ -1,4 +1,4 @@
-//! Subscribes the checkers, and the evidence for exemptions from liveness.
+//! Subscriber implementations for the checkers and for the evidence behind liveness exemptions.
 
 use broker_core::event::Event;
 use client::ClientEvent;

@@ -28,13 +28,13 @@ pub struct Clients {
 #[derive(Clone, Debug)]
 pub(super) struct ClientView {
     name: String,
-    /// The index of the client of which it is an instance; its own if there is none.
+    /// Index of the client that this process is an instance of, or its own index if there is none.
     parent: usize,
     pub stats: ClientStats,
     /// Number of messages created so far.
     pub made: u64,
     pub transactions: u64,
-    /// What its group gave it.
+    /// Partitions assigned by the client's group.
     pub owned: SortedSet<PartitionIndex>,
 }
 

@@ -1,4 +1,4 @@
-//! The state of the cluster as its metadata log has committed it, and the changes that subscribers receive.
+//! The cluster state that the metadata log has committed, and the changes that subscribers receive.
 
 use broker_core::event::{ChangeReason, Event, PartitionState, TopicPartition};
 use broker_core::metadata::MetadataImage;

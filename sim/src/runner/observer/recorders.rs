@@ -1,4 +1,5 @@
-//! Subscribes what only records a run: film, explanations, EDN history, coverage, and output for expectations and the shell.
+//! Subscribers that only record a run: film, explanations, EDN history, coverage, and output for expectations
+//! and the shell.
 
 use std::collections::BTreeSet;
 

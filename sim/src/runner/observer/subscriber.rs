@@ -103,8 +103,9 @@ impl<S: Subscriber> Subscriber for Option<Box<S>> {
 
 /// Evaluates an expression for each subscriber of an observer. This is the only list of subscribers.
 ///
-/// It is a macro so that calls are dispatched statically and borrow single fields. The order matters twice: the checkers
-/// assign the partition indexes that the statistics use, and the film must have an event before its timeline entry.
+/// A macro keeps the calls statically dispatched and lets them borrow single fields. The order matters in two
+/// places: the checkers assign the partition indexes that the statistics use, and the film must have an event
+/// before its timeline entry.
 macro_rules! for_each_subscriber {
     ($observer:ident, |$subscriber:ident| $call:expr) => {
         for_each_subscriber!(@each $subscriber, $call;

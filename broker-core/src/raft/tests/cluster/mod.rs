@@ -270,7 +270,7 @@ impl Cluster {
         let (config, now) = (self.config(id), self.wall());
         let seed = self.rng.next_u64();
         let host = self.hosts.get_mut(&id).unwrap();
-        assert!(host.process.is_none(), "{id} runs already");
+        assert!(host.process.is_none(), "{id} is already running");
         host.incarnation += 1;
         host.starting = false;
         host.disk.mkdir("data").unwrap();
@@ -395,7 +395,7 @@ impl Cluster {
     pub(super) fn with<T>(&mut self, id: i32, f: impl FnOnce(&mut Process, &mut Io<'_>) -> T) -> T {
         let now = self.wall();
         let host = self.hosts.get_mut(&id).unwrap();
-        let process = host.process.as_mut().unwrap_or_else(|| panic!("{id} does not run"));
+        let process = host.process.as_mut().unwrap_or_else(|| panic!("{id} is not running"));
         let mut out = Outputs::new(0);
         let mut rng = process.rng.clone();
         let mut io = Io { now, disk: &mut host.disk, codecs: &StdCodecs, out: &mut out, rng: &mut rng };
@@ -425,7 +425,7 @@ impl Cluster {
     }
 
     pub(super) fn process(&self, id: i32) -> &Process {
-        self.hosts[&id].process.as_ref().unwrap_or_else(|| panic!("{id} does not run"))
+        self.hosts[&id].process.as_ref().unwrap_or_else(|| panic!("{id} is not running"))
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = (i32, &Process)> {

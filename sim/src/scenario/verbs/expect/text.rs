@@ -34,7 +34,7 @@ impl fmt::Display for Subject {
     }
 }
 
-/// The unit of the numbers in a [`Want`].
+/// The unit of the numbers in a [`Matcher`].
 #[derive(Clone, Copy)]
 enum Unit {
     Count,
