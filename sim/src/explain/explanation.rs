@@ -545,9 +545,9 @@ mod tests {
              broker-2 was elected for epoch 1 at 8.000 s with a log that ended at 30; it was in the ISR (1,2). \
              broker-1 truncated its log from 50 to 30 at 12.000 s, and offset 41 has held another record since 9.000 s."
         );
-        let told: Vec<&str> = explanation.rows.iter().map(|row| row.event.as_str()).collect();
+        let events: Vec<&str> = explanation.rows.iter().map(|row| row.event.as_str()).collect();
         assert_eq!(
-            told,
+            events,
             [
                 "appends as leader, epoch 0",
                 "is acknowledged",

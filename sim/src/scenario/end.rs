@@ -3,7 +3,7 @@
 use super::names::Names;
 use super::schema::{Object, ObjectId, Schema, opt, req};
 use super::tree::{Kind, Tree};
-use super::verbs::expect::{self, EXPECT_SHAPE};
+use super::verbs::expect::{self, EXPECT_SCHEMA};
 use super::{Duration, Expect, read};
 use crate::diagnostic::Diagnostic;
 
@@ -83,7 +83,10 @@ pub(super) const FINALLY: Schema = Schema::Object(&Object {
         ),
         opt(
             "expect",
-            Schema::Either(&[EXPECT_SHAPE, Schema::List(&EXPECT_SHAPE)], "an expectation or a list of them"),
+            Schema::Either(
+                &[EXPECT_SCHEMA, Schema::List(&EXPECT_SCHEMA)],
+                "an expectation or a list of them",
+            ),
             "Expectations that must hold at the very end.",
         ),
         opt("within", Schema::Duration, "Maximum time for consumers to catch up. Default: 60s."),

@@ -48,7 +48,7 @@ pub fn install_interrupt_handler() {
         #[cfg(not(target_family = "wasm"))]
         let _ = ctrlc::set_handler(on_interrupt);
         #[cfg(target_family = "wasm")]
-        let _ = heard;
+        let _ = on_interrupt;
     });
 }
 

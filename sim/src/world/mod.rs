@@ -62,7 +62,7 @@ use process::Proc;
 use queue::{EventQueue, Kind};
 
 /// Maximum number of steps at one instant, beyond which the world reports a livelock.
-pub const STEPS_AN_INSTANT: u32 = 100_000;
+pub const MAX_STEPS_PER_INSTANT: u32 = 100_000;
 
 /// Parameters of a new world.
 #[derive(Clone, Debug, Default)]

@@ -20,7 +20,7 @@ use super::queue::{Key, Kind};
 use super::rng::derive_seed;
 use super::runtime::panic_text;
 use super::time::SimTime;
-use super::{STEPS_AN_INSTANT, World};
+use super::{MAX_STEPS_PER_INSTANT, World};
 
 /// The outcome of one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub enum Step {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WorldError {
     /// Too many steps happened at one instant.
-    #[error("no progress at {at}: {STEPS_AN_INSTANT} steps at one instant, the last of them:\n  {}", last.join("\n  "))]
+    #[error("no progress at {at}: {MAX_STEPS_PER_INSTANT} steps at one instant, the last of them:\n  {}", last.join("\n  "))]
     Livelock {
         at: SimTime,
         /// The last ten digested items.
@@ -159,7 +159,7 @@ impl World {
         assert!(at >= self.now, "virtual time never goes backwards");
         if at > self.now {
             self.now = at;
-            if self.steps_at_instant + LIVELOCK_TRACE_STEPS > STEPS_AN_INSTANT {
+            if self.steps_at_instant + LIVELOCK_TRACE_STEPS > MAX_STEPS_PER_INSTANT {
                 self.digest.keep_recent(false);
             }
             self.steps_at_instant = 0;
@@ -170,17 +170,17 @@ impl World {
     #[inline]
     fn tick(&mut self) {
         self.steps_at_instant += 1;
-        if self.steps_at_instant + LIVELOCK_TRACE_STEPS > STEPS_AN_INSTANT {
+        if self.steps_at_instant + LIVELOCK_TRACE_STEPS > MAX_STEPS_PER_INSTANT {
             self.maybe_livelock();
         }
     }
 
     #[cold]
     fn maybe_livelock(&mut self) {
-        if self.steps_at_instant + LIVELOCK_TRACE_STEPS == STEPS_AN_INSTANT + 1 {
+        if self.steps_at_instant + LIVELOCK_TRACE_STEPS == MAX_STEPS_PER_INSTANT + 1 {
             self.digest.keep_recent(true);
         }
-        if self.steps_at_instant >= STEPS_AN_INSTANT && self.failure.is_none() {
+        if self.steps_at_instant >= MAX_STEPS_PER_INSTANT && self.failure.is_none() {
             let line = |item: &super::digest::Item| {
                 item.line(self.procs.get(item.proc as usize).map_or("-", |proc| &proc.name))
             };

@@ -24,7 +24,7 @@ fuzz_target!(|data: &[u8]| {
         for record in RecordIter::new(&batch.header, records.bytes()).flatten() {
             assert_eq!(record.headers.count(), record.headers.len());
             if batch.header.is_control() {
-                let _ = ControlRecord::of(&record);
+                let _ = ControlRecord::from_record(&record);
             }
         }
     }

@@ -19,7 +19,7 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     let settings = limits.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let (brokers, controllers) = (Some(1), Some(1));
     let spec =
-        ClusterSpec { brokers, controllers, dir: None, port: 0, settings, observer: None, measured: true };
+        ClusterSpec { brokers, controllers, dir: None, port: 0, settings, observer: None, collects_metrics: true };
     let cluster = Cluster::up(spec).expect("the cluster starts");
     cluster.wait_ready().expect("the cluster becomes ready");
     cluster
@@ -34,7 +34,7 @@ fn connect(node: usize) -> TcpStream {
 }
 
 /// Checks that a valid request gets a response.
-fn ask(node: usize) {
+fn assert_responds(node: usize) {
     let request = ApiVersionsRequest {
         client_software_name: "fuzz".into(),
         client_software_version: "1".into(),
@@ -77,7 +77,7 @@ fuzz_target!(init: {
         stream.shutdown(Shutdown::Write).ok();
     }
     drop(stream);
-    ask(node);
+    assert_responds(node);
     for status in CLUSTER.status() {
         assert!(!status.phase.has_ended(), "{}: {}", status.name, status.phase);
     }

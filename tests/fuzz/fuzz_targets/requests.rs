@@ -6,27 +6,27 @@ use std::cell::OnceCell;
 
 use broker_core::io::Listener;
 use bytes::Bytes;
-use highwater_fuzz::Alone;
+use highwater_fuzz::FuzzNode;
 use libfuzzer_sys::fuzz_target;
-use wire::drive::Nanos;
+use wire::sans_io::Nanos;
 use wire::frame::encode_request;
 use wire::messages::{CreateTopicsRequest, DescribeClusterRequest, create_topics_request::CreatableTopic};
 use wire::{ApiKey, Rope};
 
-thread_local!(static READY: OnceCell<Alone> = const { OnceCell::new() });
+thread_local!(static READY: OnceCell<FuzzNode> = const { OnceCell::new() });
 
 /// Returns a running node with one topic.
-fn ready() -> Alone {
-    let mut alone = Alone::start();
+fn ready() -> FuzzNode {
+    let mut fixture = FuzzNode::start();
     let topic =
         CreatableTopic { name: "t".into(), num_partitions: 2, replication_factor: 1, ..Default::default() };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
-    let conn = alone.connect(Listener::Broker);
+    let conn = fixture.connect(Listener::Broker);
     let frame = encode_request(7, 1, None, &request).expect("the request is valid");
-    alone.hear(conn, frame.slice(4, frame.len() - 4));
-    alone.run(Nanos::from_millis(1_000));
-    assert!(alone.answer.is_some());
-    alone
+    fixture.deliver(conn, frame.slice(4, frame.len() - 4));
+    fixture.run(Nanos::from_millis(1_000));
+    assert!(fixture.response.is_some());
+    fixture
 }
 
 /// Takes the next request from the input: two bytes select the API and version, and two give the length.
@@ -49,23 +49,23 @@ fn request<'a>(data: &'a [u8], apis: &[ApiKey]) -> Option<(Rope, &'a [u8])> {
 fuzz_target!(|data: &[u8]| {
     let Some((&listener, mut rest)) = data.split_first() else { return };
     let listener = if listener & 1 == 0 { Listener::Broker } else { Listener::Controller };
-    let mut alone = READY.with(|cell| cell.get_or_init(ready).clone());
+    let mut fixture = READY.with(|cell| cell.get_or_init(ready).clone());
     while let Some((frame, later)) = request(rest, broker_core::api::incoming::apis(listener)) {
         rest = later;
         // A connection handles one request at a time.
-        let conn = alone.connect(listener);
-        alone.hear(conn, frame);
-        alone.run(Nanos::from_millis(20));
+        let conn = fixture.connect(listener);
+        fixture.deliver(conn, frame);
+        fixture.run(Nanos::from_millis(20));
     }
-    alone.run(Nanos::from_millis(500));
-    alone.answer = None;
-    let asked = DescribeClusterRequest {
+    fixture.run(Nanos::from_millis(500));
+    fixture.response = None;
+    let probe = DescribeClusterRequest {
         endpoint_type: if listener == Listener::Broker { 1 } else { 2 },
         ..Default::default()
     };
-    let frame = encode_request(2, 1, None, &asked).expect("the request is valid");
-    let conn = alone.connect(listener);
-    alone.hear(conn, frame.slice(4, frame.len() - 4));
-    alone.run(Nanos::from_millis(10));
-    assert!(alone.answer.is_some(), "it answers nobody any more");
+    let frame = encode_request(2, 1, None, &probe).expect("the request is valid");
+    let conn = fixture.connect(listener);
+    fixture.deliver(conn, frame.slice(4, frame.len() - 4));
+    fixture.run(Nanos::from_millis(10));
+    assert!(fixture.response.is_some(), "the node no longer responds");
 });

@@ -13,14 +13,14 @@ use broker_core::node::{NewCluster, Node, NodeState};
 use broker_core::testing::MemDisk;
 use codecs::StdCodecs;
 use wire::Rope;
-use wire::drive::{ConnError, ConnId, Nanos, Now};
+use wire::sans_io::{ConnError, ConnId, Nanos, Now};
 
 /// More inputs than this at one instant indicate a livelock.
-const MOST: u32 = 10_000;
+const MAX_INPUTS_PER_INSTANT: u32 = 10_000;
 
 /// The node and its pending inputs.
 #[derive(Clone)]
-pub struct Alone {
+pub struct FuzzNode {
     node: Node,
     disk: MemDisk,
     now: Now,
@@ -28,14 +28,14 @@ pub struct Alone {
     inputs: VecDeque<Input>,
     /// The node's connections to itself.
     other_end: SortedMap<ConnId, ConnId>,
-    strangers: SortedSet<ConnId>,
+    clients: SortedSet<ConnId>,
     /// The last frame sent to a client.
-    pub answer: Option<Rope>,
+    pub response: Option<Rope>,
 }
 
-impl Alone {
+impl FuzzNode {
     /// Starts a node and runs it until it is ready.
-    pub fn start() -> Alone {
+    pub fn start() -> FuzzNode {
         let settings = [
             ("process.roles", "broker,controller"),
             ("node.id", "1"),
@@ -56,33 +56,33 @@ impl Alone {
         disk.take_synced();
         let node =
             Node::open(config, [2; 32], now, Arc::new(StdCodecs), &mut disk).expect("the disk was formatted above");
-        let mut alone = Alone {
+        let mut fixture = FuzzNode {
             node,
             disk,
             now,
             out: Outputs::new(0),
             inputs: VecDeque::new(),
             other_end: SortedMap::new(),
-            strangers: SortedSet::new(),
-            answer: None,
+            clients: SortedSet::new(),
+            response: None,
         };
-        while alone.node.state() != NodeState::Running {
-            alone.run(Nanos::from_millis(10));
+        while fixture.node.state() != NodeState::Running {
+            fixture.run(Nanos::from_millis(10));
         }
-        alone
+        fixture
     }
 
     /// Connects a client.
     pub fn connect(&mut self, listener: Listener) -> ConnId {
         let conn = self.out.next_conn();
-        self.strangers.insert(conn);
+        self.clients.insert(conn);
         self.inputs.push_back(Input::Accepted { conn, listener, peer: "127.0.0.1".into() });
         conn
     }
 
     /// Delivers a frame from a client, unless the node has closed the connection.
-    pub fn hear(&mut self, conn: ConnId, frame: Rope) {
-        if self.strangers.contains(&conn) {
+    pub fn deliver(&mut self, conn: ConnId, frame: Rope) {
+        if self.clients.contains(&conn) {
             self.inputs.push_back(Input::Frame { conn, frame });
         }
     }
@@ -90,7 +90,7 @@ impl Alone {
     /// Processes all events that are due within `time`.
     pub fn run(&mut self, time: Nanos) {
         let end = self.now.mono + time;
-        let mut here = 0;
+        let mut inputs_at_instant = 0;
         loop {
             let synced = self.disk.take_synced().into_iter();
             self.inputs.extend(synced.map(|(ticket, result)| Input::Synced { ticket, result }));
@@ -98,29 +98,29 @@ impl Alone {
                 Some(input) => input,
                 None => match self.node.deadline() {
                     Some(due) if due <= end => {
-                        here = if due > self.now.mono { 0 } else { here };
+                        inputs_at_instant = if due > self.now.mono { 0 } else { inputs_at_instant };
                         self.wait_until(due.max(self.now.mono));
                         Input::Timer
                     }
                     _ => break,
                 },
             };
-            here += 1;
-            assert!(here < MOST, "nothing but this moment: {input:?}");
+            inputs_at_instant += 1;
+            assert!(inputs_at_instant < MAX_INPUTS_PER_INSTANT, "livelock at one instant: {input:?}");
             self.node.handle(self.now, input, &mut self.disk, &mut self.out);
             for output in std::mem::take(&mut self.out.items) {
-                self.carry_out(output);
+                self.on_output(output);
             }
         }
         self.wait_until(end);
     }
 
-    fn wait_until(&mut self, at: wire::drive::Instant) {
+    fn wait_until(&mut self, at: wire::sans_io::Instant) {
         self.now.mono = at;
         self.now.wall_ms = 1_795_209_600_000 + (at.0 / 1_000_000) as i64;
     }
 
-    fn carry_out(&mut self, output: Output) {
+    fn on_output(&mut self, output: Output) {
         match output {
             Output::Connect { conn, to } => {
                 let other = self.out.next_conn();
@@ -129,16 +129,16 @@ impl Alone {
                 self.inputs.push_back(Input::Accepted { conn: other, listener, peer: "127.0.0.1".into() });
                 self.inputs.push_back(Input::Connected { conn });
             }
-            Output::Send { conn, frame } if self.strangers.contains(&conn) => self.answer = Some(frame),
+            Output::Send { conn, frame } if self.clients.contains(&conn) => self.response = Some(frame),
             Output::Send { conn, frame } => {
                 let frame = frame.slice(4, frame.len() - 4);
                 self.inputs.push_back(Input::Frame { conn: self.other_end[&conn], frame });
             }
-            Output::Close { conn, .. } if self.strangers.remove(&conn) => {}
+            Output::Close { conn, .. } if self.clients.remove(&conn) => {}
             Output::Close { conn, .. } => {
-                self.inputs.push_back(Input::Closed { conn: self.other_end[&conn], why: ConnError::Closed });
+                self.inputs.push_back(Input::Closed { conn: self.other_end[&conn], reason: ConnError::Closed });
             }
-            Output::Halt { why } => panic!("a stranger has halted the node: {why}"),
+            Output::Halt { reason } => panic!("a client has halted the node: {reason}"),
             Output::Event(_) | Output::Pause { .. } | Output::Resume { .. } | Output::Stopped => {}
         }
     }

@@ -276,8 +276,8 @@ impl FakeCluster {
         let mut failed = Vec::new();
         for (_, event) in &self.events {
             if let ClientEvent::BatchFailed { error, message, fate: outcome, records, .. } = event {
-                let tell = |made: &SubmittedMessage| (made.number, *outcome, *error, message.clone());
-                failed.extend(records.iter().map(tell));
+                let to_failure = |made: &SubmittedMessage| (made.number, *outcome, *error, message.clone());
+                failed.extend(records.iter().map(to_failure));
             }
         }
         failed

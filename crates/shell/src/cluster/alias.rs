@@ -19,7 +19,7 @@ impl Alias {
     }
 
     /// True if `name` refers to this node. Compose names a container `PROJECT-SERVICE-1`.
-    pub(super) fn is_called(&self, name: &str) -> bool {
+    pub(super) fn has_name(&self, name: &str) -> bool {
         self.names.iter().any(|known| {
             let known = known.to_lowercase().replace('_', "-");
             name == known || name.strip_suffix("-1").is_some_and(|rest| rest.ends_with(&format!("-{known}")))
@@ -27,7 +27,7 @@ impl Alias {
     }
 
     /// True if clients reach the node at this address.
-    pub(super) fn is_at(&self, host: &str, port: u16) -> bool {
+    pub(super) fn has_address(&self, host: &str, port: u16) -> bool {
         self.addresses.iter().filter_map(|address| address.rsplit_once(':')).any(|(known, known_port)| {
             known_port.parse() == Ok(port) && (known == host || (is_local(known) && is_local(host)))
         })

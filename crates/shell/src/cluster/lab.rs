@@ -138,7 +138,7 @@ impl Lab {
             // A session has no expectations: the saved file will expect the observed exit status.
             run.exit = output.exit.unwrap_or(0);
             // The client library logs while it retries, and the tool prints its own error last.
-            output.stderr.insert_str(0, &self.log_of(None, &run.words));
+            output.stderr.insert_str(0, &self.take_log(None, &run.words));
         } else if let Err(stop) = played {
             return Err(failure_message(stop));
         }
@@ -204,15 +204,15 @@ impl Lab {
         let consoles = self.sim.as_mut().map(|sim| &mut sim.1.observer.consoles);
         let console = consoles.and_then(|consoles| consoles.remove(&proc)).unwrap_or_default();
         let words = self.tools.get(&proc).cloned().unwrap_or_default();
-        let logged = if words.is_empty() { String::new() } else { self.log_of(Some(proc), &words) };
+        let logged = if words.is_empty() { String::new() } else { self.take_log(Some(proc), &words) };
         (console.stdout, logged + &console.stderr)
     }
 
     /// Returns the new log lines of a tool's client library. Without a process, those of tools that have ended.
-    fn log_of(&mut self, proc: Option<ProcId>, words: &[String]) -> String {
+    fn take_log(&mut self, proc: Option<ProcId>, words: &[String]) -> String {
         let Some((world, runner)) = self.sim.as_deref_mut() else { return String::new() };
-        let Some(witness) = &mut runner.observer.session_log else { return String::new() };
-        self.log.lines(world, witness, &self.tools, proc, words)
+        let Some(session_log) = &mut runner.observer.session_log else { return String::new() };
+        self.log.lines(world, session_log, &self.tools, proc, words)
     }
 
     // --- queries

@@ -23,7 +23,7 @@ pub fn node(lab: &Lab, name: &str) -> Option<String> {
     if let Some(node) = lab.container_names.get(&name) {
         return Some(node.clone());
     }
-    if let Some(alias) = lab.aliases().iter().find(|alias| alias.is_called(&name)) {
+    if let Some(alias) = lab.aliases().iter().find(|alias| alias.has_name(&name)) {
         return Some(alias.node.clone());
     }
     if let Some(node) = nodes.iter().find(|node| node.name == name) {
@@ -122,7 +122,7 @@ fn address(lab: &Lab, container: Option<&str>, text: &str) -> Option<String> {
         Some((host, port)) => (host, Some(port.parse::<u16>().ok()?)),
         None => (text, None),
     };
-    let exact = port.and_then(|port| lab.aliases().iter().find(|alias| alias.is_at(host, port)));
+    let exact = port.and_then(|port| lab.aliases().iter().find(|alias| alias.has_address(host, port)));
     let name = match (is_local(host), container) {
         (false, _) if exact.is_some() => exact?.node.clone(),
         (true, Some(node)) => node.to_owned(),
@@ -140,7 +140,7 @@ fn node_at_port(lab: &Lab, port: u16) -> Option<String> {
         return Some(name.clone());
     }
     let aliases = lab.aliases();
-    if let Some(alias) = aliases.iter().find(|alias| alias.is_at("localhost", port)) {
+    if let Some(alias) = aliases.iter().find(|alias| alias.has_address("localhost", port)) {
         return Some(alias.node.clone());
     }
     // If the imported file publishes any host ports, no other ports exist.

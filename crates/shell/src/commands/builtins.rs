@@ -85,7 +85,7 @@ pub fn builtin(host: &mut Host, env: &mut ShellEnv, words: &[String]) -> Builtin
         }
         "cd" => cd(host, env, operands.first().map_or("~", |path| path)),
         "ls" => ls(host, env, &operands),
-        _ => change_files(host, env, words, &operands),
+        _ => file_command(host, env, words, &operands),
     }
 }
 
@@ -121,13 +121,13 @@ fn ls(host: &Host, env: &ShellEnv, paths: &[&String]) -> BuiltinOutput {
         let absolute = absolute(&env.cwd, path);
         let disk = host.lab.as_ref().and_then(|lab| names::on_disk(lab, &absolute));
         let mut names = match (&env.container, &disk) {
-            (Some(node), _) if !host.files.is_dir(&absolute) => on_node(host, node, &absolute),
-            (None, Some((node, there))) => on_node(host, node, there),
+            (Some(node), _) if !host.files.is_dir(&absolute) => list_on_node(host, node, &absolute),
+            (None, Some((node, node_path))) => list_on_node(host, node, node_path),
             _ => Vec::new(),
         };
         if names.is_empty() {
             names = match (&env.container, &disk) {
-                (Some(node), Some((_, there))) => on_node(host, node, there),
+                (Some(node), Some((_, node_path))) => list_on_node(host, node, node_path),
                 _ => host.files.list(&absolute),
             };
         } else if let (None, Some((node, _))) = (&env.container, &disk) {
@@ -149,7 +149,7 @@ fn ls(host: &Host, env: &ShellEnv, paths: &[&String]) -> BuiltinOutput {
 }
 
 /// Lists a directory on a node's disk.
-fn on_node(host: &Host, node: &str, folder: &str) -> Vec<String> {
+fn list_on_node(host: &Host, node: &str, folder: &str) -> Vec<String> {
     let inside = format!("{}/", folder.trim_matches('/'));
     let files = host.lab.as_ref().map_or_else(Vec::new, |lab| lab.list_files(node));
     let rest = files.iter().filter_map(|path| path.strip_prefix(&inside));
@@ -160,7 +160,7 @@ fn on_node(host: &Host, node: &str, folder: &str) -> Vec<String> {
 }
 
 /// `mkdir`, `touch`, `cp`, `mv`, `rm`.
-fn change_files(host: &mut Host, env: &ShellEnv, words: &[String], paths: &[&String]) -> BuiltinOutput {
+fn file_command(host: &mut Host, env: &ShellEnv, words: &[String], paths: &[&String]) -> BuiltinOutput {
     let name = words[0].as_str();
     if paths.is_empty() || (matches!(name, "cp" | "mv") && paths.len() < 2) {
         return failure(format!("{name}: missing file operand\n"));

@@ -43,8 +43,8 @@ impl<'a> Call<'a> {
 }
 
 /// Writes a line to standard error and ends the command with status 1.
-pub fn fail(host: &mut Host, io: &Io, why: &str) -> Outcome {
-    host.write(&io.err, &format!("{why}\n"));
+pub fn fail(host: &mut Host, io: &Io, reason: &str) -> Outcome {
+    host.write(&io.err, &format!("{reason}\n"));
     Outcome::Ended(1)
 }
 
@@ -52,7 +52,7 @@ pub fn fail(host: &mut Host, io: &Io, why: &str) -> Outcome {
 pub fn subshell(text: &str, env: ShellEnv) -> Result<Body, String> {
     match parse(text) {
         Ok(list) => Ok(Body::Script(Box::new(Script::new(list, env, 0)))),
-        Err(ParseError::Syntax(why)) => Err(why),
+        Err(ParseError::Syntax(reason)) => Err(reason),
         Err(ParseError::Incomplete) => Err("unexpected end of file".to_owned()),
     }
 }

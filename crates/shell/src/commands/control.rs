@@ -49,7 +49,7 @@ pub fn sleep(call: Call<'_>) -> Outcome {
 }
 
 /// Handles `su`, `sudo -i` and `ssh`: opens a nested shell on the same host.
-pub fn another_shell(script: &mut Script, io: &Io) -> Outcome {
+pub fn nested_shell(script: &mut Script, io: &Io) -> Outcome {
     if script.interactive && io.input == Source::Terminal {
         script.env.enter(script.env.container.clone());
     }
@@ -91,7 +91,7 @@ pub fn xargs(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Out
         None => format!("{command} $(cat)"),
     };
     subshell(&text, script.env.clone())
-        .map_or_else(|why| fail(host, io, &format!("xargs: {why}")), Outcome::Runs)
+        .map_or_else(|reason| fail(host, io, &format!("xargs: {reason}")), Outcome::Runs)
 }
 
 /// `timeout 5 COMMAND`
@@ -121,12 +121,12 @@ pub fn timeout(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> O
             let task = host.spawn(None, body, io, false);
             Outcome::Runs(Body::Timeout(task, host.now() + time))
         }
-        Err(why) => fail(host, io, &format!("timeout: {why}")),
+        Err(reason) => fail(host, io, &format!("timeout: {reason}")),
     }
 }
 
 /// Runs `return`, `local`, `declare`, `shift` or `let`.
-pub fn in_function(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
+pub fn function_builtin(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
     let call = script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
     match (words[0].as_str(), call) {
         ("let", _) => {
@@ -187,32 +187,32 @@ pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Out
     };
     let text = format!("while true; do {command}\nsleep {}; done", sim::text::shell_quote(&interval));
     subshell(&text, script.env.clone())
-        .map_or_else(|why| fail(host, io, &format!("watch: {why}")), Outcome::Runs)
+        .map_or_else(|reason| fail(host, io, &format!("watch: {reason}")), Outcome::Runs)
 }
 
 /// Returns the contents of a script on the lab host.
-pub fn script_at(host: &Host, script: &Script, path: &str) -> Option<String> {
+pub fn script_text(host: &Host, script: &Script, path: &str) -> Option<String> {
     let at = absolute(&script.env.cwd, path);
     host.files.text(&at).filter(|_| !path.is_empty()).map(ToString::to_string)
 }
 
-pub fn read_script(host: &mut Host, io: &Io, text: &str, arguments: Option<Vec<String>>) -> Outcome {
+pub fn source_script(host: &mut Host, io: &Io, text: &str, arguments: Option<Vec<String>>) -> Outcome {
     match parse(text) {
         Ok(list) => Outcome::Calls(Arc::new(list), arguments),
-        Err(ParseError::Syntax(why)) => fail(host, io, &format!("bash: {why}")),
+        Err(ParseError::Syntax(reason)) => fail(host, io, &format!("bash: {reason}")),
         Err(ParseError::Incomplete) => fail(host, io, "bash: syntax error: unexpected end of file"),
     }
 }
 
 pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
     let (text, arguments) = match &words[1..] {
-        rest if words[0] == "eval" => return read_script(host, io, &rest.join(" "), None),
+        rest if words[0] == "eval" => return source_script(host, io, &rest.join(" "), None),
         [option, text, rest @ ..] if option.starts_with('-') && option.ends_with('c') => {
             (text.clone(), rest.get(1..).unwrap_or_default())
         }
         [path, rest @ ..] => match read_files(&host.files, &script.env.cwd, std::slice::from_ref(path)) {
             Ok(text) => (text, rest),
-            Err(why) => return fail(host, io, &format!("bash: {why}")),
+            Err(reason) => return fail(host, io, &format!("bash: {reason}")),
         },
         [] => match io.input {
             Source::Pipe(pipe) => {
@@ -229,7 +229,7 @@ pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[Strin
     if let Some(path) = words.get(1).filter(|path| !path.starts_with('-')) {
         env.variables.insert("0".to_owned(), path.clone());
     }
-    subshell(&text, env).map_or_else(|why| fail(host, io, &format!("bash: {why}")), Outcome::Runs)
+    subshell(&text, env).map_or_else(|reason| fail(host, io, &format!("bash: {reason}")), Outcome::Runs)
 }
 
 pub fn edit(host: &mut Host, script: &Script, io: &Io, path: &str) -> Outcome {

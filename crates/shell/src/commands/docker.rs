@@ -169,16 +169,16 @@ fn up(host: &mut Host, io: &Io, line: &DockerCommand<'_>) -> Outcome {
     let nodes = match host.lab() {
         Ok(_) => match targets(host, line) {
             Ok(nodes) => nodes,
-            Err(why) => return fail(host, io, &why),
+            Err(reason) => return fail(host, io, &reason),
         },
-        Err(why) => return fail(host, io, &why),
+        Err(reason) => return fail(host, io, &reason),
     };
     for node in nodes {
         let is_running = host.lab.as_ref().is_some_and(|lab| !is_down(lab, &node));
         let shown = host.lab.as_ref().map_or(node.clone(), |lab| lab.display_name(&node));
         let text = if is_new || !is_running { "Started" } else { "Running" };
-        if !is_running && let Err(why) = host.play_step(SessionStep::Start(node.clone())) {
-            return fail(host, io, &why);
+        if !is_running && let Err(reason) = host.play_step(SessionStep::Start(node.clone())) {
+            return fail(host, io, &reason);
         }
         host.write(&io.err, &format!(" Container {shown}  {text}\n"));
     }
@@ -239,12 +239,12 @@ fn targets(host: &Host, line: &DockerCommand<'_>) -> Result<Vec<String>, String>
 fn change(host: &mut Host, io: &Io, line: &DockerCommand<'_>) -> Outcome {
     // Naming a node starts the cluster. A bare `docker compose stop` does not, since there would be nothing
     // to stop.
-    if let Some(Err(why)) = line.rest.first().map(|_| host.lab().map(|_| ())) {
-        return fail(host, io, &why);
+    if let Some(Err(reason)) = line.rest.first().map(|_| host.lab().map(|_| ())) {
+        return fail(host, io, &reason);
     }
     let nodes = match targets(host, line) {
         Ok(nodes) => nodes,
-        Err(why) => return fail(host, io, &why),
+        Err(reason) => return fail(host, io, &reason),
     };
     let graceful = line
         .options
@@ -275,8 +275,8 @@ fn change(host: &mut Host, io: &Io, line: &DockerCommand<'_>) -> Outcome {
                 host.play_step(SessionStep::Stop(node.clone(), false))
             }
         };
-        if let Err(why) = result {
-            return fail(host, io, &why);
+        if let Err(reason) = result {
+            return fail(host, io, &reason);
         }
         match line.compose {
             true => {
@@ -312,11 +312,11 @@ fn exec(
     let Some((name, command)) = line.rest.split_first().filter(|(_, command)| !command.is_empty()) else {
         return fail(host, io, "\"docker exec\" requires at least 2 arguments: a container and a command");
     };
-    if let Err(why) = host.lab().map(|_| ()) {
-        return fail(host, io, &why);
+    if let Err(reason) = host.lab().map(|_| ()) {
+        return fail(host, io, &reason);
     }
     if names::has_tools(name) && host.lab.as_ref().is_some_and(|lab| names::node(lab, name).is_none()) {
-        return exec_beside(host, script, io, name, command, dispatch);
+        return exec_in_auxiliary(host, script, io, name, command, dispatch);
     }
     let name = std::slice::from_ref(name);
     let node = match targets(
@@ -324,7 +324,7 @@ fn exec(
         &DockerCommand { verb: "exec", compose: line.compose, options: Vec::new(), rest: name },
     ) {
         Ok(mut nodes) => nodes.remove(0),
-        Err(why) => return fail(host, io, &why),
+        Err(reason) => return fail(host, io, &reason),
     };
     match host.lab.as_ref().map(|lab| lab.node_state(&node)) {
         Some(ProcState::Down | ProcState::Halted) => {
@@ -349,7 +349,7 @@ fn exec(
 
 /// Handles `docker exec` in an auxiliary container, which the lab does not have. Shells and Kafka tools run
 /// on the lab host instead.
-fn exec_beside(
+fn exec_in_auxiliary(
     host: &mut Host,
     script: &mut Script,
     io: &Io,
@@ -424,7 +424,7 @@ fn run_image(
 fn logs(host: &mut Host, io: &Io, line: &DockerCommand<'_>) -> Outcome {
     let nodes = match targets(host, line) {
         Ok(nodes) => nodes,
-        Err(why) => return fail(host, io, &why),
+        Err(reason) => return fail(host, io, &reason),
     };
     let entries = host.lab.as_ref().map_or(&[][..], Lab::timeline);
     let node_entries = entries.iter().filter(|entry| nodes.contains(&entry.actor));
@@ -478,7 +478,7 @@ fn containers(host: &Host, line: &DockerCommand<'_>) -> String {
 
 /// Polls nodes that are shutting down. Kills those that miss the deadline, and starts all of them again for
 /// `restart`.
-pub fn run_leaving(host: &mut Host, nodes: &[String], deadline: u64, restart: bool) -> State {
+pub fn poll_shutdown(host: &mut Host, nodes: &[String], deadline: u64, restart: bool) -> State {
     let now = host.now();
     let Some(lab) = &host.lab else { return State::Ended(0) };
     let running: Vec<String> = nodes.iter().filter(|node| !is_down(lab, node)).cloned().collect();
@@ -488,8 +488,8 @@ pub fn run_leaving(host: &mut Host, nodes: &[String], deadline: u64, restart: bo
     let kills = running.into_iter().map(SessionStep::Kill);
     let starts = nodes.iter().filter(|_| restart).cloned().map(SessionStep::Start);
     for step in kills.chain(starts).collect::<Vec<_>>() {
-        if let Err(why) = host.play_step(step) {
-            host.note(&why);
+        if let Err(reason) = host.play_step(step) {
+            host.note(&reason);
         }
     }
     State::Ended(0)

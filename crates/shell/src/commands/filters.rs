@@ -12,7 +12,7 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
     let in_place = words[0] == "sed" && words.iter().any(|word| word.starts_with("-i"));
     let (mut filter, paths) = match Filter::new(words) {
         Ok(read) => read,
-        Err(why) => return fail(host, io, &why),
+        Err(reason) => return fail(host, io, &reason),
     };
     if paths.is_empty() {
         return match io.input {
@@ -22,16 +22,16 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
     }
     let text = match read_files(&host.files, &script.env.cwd, &paths) {
         Ok(text) => text,
-        Err(why) => match settings_in_container(host, script, &paths) {
+        Err(reason) => match settings_in_container(host, script, &paths) {
             Some(text) => text,
-            None => return fail(host, io, &format!("{}: {why}", words[0])),
+            None => return fail(host, io, &format!("{}: {reason}", words[0])),
         },
     };
     let (out, status) = filter.process(&text, true);
     if !in_place {
         host.write(&io.out, &out);
-    } else if let Err(why) = host.files.write(&absolute(&script.env.cwd, &paths[0]), &out, false) {
-        return fail(host, io, &format!("sed: {}: {why}", paths[0]));
+    } else if let Err(reason) = host.files.write(&absolute(&script.env.cwd, &paths[0]), &out, false) {
+        return fail(host, io, &format!("sed: {}: {reason}", paths[0]));
     }
     Outcome::Ended(status.unwrap_or(0))
 }
@@ -40,9 +40,9 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
 /// configuration.
 fn settings_in_container(host: &Host, script: &Script, paths: &[String]) -> Option<String> {
     let node = script.env.container.as_ref()?;
-    let asked =
+    let is_config =
         paths.iter().any(|path| path.ends_with("server.properties") || path.ends_with("kafka.properties"));
-    host.lab.as_ref()?.properties_text(node).filter(|_| asked)
+    host.lab.as_ref()?.properties_text(node).filter(|_| is_config)
 }
 
 /// Feeds the available standard input to a filter.
@@ -62,8 +62,8 @@ pub fn run_filter(host: &mut Host, filter: &mut Filter, io: &Io) -> State {
 pub fn feed(host: &mut Host, filter: &mut Filter, io: &Io, text: &str, ended: bool) -> State {
     let (out, mut status) = filter.process(text, ended);
     for path in filter.tee_paths() {
-        if let Err(why) = host.files.write(&absolute(HOME, path), &out, true) {
-            host.write(&io.err, &format!("tee: {path}: {why}\n"));
+        if let Err(reason) = host.files.write(&absolute(HOME, path), &out, true) {
+            host.write(&io.err, &format!("tee: {path}: {reason}\n"));
         }
     }
     if !host.write(&io.out, &out) {

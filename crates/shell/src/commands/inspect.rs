@@ -6,7 +6,7 @@ use crate::host::Host;
 use crate::lang::state::Io;
 
 /// Runs `status`, `why` or `rate`.
-pub fn look(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
+pub fn run(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
     let Some(lab) = &mut host.lab else {
         host.write(&io.out, "no cluster is running; start one with docker compose up -d\n");
         return Outcome::Ended(0);

@@ -45,7 +45,7 @@ pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
     match server {
         Some((_, node)) if sigkill => {
             let killed = host.play_step(SessionStep::Kill(node.clone()));
-            killed.map_or_else(|why| fail(host, io, &why), |()| Outcome::Ended(0))
+            killed.map_or_else(|reason| fail(host, io, &reason), |()| Outcome::Ended(0))
         }
         Some((_, node)) => {
             stop_node(host, node);

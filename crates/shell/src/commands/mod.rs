@@ -45,11 +45,11 @@ const COMMANDS: &[(&[&str], Command)] = &[
     (&["exit", "logout"], control::exit),
     (&["break", "continue"], control::leave_loop),
     (&["return", "local", "declare", "shift", "let"], |c| {
-        control::in_function(c.host, c.script, c.io, c.words)
+        control::function_builtin(c.host, c.script, c.io, c.words)
     }),
     (&["jobs"], jobs::list),
     (&["kill", "pkill", "killall"], |c| jobs::kill(c.host, c.io, c.words)),
-    (&["status", "why", "rate"], |c| inspect::look(c.host, c.io, c.name, &c.words[1..])),
+    (&["status", "why", "rate"], |c| inspect::run(c.host, c.io, c.name, &c.words[1..])),
     (&["help"], |c| c.print(crate::HELP)),
     (&unsupported::EDITORS, |c| control::edit(c.host, c.script, c.io, c.argument())),
 ];
@@ -65,7 +65,7 @@ const RESERVED: [&str; 12] =
     ["while", "until", "for", "if", "case", "function", "{", "!", "[[", "do", "then", "time"];
 
 /// True if the shell recognizes `word` as a command, including unsupported commands for which it has a hint.
-pub fn knows(host: &Host, env: &ShellEnv, word: &str) -> bool {
+pub fn is_known_command(host: &Host, env: &ShellEnv, word: &str) -> bool {
     let name = command_name(word);
     word.contains(['=', '$', '(', '`', ';'])
         || [&RESERVED[..], &WRAPPERS, &HANDLED_ELSEWHERE].iter().any(|names| names.contains(&name))
@@ -92,7 +92,7 @@ pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<St
     }
     // `sudo -i`, `sudo su`
     if words[0].starts_with('-') || words[0] == "su" && words.iter().all(|word| word != "-c") {
-        return control::another_shell(script, io);
+        return control::nested_shell(script, io);
     }
     let key = builtins::alias_key(&words[0]);
     if let Some(text) = script.env.variables.get(&key) {
@@ -156,21 +156,21 @@ fn wait(call: Call<'_>) -> Outcome {
 /// Opens a shell if only a host is named. Remote commands are not supported.
 fn ssh(call: Call<'_>) -> Outcome {
     match call.words.iter().skip(1).filter(|word| !word.starts_with('-')).count() {
-        1 => control::another_shell(call.script, call.io),
+        1 => control::nested_shell(call.script, call.io),
         _ => external(call),
     }
 }
 
 fn source(call: Call<'_>) -> Outcome {
-    match control::script_at(call.host, call.script, call.argument()) {
-        Some(text) => control::read_script(call.host, call.io, &text, None),
+    match control::script_text(call.host, call.script, call.argument()) {
+        Some(text) => control::source_script(call.host, call.io, &text, None),
         None => external(call),
     }
 }
 
 /// Runs a script that is named by its path, such as `./create-topics.sh`, or reports an unknown command.
 fn external(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
-    if words[0].contains('/') && control::script_at(host, script, &words[0]).is_some() {
+    if words[0].contains('/') && control::script_text(host, script, &words[0]).is_some() {
         return control::inner_shell(host, script, io, &[&["bash".to_owned()], words].concat());
     }
     unknown(host, io, name, words)

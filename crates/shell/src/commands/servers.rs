@@ -57,27 +57,27 @@ fn port(settings: &SortedMap<String, String>) -> Option<u16> {
 
 /// `kafka-server-start.sh [-daemon] FILE [--override KEY=VALUE]…`
 pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) -> Outcome {
-    let refuse = |host: &mut Host, why: &str| {
-        host.write(&io.err, &format!("{why}\n"));
+    let fail_start = |host: &mut Host, reason: &str| {
+        host.write(&io.err, &format!("{reason}\n"));
         Outcome::Ended(1)
     };
     let Some(path) = words[1..].iter().find(|word| !word.starts_with('-')) else {
         let usage = "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*";
-        return refuse(host, usage);
+        return fail_start(host, usage);
     };
     // Older Kafka releases kept the KRaft files in `config/kraft`.
     let at = absolute(&env.cwd, path);
     let text = host.files.text(&at).or_else(|| host.files.text(&at.replace("/kraft/", "/"))).cloned();
     let file = path.rsplit('/').next().unwrap_or(path).to_owned();
-    if let Some(node) = of_file(host, &file) {
+    if let Some(node) = imported_node(host, &file) {
         return attach(host, io, words, &node);
     }
-    let Some(text) = text.or_else(|| file_of_the_sheet(host, io, &at, &file)) else {
-        return refuse(host, &format!("java.nio.file.NoSuchFileException: {path}\n  = help: ls config"));
+    let Some(text) = text.or_else(|| create_assumed_file(host, io, &at, &file)) else {
+        return fail_start(host, &format!("java.nio.file.NoSuchFileException: {path}\n  = help: ls config"));
     };
     let mut properties = match settings(&text) {
         Ok(given) => given,
-        Err(error) => return refuse(host, &format!("{path}: {error}")),
+        Err(error) => return fail_start(host, &format!("{path}: {error}")),
     };
     let overrides = words.iter().zip(&words[1..]).filter(|(option, _)| *option == "--override");
     properties
@@ -89,8 +89,8 @@ pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) 
     // Users who copy the file for another server add `broker.id` and leave `node.id` unchanged.
     let id = properties.get("broker.id").or_else(|| properties.get("node.id")).and_then(|id| id.parse().ok());
     let is_first = host.lab.is_none();
-    if is_first && let Err(why) = first_server(host, id.unwrap_or(0), &properties) {
-        return refuse(host, &why);
+    if is_first && let Err(reason) = start_first_server(host, id.unwrap_or(0), &properties) {
+        return fail_start(host, &reason);
     }
     let node = match is_first {
         true => Ok(format!("broker-{}", id.unwrap_or(0))),
@@ -98,12 +98,12 @@ pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) 
     };
     let node = match node {
         Ok(node) => node,
-        Err(why) => return refuse(host, &why),
+        Err(reason) => return fail_start(host, &reason),
     };
-    if !is_first && let Err(why) = host.play_step(SessionStep::Start(node.clone())) {
-        return refuse(host, &why);
+    if !is_first && let Err(reason) = host.play_step(SessionStep::Start(node.clone())) {
+        return fail_start(host, &reason);
     }
-    serve(host, io, &node, port(&properties));
+    wait_until_ready(host, io, &node, port(&properties));
     if let Some(lab) = &mut host.lab {
         lab.files.insert(node.clone(), path.clone());
     }
@@ -114,7 +114,7 @@ pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) 
 }
 
 /// Returns the node that was imported from this properties file, if any.
-fn of_file(host: &Host, file: &str) -> Option<String> {
+fn imported_node(host: &Host, file: &str) -> Option<String> {
     let has_file_name = |name: &String| name.rsplit('/').next() == Some(file);
     let aliases = host.setup.aliases.iter();
     aliases.filter(|alias| alias.names.iter().any(has_file_name)).map(|alias| alias.node.clone()).next()
@@ -131,7 +131,7 @@ fn attach(host: &mut Host, io: &Io, words: &[String], node: &str) -> Outcome {
         host.write(&io.err, &format!("{error}\n"));
         return Outcome::Ended(1);
     }
-    serve(host, io, node, None);
+    wait_until_ready(host, io, node, None);
     match words.iter().any(|word| word == "-daemon") {
         true => Outcome::Ended(0),
         false => Outcome::Runs(Body::Server(node.to_owned())),
@@ -140,7 +140,7 @@ fn attach(host: &mut Host, io: &Io, words: &[String], node: &str) -> Outcome {
 
 /// Creates a file such as `server1.properties` that a lab sheet assumes to exist. The broker ID is taken from
 /// its name.
-fn file_of_the_sheet(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<Arc<str>> {
+fn create_assumed_file(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<Arc<str>> {
     let id = number_in(file).filter(|_| file.ends_with(".properties"))?;
     let text = host.files.text("/opt/kafka/config/server.properties")?.to_string();
     let text = format!("{text}broker.id={id}\n");
@@ -155,7 +155,11 @@ fn file_of_the_sheet(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<A
 }
 
 /// Starts a cluster with one running broker and several spares.
-fn first_server(host: &mut Host, id: i32, properties: &SortedMap<String, String>) -> Result<(), String> {
+fn start_first_server(
+    host: &mut Host,
+    id: i32,
+    properties: &SortedMap<String, String>,
+) -> Result<(), String> {
     let is_managed = |key: &str| {
         MANAGED_SETTINGS.iter().any(|own| key == *own || (own.ends_with('.') && key.starts_with(own)))
     };
@@ -233,7 +237,7 @@ fn server(host: &mut Host, io: &Io, path: &str, id: i32) -> Result<String, Strin
     Ok(name(other))
 }
 
-fn serve(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
+fn wait_until_ready(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
     let Some(lab) = &mut host.lab else { return };
     lab.spare.remove(node);
     let is_named = !lab.aliases().is_empty();
@@ -269,8 +273,8 @@ pub fn stop_servers(host: &mut Host, env: &ShellEnv, io: &Io) -> Outcome {
         |node: &String| host.lab.as_ref().is_some_and(|lab| lab.node_state(node) == ProcState::Running);
     let nodes: Vec<String> = nodes.into_iter().filter(is_running).collect();
     for node in &nodes {
-        if let Err(why) = host.play_step(SessionStep::Stop(node.clone(), false)) {
-            host.note(&why);
+        if let Err(reason) = host.play_step(SessionStep::Stop(node.clone(), false)) {
+            host.note(&reason);
         }
     }
     Outcome::Runs(Body::Stopping(nodes, host.now() + 600_000_000_000, false))
@@ -279,8 +283,8 @@ pub fn stop_servers(host: &mut Host, env: &ShellEnv, io: &Io) -> Outcome {
 /// ^C for a server.
 pub fn stop_node(host: &mut Host, node: &str) {
     let runs = host.lab.as_ref().is_some_and(|lab| lab.node_state(node) == ProcState::Running);
-    if runs && let Err(why) = host.play_step(SessionStep::Stop(node.to_owned(), true)) {
-        host.note(&why);
+    if runs && let Err(reason) = host.play_step(SessionStep::Stop(node.to_owned(), true)) {
+        host.note(&reason);
     }
 }
 

@@ -96,7 +96,7 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
 pub fn run_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State {
     match tool.proc {
         None => start_tool(host, tool, io, behind),
-        Some(_) => go_on_with(host, tool, io),
+        Some(_) => poll_tool(host, tool, io),
     }
 }
 
@@ -128,8 +128,8 @@ fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State 
             Ok(output) => {
                 let output = output.unwrap_or_default();
                 let status = output.exit.unwrap_or(0);
-                see(host, |lab| expectations::for_command(lab, &tool.words));
-                tell(host, tool, io, &output.stdout, &output.stderr, status);
+                record_expectations(host, |lab| expectations::for_command(lab, &tool.words));
+                print_result(host, tool, io, &output.stdout, &output.stderr, status);
                 return State::Ended(status);
             }
             Err(error) => error,
@@ -148,18 +148,18 @@ fn start_tool(host: &mut Host, tool: &mut Tool, io: &Io, behind: bool) -> State 
 }
 
 /// Records what the user has seen as expectations for the saved scenario.
-fn see(host: &mut Host, what: impl Fn(&Lab) -> Vec<Value>) {
-    let seen = host.lab.as_mut().map_or(Ok(()), |lab| lab.record_expectations(what));
-    if let Err(why) = seen {
-        host.note(&why);
+fn record_expectations(host: &mut Host, build: impl Fn(&Lab) -> Vec<Value>) {
+    let seen = host.lab.as_mut().map_or(Ok(()), |lab| lab.record_expectations(build));
+    if let Err(reason) = seen {
+        host.note(&reason);
     }
 }
 
 /// Records the message count that a console consumer printed on exit.
-fn see_end(host: &mut Host, proc: sim::world::ProcId, said: &str) {
+fn record_consumer_exit(host: &mut Host, proc: sim::world::ProcId, stderr: &str) {
     let name = host.lab.as_ref().map_or_else(String::new, |lab| lab.name(proc));
-    if let Some(expect) = expectations::for_consumer(&name, said) {
-        see(host, |_| vec![expect.clone()]);
+    if let Some(expect) = expectations::for_consumer(&name, stderr) {
+        record_expectations(host, |_| vec![expect.clone()]);
     }
 }
 
@@ -174,13 +174,13 @@ fn is_busy(host: &Host) -> bool {
     })
 }
 
-fn go_on_with(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
+fn poll_tool(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
     let (Some(lab), Some(proc)) = (&mut host.lab, tool.proc) else { return State::Ended(143) };
     if lab.has_ended(proc) {
         let (out, err) = lab.take_output(proc);
         let status = lab.exit_code(proc).unwrap_or(137);
-        see_end(host, proc, &err);
-        tell(host, tool, io, &out, &err, status);
+        record_consumer_exit(host, proc, &err);
+        print_result(host, tool, io, &out, &err, status);
         return State::Ended(status);
     }
     if let Source::Pipe(pipe) = io.input
@@ -196,25 +196,25 @@ fn go_on_with(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
     State::Running
 }
 
-fn tell(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32) {
+fn print_result(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32) {
     host.write(&io.err, err);
     host.write(&io.out, out);
     let is_busy = |text: &str| {
         text.contains("inactive, but the current state") || text.contains("GroupNotEmptyException")
     };
     if is_busy(out) || is_busy(err) {
-        tell_members(host, tool, io);
+        print_group_members_hint(host, tool, io);
     }
     if status == 0 {
         return;
     }
-    if let Some(help) = unsupported::option_hint(&tool.words).or_else(|| of_addresses(host, &tool.words)) {
+    if let Some(help) = unsupported::option_hint(&tool.words).or_else(|| address_hint(host, &tool.words)) {
         host.write(&io.err, &format!("  = help: {help}\n"));
     }
 }
 
 /// Prints the terminals that run consumers of a group that must be empty for the command.
-fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
+fn print_group_members_hint(host: &mut Host, tool: &Tool, io: &Io) {
     let group_of = |words: &[String]| {
         words.iter().zip(&words[1..]).find(|(option, _)| *option == "--group").map(|(_, group)| group.clone())
     };
@@ -237,7 +237,7 @@ fn tell_members(host: &mut Host, tool: &Tool, io: &Io) {
 }
 
 /// Returns a hint if a bootstrap address is unknown, or if all of them are down.
-fn of_addresses(host: &Host, words: &[String]) -> Option<String> {
+fn address_hint(host: &Host, words: &[String]) -> Option<String> {
     let lab = host.lab.as_ref()?;
     let lists = words
         .iter()
@@ -262,7 +262,7 @@ pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
     end_process(host, proc);
     if let Some(lab) = &mut host.lab {
         let (out, err) = lab.take_output(proc);
-        see_end(host, proc, &err);
+        record_consumer_exit(host, proc, &err);
         host.write(&io.err, &err);
         host.write(&io.out, &out);
     }

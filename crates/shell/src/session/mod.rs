@@ -321,7 +321,7 @@ impl Shell {
             return false;
         };
         let env = &self.host.tabs[self.host.active_tab].env;
-        if commands::knows(&self.host, env, first) {
+        if commands::is_known_command(&self.host, env, first) {
             return false;
         }
         let text = line.trim();

@@ -97,7 +97,7 @@ impl Host {
             }
             Body::Server(node) if self.node_has_ended(node) => State::Ended(143),
             Body::Server(_) => State::Running,
-            Body::Stopping(nodes, until, restart) => docker::run_leaving(self, nodes, *until, *restart),
+            Body::Stopping(nodes, until, restart) => docker::poll_shutdown(self, nodes, *until, *restart),
             Body::Timeout(other, until) => self.poll_timeout(*other, *until),
         };
         if matches!(state, State::Ended(_)) && task.owns_pipes {

@@ -12,7 +12,7 @@ use crate::world::{ProcEvent, SimEventKind, SimTime};
 
 impl Subscriber for Checkers {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match (&event.happened.kind, event.process.role) {
+        match (&event.sim_event.kind, event.process.role) {
             (SimEventKind::Node(node_event), Role::Node(id)) => {
                 if let Some(world) = event.world.filter(|_| !event.of_deleted_topic) {
                     self.on_node_event(Nodes { world, procs: &event.cluster.nodes }, id, node_event);
@@ -57,8 +57,8 @@ fn check_process_event(judge: &mut Checkers, event: &Observed<'_>, proc_event: &
     match event.process.role {
         Role::Node(id) => {
             let process = event.world.zip(event.cluster.nodes.get(&id));
-            let lied = process.is_some_and(|(world, proc)| world.has_faked_sync(world.host_of(*proc)));
-            judge.on_process_event(id, proc_event, lied);
+            let faked_sync = process.is_some_and(|(world, proc)| world.has_faked_sync(world.host_of(*proc)));
+            judge.on_process_event(id, proc_event, faked_sync);
         }
         Role::Client(client) if proc_event.ends_client() => judge.on_client_exit(client.identity.index),
         _ => {}
@@ -68,7 +68,7 @@ fn check_process_event(judge: &mut Checkers, event: &Observed<'_>, proc_event: &
 impl Subscriber for DamageEvents {
     fn on_event(&mut self, event: &Observed<'_>) {
         let Role::Node(id) = event.process.role else { return };
-        match &event.happened.kind {
+        match &event.sim_event.kind {
             SimEventKind::Proc(ProcEvent::Wiped | ProcEvent::Restored { .. })
             | SimEventKind::BitFlipped { .. } => {
                 self.disk_lost(id);
@@ -91,7 +91,7 @@ impl Subscriber for DamageEvents {
 
 impl Subscriber for GroupHistory {
     fn on_event(&mut self, event: &Observed<'_>) {
-        self.record(event.world, event.happened, &event.process.name, &event.cluster.partitions);
+        self.record(event.world, event.sim_event, &event.process.name, &event.cluster.partitions);
     }
 
     fn on_change(&mut self, change: &ClusterChange<'_>) {

@@ -205,9 +205,9 @@ pub(super) struct Counter<'a> {
 impl Subscriber for Counter<'_> {
     fn on_event(&mut self, event: &Observed<'_>) {
         if let (SimEventKind::Proc(proc_event), Role::Client(client)) =
-            (&event.happened.kind, event.process.role)
+            (&event.sim_event.kind, event.process.role)
         {
-            self.clients.count_process_event(event.happened.at, client, proc_event);
+            self.clients.count_process_event(event.sim_event.at, client, proc_event);
         }
     }
 

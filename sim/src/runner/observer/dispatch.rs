@@ -77,22 +77,22 @@ impl Observer {
 
     #[inline(never)]
     fn dispatch_events(&mut self, world: &mut World) {
-        let mut events = std::mem::take(&mut self.sim_event);
+        let mut events = std::mem::take(&mut self.event_buffer);
         world.swap_events(&mut events);
         for event in &events {
             self.dispatch(Some(world), event);
         }
-        self.sim_event = events;
+        self.event_buffer = events;
     }
 
     #[inline(never)]
-    fn dispatch(&mut self, world: Option<&World>, happened: &SimEvent) {
-        let at = happened.at;
+    fn dispatch(&mut self, world: Option<&World>, sim_event: &SimEvent) {
+        let at = sim_event.at;
         self.checkers.set_time(at);
-        let known = happened.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
+        let known = sim_event.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
         // Events of the network have no process; the step that causes them writes their timeline entry.
         let Some((proc, process)) = known else { return };
-        let of_deleted_topic = match (&happened.kind, process.role, world) {
+        let of_deleted_topic = match (&sim_event.kind, process.role, world) {
             (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
             (
                 SimEventKind::Node(Event::LogStartOffsetAdvanced { partition, from, to, expired: true }),
@@ -107,11 +107,11 @@ impl Observer {
 
         let first_entry = self.timeline.entries.len();
         let cluster = &self.cluster;
-        let observed = Observed { happened, proc, process: &process, world, cluster, of_deleted_topic };
+        let observed = Observed { sim_event, proc, process: &process, world, cluster, of_deleted_topic };
         for_each_subscriber!(self, |subscriber| subscriber.on_event(&observed));
         self.film_entries(at, first_entry);
 
-        match (&happened.kind, process.role, world) {
+        match (&sim_event.kind, process.role, world) {
             (SimEventKind::Node(event), Role::Node(_), Some(world)) => {
                 if !of_deleted_topic {
                     self.apply_metadata(at, world, proc, event);

@@ -97,7 +97,7 @@ pub struct Observer {
     pub origin: SimTime,
     pub cluster: ClusterState,
     /// The events being dispatched; kept to reuse the allocation.
-    sim_event: Vec<SimEvent>,
+    event_buffer: Vec<SimEvent>,
 
     // Subscribers.
     /// The checkers, with the guarantees and the findings.
@@ -129,7 +129,7 @@ impl Observer {
             voter_removals: Vec::new(),
             origin: SimTime::ZERO,
             cluster: ClusterState::default(),
-            sim_event: Vec::new(),
+            event_buffer: Vec::new(),
             checkers: Checkers::new(scenario),
             clients: Clients::new(scenario),
             timeline: Timeline::new(scenario),

@@ -26,7 +26,7 @@ impl Subscriber for Recorder {
         let Some(reel) = self.builder() else { return };
         let role = event.process.role;
         reel.on_event(ProcessEvent {
-            sim_event: event.happened,
+            sim_event: event.sim_event,
             proc: event.proc.0,
             node: role.node_id(),
             producer: if let Role::Client(client) = role { client.identity.producer } else { None },
@@ -42,9 +42,9 @@ impl Subscriber for Recorder {
 
 impl Subscriber for Vec<Recording> {
     fn on_event(&mut self, event: &Observed<'_>) {
-        let (happened, process) = (event.happened, event.process);
+        let (sim_event, process) = (event.sim_event, event.process);
         for recording in self {
-            recording.on_event(happened.at, &process.name, process.role.node_id(), &happened.kind);
+            recording.on_event(sim_event.at, &process.name, process.role.node_id(), &sim_event.kind);
         }
     }
 
@@ -56,9 +56,9 @@ impl Subscriber for Vec<Recording> {
 
 impl Subscriber for SessionLog {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let SimEventKind::Client(client_event) = &event.happened.kind {
+        if let SimEventKind::Client(client_event) = &event.sim_event.kind {
             self.record(
-                event.happened.at,
+                event.sim_event.at,
                 event.proc,
                 matches!(event.process.role, Role::Other),
                 client_event,
@@ -74,8 +74,8 @@ impl Subscriber for SessionLog {
 
 impl Subscriber for Export {
     fn on_event(&mut self, event: &Observed<'_>) {
-        let at = event.happened.at.0;
-        match (&event.happened.kind, event.process.role) {
+        let at = event.sim_event.at.0;
+        match (&event.sim_event.kind, event.process.role) {
             (SimEventKind::Client(client_event), Role::Reader) => self.on_reader_event(at, client_event),
             (SimEventKind::Proc(ProcEvent::Started { .. }), Role::Client(client)) => {
                 self.started(at, client.identity.index)
@@ -95,7 +95,7 @@ impl Subscriber for Export {
 
 impl Subscriber for Coverage {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match (&event.happened.kind, event.process.role) {
+        match (&event.sim_event.kind, event.process.role) {
             (SimEventKind::Node(node_event), Role::Node(id)) if event.world.is_some() => {
                 self.on_node_event(id, node_event)
             }
@@ -114,7 +114,7 @@ impl Subscriber for Coverage {
 
 impl Subscriber for Consoles {
     fn on_event(&mut self, event: &Observed<'_>) {
-        match &event.happened.kind {
+        match &event.sim_event.kind {
             SimEventKind::Stdout(text) => self.entry(event.proc).or_default().stdout.push_str(text),
             SimEventKind::Stderr(text) => self.entry(event.proc).or_default().stderr.push_str(text),
             _ => {}
@@ -124,7 +124,7 @@ impl Subscriber for Consoles {
 
 impl Subscriber for NodeEvents {
     fn on_event(&mut self, event: &Observed<'_>) {
-        if let (SimEventKind::Node(node_event), Role::Node(_)) = (&event.happened.kind, event.process.role)
+        if let (SimEventKind::Node(node_event), Role::Node(_)) = (&event.sim_event.kind, event.process.role)
             && let Some(named) = narrator::event_name(node_event)
         {
             self.entry(event.process.name.to_string()).or_default().insert(named);

@@ -35,7 +35,7 @@ pub(super) trait Subscriber {
 
 /// An event with its context.
 pub(super) struct Observed<'a> {
-    pub happened: &'a SimEvent,
+    pub sim_event: &'a SimEvent,
     pub proc: ProcId,
     pub process: &'a ProcessInfo,
     /// `None` if the event comes from real nodes, whose state cannot be inspected.

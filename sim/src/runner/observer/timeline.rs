@@ -56,8 +56,8 @@ fn truncated(mut text: String) -> String {
 
 impl Subscriber for Timeline {
     fn on_event(&mut self, event: &Observed<'_>) {
-        let (at, name) = (event.happened.at, &*event.process.name);
-        let entry = match (&event.happened.kind, event.process.role) {
+        let (at, name) = (event.sim_event.at, &*event.process.name);
+        let entry = match (&event.sim_event.kind, event.process.role) {
             (SimEventKind::Node(node_event), Role::Node(_)) => {
                 return self.push_node_event(event, node_event);
             }
@@ -119,7 +119,7 @@ impl Timeline {
     }
 
     fn push_node_event(&mut self, observed: &Observed<'_>, event: &Event) {
-        let (at, name) = (observed.happened.at, &*observed.process.name);
+        let (at, name) = (observed.sim_event.at, &*observed.process.name);
         if let Event::CoordinatorLoaded { partition, .. } = event
             && observed.is_checked()
         {

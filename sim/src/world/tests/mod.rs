@@ -313,9 +313,9 @@ fn frames_blocked_by_a_cut_arrive_after_the_heal() {
             let (hc, hs) = ([sim.world().host("c").unwrap()], [sim.world().host("s").unwrap()]);
             sim.world_mut().cut(&hc, &hs, direction, false);
             sim.run_until(at(3)).unwrap();
-            let (heard, answered) = (echo(sim, s).frames.len(), client(sim, c).round_trips.len());
+            let (received, answered) = (echo(sim, s).frames.len(), client(sim, c).round_trips.len());
             sim.run_until(at(12)).unwrap();
-            let reached = echo(sim, s).frames.len() > heard;
+            let reached = echo(sim, s).frames.len() > received;
             assert_eq!(reached, direction == Direction::Back, "only what c sends to s is cut with forth");
             assert_eq!(client(sim, c).round_trips.len(), answered);
             sim.world_mut().heal(&hc, &hs, direction);
@@ -657,8 +657,8 @@ fn dying_process_emits_its_last_events_but_sends_no_frames() {
             sim.start(c).await.unwrap();
             sim.run_until(at(2)).unwrap();
             sim.world_mut().take_events();
-            let heard = echo(sim, s).frames.len();
-            while echo(sim, s).frames.len() == heard {
+            let received = echo(sim, s).frames.len();
+            while echo(sim, s).frames.len() == received {
                 sim.step().unwrap();
             }
             assert!(sim.world_mut().take_events().is_empty(), "it is still at work");

@@ -18,11 +18,11 @@ use crate::scenario::tree::{Entry, Kind, Tree};
 use crate::scenario::values::parse_partition;
 use crate::scenario::{Duration, Step, Target, Verb, read, units};
 pub use field::{ExpectField, Quantile};
-pub(in crate::scenario) use fields::EXPECT as EXPECT_SHAPE;
+pub(in crate::scenario) use fields::EXPECT as EXPECT_SCHEMA;
 use fields::{SUBJECTS, expectation_fields};
 
 pub(super) static EXPECT: VerbSpec = VerbSpec {
-    key: opt("expect", EXPECT_SHAPE, "Check a condition. The run fails if it does not hold."),
+    key: opt("expect", EXPECT_SCHEMA, "Check a condition. The run fails if it does not hold."),
     extra_keys: &["within", "for"],
     parse: |verb, names| {
         let (within, holds_for) = (verb.step.field("within"), verb.step.field("for"));

@@ -13,8 +13,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use rand_core::Rng as _;
-use wire::messages::consumer_group_heartbeat_request as asked;
-use wire::messages::consumer_group_heartbeat_response as told;
+use wire::messages::consumer_group_heartbeat_request as heartbeat_request;
+use wire::messages::consumer_group_heartbeat_response as heartbeat_response;
 use wire::messages::*;
 use wire::sans_io::Nanos;
 use wire::sorted::SortedSet;
@@ -86,12 +86,13 @@ impl DeferredResponse {
     }
 }
 
-fn response_assignment(partitions: &Partitions) -> told::Assignment {
-    let topic_entry = |(topic_id, partitions): (&Uuid, &SortedSet<i32>)| told::TopicPartitions {
-        topic_id: *topic_id,
-        partitions: partitions.iter().copied().collect(),
-    };
-    told::Assignment { topic_partitions: partitions.iter().map(topic_entry).collect() }
+fn response_assignment(partitions: &Partitions) -> heartbeat_response::Assignment {
+    let topic_entry =
+        |(topic_id, partitions): (&Uuid, &SortedSet<i32>)| heartbeat_response::TopicPartitions {
+            topic_id: *topic_id,
+            partitions: partitions.iter().copied().collect(),
+        };
+    heartbeat_response::Assignment { topic_partitions: partitions.iter().map(topic_entry).collect() }
 }
 
 /// Sends the error response to a rejected heartbeat.
@@ -433,7 +434,7 @@ pub(super) fn check_size(cx: &Cx<'_, '_>, group: &ConsumerGroup, member: &str) -
     Ok(())
 }
 
-fn partitions(reported: &[asked::TopicPartitions]) -> Partitions {
+fn partitions(reported: &[heartbeat_request::TopicPartitions]) -> Partitions {
     let mut all = Partitions::new();
     for topic in reported {
         all.entry(topic.topic_id).or_default().extend(&topic.partitions);

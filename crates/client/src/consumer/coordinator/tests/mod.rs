@@ -303,7 +303,7 @@ fn assignment_history(fake: &FakeCluster) -> Vec<String> {
         let numbers: Vec<String> = partitions.iter().map(|p| p.partition.to_string()).collect();
         numbers.join(",")
     };
-    let tell = |event: &ClientEvent| match event {
+    let describe = |event: &ClientEvent| match event {
         ClientEvent::GroupJoined { member, generation, .. } => Some(format!("{member} joined {generation}")),
         ClientEvent::PartitionsAssigned { partitions, owned, .. } => {
             Some(format!("+{} ={}", numbers(partitions), numbers(owned)))
@@ -314,7 +314,7 @@ fn assignment_history(fake: &FakeCluster) -> Vec<String> {
         ClientEvent::ConsumerFailed { error, .. } => Some(format!("failed {error}")),
         _ => None,
     };
-    fake.events.iter().filter_map(|(_, event)| tell(event)).collect()
+    fake.events.iter().filter_map(|(_, event)| describe(event)).collect()
 }
 
 #[test]
