@@ -101,13 +101,13 @@ pub fn client_mutants(mutants: &[Mutant]) -> client_side::Mutants {
 
 /// Returns the empty set, since this build has no mutants.
 #[cfg(not(feature = "mutants"))]
-pub fn of_nodes(_: &[Mutant]) -> node::Mutants {
+pub fn node_mutants(_: &[Mutant]) -> node::Mutants {
     node::Mutants::NONE
 }
 
 /// Returns the empty set, since this build has no mutants.
 #[cfg(not(feature = "mutants"))]
-pub fn of_clients(_: &[Mutant]) -> client_side::Mutants {
+pub fn client_mutants(_: &[Mutant]) -> client_side::Mutants {
     client_side::Mutants::NONE
 }
 

@@ -7,7 +7,7 @@
 #[cfg(target_pointer_width = "64")]
 type Hasher = twox_hash::xxhash3_128::Hasher;
 #[cfg(not(target_pointer_width = "64"))]
-type Library = xxhash_rust::xxh3::Xxh3;
+type Hasher = xxhash_rust::xxh3::Xxh3;
 
 /// The hash of all bytes so far.
 #[derive(Clone, Default)]

@@ -264,6 +264,6 @@ fn sync_file_system(file: &File) -> Option<Result<(), Arc<io::Error>>> {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn sync_system(_: &File) -> Option<Result<(), Arc<io::Error>>> {
+fn sync_file_system(_: &File) -> Option<Result<(), Arc<io::Error>>> {
     None
 }

@@ -111,7 +111,7 @@ fn with_large_stack<T: Send + 'static>(
 
 /// A browser has no threads, and the linker determines the stack size.
 #[cfg(target_family = "wasm")]
-fn on_a_large_stack<T>(body: impl FnOnce() -> Result<T, Crash>) -> Result<T, Crash> {
+fn with_large_stack<T>(body: impl FnOnce() -> Result<T, Crash>) -> Result<T, Crash> {
     body()
 }
 
