@@ -109,10 +109,15 @@ impl<'a> LivenessBounds<'a> {
     }
 
     fn node_setting(&self, name: &str) -> u64 {
-        let default = || NODE_KEYS.iter().find(|key| key.name == name)?.default;
-        let given = self.scenario.cluster.config.get(name).map(String::as_str);
-        given.or_else(default).and_then(|text| text.parse().ok()).unwrap_or(0)
+        node_setting(self.scenario, name)
     }
+}
+
+/// Returns a numeric node setting or its default; 0 if it has neither.
+pub fn node_setting(scenario: &Scenario, name: &str) -> u64 {
+    let default = || NODE_KEYS.iter().find(|key| key.name == name)?.default;
+    let given = scenario.cluster.config.get(name).map(String::as_str);
+    given.or_else(default).and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
 /// Returns true if a client is a member of the group.

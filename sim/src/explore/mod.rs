@@ -13,6 +13,7 @@
 pub mod bounds;
 pub mod commands;
 pub mod excuse;
+pub mod feasibility;
 pub mod findings;
 pub mod generator;
 pub mod liveness;
@@ -74,7 +75,10 @@ fn try_generate(seed: u64) -> Option<GeneratedScenario> {
     file.insert("steps".to_owned(), generator.steps()?);
     file.insert("finally".to_owned(), json!({ "restore": true, "within": "10m" }));
     file.insert("limit".to_owned(), json!("24h"));
-    let (document, scenario) = prune_invalid::prune(Value::Object(file))?;
+    let (mut document, mut scenario) = prune_invalid::prune(Value::Object(file))?;
+    if feasibility::correct(&mut document, &scenario) {
+        (document, scenario) = prune_invalid::prune(document)?;
+    }
     Some(GeneratedScenario { document, scenario, idle_period: generator.idle_period })
 }
 
