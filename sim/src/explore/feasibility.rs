@@ -3,17 +3,21 @@
 //! Settings, topics and the network are generated independently. The rules here depend on several of them, and
 //! use no randomness, so other scenarios are unchanged.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::bounds::node_setting;
+use super::size::LARGE;
 use crate::scenario::Scenario;
+use crate::world::link::{RTO_MIN, SEGMENT_BYTES};
 
 /// An upper bound for the size of one partition's record in an offset commit.
 const COMMIT_RECORD_BYTES: u64 = 100;
 
 /// Corrects the settings in `document`, which `scenario` was parsed from. Returns true if any has changed.
 pub fn correct(document: &mut Value, scenario: &Scenario) -> bool {
-    remove_small_segments(document, scenario)
+    let segments_changed = remove_small_segments(document, scenario);
+    let fetches_changed = limit_fetch_responses(document, scenario);
+    segments_changed || fetches_changed
 }
 
 /// Removes a segment size that an offset commit may exceed. A commit is one batch, and a batch that is larger
@@ -29,10 +33,43 @@ fn remove_small_segments(document: &mut Value, scenario: &Scenario) -> bool {
     config.and_then(|config| config.shift_remove(SETTING)).is_some()
 }
 
+/// Limits the fetch responses of followers if a full one would time out on the cluster's own network, which
+/// healing does not improve. A follower that is far behind would otherwise repeat the same fetch forever.
+/// Responses fill up when many partitions are behind, so small clusters keep the setting.
+fn limit_fetch_responses(document: &mut Value, scenario: &Scenario) -> bool {
+    const SETTING: &str = "replica.fetch.response.max.bytes";
+    let replicas: i64 = scenario
+        .topics
+        .iter()
+        .map(|topic| i64::from(topic.partitions) * i64::from(topic.replication_factor))
+        .sum();
+    let brokers = scenario.cluster.brokers().len() as i64;
+    if brokers == 1 || replicas <= LARGE * brokers {
+        return false;
+    }
+    let timeout_ms = node_setting(scenario, "replica.socket.timeout.ms");
+    let bytes_in_time = timeout_ms as f64 / 1e3 / seconds_per_byte(scenario);
+    if node_setting(scenario, SETTING) as f64 <= bytes_in_time {
+        return false;
+    }
+    // Half, because retransmission delays vary widely.
+    document["cluster"]["config"][SETTING] = json!((bytes_in_time / 2.0) as u64);
+    true
+}
+
+/// Returns the average time that a byte adds to a long message; 0 on a network without loss or a bandwidth limit.
+fn seconds_per_byte(scenario: &Scenario) -> f64 {
+    let network = &scenario.cluster.network;
+    let loss = network.loss.unwrap_or(0.0);
+    let round_trip = network.latency.map_or(0.0, |latency| 2.0 * latency.high.0 as f64 / 1e9);
+    // A segment's first loss costs a round trip, its second twice the minimum timeout, and so on with doubling.
+    let timeouts = loss * loss * 2.0 * (RTO_MIN.0 as f64 / 1e9) / (1.0 - 2.0 * loss);
+    let sending = network.bandwidth.map_or(0.0, |bandwidth| 1.0 / bandwidth as f64);
+    sending + (loss * round_trip + timeouts) / SEGMENT_BYTES as f64
+}
+
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::explore::prune_invalid::prune;
 
@@ -54,5 +91,18 @@ mod tests {
             json!({ "brokers": 3, "controllers": 1, "config": { "internal.segment.bytes": 66_116 } });
         assert_eq!(corrected(cluster.clone(), 2_142), json!({}));
         assert_eq!(corrected(cluster.clone(), 600), cluster["config"]);
+    }
+
+    #[test]
+    fn a_full_fetch_response_arrives_before_its_timeout() {
+        let limit = |loss: f64, partitions: i32| {
+            let network = json!({ "latency": "100us..277us", "bandwidth": "10595KiB/s", "loss": loss });
+            let config = json!({ "replica.socket.timeout.ms": 3_750 });
+            let cluster = json!({ "brokers": 3, "controllers": 1, "config": config, "network": network });
+            corrected(cluster, partitions)["replica.fetch.response.max.bytes"].as_u64()
+        };
+        assert_eq!(limit(0.05, 444).map(|bytes| bytes / 100_000), Some(21));
+        assert_eq!(limit(0.01, 444), None);
+        assert_eq!(limit(0.05, 6), None);
     }
 }

@@ -52,7 +52,7 @@ pub const RTO_MAX: Nanos = Nanos::from_secs(120);
 /// Time without an acknowledgement after which Linux drops a connection (`tcp_retries2` = 15).
 pub const RETRANSMIT_TIMEOUT: Nanos = Nanos::from_millis(924_600);
 
-const SEGMENT_BYTES: u64 = 1_448;
+pub const SEGMENT_BYTES: u64 = 1_448;
 
 /// One direction between two hosts.
 #[derive(Clone, Debug)]
