@@ -257,3 +257,21 @@ fn a_topic_without_a_reader_does_not_exempt_the_other_topics_of_its_group() {
     assert_eq!(run(json!({ "stop": "shop" })), Some(LivenessExemption::NoSubscriber));
     assert_eq!(run(cut_off("one")), None);
 }
+
+#[test]
+fn a_deadline_is_extended_only_while_a_commit_for_a_deleted_partition_is_retried() {
+    let run = |mut steps: Vec<Value>| {
+        steps.extend([
+            json!({ "start": "shop" }),
+            json!({ "wait": "25s" }),
+            json!({ "expect": { "group": "billing", "lag": { "at_least": 20 } } }),
+        ]);
+        let mut document = with_steps("A59", steps.into());
+        document["clients"]["shop"] =
+            json!({ "producer": { "topic": "purchases", "rate": "10/s", "start": "later" } });
+        lag_exemption(&document)
+    };
+    let recreate = anomaly("A59")["steps"].as_array().unwrap()[..4].to_vec();
+    assert_eq!(run(recreate), Some(LivenessExemption::CommitRetried));
+    assert_eq!(run(vec![stable(), cut_off("billing")]), None);
+}

@@ -93,6 +93,8 @@ pub struct LivenessPhase {
     idle: bool,
     /// The producers that were stopped.
     stopped_producers: Vec<String>,
+    /// The groups whose deadline was extended for [`LivenessExemption::CommitRetried`].
+    extended_groups: Vec<String>,
     queue: VecDeque<PendingStep>,
     written: ExecutedSteps,
     /// The last step, with its start time.
@@ -111,6 +113,7 @@ impl LivenessPhase {
             stage: Stage::Heal,
             idle: generated.idle_period,
             stopped_producers: Vec::new(),
+            extended_groups: Vec::new(),
             queue: VecDeque::new(),
             written,
             last: None,
@@ -125,6 +128,19 @@ impl LivenessPhase {
 
     fn expect(&mut self, condition: Value, within: Duration, subject: Subject) {
         self.queue.push_back(PendingStep::expecting(&condition, within, subject));
+    }
+
+    /// Returns the time that a group has left to read everything, in nanoseconds. The first time that none
+    /// remains, the group gets time for the current member's commit retries, and a new deadline after them.
+    fn extend_deadline(&mut self, group: &str, remaining: u64, view: &SimView<'_>) -> u64 {
+        if remaining > 0 || self.extended_groups.iter().any(|extended| extended == group) {
+            return remaining;
+        }
+        self.extended_groups.push(group.to_owned());
+        self.waived.extend(LivenessExemption::CommitRetried.kind());
+        let bounds = LivenessBounds::of(view.runner);
+        let lag = view.group(group).ok().and_then(|group| group.lag).unwrap_or(0);
+        bounds.for_rebalance(group).0 + bounds.for_lag(group, lag).0
     }
 
     /// Queues the steps of the current stage and advances to the next one.
@@ -340,6 +356,12 @@ impl Script for LivenessPhase {
             subject == Subject::Cluster && self.stage == Stage::Progress && only_damaged_lack_leaders(&view);
         let exemption =
             if only_damage { Some(LivenessExemption::Damaged) } else { excuse::find(&subject, &view) };
+        let (exemption, remaining) = match (&subject, exemption) {
+            (Subject::Lag(group), Some(LivenessExemption::CommitRetried)) => {
+                (None, self.extend_deadline(group, remaining, &view))
+            }
+            _ => (exemption, remaining),
+        };
         // While nodes are being restarted, a failed step waives nothing: they are checked again.
         let restarts = matches!(self.stage, Stage::Nodes { round } if round > 0);
         self.waived.extend(exemption.filter(|_| !restarts).and_then(LivenessExemption::kind));

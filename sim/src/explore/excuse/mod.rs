@@ -77,6 +77,9 @@ pub enum LivenessExemption {
     NothingToRead,
     /// The topic was deleted and created again, and the new log has not reached the consumer's old position.
     TopicReplaced,
+    /// A member delays a rebalance by retrying a commit for a deleted partition, as Kafka's consumer does
+    /// (`scenarios/anomalies/A59.json`). This extends the deadline once, and does not waive the expectation.
+    CommitRetried,
 }
 
 impl LivenessExemption {
@@ -102,6 +105,9 @@ impl LivenessExemption {
             LivenessExemption::CommitsLost => "committed offsets were lost",
             LivenessExemption::RebalanceForgotten => "Kafka bug A57: the rebalance of a downgrade is lost",
             LivenessExemption::AddedUnseen => "Kafka bug A53: a static leader misses new partitions",
+            LivenessExemption::CommitRetried => {
+                "Kafka bug A59: commits for deleted partitions delay a rebalance"
+            }
         })
     }
 
@@ -132,8 +138,22 @@ pub fn find(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> 
         Subject::StaysStable(group) => {
             group_exemption(group, view).or_else(|| stability_exemption(group, view))
         }
-        Subject::Lag(group) => group_exemption(group, view).or_else(|| lag::exemption(group, view)),
+        Subject::Lag(group) => group_exemption(group, view)
+            .or_else(|| lag::exemption(group, view))
+            .or_else(|| commit_retry_exemption(group, view)),
     }
+}
+
+fn commit_retry_exemption(group: &str, view: &SimView<'_>) -> Option<LivenessExemption> {
+    let is_retrying = |name: String| {
+        let process = view.world.proc(&name).and_then(|proc| view.world.client(proc));
+        let Some(client::Process::Consumer(process)) = process else { return false };
+        let consumer = process.consumer();
+        consumer.revocation_commit_deadline().is_some()
+            && consumer.assignment().any(|at| view.partition(&at.topic, at.partition).is_none())
+    };
+    let members = view.runner.scenario.clients.iter().filter(|client| is_member(client, group));
+    members.flat_map(Client::processes).any(is_retrying).then_some(LivenessExemption::CommitRetried)
 }
 
 /// Returns true if a process is running or starting.
