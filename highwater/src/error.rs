@@ -44,6 +44,10 @@ impl Error {
         Error::new(if is_unreadable { ErrorKind::Unreadable } else { ErrorKind::Invalid }, error.to_string())
     }
 
+    pub(crate) fn from_options(error: LoadError) -> Error {
+        Error::new(ErrorKind::Invalid, error.to_string())
+    }
+
     pub(crate) fn from_run(error: &RunError, command: &str) -> Error {
         let kind = if matches!(error, RunError::Crash(_)) { ErrorKind::Internal } else { ErrorKind::Invalid };
         Error::new(kind, format!("error: {error}\n  = help: {command}"))

@@ -141,7 +141,7 @@ impl Scenario {
             (format!("highwater run {argument}"), source::arguments(variant, &self.overrides, &self.mutants))
         } else {
             // The command carries the scenario itself, so that it works when copied from a CI log.
-            let document = self.file.document(variant, &overrides).map_err(Error::from_load)?.to_string();
+            let document = self.file.document(variant, &overrides).map_err(Error::from_options)?.to_string();
             (format!("printf %s {} | highwater run /dev/stdin", shell_quote(&document)), String::new())
         };
         Ok(Prepared { scenario, program, arguments })

@@ -42,10 +42,10 @@ pub fn apply(
         })?;
     }
     let mut overrides = overrides.to_vec();
-    let mut scenario = file.with_overrides(variant, &overrides).map_err(Error::from_load)?;
+    let mut scenario = file.with_overrides(variant, &overrides).map_err(Error::from_options)?;
     if let Some(enable_mutants) = mutants::add_override(&scenario.cluster.mutants, mutants) {
         overrides.push(enable_mutants);
-        scenario = file.with_overrides(variant, &overrides).map_err(Error::from_load)?;
+        scenario = file.with_overrides(variant, &overrides).map_err(Error::from_options)?;
     }
     Ok((scenario, overrides))
 }

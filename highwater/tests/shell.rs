@@ -96,7 +96,7 @@ fn a_saved_session_is_graded() {
     shell(&folder, &["kill-broker-1", "--seed", "1"], "wait 60s\nsave idle.json\n");
     let (code, messages) = grade("exercise-4", "idle.json");
     assert!(
-        code == Some(1) && messages.contains("when broker-1 is down") && messages.contains("not solved yet"),
+        code == Some(1) && messages.contains("while broker-1 is down") && messages.contains("not solved yet"),
         "{messages}"
     );
     assert_eq!(grade("exercise-12", "my-4.json").0, Some(2));

@@ -94,7 +94,7 @@ mod tests {
             (r#"{ "cut": { "between": [["broker-1"], ["broker-2"]] } }"#, None, Some("cut")),
             (r#"{ "link": { "from": ["c"], "to": ["broker-1"], "latency": "1s" } }"#, None, Some("link")),
             (
-                r#"{ "link": { "from": ["c"], "to": ["broker-1"], "loss": "1%" } }"#,
+                r#"{ "link": { "from": ["c"], "to": ["broker-1"], "loss": 0.01 } }"#,
                 Some("link"),
                 Some("link"),
             ),

@@ -78,7 +78,7 @@ pub fn check(args: &CheckArgs) -> u8 {
     let verdict = jepsen::check(&history, &options);
     let renderer = Renderer { path: &path, text: &text, history: &history, lines: LineIndex::new(&text) };
     if args.json {
-        let document = json::to_line(&json::Check::new(&renderer.path, renderer.history, &verdict, |at| {
+        let document = json::to_line(&json::Check::new(renderer.path, renderer.history, &verdict, |at| {
             renderer.lines.number(at)
         }));
         super::out::json(&(document + "\n"));

@@ -87,7 +87,7 @@ pub fn tail(plan: &Plan, totals: &SweepTotals, info: &SweepInfo) -> Map<String, 
             states: totals.states.count(),
             events: &totals.events,
             events_unseen: kinds().into_iter().filter(|name| !totals.events.contains_key(*name)).collect(),
-            sometimes_missed: totals.sometimes_missed(plan).into_iter().map(Into::into).collect(),
+            sometimes_missed: totals.sometimes_missed(plan),
         },
     };
     match reports::json::to_value(&summary) {

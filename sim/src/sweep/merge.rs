@@ -58,7 +58,7 @@ pub enum BadLine {
     Truncated,
     #[error(transparent)]
     Invalid(LineError),
-    #[error("seed {seed} is of {build}, and another build, {other}, had another result")]
+    #[error("seed {seed} has different results in two builds: {build} and {other}")]
     BuildsDiffer { seed: u64, build: String, other: String },
 }
 

@@ -63,7 +63,7 @@ pub struct InvalidAxis;
 #[error("error: seed {seed}: {source}\n  = help: {reproduce}")]
 pub struct SeedError {
     pub seed: u64,
-    pub source: RunError,
+    pub source: Box<RunError>,
     /// The command that repeats the run.
     pub reproduce: String,
 }
@@ -195,7 +195,7 @@ impl Plan {
             Err(RunError::Crash(crash)) => {
                 Ok(RunSummary::failed(case, seed, Verdict::Crash, crash.to_string()))
             }
-            Err(source) => Err(SeedError { seed, source, reproduce: options.reproduce }),
+            Err(source) => Err(SeedError { seed, source: Box::new(source), reproduce: options.reproduce }),
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Replays a metadata log that Apache Kafka 4.3.1 wrote during a series of failovers. Every fencing,
 //! unfencing and controlled shutdown is recomputed from Kafka's state and must produce the same records.
 
-#[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -14,7 +14,6 @@ use super::{GroupShard, classic::State};
 use crate::coordinator::runtime::{BatchInfo, replay};
 use crate::event::TopicPartition;
 
-#[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
 /// The log comes from a session with a Java consumer of each protocol, a perf test, librdkafka and the admin
 /// tools. Deleted groups are absent; empty groups keep their generation and offsets.
 #[test]

@@ -13,7 +13,6 @@ use super::TransactionState::{self, *};
 use super::decide::{EndDecision, EndRequest, Entry, InitDecision};
 use super::state::{Partition, ProducerIdAndEpoch, Transaction};
 
-#[expect(clippy::duplicate_mod, reason = "tests of two modules read the same directories")]
 const ID: i64 = 2000;
 
 fn claim(epoch: i16) -> ProducerIdAndEpoch {

@@ -1,7 +1,6 @@
 //! Opening logs after clean and unclean shutdowns, after power loss at any point, and from directories
 //! written by Kafka.
 
-#[allow(clippy::duplicate_mod, reason = "other tests of this crate read the archive too")]
 use super::*;
 
 use alloc::string::ToString;

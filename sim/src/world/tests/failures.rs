@@ -78,5 +78,5 @@ fn an_assertion_ends_the_world_and_names_the_process() {
     .unwrap();
     let WorldError::Assertion { name, text, .. } = &failure else { panic!("{failure}") };
     assert_eq!(name, "s");
-    assert!(text.contains("an odd frame") && text.contains("tests.rs:"), "{text}");
+    assert!(text.contains("an odd frame") && text.contains("tests/mod.rs:"), "{text}");
 }
