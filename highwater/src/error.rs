@@ -13,12 +13,14 @@ use sim::scenario::LoadError;
 /// ```
 /// let error = highwater::Scenario::from_json(r#"{ "title": "t", "clutser": {} }"#).unwrap_err();
 /// assert_eq!(error.kind(), highwater::ErrorKind::Invalid);
+/// assert_eq!(error.line(), Some(1));
 /// assert!(error.to_string().contains("did you mean \"cluster\"?"));
 /// ```
 #[derive(Clone)]
 pub struct Error {
-    kind: ErrorKind,
-    message: String,
+    pub(crate) kind: ErrorKind,
+    pub(crate) message: String,
+    pub(crate) line: Option<usize>,
 }
 
 /// The category of an [`Error`].
@@ -35,17 +37,21 @@ pub enum ErrorKind {
 
 impl Error {
     pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Error {
-        Error { kind, message: message.into() }
+        Error { kind, message: message.into(), line: None }
     }
 
     // These are not `From` implementations, which would make internal types part of the API.
     pub(crate) fn from_load(error: LoadError) -> Error {
         let is_unreadable = matches!(error, LoadError::Unreadable { .. });
-        Error::new(if is_unreadable { ErrorKind::Unreadable } else { ErrorKind::Invalid }, error.to_string())
+        Error {
+            kind: if is_unreadable { ErrorKind::Unreadable } else { ErrorKind::Invalid },
+            ..Error::from_options(error)
+        }
     }
 
     pub(crate) fn from_options(error: LoadError) -> Error {
-        Error::new(ErrorKind::Invalid, error.to_string())
+        let line = if let LoadError::Invalid { line, .. } = error { Some(line as usize) } else { None };
+        Error { kind: ErrorKind::Invalid, message: error.to_string(), line }
     }
 
     pub(crate) fn from_run(error: &RunError, command: &str) -> Error {
@@ -56,6 +62,11 @@ impl Error {
     /// Returns the category of this error.
     pub fn kind(&self) -> ErrorKind {
         self.kind
+    }
+
+    /// Returns the line of the scenario that the error refers to, counted from 1.
+    pub fn line(&self) -> Option<usize> {
+        self.line
     }
 }
 

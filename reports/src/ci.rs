@@ -94,11 +94,8 @@ pub fn run_suite(report: &RunReport, file: String) -> Suite {
     Suite { name, file, seconds: report.wall_seconds, cases }
 }
 
-/// Builds the suite of a scenario that could not be run: one error at the line given in the diagnostic (`-->
-/// FILE:LINE:COLUMN`).
-pub fn invalid_scenario_suite(file: &str, diagnostic: &str) -> Suite {
-    let location = diagnostic.lines().find_map(|line| line.trim_start().strip_prefix("--> "));
-    let line = location.and_then(|location| location.rsplit(':').nth(1)).and_then(|line| line.parse().ok());
+/// Builds the suite of a scenario that could not be run: one error at `line`, or else at the first line.
+pub fn invalid_scenario_suite(file: &str, diagnostic: &str, line: Option<usize>) -> Suite {
     let message = diagnostic.lines().next().unwrap_or_default();
     let failure = Failure {
         rule: "invalid".to_owned(),

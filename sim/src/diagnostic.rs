@@ -29,6 +29,11 @@ impl Diagnostic {
         self
     }
 
+    /// Returns the line of `source` on which the span starts, counted from 1.
+    pub fn line(&self, source: &str) -> usize {
+        1 + source.bytes().take(self.span.start).filter(|byte| *byte == b'\n').count()
+    }
+
     /// Renders the diagnostic for a terminal: `file:line:column`, the source line, and a caret under the
     /// offending value.
     pub fn render(&self, file: &str, source: &str, color: bool) -> String {

@@ -4,16 +4,32 @@
 //! partition, never one per record. Together they record for each message its producer, its partition, the
 //! result that the producer received, and the consumers that read it at which offset.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 pub use wire::TopicPartition;
-use wire::sans_io::{Instant, Nanos};
+use wire::sans_io::{Endpoint, Instant, Nanos};
 
-/// The text of the [`ClientEvent::Warning`] with which a client returns to its bootstrap servers, as Kafka logs it.
-pub const REBOOTSTRAPPING: &str = "Rebootstrapping";
+/// The cause of a [`ClientEvent::Warning`], for code that reacts to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WarningKind {
+    /// A connection could not be established. The ids of bootstrap servers are negative.
+    ConnectFailed {
+        node: i32,
+        endpoint: Box<Endpoint>,
+    },
+    /// A bootstrap server closed its connection before the client had any metadata.
+    BootstrapDisconnected {
+        node: i32,
+        endpoint: Box<Endpoint>,
+    },
+    /// The client discarded its brokers and returned to its bootstrap servers.
+    Rebootstrap,
+    Other,
+}
 
 /// A message that was handed to a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -250,7 +266,7 @@ pub enum ClientEvent {
         error: &'static str,
     },
     /// A warning or error that Kafka's client would log and that no other event covers.
-    Warning { text: String },
+    Warning { kind: WarningKind, text: String },
     /// The client closed gracefully.
     ClientClosed,
 }

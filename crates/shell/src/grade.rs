@@ -12,7 +12,7 @@ use sim::runner::build;
 use sim::runner::evaluate;
 use sim::runner::view::SimView;
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{Client, ClientKind, Command, Expect, Pattern, Scenario, Step, Target, Verb};
+use sim::scenario::{Client, ClientKind, Command, Expect, Pattern, Scenario, Step, Target, VerbKind};
 use sim::world::{self, ProcId, ProcState, Runtime, Simulation, World};
 use wire::sorted::SortedSet;
 
@@ -88,17 +88,17 @@ pub fn grade(exercise: &Scenario, session: &Scenario, seed: u64) -> Result<Grade
 fn unroll(steps: &[Step]) -> Result<Vec<Step>, String> {
     let mut all = Vec::new();
     for step in steps {
-        match &step.verb {
-            Verb::Repeat(repeat) if repeat.each.is_empty() => {
+        match step.verb.as_repeat() {
+            Some(repeat) if repeat.each.is_empty() => {
                 for _ in 0..repeat.times {
                     all.extend(unroll(&repeat.steps)?);
                 }
             }
-            Verb::Repeat(_) | Verb::Chaos(_) => {
+            None if step.verb.kind() != VerbKind::Chaos => all.push(step.clone()),
+            _ => {
                 let word = step.verb.word();
                 return Err(format!("line {}: this kind of \"{word}\" step cannot be graded", step.line));
             }
-            _ => all.push(step.clone()),
         }
     }
     Ok(all)
@@ -132,23 +132,16 @@ fn goals(exercise: &Scenario) -> Result<Vec<Goal>, String> {
             };
             targets.iter().flat_map(resolve).collect::<Vec<String>>()
         };
-        let (text, condition) = match &step.verb {
-            Verb::Kill(targets) | Verb::Stop(targets, _) | Verb::PowerOff(targets, _) => {
-                down.extend(named(targets));
-                continue;
-            }
-            Verb::Start(targets) => {
-                named(targets).iter().for_each(|name| _ = down.remove(name));
-                continue;
-            }
-            Verb::Expect(expect) => {
-                let text = expect.to_string();
-                (text, Condition::Holds(expect.clone()))
-            }
-            Verb::Command(command) if expects_consumer_output(command) => {
-                (command.line.clone(), Condition::Read(command.clone()))
-            }
-            _ => continue,
+        down.extend(named(step.verb.ended_targets()));
+        named(step.verb.started_targets()).iter().for_each(|name| _ = down.remove(name));
+        let (text, condition) = if let Some(expect) = step.verb.as_expect() {
+            (expect.to_string(), Condition::Holds(expect.clone().into()))
+        } else if let Some(command) =
+            step.verb.as_command().filter(|command| expects_consumer_output(command))
+        {
+            (command.line.clone(), Condition::Read(command.clone().into()))
+        } else {
+            continue;
         };
         goals.push(Goal { text, note: step.note.clone(), condition, down: down.clone() });
     }
@@ -208,10 +201,13 @@ impl Grader {
         runner.begin(stage).await?;
         for step in steps {
             self.check_goals(runner, stage.world(), false);
-            match &step.verb {
-                Verb::Wait(span) => self.advance(runner, stage, span.low.0, |_, _| false)?,
-                Verb::Expect(expect) => self.expect(runner, stage, expect)?,
-                _ => self.play(runner, stage, step).await?,
+            // Goals are checked while time passes, so the grader advances the clock itself.
+            if let Some(duration) = step.verb.as_wait() {
+                self.advance(runner, stage, duration.low.0, |_, _| false)?;
+            } else if let Some(expect) = step.verb.as_expect() {
+                self.expect(runner, stage, expect)?;
+            } else {
+                self.play(runner, stage, step).await?;
             }
         }
         self.check_goals(runner, stage.world(), false);
@@ -227,7 +223,7 @@ impl Grader {
         stage: &mut Simulation,
         step: Step,
     ) -> Result<(), RunFailure> {
-        let command = if let Verb::Command(command) = &step.verb { Some(command.clone()) } else { None };
+        let command = step.verb.as_command().cloned();
         runner.add_step(step);
         match runner.step(stage).await {
             Ok(_) | Err(RunFailure::Expectation(_)) => {}

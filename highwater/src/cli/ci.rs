@@ -7,6 +7,7 @@ use clap::Args;
 use reports::ci::Suite;
 
 use super::files;
+use crate::{Error, ErrorKind};
 
 /// Options for CI systems.
 #[derive(Args, Debug, Default)]
@@ -30,12 +31,18 @@ impl CiArgs {
 
     /// Reports why nothing was run, on standard error and in the CI output. Returns the exit code.
     pub fn report_error(&self, scenario: &Path, message: &str, json_on_stdout: bool) -> u8 {
-        let code = super::usage_error(message);
+        self.report_invalid(scenario, &Error::new(ErrorKind::Invalid, message), json_on_stdout)
+    }
+
+    /// Like [`CiArgs::report_error`], for an error that may refer to a line of the scenario.
+    pub fn report_invalid(&self, scenario: &Path, error: &Error, json_on_stdout: bool) -> u8 {
+        let code = super::usage_error(&error.message);
         // Never overwrite the scenario file, even if it is invalid.
         let writes = [("--junit", self.junit.as_ref()), ("--sarif", self.sarif.as_ref())];
         if self.any() && files::check(&[scenario], &writes).is_ok() {
-            let text = anstream::adapter::strip_str(message).to_string();
-            let suite = reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text);
+            let text = anstream::adapter::strip_str(&error.message).to_string();
+            let suite =
+                reports::ci::invalid_scenario_suite(&scenario.display().to_string(), &text, error.line);
             // If this fails too, the original error is the one to fix.
             let _ = self.write(&suite, json_on_stdout);
         }

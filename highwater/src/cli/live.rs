@@ -11,6 +11,7 @@ use sim::scenario::{Scenario, ScenarioFile};
 
 use super::run::RunArgs;
 use super::wait;
+use crate::{Error, ErrorKind};
 
 /// Options of `highwater run` for real nodes.
 #[derive(clap::Args, Debug)]
@@ -27,11 +28,15 @@ pub struct LiveArgs {
 }
 
 /// Checks that real nodes support everything that the scenario uses.
-pub fn check(args: &LiveArgs, scenario: &Scenario, file: &ScenarioFile) -> Result<(), String> {
+pub fn check(args: &LiveArgs, scenario: &Scenario, file: &ScenarioFile) -> Result<(), Error> {
     let nodes = if args.kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
     let checked = live::check(scenario, nodes, &file.text);
     let path = file.path.display().to_string();
-    checked.map_err(|problem| problem.render(&path, &file.text, std::io::stderr().is_terminal()))
+    checked.map_err(|diagnostic| Error {
+        kind: ErrorKind::Invalid,
+        message: diagnostic.render(&path, &file.text, std::io::stderr().is_terminal()),
+        line: Some(diagnostic.line(&file.text)),
+    })
 }
 
 /// Runs a scenario on real nodes.

@@ -41,7 +41,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use sim::scenario::{self, LoadError, Scenario, ScenarioFile};
 
-use crate::source;
+use crate::{Error, ErrorKind, source};
 
 /// Exit code for bad usage, or a file that cannot be read or written.
 pub const USAGE: u8 = 2;
@@ -222,17 +222,24 @@ fn usage_error(message: &str) -> u8 {
 
 /// Loads a scenario from a file or by its built-in name.
 fn load(path: &Path) -> Result<ScenarioFile, String> {
+    load_file(path).map_err(|error| error.message)
+}
+
+/// Like [`load`], but the error keeps its line, for CI annotations.
+fn load_file(path: &Path) -> Result<ScenarioFile, Error> {
     let result = match scenario::load(path) {
         Err(LoadError::Unreadable { .. }) if !path.exists() => match source::by_name(&path.to_string_lossy())
         {
             Some((path, text)) => scenario::parse(&PathBuf::from(path), text),
-            None => return Err(unknown_scenario(path)),
+            None => return Err(Error::new(ErrorKind::Unreadable, unknown_scenario(path))),
         },
         other => other,
     };
-    result.map_err(|e| match e {
-        LoadError::Invalid { colored, .. } if std::io::stderr().is_terminal() => colored,
-        other => other.to_string(),
+    result.map_err(|error| match &error {
+        LoadError::Invalid { colored, .. } if std::io::stderr().is_terminal() => {
+            Error { message: colored.clone(), ..Error::from_load(error) }
+        }
+        _ => Error::from_load(error),
     })
 }
 

@@ -10,8 +10,8 @@ use reports::{RunReport, Verdict};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::live::{self, LiveArgs};
-use super::{apply, files, film, load, out, record, wait};
-use crate::source;
+use super::{files, film, load_file, out, record, wait};
+use crate::{Error, source};
 use render::svg;
 use sim::explain;
 use sim::runner::handle::Handle;
@@ -78,14 +78,16 @@ pub struct RunArgs {
 /// Runs a scenario once.
 pub fn run(args: &RunArgs) -> u8 {
     let refuse = |error: &str| args.ci.report_error(&args.scenario, error, args.json);
-    let file = match load(&args.scenario) {
+    let refuse_at_line = |error: &Error| args.ci.report_invalid(&args.scenario, error, args.json);
+    let file = match load_file(&args.scenario) {
         Ok(file) => file,
-        Err(error) => return refuse(&error),
+        Err(error) => return refuse_at_line(&error),
     };
-    let applied = apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
+    let applied =
+        source::apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
     let (scenario, overrides) = match applied {
         Ok(applied) => applied,
-        Err(error) => return refuse(&error),
+        Err(error) => return refuse_at_line(&error),
     };
     let seed = args.seed.unwrap_or_else(source::random_seed);
     let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &record::build());
@@ -95,7 +97,7 @@ pub fn run(args: &RunArgs) -> u8 {
     if args.live.live
         && let Err(error) = live::check(&args.live, &scenario, &file)
     {
-        return refuse(&error);
+        return refuse_at_line(&error);
     }
     if !args.json {
         match scenario.drawn(seed) {

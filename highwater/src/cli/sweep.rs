@@ -13,7 +13,8 @@ use serde_json::{Value, json};
 use super::changes::Changes;
 use super::ci::CiArgs;
 use super::pages::{self, Page};
-use super::{INTERRUPTED, UNFINISHED, apply, files, load, out, usage_error};
+use super::{INTERRUPTED, UNFINISHED, files, load_file, out, usage_error};
+use crate::{Error, ErrorKind, source};
 use sim::runner;
 use sim::scenario::{ScenarioFile, units};
 use sim::sweep::merge::{self, Merged};
@@ -111,13 +112,13 @@ pub fn sweep(args: &SweepArgs) -> u8 {
     if let Err(error) = args.html.as_ref().map_or(Ok(()), |dir| pages::prepare(dir)) {
         return refuse(&error);
     }
-    let scenario_file = match load(&args.scenario) {
+    let scenario_file = match load_file(&args.scenario) {
         Ok(scenario_file) => scenario_file,
-        Err(error) => return refuse(&error),
+        Err(error) => return args.ci.report_invalid(&args.scenario, &error, json_on_stdout(args)),
     };
     let plan = match build_plan(args, &scenario_file) {
         Ok(plan) => Arc::new(plan),
-        Err(error) => return refuse(&error),
+        Err(error) => return args.ci.report_invalid(&args.scenario, &error, json_on_stdout(args)),
     };
     let jsonl = args.jsonl.as_ref();
     let writes =
@@ -135,11 +136,11 @@ pub fn sweep(args: &SweepArgs) -> u8 {
     }
 }
 
-fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, String> {
+fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, Error> {
     let mutants: String =
         args.changes.mutants.iter().map(|m| format!(" --mutant {}", shell_quote(m))).collect();
     let apply = |variant: Option<&str>, set: &[String]| {
-        apply(scenario_file, variant, set, &args.changes.mutants).map(|(scenario, _)| scenario)
+        source::apply(scenario_file, variant, set, &args.changes.mutants).map(|(scenario, _)| scenario)
     };
     let plan = Plan {
         scenario: args.scenario.display().to_string(),
@@ -158,7 +159,10 @@ fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, St
     let mut names: Vec<String> = plan.cases.iter().map(plan::Case::name).collect();
     names.sort_unstable();
     match names.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(pair) => Err(format!("error: --matrix produces the same case twice: {}", pair[0])),
+        Some(pair) => Err(Error::new(
+            ErrorKind::Invalid,
+            format!("error: --matrix produces the same case twice: {}", pair[0]),
+        )),
         None => Ok(plan),
     }
 }

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use sim::scenario::{ClientKind, Scenario, Step, Verb};
+use sim::scenario::{ClientKind, Scenario, Step};
 
 use crate::request::RequestError;
 
@@ -59,10 +59,9 @@ fn uses_codec(scenario: &Scenario, name: &str, number: &str) -> bool {
 }
 
 fn commands(steps: &[Step]) -> Box<dyn Iterator<Item = &Vec<String>> + '_> {
-    Box::new(steps.iter().flat_map(|step| match &step.verb {
-        Verb::Command(command) => Box::new(std::iter::once(&command.words)),
-        Verb::Repeat(repeat) => commands(&repeat.steps),
-        _ => Box::new(std::iter::empty()) as Box<dyn Iterator<Item = &Vec<String>>>,
+    Box::new(steps.iter().flat_map(|step| {
+        let repeated = step.verb.as_repeat().into_iter().flat_map(|repeat| commands(&repeat.steps));
+        step.verb.as_command().map(|command| &command.words).into_iter().chain(repeated)
     }))
 }
 

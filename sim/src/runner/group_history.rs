@@ -10,7 +10,7 @@ use broker_core::coordinator::{GROUP_TOPIC, partition_for};
 use broker_core::event::{Event, PartitionState, SESSION_EXPIRED, TopicPartition};
 use client::ClientEvent;
 use client::consumer::Consumer;
-use client::event::{REBOOTSTRAPPING, TransactionEnd};
+use client::event::{TransactionEnd, WarningKind};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::scenario::{Client, ClientKind, Scenario};
@@ -211,8 +211,8 @@ impl GroupHistory {
                     group.leader_returned = Some((*generation, counts));
                 }
             }
-            ClientEvent::Warning { text }
-                if text == REBOOTSTRAPPING && member.is_leader && member.has_rack =>
+            ClientEvent::Warning { kind: WarningKind::Rebootstrap, .. }
+                if member.is_leader && member.has_rack =>
             {
                 group.leader_rebootstrapped_at = Some(at);
             }

@@ -255,7 +255,7 @@ pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
             Some((format!("transaction {number}: no answer tells whether it was committed"), Tone::Bad))
         }
         ClientEvent::CommitFailed { error, .. } => Some((format!("commit failed: {error}"), Tone::Bad)),
-        ClientEvent::Warning { text } => Some((text.clone(), Tone::Bad)),
+        ClientEvent::Warning { text, .. } => Some((text.clone(), Tone::Bad)),
         _ => None,
     }
 }

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use client::ClientEvent;
+use client::event::WarningKind;
 
 use crate::world::{ProcId, SimTime};
 
@@ -16,6 +17,7 @@ const MAX_WARNINGS: usize = 10_000;
 pub struct LoggedWarning {
     pub at: SimTime,
     pub proc: ProcId,
+    pub kind: WarningKind,
     pub text: String,
 }
 
@@ -33,8 +35,8 @@ impl SessionLog {
     /// Records an event of a command (`is_tool`) or of one of the scenario's clients.
     pub(super) fn record(&mut self, at: SimTime, proc: ProcId, is_tool: bool, event: &ClientEvent) {
         match event {
-            ClientEvent::Warning { text } if is_tool && self.warnings.len() < MAX_WARNINGS => {
-                self.warnings.push(LoggedWarning { at, proc, text: text.clone() });
+            ClientEvent::Warning { kind, text } if is_tool && self.warnings.len() < MAX_WARNINGS => {
+                self.warnings.push(LoggedWarning { at, proc, kind: kind.clone(), text: text.clone() });
             }
             ClientEvent::GroupJoined { group, .. } if is_tool => {
                 self.groups.insert(proc, group.to_string());

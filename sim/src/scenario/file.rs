@@ -43,6 +43,8 @@ pub enum LoadError {
         rendered: String,
         /// The diagnostic, rendered for a terminal.
         colored: String,
+        /// The line of the diagnostic in the file, counted from 1.
+        line: u32,
         diagnostic: Diagnostic,
     },
 }
@@ -63,7 +65,12 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
 
 fn invalid(path: &Path, text: &str, diagnostic: Diagnostic) -> LoadError {
     let render = |color: bool| diagnostic.render(&path.display().to_string(), text, color);
-    LoadError::Invalid { rendered: render(false), colored: render(true), diagnostic }
+    LoadError::Invalid {
+        rendered: render(false),
+        colored: render(true),
+        line: diagnostic.line(text) as u32,
+        diagnostic,
+    }
 }
 
 /// Parses the text of a scenario file and validates it with all its variants.

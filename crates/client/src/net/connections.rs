@@ -10,7 +10,7 @@ use wire::{ApiKey, DecodeError, Reader, Rope};
 use super::node::{InFlight, Node, RequestKind, State};
 use super::throttle::throttle_time;
 use super::{Completion, NetworkClient, Outcome};
-use crate::event::ClientEvent;
+use crate::event::{ClientEvent, WarningKind};
 use crate::io::{Output, Outputs};
 
 /// Client software name and version sent in ApiVersions.
@@ -91,7 +91,7 @@ impl<C> NetworkClient<C> {
         if !matches_oldest {
             let text =
                 format!("Node {} answered a request that was not sent; closing the connection", node.id);
-            out.event(|| ClientEvent::Warning { text });
+            out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
             return self.drop_connection(now, index, false, out);
         }
         let InFlight { correlation, key, version, kind, .. } =
@@ -148,7 +148,7 @@ impl<C> NetworkClient<C> {
                     error.name(),
                     self.nodes[index].id
                 );
-                out.event(|| ClientEvent::Warning { text });
+                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
                 self.drop_connection(now, index, false, out);
             }
             Err(error) => self.close_undecodable(now, index, "ApiVersions", &error, out),
@@ -178,7 +178,7 @@ impl<C> NetworkClient<C> {
         out: &mut Outputs,
     ) {
         let text = format!("Node {} answered {api} with what cannot be read: {error}", self.nodes[index].id);
-        out.event(|| ClientEvent::Warning { text });
+        out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
         self.drop_connection(now, index, false, out);
     }
 
@@ -193,10 +193,13 @@ impl<C> NetworkClient<C> {
                 "Connection to node {} ({}) could not be established ({reason}). Node may not be available.",
                 node.id, node.endpoint
             );
-            out.event(|| ClientEvent::Warning { text });
+            let kind = WarningKind::ConnectFailed { node: node.id, endpoint: node.endpoint.clone().into() };
+            out.event(|| ClientEvent::Warning { kind, text });
         } else if self.metadata.is_bootstrap() {
             let text = format!("Bootstrap broker {} (id: {}) disconnected", node.endpoint, node.id);
-            out.event(|| ClientEvent::Warning { text });
+            let kind =
+                WarningKind::BootstrapDisconnected { node: node.id, endpoint: node.endpoint.clone().into() };
+            out.event(|| ClientEvent::Warning { kind, text });
         }
         self.on_disconnected(now, index, false);
     }
@@ -249,11 +252,11 @@ impl<C> NetworkClient<C> {
                     node.id,
                     node.setup_timeout.as_millis()
                 );
-                out.event(|| ClientEvent::Warning { text });
+                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
                 self.drop_connection(now, index, true, out);
             } else if node.is_request_overdue(now) {
                 let text = format!("Disconnecting from node {} due to request timeout.", node.id);
-                out.event(|| ClientEvent::Warning { text });
+                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
                 self.drop_connection(now, index, true, out);
             } else if node.is_idle(now, self.settings.max_idle) {
                 self.drop_connection(now, index, false, out);

@@ -13,7 +13,7 @@ use wire::{ApiKey, Rope};
 use super::node::{InFlight, RequestKind, State};
 use super::{CONTROLLER_ENDPOINT_TYPE, Choice, NetworkClient};
 use crate::backoff::below;
-use crate::event::{ClientEvent, REBOOTSTRAPPING};
+use crate::event::{ClientEvent, WarningKind};
 use crate::io::{Output, Outputs};
 
 /// Converts a list of controllers to a Metadata response, so that the cache can treat them as brokers.
@@ -141,7 +141,7 @@ impl<C> NetworkClient<C> {
         if self.metadata.is_bootstrap() {
             return self.metadata.reset_attempt();
         }
-        out.event(|| ClientEvent::Warning { text: REBOOTSTRAPPING.into() });
+        out.event(|| ClientEvent::Warning { kind: WarningKind::Rebootstrap, text: "Rebootstrapping".into() });
         self.metadata.rebootstrap();
         self.update_nodes();
     }
@@ -187,7 +187,7 @@ impl<C> NetworkClient<C> {
             Ok((_, response)) => {
                 let text = response.error_message.as_deref().unwrap_or_default();
                 let text = format!("Node {} does not tell of controllers: {text}", self.nodes[index].id);
-                out.event(|| ClientEvent::Warning { text });
+                out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text });
                 self.metadata.on_update_failed(now, &mut self.rng);
             }
             Err(error) => {

@@ -34,7 +34,7 @@ fn producer(config: &[(&str, &str)]) -> Process {
 }
 
 fn warnings(fake: &FakeCluster, text: &str) -> Vec<Instant> {
-    let is = |event: &ClientEvent| matches!(event, ClientEvent::Warning { text: warning } if warning.contains(text));
+    let is = |event: &ClientEvent| matches!(event, ClientEvent::Warning { text: warning, .. } if warning.contains(text));
     fake.events.iter().filter(|(_, event)| is(event)).map(|&(at, _)| at).collect()
 }
 

@@ -1,8 +1,10 @@
 //! Client warnings of the Kafka tools, printed to standard error in the layout of Kafka's log4j
 //! configuration.
 
+use client::event::WarningKind;
 use sim::runner::session_log::{LoggedWarning, SessionLog};
 use sim::world::{ProcId, World};
+use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
 
 use crate::date::format_time;
@@ -43,17 +45,18 @@ impl WarningLog {
             Some(proc) => self.take(proc),
             None => self.take_others(tools),
         };
-        let address = |endpoint: &str| {
-            let (host, port) = endpoint.rsplit_once(':').unwrap_or((endpoint, ""));
-            let known = world.host(host).map(|host| world.address(host));
-            known.map_or(endpoint.to_owned(), |address| format!("{host}/{address}:{port}"))
+        let address = |endpoint: &Endpoint| match world.host(&endpoint.host) {
+            Some(host) => format!("{}/{}:{}", endpoint.host, world.address(host), endpoint.port),
+            None => endpoint.to_string(),
         };
         let group_option = words.iter().zip(words.iter().skip(1)).find(|(option, _)| *option == "--group");
         let now = (world.now(), world.clocks(world.host(sim::scenario::LAB).unwrap_or(0)).wall_ms);
         let mut text = String::new();
         let admin = log_prefix(&words[0], None).starts_with("Admin");
         let lines = logged.iter().flat_map(|warning| {
-            kafka_wording(&warning.text, admin, address).into_iter().map(move |line| (warning, line))
+            kafka_wording(&warning.kind, &warning.text, admin, address)
+                .into_iter()
+                .map(move |line| (warning, line))
         });
         for (LoggedWarning { at, proc, .. }, line) in lines {
             let times = self.counts.entry((*proc, line.clone())).or_default();
@@ -107,27 +110,28 @@ fn log_prefix(tool: &str, group: Option<&str>) -> String {
 ///
 /// While a client knows only its bootstrap addresses, Kafka logs two lines for each failure. The admin client
 /// logs only the first.
-fn kafka_wording(text: &str, is_admin: bool, address: impl Fn(&str) -> String) -> Vec<String> {
-    let bootstrap = |endpoint: &str, id: &str| {
-        format!("Bootstrap broker {endpoint} (id: {id} rack: null isFenced: false) disconnected")
+fn kafka_wording(
+    kind: &WarningKind,
+    text: &str,
+    is_admin: bool,
+    address: impl Fn(&Endpoint) -> String,
+) -> Vec<String> {
+    let bootstrap = |node: i32, endpoint: &Endpoint| {
+        (node < 0 && !is_admin).then(|| {
+            format!("Bootstrap broker {endpoint} (id: {node} rack: null isFenced: false) disconnected")
+        })
     };
-    if let Some((id, rest)) = text.strip_prefix("Connection to node ").and_then(|rest| rest.split_once(" ("))
-        && let Some((endpoint, _)) = rest.split_once(") could not be established")
-    {
-        let at = address(endpoint);
-        let mut lines = vec![format!(
-            "Connection to node {id} ({at}) could not be established. Node may not be available."
-        )];
-        lines.extend((id.starts_with('-') && !is_admin).then(|| bootstrap(endpoint, id)));
-        return lines;
+    match kind {
+        WarningKind::ConnectFailed { node, endpoint } => {
+            let address = address(endpoint);
+            let line = format!(
+                "Connection to node {node} ({address}) could not be established. Node may not be available."
+            );
+            std::iter::once(line).chain(bootstrap(*node, endpoint)).collect()
+        }
+        WarningKind::BootstrapDisconnected { node, endpoint } => Vec::from_iter(bootstrap(*node, endpoint)),
+        WarningKind::Rebootstrap | WarningKind::Other => vec![text.to_owned()],
     }
-    if let Some((endpoint, rest)) =
-        text.strip_prefix("Bootstrap broker ").and_then(|rest| rest.split_once(" (id: "))
-        && let Some((id, _)) = rest.split_once(')')
-    {
-        return if is_admin { Vec::new() } else { vec![bootstrap(endpoint, id)] };
-    }
-    vec![text.to_owned()]
 }
 
 #[cfg(test)]
@@ -137,25 +141,24 @@ mod tests {
     /// The expected lines were logged by Kafka 4.3.1 after its only broker had stopped.
     #[test]
     fn warnings_match_kafka() {
-        let address = |_: &str| "broker-1/10.0.0.2:9092".to_owned();
-        let ours = |node: &str| {
-            format!(
-                "Connection to node {node} (broker-1:9092) could not be established (refused). Node may not be available."
-            )
+        let lines = |kind, is_admin| {
+            kafka_wording(&kind, "Rebootstrapping", is_admin, |_| "broker-1/10.0.0.2:9092".to_owned())
         };
-        let kafkas = |node: &str| {
+        let endpoint = || Box::new(Endpoint::new("broker-1", 9092));
+        let failed = |node| WarningKind::ConnectFailed { node, endpoint: endpoint() };
+        let first = |node: i32| {
             format!(
                 "Connection to node {node} (broker-1/10.0.0.2:9092) could not be established. Node may not be available."
             )
         };
         let second = "Bootstrap broker broker-1:9092 (id: -1 rack: null isFenced: false) disconnected";
-        assert_eq!(kafka_wording(&ours("1"), false, address), [kafkas("1")]);
-        assert_eq!(kafka_wording(&ours("-1"), true, address), [kafkas("-1")]);
-        assert_eq!(kafka_wording(&ours("-1"), false, address), [kafkas("-1"), second.to_owned()]);
+        assert_eq!(lines(failed(1), false), [first(1)]);
+        assert_eq!(lines(failed(-1), true), [first(-1)]);
+        assert_eq!(lines(failed(-1), false), [first(-1), second.to_owned()]);
         assert_eq!(
-            kafka_wording("Bootstrap broker broker-1:9092 (id: -1) disconnected", false, address),
+            lines(WarningKind::BootstrapDisconnected { node: -1, endpoint: endpoint() }, false),
             [second]
         );
-        assert_eq!(kafka_wording("Rebootstrapping", false, address), ["Rebootstrapping"]);
+        assert_eq!(lines(WarningKind::Rebootstrap, false), ["Rebootstrapping"]);
     }
 }

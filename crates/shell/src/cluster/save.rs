@@ -23,7 +23,7 @@ impl Lab {
         let text = sim::shrink::write::text(&document);
         let file = scenario::parse(Path::new("session.json"), text.clone()).map_err(|e| e.to_string())?;
         let mut parsed = file.variant(None).map_err(|e| e.to_string())?.steps;
-        parsed.retain(|step| !matches!(step.verb, scenario::Verb::Expect(_)));
+        parsed.retain(|step| step.verb.as_expect().is_none());
         let same = |(index, session_step): (usize, &SessionStep)| {
             parsed.get(index).is_some_and(|step| step.verb == session_step.to_step(index).verb)
         };

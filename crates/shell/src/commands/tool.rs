@@ -199,10 +199,9 @@ fn poll_tool(host: &mut Host, tool: &mut Tool, io: &Io) -> State {
 fn print_result(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, status: i32) {
     host.write(&io.err, err);
     host.write(&io.out, out);
-    let is_busy = |text: &str| {
-        text.contains("inactive, but the current state") || text.contains("GroupNotEmptyException")
-    };
-    if is_busy(out) || is_busy(err) {
+    let needs_empty_group = tool.words[0] == "kafka-consumer-groups"
+        && tool.words.iter().any(|word| word == "--reset-offsets" || word == "--delete");
+    if needs_empty_group {
         print_group_members_hint(host, tool, io);
     }
     if status == 0 {

@@ -75,6 +75,35 @@ pub enum Verb {
 }
 
 impl Verb {
+    pub fn as_wait(&self) -> Option<DurationRange> {
+        if let Verb::Wait(duration) = self { Some(*duration) } else { None }
+    }
+
+    pub fn as_command(&self) -> Option<&Command> {
+        if let Verb::Command(command) = self { Some(command) } else { None }
+    }
+
+    pub fn as_expect(&self) -> Option<&Expect> {
+        if let Verb::Expect(expect) = self { Some(expect) } else { None }
+    }
+
+    pub fn as_repeat(&self) -> Option<&Repeat> {
+        if let Verb::Repeat(repeat) = self { Some(repeat) } else { None }
+    }
+
+    /// Returns the processes that this step ends, in order or not.
+    pub fn ended_targets(&self) -> &[Target] {
+        match self {
+            Verb::Kill(targets) | Verb::Stop(targets, _) | Verb::PowerOff(targets, _) => targets,
+            _ => &[],
+        }
+    }
+
+    /// Returns the processes that this step starts.
+    pub fn started_targets(&self) -> &[Target] {
+        if let Verb::Start(targets) = self { targets } else { &[] }
+    }
+
     /// Returns the verb without its arguments.
     pub fn kind(&self) -> VerbKind {
         match self {

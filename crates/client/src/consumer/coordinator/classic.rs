@@ -18,7 +18,7 @@ use super::super::{Call, Consumer};
 use super::join::{JoinState, PendingAssignment};
 use super::{Membership, MetadataSnapshot};
 use crate::error::ClientError;
-use crate::event::{ClientEvent, TopicPartition};
+use crate::event::{ClientEvent, TopicPartition, WarningKind};
 use crate::io::Outputs;
 use crate::net::{Completion, Outcome, SendOptions};
 
@@ -272,7 +272,7 @@ impl Consumer {
                         loop is spending too much time processing messages. You can address this either by \
                         increasing max.poll.interval.ms or by reducing the maximum size of batches returned in \
                         poll() with max.poll.records.";
-            out.event(|| ClientEvent::Warning { text: text.into() });
+            out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text: text.into() });
             self.group_mut().poll_deadline = None;
             return self.leave_group(now, "consumer poll timeout has expired.", out);
         }

@@ -31,7 +31,7 @@ use super::classic::Generation;
 use super::commit::{CommitPurpose, commit_failed};
 use crate::Rng;
 use crate::error::ClientError;
-use crate::event::{ClientEvent, TopicPartition};
+use crate::event::{ClientEvent, TopicPartition, WarningKind};
 use crate::io::Outputs;
 use crate::net::{Completion, Outcome, SendOptions};
 
@@ -592,7 +592,7 @@ impl Consumer {
                     spending too much time processing messages. You can address this either by increasing \
                     max.poll.interval.ms or by reducing the maximum size of batches returned in poll() with \
                     max.poll.records.";
-        out.event(|| ClientEvent::Warning { text: text.into() });
+        out.event(|| ClientEvent::Warning { kind: WarningKind::Other, text: text.into() });
         self.send_leave_heartbeat(now, out);
         self.lose_all_partitions(out);
         let membership = self.consumer_member();
