@@ -149,7 +149,7 @@ fn commit_retry_exemption(group: &str, view: &SimView<'_>) -> Option<LivenessExe
         let process = view.world.proc(&name).and_then(|proc| view.world.client(proc));
         let Some(client::Process::Consumer(process)) = process else { return false };
         let consumer = process.consumer();
-        consumer.revocation_commit_deadline().is_some()
+        consumer.is_committing_before_join()
             && consumer.assignment().any(|at| view.partition(&at.topic, at.partition).is_none())
     };
     let members = view.runner.scenario.clients.iter().filter(|client| is_member(client, group));

@@ -95,6 +95,15 @@ impl Consumer {
         self.group.as_ref()?.commits.revocation_deadline
     }
 
+    /// Returns true while a member of a classic group delays its JoinGroup for an automatic commit.
+    pub fn is_committing_before_join(&self) -> bool {
+        let Some(Membership::Classic(classic)) = self.group.as_ref().map(|group| &group.membership) else {
+            return false;
+        };
+        classic.needs_prepare
+            && matches!(classic.prepare, JoinPrepare::Commit { .. } | JoinPrepare::Committing { .. })
+    }
+
     pub(in crate::consumer) fn start_commit(
         &mut self,
         now: Instant,
