@@ -1,7 +1,7 @@
 //! Runs a scenario on real nodes, in real time.
 //!
 //! The steps, clients, checkers and report are those of [`sim::runner`]. This crate provides its
-//! [`Environment`](sim::runner::environment::Environment) over nodes with sockets and files: Highwater's own
+//! [`Environment`] over nodes with sockets and files: Highwater's own
 //! ([`server::Cluster`]) or Apache Kafka's. Their state is known from admin requests and from their log segments, so both
 //! are checked in the same way. [`check`] refuses what they do not support before anything starts.
 //!

@@ -178,7 +178,7 @@ impl Scenario {
         self.clients.iter().filter(produces).flat_map(Client::processes).collect()
     }
 
-    /// Returns the number of distinct keys of each producer, in the order of [`producer_names`]; 0 means no
+    /// Returns the number of distinct keys of each producer, in the order of `producer_names`; 0 means no
     /// keys.
     pub fn producer_keys(&self) -> Vec<u64> {
         let keys = |c: &Client| match c.kind {

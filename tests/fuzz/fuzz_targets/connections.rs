@@ -18,15 +18,23 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     let limits = [("socket.request.max.bytes", "100000"), ("max.connections.per.ip", "50")];
     let settings = limits.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let (brokers, controllers) = (Some(1), Some(1));
-    let spec =
-        ClusterSpec { brokers, controllers, dir: None, port: 0, settings, observer: None, collects_metrics: true };
+    let spec = ClusterSpec {
+        brokers,
+        controllers,
+        dir: None,
+        port: 0,
+        settings,
+        observer: None,
+        collects_metrics: true,
+    };
     let cluster = Cluster::up(spec).expect("the cluster starts");
     cluster.wait_ready().expect("the cluster becomes ready");
     cluster
 });
 
 fn connect(node: usize) -> TcpStream {
-    let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, CLUSTER.status()[node].port)).expect("the node is listening");
+    let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, CLUSTER.status()[node].port))
+        .expect("the node is listening");
     // Close with a reset, so that the port is free again immediately.
     SockRef::from(&stream).set_linger(Some(Duration::ZERO)).expect("the socket option can be set");
     stream.set_read_timeout(Some(Duration::from_secs(20))).expect("the socket option can be set");

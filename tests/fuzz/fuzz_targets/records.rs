@@ -15,7 +15,10 @@ fuzz_target!(|data: &[u8]| {
                 // Compare bytes and not records, since a quota of NaN is not equal to itself.
                 let (again, same) =
                     MetadataRecord::decode_versioned(&value).expect("what was encoded can be decoded");
-                assert_eq!((again.encode_value_at(version).expect("the record was encoded above"), same), (value, version));
+                assert_eq!(
+                    (again.encode_value_at(version).expect("the record was encoded above"), same),
+                    (value, version)
+                );
             }
         }
         1 => {

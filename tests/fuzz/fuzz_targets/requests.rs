@@ -8,9 +8,9 @@ use broker_core::io::Listener;
 use bytes::Bytes;
 use highwater_fuzz::FuzzNode;
 use libfuzzer_sys::fuzz_target;
-use wire::sans_io::Nanos;
 use wire::frame::encode_request;
 use wire::messages::{CreateTopicsRequest, DescribeClusterRequest, create_topics_request::CreatableTopic};
+use wire::sans_io::Nanos;
 use wire::{ApiKey, Rope};
 
 thread_local!(static READY: OnceCell<FuzzNode> = const { OnceCell::new() });

@@ -6,7 +6,6 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use wire::sorted::{SortedMap, SortedSet};
 use broker_core::config::NodeConfig;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use broker_core::node::{NewCluster, Node, NodeState};
@@ -14,6 +13,7 @@ use broker_core::testing::MemDisk;
 use codecs::StdCodecs;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Nanos, Now};
+use wire::sorted::{SortedMap, SortedSet};
 
 /// More inputs than this at one instant indicate a livelock.
 const MAX_INPUTS_PER_INSTANT: u32 = 10_000;
@@ -54,8 +54,8 @@ impl FuzzNode {
         let (now, mut disk) = (Now::default(), MemDisk::new());
         Node::format(&config, &cluster, [1; 32], now, &StdCodecs, &mut disk).expect("the disk is new");
         disk.take_synced();
-        let node =
-            Node::open(config, [2; 32], now, Arc::new(StdCodecs), &mut disk).expect("the disk was formatted above");
+        let node = Node::open(config, [2; 32], now, Arc::new(StdCodecs), &mut disk)
+            .expect("the disk was formatted above");
         let mut fixture = FuzzNode {
             node,
             disk,
@@ -136,7 +136,8 @@ impl FuzzNode {
             }
             Output::Close { conn, .. } if self.clients.remove(&conn) => {}
             Output::Close { conn, .. } => {
-                self.inputs.push_back(Input::Closed { conn: self.other_end[&conn], reason: ConnError::Closed });
+                self.inputs
+                    .push_back(Input::Closed { conn: self.other_end[&conn], reason: ConnError::Closed });
             }
             Output::Halt { reason } => panic!("a client has halted the node: {reason}"),
             Output::Event(_) | Output::Pause { .. } | Output::Resume { .. } | Output::Stopped => {}

@@ -1,9 +1,9 @@
 //! `highwater run --svg`: draws a partition or a group of a run as a picture for slides and papers, in the
 //! style of the page.
 //!
-//! [`run`] and [`group`] read the film, [`choice`] selects the most informative picture and time, and
-//! [`headline`] describes the state at that time. [`ribbon`] draws the ISR, [`strip`] the logs, [`owners`] a
-//! group's assignments, and [`waits`] the queues. `layout` has the dimensions, [`axis`] and [`scale`] the
+//! `run` and `group` read the film, `choice` selects the most informative picture and time, and
+//! `headline` describes the state at that time. `ribbon` draws the ISR, `strip` the logs, `owners` a
+//! group's assignments, and `waits` the queues. `layout` has the dimensions, `axis` and `scale` the
 //! time axes, and `svg_writer` writes SVG.
 
 mod axis;
