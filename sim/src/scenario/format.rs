@@ -13,7 +13,10 @@ const CONFIG: Schema = Schema::Map(&Schema::Scalar);
 const IDS: Schema = Schema::List(&Schema::Int(0, 1_000_000));
 
 /// Schema of a scenario file.
-pub const SCENARIO: Schema = Schema::Object(&Object {
+pub const SCENARIO: Schema = Schema::Object(&SCENARIO_OBJECT);
+
+// Separate, because Rust 1.88 does not extend the lifetime of a temporary inside a tuple variant.
+const SCENARIO_OBJECT: Object = Object {
     id: ObjectId::Scenario,
     name: "a scenario",
     doc: "A cluster, its topics and clients, and what happens to them.",
@@ -47,7 +50,7 @@ pub const SCENARIO: Schema = Schema::Object(&Object {
             "Maps JSON pointers into this file to possible values. Each seed draws one value per pointer.",
         ),
     ],
-});
+};
 
 const CLUSTER: Schema = Schema::Object(&Object {
     id: ObjectId::Cluster,

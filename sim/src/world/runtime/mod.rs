@@ -30,21 +30,14 @@ use super::{ProcState, World};
 pub struct Crash(pub String);
 
 /// The runtime that executes the processes of a world.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Runtime {
     #[cfg(madsim)]
+    #[default]
     Madsim,
     /// No runtime: lifecycle changes are applied to the world directly.
+    #[cfg_attr(not(madsim), default)]
     Plain,
-}
-
-impl Default for Runtime {
-    fn default() -> Runtime {
-        #[cfg(madsim)]
-        return Runtime::Madsim;
-        #[cfg(not(madsim))]
-        Runtime::Plain
-    }
 }
 
 /// Runtime-specific state of the processes.
