@@ -13,6 +13,7 @@ mod limits;
 mod model;
 mod names;
 pub mod nearest;
+pub mod program;
 mod properties;
 mod read;
 pub mod reference;

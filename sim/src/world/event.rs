@@ -4,6 +4,8 @@ use std::fmt;
 
 use broker_core::event::Event;
 use client::ClientEvent;
+use wire::Rope;
+use wire::sans_io::ConnId;
 
 use super::disk::Unsynced;
 use super::process::ProcId;
@@ -45,6 +47,29 @@ pub enum SimEventKind {
     },
     /// Description of a change to a clock.
     Clock(String),
+}
+
+/// An event of a user's program. Its printed lines are `Stdout` and `Stderr` events, one for each line.
+///
+/// Requests and responses are those that the program itself wrote and was given, whatever an intercept did to them on
+/// the way. Frames have no size prefix. `conn` is unique within the incarnation.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ProgramEvent {
+    /// The program sent a request to the node `broker`.
+    Request {
+        conn: ConnId,
+        broker: i32,
+        frame: Rope,
+    },
+    Response {
+        conn: ConnId,
+        frame: Rope,
+    },
+    /// A connection to a node has ended. Its open requests get no response.
+    Closed {
+        conn: ConnId,
+    },
+    Notice(supervisor::protocol::Notice),
 }
 
 /// A change in a process's lifecycle.

@@ -41,7 +41,7 @@ use wire::sorted::SortedMap;
 pub use capture::{CapturedFrame, FrameCapture};
 pub use digest::DigestTrail;
 pub use disk::{After, CorruptionTarget, DiskFault, DiskImage, DiskSpec, FaultKind, SimDisk, Unsynced};
-pub use event::{ProcEvent, SimEvent, SimEventKind};
+pub use event::{ProcEvent, ProgramEvent, SimEvent, SimEventKind};
 pub use link::LinkSpec;
 pub use process::{
     Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,

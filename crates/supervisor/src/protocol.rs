@@ -1,0 +1,167 @@
+//! The messages between the simulated world and the supervisor of one program.
+//!
+//! The world drives the program in slices. It sends a [`Resume`] whenever there is an input or the program's deadline is
+//! due, and the supervisor responds with a [`Slice`]. Between two slices, every thread of the program is stopped.
+
+use std::ffi::OsString;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+/// The parameters of one incarnation of a program.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Launch {
+    /// The program and its arguments. The program is looked up in the `PATH` of `env`.
+    pub command: Vec<String>,
+    /// The whole environment, except `HIGHWATER_DIR`.
+    pub env: Vec<(String, String)>,
+    pub working_dir: PathBuf,
+    /// The real directory behind `HIGHWATER_DIR`. Its name differs between runs, so the program sees a fixed path instead.
+    pub state_dir: PathBuf,
+    pub host_name: String,
+    pub address: Ipv4Addr,
+    /// Decides the order of threads and all random bytes.
+    pub seed: [u8; 32],
+    /// Fills [`Slice::trace`].
+    pub trace: bool,
+}
+
+/// Lets the program run, after applying the inputs in order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Resume {
+    /// The monotonic clock in nanoseconds. It is never before the end of the previous slice.
+    pub monotonic: u64,
+    /// The wall clock at the same instant, in nanoseconds since 1970. A fault can set it back.
+    pub wall: i64,
+    pub inputs: Vec<Input>,
+}
+
+/// Identifies a connection within an incarnation. The supervisor numbers outgoing connections from 1. The world numbers
+/// incoming ones from [`SocketId::FIRST_ACCEPTED`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct SocketId(pub u64);
+
+impl SocketId {
+    pub const FIRST_ACCEPTED: SocketId = SocketId(1 << 32);
+}
+
+/// An event for the program. One that names a socket which the program has closed is ignored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Input {
+    /// Replaces the names that the program can resolve. It is the first input of the first slice.
+    Hosts(Vec<(String, Ipv4Addr)>),
+    Connected {
+        socket: SocketId,
+    },
+    ConnectFailed {
+        socket: SocketId,
+        error: SocketError,
+    },
+    /// A peer has connected to a port of [`Output::Listen`].
+    Accepted {
+        socket: SocketId,
+        port: u16,
+        peer: Ipv4Addr,
+    },
+    Received {
+        socket: SocketId,
+        bytes: Vec<u8>,
+    },
+    /// The connection has ended. `None` is an orderly close.
+    Closed {
+        socket: SocketId,
+        error: Option<SocketError>,
+    },
+    /// SIGTERM. For SIGKILL, drop the [`Supervisor`](crate::Supervisor).
+    Terminate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SocketError {
+    Refused,
+    Reset,
+    TimedOut,
+    Unreachable,
+}
+
+/// The result of a [`Resume`].
+///
+/// A slice ends with the first system call that has an output, so a program that is killed before the slice's end has
+/// had no later effect. It also ends when all threads wait, or after a bounded virtual time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Slice {
+    /// The monotonic clock at the end of the slice, when the outputs take effect.
+    pub end: u64,
+    pub outputs: Vec<Output>,
+    /// The time at which to resume without an input: `end` if a thread is ready, otherwise the earliest timeout.
+    pub deadline: Option<u64>,
+    /// One line for each system call, if [`Launch::trace`] is set.
+    pub trace: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Output {
+    Connect {
+        socket: SocketId,
+        address: Ipv4Addr,
+        port: u16,
+    },
+    Listen {
+        port: u16,
+    },
+    StopListening {
+        port: u16,
+    },
+    /// Bytes of the stream, split at arbitrary points.
+    Send {
+        socket: SocketId,
+        bytes: Vec<u8>,
+    },
+    Close {
+        socket: SocketId,
+    },
+    Stdout(Vec<u8>),
+    Stderr(Vec<u8>),
+    /// Each distinct notice is reported once.
+    Notice(Notice),
+    /// The program's first process has ended, and its descendants were killed. Always the last output.
+    Exit(ExitStatus),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ExitStatus {
+    Code(i32),
+    Signal(i32),
+}
+
+/// A limit of the supervisor that the program has met, and after which it goes on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Notice {
+    #[error("used the system call {name}, which the simulator does not support; it failed with ENOSYS")]
+    UnsupportedCall { name: String },
+    #[error(
+        "computed for over a second without a system call and was interrupted, so this run may not repeat"
+    )]
+    Preempted,
+}
+
+/// The reason why a program cannot start or go on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Error {
+    #[error(
+        "programs run in the simulator only on Linux on x86-64; add --live to run them on real nodes in real time"
+    )]
+    UnsupportedPlatform,
+    #[error("cannot run \"{command}\": {reason}")]
+    Exec { command: String, reason: String },
+    #[error("the supervisor failed to {action}: {reason}")]
+    Internal { action: String, reason: String },
+}
+
+/// The command that starts a supervisor process, which must call [`serve`](crate::serve).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SupervisorCommand {
+    pub executable: PathBuf,
+    pub args: Vec<OsString>,
+}
