@@ -1,0 +1,41 @@
+// Writes an invoice for each order, at least once: KafkaJS commits a batch only after its handler has finished.
+//
+//   highwater test --from orders --to invoices -- node billing.js
+
+const { Kafka, Partitioners, logLevel } = require("kafkajs");
+
+const brokers = (process.env.KAFKA_BOOTSTRAP_SERVERS ?? "localhost:9092").split(",");
+const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING });
+const consumer = kafka.consumer({ groupId: "billing" });
+const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
+
+/**
+ * @param {import("kafkajs").KafkaMessage} message
+ * @returns {import("kafkajs").Message}
+ */
+function invoice({ key, value }) {
+  /** @type {{ id: string, amount: number }} */
+  const order = JSON.parse(String(value));
+  return { key, value: JSON.stringify({ order: order.id, cents: order.amount * 120 }) };
+}
+
+/** @param {Error} error */
+function exit(error) {
+  console.error(error.message);
+  process.exit(1);
+}
+
+async function main() {
+  // After an error that is not retriable, KafkaJS stops the consumer and leaves the process running.
+  consumer.on(consumer.events.CRASH, ({ payload }) => exit(payload.error));
+  await producer.connect();
+  await consumer.connect();
+  await consumer.subscribe({ topic: "orders", fromBeginning: true });
+  await consumer.run({
+    eachBatch: async ({ batch }) => {
+      await producer.send({ topic: "invoices", messages: batch.messages.map(invoice) });
+    },
+  });
+}
+
+main().catch(exit);

@@ -1,0 +1,29 @@
+"""Charges twice: Kafka delivers an order again if its commit is lost, and the handler is not idempotent.
+
+highwater test --from orders --to stdout --guarantee exactly_once -- python3 double_charge.py
+"""
+
+import contextlib
+import json
+import os
+
+from confluent_kafka import Consumer, Message
+
+KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+
+
+def charge(message: Message) -> None:
+    order = json.loads(message.value())
+    print(f"charged {order['amount']} for {order['id']}", flush=True)
+
+
+consumer.subscribe(["orders"])
+with contextlib.closing(consumer):
+    while True:
+        batch = [message for message in consumer.consume(100, timeout=0.5) if not message.error()]
+        if not batch:
+            continue
+        for message in batch:
+            charge(message)
+        consumer.commit(asynchronous=False)

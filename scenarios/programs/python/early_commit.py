@@ -1,0 +1,34 @@
+"""Loses orders: librdkafka stores a record's offset when poll returns it, and commits it in the background.
+
+highwater test --from orders --to invoices -- python3 early_commit.py
+"""
+
+import contextlib
+import json
+import os
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
+
+KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest"})
+producer = Producer({**KAFKA, "enable.idempotence": True})
+
+
+def invoice(message: Message) -> str:
+    order = json.loads(message.value())
+    return json.dumps({"order": order["id"], "cents": order["amount"] * 120})
+
+
+def check(error: KafkaError | None, _: Message) -> None:
+    if error:
+        raise KafkaException(error)
+
+
+consumer.subscribe(["orders"])
+with contextlib.closing(consumer):
+    while True:
+        message = consumer.poll(0.5)
+        if message is None or message.error():
+            continue
+        producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
+        producer.flush()

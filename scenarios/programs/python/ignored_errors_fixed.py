@@ -1,0 +1,36 @@
+"""Exits without a commit if a delivery report has an error.
+
+highwater test --from orders --to invoices -- python3 ignored_errors_fixed.py
+"""
+
+import contextlib
+import json
+import os
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
+
+KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+producer = Producer({**KAFKA, "enable.idempotence": True})
+
+
+def invoice(message: Message) -> str:
+    order = json.loads(message.value())
+    return json.dumps({"order": order["id"], "cents": order["amount"] * 120})
+
+
+def check(error: KafkaError | None, _: Message) -> None:
+    if error:
+        raise KafkaException(error)
+
+
+consumer.subscribe(["orders"])
+with contextlib.closing(consumer):
+    while True:
+        batch = [message for message in consumer.consume(100, timeout=0.5) if not message.error()]
+        if not batch:
+            continue
+        for message in batch:
+            producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
+        producer.flush()
+        consumer.commit(asynchronous=False)

@@ -1,0 +1,46 @@
+"""Flushes the producer before the last commit too.
+
+highwater test --from orders --to invoices -- python3 no_flush_fixed.py
+"""
+
+import contextlib
+import json
+import os
+import signal
+import threading
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
+
+KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+producer = Producer({**KAFKA, "enable.idempotence": True})
+stopping = threading.Event()
+
+
+def invoice(message: Message) -> str:
+    order = json.loads(message.value())
+    return json.dumps({"order": order["id"], "cents": order["amount"] * 120})
+
+
+def check(error: KafkaError | None, _: Message) -> None:
+    if error:
+        raise KafkaException(error)
+
+
+signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+consumer.subscribe(["orders"])
+uncommitted = 0
+with contextlib.closing(consumer):
+    while not stopping.is_set():
+        message = consumer.poll(0.5)
+        if message is None or message.error():
+            continue
+        producer.produce("invoices", invoice(message), message.key(), on_delivery=check)
+        uncommitted += 1
+        if uncommitted == 100:
+            producer.flush()
+            consumer.commit(asynchronous=False)
+            uncommitted = 0
+    if uncommitted:
+        producer.flush()
+        consumer.commit(asynchronous=False)

@@ -1,0 +1,47 @@
+"""Repeats an order after each restart: it commits the offset of the last record, not that of the next.
+
+highwater test --from orders --to invoices --guarantee exactly_once -- python3 wrong_offset.py
+"""
+
+import contextlib
+import json
+import os
+import time
+
+from confluent_kafka import Consumer, Message, Producer, TopicPartition
+
+KAFKA = {"bootstrap.servers": os.environ.get("KAFKA_BOOTSTRAP_SERVERS", "localhost:9092")}
+consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+producer = Producer({**KAFKA, "transactional.id": "billing-" + os.environ.get("HIGHWATER_INSTANCE", "1")})
+batch: list[Message] = []
+
+
+def invoice(message: Message) -> str:
+    order = json.loads(message.value())
+    return json.dumps({"order": order["id"], "cents": order["amount"] * 120})
+
+
+def fill_batch() -> None:
+    deadline = time.monotonic() + 0.5
+    while not batch or time.monotonic() < deadline:
+        message = consumer.poll(0.1)
+        if message is not None and not message.error():
+            batch.append(message)
+
+
+def next_offsets() -> list[TopicPartition]:
+    last = {message.partition(): message.offset() for message in batch}
+    return [TopicPartition("orders", partition, offset) for partition, offset in last.items()]
+
+
+producer.init_transactions()
+consumer.subscribe(["orders"], on_revoke=lambda *_: batch.clear())
+with contextlib.closing(consumer):
+    while True:
+        fill_batch()
+        producer.begin_transaction()
+        for message in batch:
+            producer.produce("invoices", invoice(message), message.key())
+        producer.send_offsets_to_transaction(next_offsets(), consumer.consumer_group_metadata())
+        producer.commit_transaction()
+        batch.clear()
