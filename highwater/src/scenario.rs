@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use sim::explain;
 use sim::runner::{self, Outcome, RunOptions};
+use sim::scenario::program::ProgramHost;
 use sim::scenario::{self, ScenarioFile};
 use sim::text::{shell_quote, shell_quote_path};
 
@@ -106,6 +107,17 @@ impl Scenario {
         self
     }
 
+    /// Lets the scenario execute its clients of the kind `program`, like `--allow-programs`. They run with the rights of
+    /// this process and without a sandbox.
+    ///
+    /// `highwater` is the path of the `highwater` executable, of the same version as this library, which supervises them.
+    #[must_use]
+    pub fn allow_programs(mut self, highwater: impl AsRef<Path>) -> Scenario {
+        let host = ProgramHost::new(highwater.as_ref(), &self.file.dir());
+        Arc::make_mut(&mut self.file).program_host = Some(Arc::new(host));
+        self
+    }
+
     /// Simulates the scenario once, on the calling thread.
     ///
     /// # Errors
@@ -144,6 +156,11 @@ impl Scenario {
             let document = self.file.document(variant, &overrides).map_err(Error::from_options)?.to_string();
             (format!("printf %s {} | highwater run /dev/stdin", shell_quote(&document)), String::new())
         };
+        scenario.check_programs_allowed().map_err(|refusal| {
+            let help = "if you trust them, call `Scenario::allow_programs`";
+            Error::new(ErrorKind::Invalid, format!("error: {refusal}\n  = help: {help}"))
+        })?;
+        let arguments = arguments + scenario.allow_flag();
         Ok(Prepared { scenario, program, arguments })
     }
 }

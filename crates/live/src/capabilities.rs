@@ -29,6 +29,7 @@ impl Capabilities for NodeKind {
                 "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
             }
             HostileClients => "hostile clients run only against simulated nodes",
+            Programs => "programs run only against simulated nodes",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",
             LinkModel => "real links support only a fixed latency",

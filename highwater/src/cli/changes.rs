@@ -2,6 +2,8 @@
 
 use clap::Args;
 
+use super::programs::Permission;
+
 /// Options of all commands that run a scenario.
 #[derive(Args, Clone, Debug, Default)]
 pub struct Changes {
@@ -11,4 +13,6 @@ pub struct Changes {
     /// Enable a known bug (see docs/mutants.md); may be repeated
     #[arg(long = "mutant", value_name = "NAME")]
     pub mutants: Vec<String>,
+    #[command(flatten)]
+    pub programs: Permission,
 }

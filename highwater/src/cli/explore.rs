@@ -247,7 +247,7 @@ fn cannot_write(path: &Path, e: &std::io::Error) -> String {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use sim::shrink::reduce::attempt;
+    use sim::shrink::reduce::{Target, attempt};
     use sim::sweep::summary::RunSummary;
 
     use super::*;
@@ -260,7 +260,7 @@ mod tests {
             "clients": { "shop": { "producer": { "topic": "a", "rate": "5/s" } } },
             "steps": [{ "wait": "1s" }, { "kill": "broker-3" }, { "wait": "12s" }, { "expect": { "topic": "a", "isr_size": 3 } }],
         });
-        let report = attempt(&document, 7, None).unwrap().report;
+        let report = attempt(&document, &Target::of_seed(7), None).unwrap().report;
         let found = Finding {
             first: RunSummary::from_report(0, &report),
             text: document.to_string(),
@@ -283,7 +283,8 @@ mod tests {
             "{output}"
         );
         let small = std::fs::read(dir.path().join("explore-7-shrunk.json")).unwrap();
-        let again = attempt(&serde_json::from_slice(&small).unwrap(), 7, None).unwrap().report;
+        let again =
+            attempt(&serde_json::from_slice(&small).unwrap(), &Target::of_seed(7), None).unwrap().report;
         assert!(again.verdict == report.verdict && again.verdict != Verdict::Pass);
         assert_eq!(shrink_finding(&ExploreArgs { no_shrink: true, ..args }, &found, 1), "");
     }

@@ -51,6 +51,7 @@ fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
 /// Loads a scenario and, if it is a saved session, the seed that it was recorded with.
 fn read(path: &Path) -> Result<(Scenario, Option<u64>), String> {
     let scenario_file = load(path)?;
+    super::programs::refuse("grade", &scenario_file)?;
     let document = scenario_file.document(None, &[]).map_err(|error| error.to_string())?;
     let from = document["from"].as_str().unwrap_or_default();
     let seed = from.strip_prefix("highwater shell --seed ").and_then(|seed| seed.parse().ok());

@@ -19,7 +19,7 @@ pub struct LiveArgs {
     /// Run on real Highwater nodes on this machine, in real time
     #[arg(
         long,
-        conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy"]
+        conflicts_with_all = ["record", "keep_disks", "film", "html", "svg", "pcap", "trace", "verify_remedy", "check_determinism"]
     )]
     pub live: bool,
     /// With --live: run on Apache Kafka nodes, using the installation in DIR

@@ -85,6 +85,7 @@ pub fn matrix(args: &MatrixArgs) -> u8 {
 /// Returns the runs, the cells that they belong to, and the name of the producer.
 fn plan(args: &MatrixArgs) -> Result<(Plan, Vec<Cell>, String), String> {
     let file = load(&args.scenario)?;
+    super::programs::refuse("matrix", &file)?;
     let producer = producer(&file)?;
     let to_bools = |values: &[YesNo]| values.iter().map(|value| *value == YesNo::Yes).collect();
     let acks = |value: &AcksValue| if *value == AcksValue::One { Acks::One } else { Acks::All };

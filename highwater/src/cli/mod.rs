@@ -24,6 +24,7 @@ mod options;
 mod out;
 mod page;
 mod pages;
+mod programs;
 mod record;
 mod replay;
 mod run;
@@ -150,6 +151,9 @@ Then:
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = kafka::arguments();
+    if matches!(&arguments[..], [_, only] if only == scenario::program::SUPERVISE_ARGUMENT) {
+        return supervisor::serve();
+    }
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));
     }

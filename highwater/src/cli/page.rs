@@ -37,6 +37,8 @@ pub struct PageArgs {
     /// Omit the simulator: the page is smaller and shows the runs, but cannot modify them
     #[arg(long, conflicts_with = "simulator")]
     pub films_only: bool,
+    #[command(flatten)]
+    pub programs: super::programs::Permission,
 }
 
 /// Runs the scenarios and writes the page.
@@ -69,16 +71,17 @@ fn build_page(args: &PageArgs) -> Result<String, String> {
     });
     let module = module.transpose()?;
     let simulator = module.as_deref().or(::page::SIMULATOR).filter(|_| !args.films_only);
-    let films = scenarios.iter().map(|path| record_film(path, args.seed)).collect::<Result<Vec<_>, _>>()?;
+    let films = scenarios.iter().map(|path| record_film(path, args)).collect::<Result<Vec<_>, _>>()?;
     let films: Vec<&str> = films.iter().map(String::as_str).collect();
     Ok(::page::page(&films, simulator))
 }
 
 /// Runs a scenario and returns its film, including explanations of any violations.
-fn record_film(path: &Path, seed: u64) -> Result<String, String> {
-    let file = load(path)?;
+fn record_film(path: &Path, args: &PageArgs) -> Result<String, String> {
+    let (file, seed) = (args.programs.grant(load(path)?), args.seed);
     let scenario = file.variant(None).map_err(|error| error.to_string())?;
-    let reproduce = format!("highwater run {} --seed {seed}", sim::text::shell_quote_path(path));
+    let reproduce =
+        format!("highwater run {} --seed {seed}{}", sim::text::shell_quote_path(path), scenario.allow_flag());
     let options = RunOptions { film: true, reproduce, ..RunOptions::of_seed(seed) };
     let run_error = |error: runner::RunError| format!("error: {}: {error}", path.display());
     let mut outcome = runner::run(&scenario, &options).map_err(run_error)?;

@@ -3,10 +3,15 @@
 //! A record is a text file with one JSON value per line, each preceded by its CRC-32C so that corruption can
 //! be traced to a line. `highwater replay` repeats the run and reports where it diverges.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 
+use sim::scenario::{self, LoadError, ScenarioFile};
 use sim::world::digest::{Checkpoint, DigestTrail};
 use sim::world::time::SimTime;
+
+use super::programs::Permission;
 
 /// Version of the file format.
 const FORMAT: u64 = 1;
@@ -18,6 +23,8 @@ pub struct Record {
     pub build: String,
     /// The scenario's path as the user wrote it.
     pub path: String,
+    /// The absolute path of the scenario's folder, if programs were allowed to run in it.
+    pub dir: Option<String>,
     pub text: String,
     pub variant: Option<String>,
     /// `POINTER=VALUE`, in order.
@@ -36,6 +43,15 @@ pub fn build() -> String {
 }
 
 impl Record {
+    /// Parses the recorded scenario. Its programs run in the recorded folder or, if that is gone, beside the recorded path.
+    pub fn scenario_file(&self, permission: Permission) -> Result<ScenarioFile, LoadError> {
+        let file = scenario::parse(self.path.as_ref(), self.text.clone())?;
+        Ok(match self.dir.as_deref().map(Path::new).filter(|dir| dir.is_dir()) {
+            Some(dir) => permission.grant_in(file, dir),
+            None => permission.grant(file),
+        })
+    }
+
     /// Serializes the record.
     pub fn to_text(&self) -> String {
         let mut text = String::new();
@@ -46,7 +62,11 @@ impl Record {
         line(
             json!({ "highwater_record": FORMAT, "build": self.build, "seed": self.seed, "variant": self.variant, "overrides": self.overrides }),
         );
-        line(json!({ "path": self.path, "scenario": self.text }));
+        let mut source = json!({ "path": self.path, "scenario": self.text });
+        if let Some(dir) = &self.dir {
+            source["dir"] = json!(dir);
+        }
+        line(source);
         for checkpoint in &self.trail.checkpoints {
             line(json!([checkpoint.frames, checkpoint.at.0, format!("{:032x}", checkpoint.value)]));
         }
@@ -97,6 +117,7 @@ impl Record {
         Ok(Record {
             build: text(&head["build"], "build")?,
             path: text(&scenario["path"], "path")?,
+            dir: scenario["dir"].as_str().map(str::to_owned),
             text: text(&scenario["scenario"], "scenario")?,
             variant: head["variant"].as_str().map(str::to_owned),
             overrides: head["overrides"]
@@ -124,6 +145,7 @@ mod tests {
         Record {
             build: build(),
             path: "a.json".into(),
+            dir: Some("/srv".into()),
             text: "{ \"title\": \"x\" }\n".into(),
             variant: Some("v".into()),
             overrides: vec!["/a=1".into()],

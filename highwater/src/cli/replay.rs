@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use reports::Verdict;
 
-use super::{record::Record, run::show, usage_error};
+use super::{programs::Permission, record::Record, run::show, usage_error};
 use sim::runner::{self, RunOptions};
-use sim::{scenario, text};
+use sim::text;
 
 /// Options of `highwater replay`.
 #[derive(Args, Debug)]
@@ -17,6 +17,8 @@ pub struct ReplayArgs {
     /// Print only a JSON document
     #[arg(long)]
     pub json: bool,
+    #[command(flatten)]
+    pub programs: Permission,
 }
 
 /// Help for a record that cannot be read.
@@ -45,7 +47,8 @@ pub fn replay(args: &ReplayArgs) -> u8 {
             record.build
         ));
     }
-    let scenario = match scenario::parse(record.path.as_ref(), record.text.clone())
+    let scenario = match record
+        .scenario_file(args.programs)
         .and_then(|file| file.with_overrides(record.variant.as_deref(), &record.overrides))
     {
         Ok(scenario) => scenario,
@@ -53,7 +56,11 @@ pub fn replay(args: &ReplayArgs) -> u8 {
     };
     let options = RunOptions {
         seed: record.seed,
-        reproduce: format!("highwater replay {}", text::shell_quote_path(&args.record)),
+        reproduce: format!(
+            "highwater replay {}{}",
+            text::shell_quote_path(&args.record),
+            scenario.allow_flag()
+        ),
         ..RunOptions::default()
     };
     let mut outcome = match runner::run(&scenario, &options) {
@@ -66,8 +73,13 @@ pub fn replay(args: &ReplayArgs) -> u8 {
             Some(divergence) => format!("The two runs are {divergence}."),
             None => String::new(),
         };
+        let hint = match scenario.programs().next() {
+            Some(_) => " A seed repeats only with the same program, libraries and kind of machine.",
+            None => "",
+        };
         outcome.report.verdict = Verdict::Nondeterministic;
-        outcome.report.reason = Some(format!("The recorded digest is {}. {location}", record.trail.end));
+        outcome.report.reason =
+            Some(format!("The recorded digest is {}. {location}{hint}", record.trail.end));
     }
     show(&outcome.report, args.json);
     if !args.json && !differs {

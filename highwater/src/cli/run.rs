@@ -66,6 +66,9 @@ pub struct RunArgs {
     /// Write one line for each item of the digest to this file
     #[arg(long, value_name = "FILE")]
     pub trace: Option<PathBuf>,
+    /// Run the seed twice, and name the first event or system call that differs (exits with 5)
+    #[arg(long)]
+    pub check_determinism: bool,
     /// Verify the suggested remedy for each violation by running the same seed with it
     #[arg(long)]
     pub verify_remedy: bool,
@@ -80,7 +83,7 @@ pub fn run(args: &RunArgs) -> u8 {
     let refuse = |error: &str| args.ci.report_error(&args.scenario, error, args.json);
     let refuse_at_line = |error: &Error| args.ci.report_invalid(&args.scenario, error, args.json);
     let file = match load_file(&args.scenario) {
-        Ok(file) => file,
+        Ok(file) => args.changes.programs.grant(file),
         Err(error) => return refuse_at_line(&error),
     };
     let applied =
@@ -93,6 +96,9 @@ pub fn run(args: &RunArgs) -> u8 {
     let mark = files::run_mark(&file.text, &overrides, args.variant.as_deref(), seed, &record::build());
     if let Err(error) = check_output_paths(args, &mark) {
         return refuse(&error);
+    }
+    if let Ok(Err(refusal)) = scenario.drawn(seed).map(|drawn| drawn.check_programs_allowed()) {
+        return refuse(&format!("error: {}", RunError::from(refusal)));
     }
     if args.live.live
         && let Err(error) = live::check(&args.live, &scenario, &file)
@@ -107,7 +113,7 @@ pub fn run(args: &RunArgs) -> u8 {
     }
     let handle = Arc::new(Handle::default());
     if args.live.live {
-        return match live::run(args, &scenario, seed, reproduce(args, seed), &handle) {
+        return match live::run(args, &scenario, seed, reproduce(args, &scenario, seed), &handle) {
             Ok(report) => publish_report(args, &file.path, &report),
             Err(error) => refuse(&format!("error: {error}")),
         };
@@ -115,10 +121,10 @@ pub fn run(args: &RunArgs) -> u8 {
     let options = RunOptions {
         seed,
         keep_disks: args.keep_disks.clone(),
-        trace: args.trace.is_some(),
+        trace: args.trace.is_some() || args.check_determinism,
         film: args.film.is_some() || args.html.is_some() || args.svg.is_some(),
         frame_bytes: args.pcap.is_some(),
-        reproduce: reproduce(args, seed),
+        reproduce: reproduce(args, &scenario, seed),
         handle: Some(handle.clone()),
         history: args.edn.is_some(),
         ..RunOptions::default()
@@ -129,7 +135,7 @@ pub fn run(args: &RunArgs) -> u8 {
     };
     let marked = args.keep_disks.as_ref().map_or(Ok(()), |dir| files::mark_disks(dir, &mark));
     let written = marked.and_then(|()| film::write(args, &scenario, &file.text, &overrides, &outcome));
-    if let Err(error) = written.and_then(|()| write_files(args, &file.text, overrides, &outcome)) {
+    if let Err(error) = written.and_then(|()| write_files(args, &scenario, &file.text, overrides, &outcome)) {
         return refuse(&error);
     }
     publish_report(args, &file.path, &outcome.report)
@@ -150,11 +156,27 @@ fn publish_report(args: &RunArgs, path: &Path, report: &RunReport) -> u8 {
 /// Runs the scenario and adds explanations of any violations to the report.
 fn run_and_explain(args: &RunArgs, scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
     let mut outcome = runner::run(scenario, options)?;
-    if outcome.report.verdict != Verdict::Interrupted {
+    if args.check_determinism && outcome.report.verdict != Verdict::Interrupted {
+        check_determinism(scenario, options, &mut outcome)?;
+    }
+    if !matches!(outcome.report.verdict, Verdict::Interrupted | Verdict::Nondeterministic) {
         let (findings, report) = (&outcome.findings, &mut outcome.report);
         explain::explain(scenario, options, findings, report, args.verify_remedy)?;
     }
     Ok(outcome)
+}
+
+/// Runs the seed again, and changes the verdict if the two runs differ.
+fn check_determinism(scenario: &Scenario, options: &RunOptions, first: &mut Outcome) -> Result<(), RunError> {
+    let again =
+        RunOptions { trace: true, handle: options.handle.clone(), ..RunOptions::of_seed(options.seed) };
+    let second = runner::run(scenario, &again)?;
+    if second.report.verdict == Verdict::Interrupted {
+        (first.report.verdict, first.report.reason) = (Verdict::Interrupted, None);
+    } else if let Some(difference) = runner::determinism::first_difference(first, &second) {
+        (first.report.verdict, first.report.reason) = (Verdict::Nondeterministic, Some(difference));
+    }
+    Ok(())
 }
 
 /// Validates the output paths before the run starts.
@@ -175,9 +197,13 @@ fn check_output_paths(args: &RunArgs, mark: &str) -> Result<(), String> {
 }
 
 /// Returns the command that reproduces a run.
-fn reproduce(args: &RunArgs, seed: u64) -> String {
+fn reproduce(args: &RunArgs, scenario: &Scenario, seed: u64) -> String {
     let mut line = format!("highwater run {} --seed {seed}", shell_quote_path(&args.scenario));
     line += &source::arguments(args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants);
+    line += scenario.allow_flag();
+    if args.check_determinism {
+        line.push_str(" --check-determinism");
+    }
     if args.live.live {
         line.push_str(" --live");
     }
@@ -198,7 +224,13 @@ fn announce(scenario: &Scenario, seed: u64) {
     out::plain(&page);
 }
 
-fn write_files(args: &RunArgs, text: &str, overrides: Vec<String>, outcome: &Outcome) -> Result<(), String> {
+fn write_files(
+    args: &RunArgs,
+    scenario: &Scenario,
+    text: &str,
+    overrides: Vec<String>,
+    outcome: &Outcome,
+) -> Result<(), String> {
     let fail = |path: &PathBuf| {
         let path = path.display().to_string();
         move |e: std::io::Error| format!("error: {path} cannot be written: {e}")
@@ -207,6 +239,7 @@ fn write_files(args: &RunArgs, text: &str, overrides: Vec<String>, outcome: &Out
         let record = record::Record {
             build: record::build(),
             path: args.scenario.display().to_string(),
+            dir: scenario.program_host.as_ref().map(|host| host.working_dir.display().to_string()),
             text: text.to_owned(),
             variant: args.variant.clone(),
             overrides,

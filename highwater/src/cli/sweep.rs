@@ -113,7 +113,7 @@ pub fn sweep(args: &SweepArgs) -> u8 {
         return refuse(&error);
     }
     let scenario_file = match load_file(&args.scenario) {
-        Ok(scenario_file) => scenario_file,
+        Ok(scenario_file) => args.changes.programs.grant(scenario_file),
         Err(error) => return args.ci.report_invalid(&args.scenario, &error, json_on_stdout(args)),
     };
     let plan = match build_plan(args, &scenario_file) {

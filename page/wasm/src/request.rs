@@ -137,6 +137,10 @@ fn film(request: &Request) -> Result<String, RequestError> {
     let options =
         RunOptions { film: true, reproduce: reproduce(request), ..RunOptions::of_seed(request.seed) };
     let drawn = runner::drawn(&scenario, &options)?;
+    if let Err(refusal) = drawn.check_programs_allowed() {
+        let remedy = "A browser cannot run programs: use `highwater run` with --allow-programs.";
+        return Err(RequestError::plain(format!("{refusal}\n{remedy}")));
+    }
     codec::check(&drawn, &request.text, &file.path)?;
     let mut outcome = runner::run(&drawn, &options)?;
     if request.explain {

@@ -42,7 +42,10 @@ impl<'a> Trials<'a> {
         findings: &'a [Finding],
         unlimited: bool,
     ) -> Trials<'a> {
-        let remaining = if unlimited { f64::INFINITY } else { TOTAL_BUDGET_RATIO * report.virtual_seconds };
+        // A virtual second of a program costs hundreds of times as much as one of the cluster.
+        let ratio =
+            if scenario.programs().next().is_some() { TRIAL_BUDGET_RATIO } else { TOTAL_BUDGET_RATIO };
+        let remaining = if unlimited { f64::INFINITY } else { ratio * report.virtual_seconds };
         let group = |client: &Client| match &client.kind {
             ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } => {
                 Some((client.name.clone(), group.clone()))

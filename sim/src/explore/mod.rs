@@ -185,6 +185,7 @@ mod tests {
                 ClientKind::Transactional { .. } => "transactional",
                 ClientKind::Admin { .. } => "admin",
                 ClientKind::Hostile { .. } => "hostile",
+                ClientKind::Program(_) => "program",
             }));
             settings.extend(scenario.cluster.config.into_keys());
             settings.extend(scenario.topics.into_iter().flat_map(|topic| topic.config.into_keys()));

@@ -6,6 +6,7 @@ use super::fact::Fact;
 use super::format;
 use super::table::{Table, column};
 use super::{Fate, Film, Message};
+use crate::scenario::program::Sink;
 use crate::scenario::{Client, ClientKind, Scenario};
 use crate::world::SimTime;
 
@@ -219,6 +220,13 @@ fn client(client: &Client) -> format::Client<'_> {
         }
         ClientKind::Admin { .. } => ("admin", None, Vec::new()),
         ClientKind::Hostile { .. } => ("hostile", None, Vec::new()),
+        ClientKind::Program(program) => {
+            let topics = program.delivery.iter().flat_map(|delivery| {
+                let to = if let Sink::Topic(topic) = &delivery.to { Some(topic) } else { None };
+                delivery.from.iter().chain(to)
+            });
+            ("program", None, topics.cloned().collect())
+        }
     };
     format::Client { name: &client.name, kind, processes: client.processes(), group, topics }
 }

@@ -27,7 +27,7 @@ use crate::world::net::is_localhost;
 use crate::world::rng::derive;
 use crate::world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
-    ProcSpec, ProcessFactory, VerbError, World, WorldSpec,
+    ProcSpec, ProcessFactory, ProgramSpec, VerbError, World, WorldSpec,
 };
 
 /// The reason why a scenario's node cannot be set up.
@@ -197,6 +197,15 @@ pub fn process_factory(
         ClientKind::Hostile { rate, count, targets, sends } => {
             ProcessFactory::Machine(hostile_factory(scenario, *rate, *count, targets, sends))
         }
+        ClientKind::Program(program) => {
+            let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
+            ProcessFactory::Program(Arc::new(ProgramSpec {
+                program: (**program).clone(),
+                instance: index as u32 + 1,
+                host: scenario.program_host.clone().expect("a run begins only if its programs are allowed"),
+                brokers: bootstrap(scenario),
+            }))
+        }
         _ => ProcessFactory::Client(client_factory(scenario, client, process, first)),
     }
 }
@@ -246,7 +255,9 @@ fn client_factory(scenario: &Scenario, client: &Client, process: &str, first: (u
                 Ok(Process::Admin(Box::new(created)))
             })
         }
-        ClientKind::Hostile { .. } => unreachable!("a hostile client is built by hostile_factory"),
+        ClientKind::Hostile { .. } | ClientKind::Program(_) => {
+            unreachable!("process_factory builds these kinds")
+        }
     }
 }
 

@@ -15,6 +15,8 @@ pub enum Capability {
     /// A quorum that is formatted with its initial voters (KIP-853).
     DynamicQuorum,
     HostileClients,
+    /// Clients of the kind `program`.
+    Programs,
     Cut,
     Jam,
     ConnectionReset,
@@ -98,6 +100,9 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     }
     for client in scenario.clients.iter().filter(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
         check.require(Capability::HostileClients, Origin::File, &client.name)?;
+    }
+    for (client, _) in scenario.programs() {
+        check.require(Capability::Programs, Origin::File, &client.name)?;
     }
     scenario.steps.iter().try_for_each(|step| check.step(step))?;
     scenario.finally.expect.iter().try_for_each(|expect| check.expectation(expect, Origin::Finally))

@@ -3,6 +3,9 @@
 //! An [`Environment`] provides time, processes, network faults and events. Its [`ClusterProbe`] answers questions about
 //! the cluster without changing it. Neither interprets steps: that is the job of [`ScenarioRunner`].
 
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
 use bytes::Bytes;
 
 use super::capabilities::{Capabilities, Unsupported};
@@ -37,7 +40,8 @@ pub trait Environment: Capabilities {
     /// Lets time pass until `done` returns true or `deadline` is reached, and returns the last result of `done`.
     ///
     /// `done` is called at the beginning, at the deadline, and whenever one of `inputs` may have changed. Fails if the
-    /// run is interrupted, exceeds its time limit, or an assertion fails in a process.
+    /// run is interrupted, exceeds its time limit, or an assertion fails in a process. Steps use
+    /// [`ScenarioRunner::advance`], which also restarts clients.
     fn advance(
         &mut self,
         runner: &mut ScenarioRunner,
@@ -64,6 +68,15 @@ pub trait Environment: Capabilities {
         proc: ProcId,
         action: ProcessAction,
     ) -> impl Future<Output = Result<(), EnvironmentError>>;
+
+    /// Starts a process without suspending, for a restart in the middle of a wait. The default suits an environment whose
+    /// operations block the thread.
+    fn start_now(&mut self, proc: ProcId) -> Result<(), EnvironmentError> {
+        match pin!(self.control(proc, ProcessAction::Start)).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(result) => result,
+            Poll::Pending => panic!("a blocking environment never suspends"),
+        }
+    }
 
     fn write_stdin(&mut self, proc: ProcId, bytes: Bytes) -> Result<(), EnvironmentError>;
 

@@ -178,7 +178,7 @@ impl<'a> ExpectationPoller<'a> {
     ) -> Result<bool, RunFailure> {
         let deadline = env.now() + Nanos(timeout.0);
         self.deadline = deadline.0;
-        env.advance(runner, deadline, &inputs_of(self.expect), |runner, probe| {
+        runner.advance(env, deadline, &inputs_of(self.expect), |runner, probe| {
             self.holds(runner, probe) == wanted
         })
     }

@@ -68,6 +68,7 @@ impl From<WorldError> for RunFailure {
         match error {
             WorldError::Livelock { .. } => RunFailure::Liveness(error.to_string()),
             WorldError::Assertion { .. } => RunFailure::Crash(error.to_string()),
+            WorldError::Program { .. } => RunFailure::expectation(error),
         }
     }
 }

@@ -83,7 +83,10 @@ impl ScenarioRunner {
         env: &mut E,
         selects: impl Fn(&ClientKind) -> bool,
     ) -> Result<(), RunFailure> {
-        let clients = self.scenario.clients.iter().filter(|client| selects(&client.kind));
+        let scenario = self.scenario.clone();
+        let clients = scenario.clients.iter().filter(|client| selects(&client.kind));
+        env.deliver_events(self);
+        clients.clone().for_each(|client| self.cancel_restarts(client));
         let procs =
             clients.flat_map(|client| client.processes()).filter_map(|name| env.probe().process(&name));
         let procs: Vec<ProcId> = procs.filter(|proc| env.probe().is_alive(*proc)).collect();
@@ -126,7 +129,7 @@ impl ScenarioRunner {
         }
         let within = self.scenario.finally.within;
         let (deadline, inputs) = (env.now() + Nanos(within.0), ConditionInputs::metadata());
-        if !env.advance(self, deadline, &inputs, |runner, probe| probe.pending(runner).is_empty())? {
+        if !self.advance(env, deadline, &inputs, |runner, probe| probe.pending(runner).is_empty())? {
             return Err(RunFailure::not_recovered(within));
         }
         self.await_consumers(env)
@@ -136,7 +139,7 @@ impl ScenarioRunner {
     fn await_consumers<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let deadline = env.now() + Nanos(self.scenario.finally.within.0);
         let inputs = ConditionInputs::consumption(&self.scenario);
-        env.advance(self, deadline, &inputs, |runner, probe| {
+        self.advance(env, deadline, &inputs, |runner, probe| {
             probe.consumers_caught_up(runner) && !runner.has_open_transactions(probe)
         })?;
         Ok(())

@@ -10,6 +10,7 @@ pub mod capabilities;
 pub mod chaos;
 pub mod command;
 pub mod damage;
+pub mod determinism;
 pub mod environment;
 pub mod evaluate;
 mod expectation;
@@ -26,8 +27,10 @@ pub mod logs;
 pub mod narrator;
 mod network_faults;
 pub mod observer;
+pub mod program_health;
 mod progress;
 mod report;
+pub mod restart;
 mod scenario_runner;
 pub mod script;
 pub mod session_log;
@@ -48,8 +51,9 @@ use crate::checkers::suite::Finding;
 use crate::diagnostic::Diagnostic;
 use crate::film::Film;
 use crate::runner::observer::recording::Recording;
+use crate::scenario::program::ProgramsNotAllowed;
 use crate::scenario::{Duration, Scenario};
-use crate::world::{self, DigestTrail, Runtime, SimTime, World};
+use crate::world::{self, DigestTrail, ProgramError, Runtime, SimTime, World, WorldError};
 use build::BuildError;
 pub use failure::{RunFailure, StepFailure};
 use handle::Handle;
@@ -103,8 +107,10 @@ pub struct Outcome {
     pub report: RunReport,
     /// The final digest and its intermediate values.
     pub trail: DigestTrail,
-    /// One line for each item of the digest, if [`RunOptions::trace`] is set.
+    /// One line for each item of the digest and each system call of a program, if [`RunOptions::trace`] is set.
     pub trace: Vec<String>,
+    /// The indexes of the system calls in `trace`, in ascending order.
+    pub traced_calls: Vec<usize>,
     /// The clients' history as EDN, if [`RunOptions::history`] is set.
     pub edn: Option<String>,
     /// The time at which each send was acknowledged, in seconds, if [`RunOptions::history`] is set.
@@ -133,6 +139,11 @@ pub enum RunError {
     InvalidDraw { seed: u64, problem: Diagnostic },
     #[error(transparent)]
     Build(#[from] BuildError),
+    #[error("{0}\n  = help: if you trust them, add --allow-programs")]
+    NotAllowed(#[from] ProgramsNotAllowed),
+    /// A program cannot run on this machine, with any seed.
+    #[error("{name}: {error}")]
+    Program { name: String, error: ProgramError },
     /// The disks could not be written to [`RunOptions::keep_disks`].
     #[error("{}: {error}", dir.display())]
     KeepDisks { dir: PathBuf, error: std::io::Error },
@@ -146,6 +157,7 @@ pub enum RunError {
 /// Runs share no state, so several threads may call this at once.
 pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunError> {
     let mut scenario = drawn(scenario, options)?;
+    scenario.check_programs_allowed()?;
     scenario.limit = options.time_limit.map_or(scenario.limit, |limit| limit.min(scenario.limit));
     let scenario = Arc::new(scenario);
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
@@ -165,6 +177,11 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         let result = runner.run_to_end(stage, script).await;
         (runner, result)
     })?;
+    if let Some(WorldError::Program { name, error }) = world.failure()
+        && error.prevents_start()
+    {
+        return Err(RunError::Program { name: name.clone(), error: error.clone() });
+    }
     if let Some(dir) = &options.keep_disks {
         keep_disks(&world, &scenario, dir)
             .map_err(|error| RunError::KeepDisks { dir: dir.clone(), error })?;
@@ -180,10 +197,12 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         wall_seconds: elapsed(),
         ..runner.report(&world, &result, &options.reproduce)
     };
+    let (trace, traced_calls) = trace_lines(&mut world);
     Ok(Outcome {
         report,
         trail,
-        trace: if options.trace { trace_lines(&mut world) } else { Vec::new() },
+        trace,
+        traced_calls,
         origin: runner.observer.origin,
         findings: runner.observer.checkers.findings.clone(),
         waits: if is_stuck { liveness::pending(&runner, &world) } else { Vec::new() },
@@ -230,8 +249,19 @@ fn keep_disks(world: &World, scenario: &Scenario, dir: &Path) -> std::io::Result
     Ok(())
 }
 
-fn trace_lines(world: &mut World) -> Vec<String> {
-    let items = world.take_trace();
+/// Merges the items of the digest with the system calls of programs. Also returns the indexes of the calls.
+fn trace_lines(world: &mut World) -> (Vec<String>, Vec<usize>) {
+    let mut items = world.take_trace().into_iter().peekable();
+    let calls = world.take_traced_calls();
     let name = |proc: u32| world.procs().nth(proc as usize).map_or("world", |proc| world.name(proc));
-    items.iter().map(|item| item.line(name(item.proc))).collect()
+    let (mut lines, mut indexes) = (Vec::new(), Vec::new());
+    for call in calls {
+        while let Some(item) = items.next_if(|item| item.number <= call.after_item) {
+            lines.push(item.line(name(item.proc)));
+        }
+        indexes.push(lines.len());
+        lines.push(format!("{} {}", world.name(call.proc), call.text));
+    }
+    lines.extend(items.map(|item| item.line(name(item.proc))));
+    (lines, indexes)
 }

@@ -67,8 +67,10 @@ impl ScenarioRunner {
         let scenario = &self.scenario;
         let is_exempt = |client: &Client| {
             let allows = |expect: &Expect| allows_no_progress(expect, client);
-            matches!(client.kind, ClientKind::Hostile { .. } | ClientKind::Admin { .. })
-                || any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Expect(expect) if allows(expect)))
+            matches!(
+                client.kind,
+                ClientKind::Hostile { .. } | ClientKind::Admin { .. } | ClientKind::Program(_)
+            ) || any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Expect(expect) if allows(expect)))
                 || scenario.finally.expect.iter().any(allows)
         };
         let clients = scenario.clients.iter().filter(move |client| !is_exempt(client));

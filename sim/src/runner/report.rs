@@ -52,7 +52,13 @@ impl ScenarioRunner {
             timeline: self.observer.timeline.entries.clone(),
             partitions: self.partition_reports(&view),
             coverage: self.observer.coverage.report(&scenario.sometimes),
-            warnings: scenario.warnings.iter().chain(&self.chaos_warnings).cloned().collect(),
+            warnings: scenario
+                .warnings
+                .iter()
+                .chain(&self.chaos_warnings)
+                .cloned()
+                .chain(self.observer.programs.warnings())
+                .collect(),
             reproduce: reproduce.to_owned(),
             schedule: self.schedule.iter().map(Scheduled::report).collect(),
         }
@@ -229,6 +235,9 @@ pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
         for (key, value) in &client.config {
             options.insert(format!("{}.{key}", client.name), value.clone());
         }
+    }
+    for (client, program) in scenario.programs() {
+        options.insert(format!("{}.command", client.name), program.command_line());
     }
     options
 }

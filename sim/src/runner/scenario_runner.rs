@@ -182,7 +182,17 @@ impl ScenarioRunner {
                 Err(failure) => return Err(failure),
             }
         }
-        match self.finish(env).await {
+        let finished = self.finish(env).await;
+        // A program that has not worked explains the findings and the failures of the last phase.
+        let problem = self.observer.programs.final_problem(env.simulator().is_some());
+        match problem.filter(|_| !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_)))) {
+            Some(problem) => Err(RunFailure::expectation(problem)),
+            None => self.tolerate(finished),
+        }
+    }
+
+    fn tolerate(&self, finished: Result<(), RunFailure>) -> Result<(), RunFailure> {
+        match finished {
             Err(RunFailure::Expectation(_)) if self.ignore_failed_expectations => Ok(()),
             result => result,
         }
@@ -276,7 +286,8 @@ impl ScenarioRunner {
         timeout: u64,
         done: impl FnMut(&ScenarioRunner, &E::Probe) -> bool,
     ) -> Result<bool, RunFailure> {
-        env.advance(self, env.now() + Nanos(timeout), &ConditionInputs::default(), done)
+        let deadline = env.now() + Nanos(timeout);
+        self.advance(env, deadline, &ConditionInputs::default(), done)
     }
 
     /// Publishes the run's progress to its [`Handle`], and fails if a stop was requested.

@@ -77,6 +77,10 @@ impl Environment for Simulation {
         Ok(())
     }
 
+    fn start_now(&mut self, proc: ProcId) -> Result<(), EnvironmentError> {
+        Ok(self.restart(proc)?)
+    }
+
     fn write_stdin(&mut self, proc: ProcId, bytes: Bytes) -> Result<(), EnvironmentError> {
         Ok(self.world_mut().stdin(proc, bytes)?)
     }

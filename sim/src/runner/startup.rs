@@ -15,6 +15,7 @@ impl ScenarioRunner {
     /// Starts the nodes, creates the topics, waits for their full ISR, and starts the clients.
     pub async fn begin<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
+        scenario.check_programs_allowed().map_err(RunFailure::expectation)?;
         capabilities::check(&scenario, env).map_err(RunFailure::expectation)?;
         for node in &scenario.cluster.nodes {
             let proc = env.probe().process(&node.name).expect("an environment has a process for each node");

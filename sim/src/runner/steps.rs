@@ -114,6 +114,10 @@ impl ScenarioRunner {
         for name in self.resolve_step(env.probe(), step, "start", targets, report)? {
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
+            // The timing of a restart is not the scenario's to know.
+            if alive && self.observer.restarts.applies_to(&name) {
+                continue;
+            }
             if let Some(client) = client.filter(|_| !alive) {
                 self.prepare_client(env, client, &name);
             }
@@ -160,6 +164,9 @@ impl ScenarioRunner {
         let mut procs = Vec::new();
         for name in names {
             let proc = process_named(env.probe(), name)?;
+            if action == ProcessAction::Stop {
+                self.observer.restarts.cancel(name);
+            }
             if !self.has_failed(name, env.probe().process_state(proc)) {
                 let result = env.control(proc, action).await;
                 result.map_err(|error| RunFailure::in_verb(step.verb.word(), error))?;
@@ -169,11 +176,13 @@ impl ScenarioRunner {
         Ok(procs)
     }
 
-    /// Returns whether a process has ended with an error of its own. The timeline shows that, and a later step that
-    /// would have ended or paused the process has no effect.
+    /// Returns whether a process has ended with an error of its own, waits for its restart, or is a program that is down.
+    /// The timeline shows that, and a later step that would have ended or paused the process has no effect.
     fn has_failed(&self, name: &str, state: ProcState) -> bool {
         match state {
             ProcState::Halted => true,
+            ProcState::Down if self.observer.restarts.applies_to(name) => true,
+            ProcState::Down if self.observer.programs.contains(name) => true,
             ProcState::Down => self.observer.stats(name).is_some_and(|stats| stats.fatal_error.is_some()),
             _ => false,
         }

@@ -1,9 +1,11 @@
 //! Loads a scenario file, validates it with all its variants, and applies overrides.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::program::ProgramHost;
 use super::tree::{self, Tree};
 use super::{Scenario, build, format, nearest, settings, swarm};
 use crate::diagnostic::Diagnostic;
@@ -23,6 +25,8 @@ pub struct ScenarioFile {
     root: Tree,
     /// Names of the variants, in file order.
     pub variants: Vec<String>,
+    /// The permission to run programs, which every scenario of this file inherits. Loading leaves it unset.
+    pub program_host: Option<Arc<ProgramHost>>,
 }
 
 /// An error in loading a scenario, formatted for display.
@@ -81,7 +85,8 @@ pub fn parse(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
     format::SCENARIO.check(&root).map_err(invalid)?;
     let variants: Vec<String> =
         root.field("variants").map_or_else(Vec::new, |v| v.entries().iter().map(|e| e.key.clone()).collect());
-    let file = ScenarioFile { name, path: path.to_owned(), text: text.clone(), root, variants };
+    let file =
+        ScenarioFile { name, path: path.to_owned(), text: text.clone(), root, variants, program_host: None };
     file.build(None).map_err(invalid)?;
     for variant in &file.variants {
         file.build(Some(variant)).map_err(invalid)?;
@@ -90,6 +95,13 @@ pub fn parse(path: &Path, text: String) -> Result<ScenarioFile, LoadError> {
 }
 
 impl ScenarioFile {
+    /// Returns the folder of the file. It is the current directory for a pipe or a built-in scenario.
+    pub fn dir(&self) -> PathBuf {
+        let is_file = self.path.is_file() && !self.path.starts_with("/dev");
+        let parent = self.path.parent().filter(|parent| is_file && !parent.as_os_str().is_empty());
+        parent.unwrap_or(Path::new(".")).to_owned()
+    }
+
     /// Returns the scenario with a variant applied, or the base scenario for `None`. Fails if the variant is
     /// unknown.
     pub fn variant(&self, name: Option<&str>) -> Result<Scenario, LoadError> {
@@ -219,6 +231,7 @@ impl ScenarioFile {
         if let Some(about) = self.about_of(variant) {
             scenario.about = Some(about);
         }
+        scenario.program_host.clone_from(&self.program_host);
         settings::check_combined(root, &scenario)?;
         super::limits::check(root, &scenario)?;
         scenario.swarm = swarm::swarm(root, &scenario, &self.text, &self.variants)?;

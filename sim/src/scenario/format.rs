@@ -160,14 +160,20 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("transactional", TRANSACTIONAL, "Reads one topic and writes to another, in transactions."),
         opt("admin", ADMIN, "Runs a command repeatedly."),
         opt("hostile", HOSTILE, "Sends invalid requests."),
+        opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
     ],
 });
 
 /// Keys that select the kind of a client.
-pub const CLIENT_KINDS: [&str; 5] = ["producer", "consumer", "transactional", "admin", "hostile"];
+pub const CLIENT_KINDS: [&str; 6] = ["producer", "consumer", "transactional", "admin", "hostile", "program"];
 
 /// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
-pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 2] = [
+pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 3] = [
+    (
+        ObjectId::Program,
+        "config",
+        "a program configures its own Kafka client: pass settings in \"env\" or \"command\"",
+    ),
     (ObjectId::Producer, "rack", "Kafka's producers have no rack: client.rack is a setting of consumers"),
     (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
 ];
@@ -187,6 +193,13 @@ const COMMON: [Field; 4] = [
     opt("rack", Schema::Text, "The rack of the client (client.rack)."),
 ];
 
+const RESTART: Field = opt(
+    "restart",
+    Schema::Duration,
+    "The delay after which a process is started again if it was killed or has failed, but not after stop or exit \
+     code 0. Default: it stays down.",
+);
+
 const PRODUCER: Schema = Schema::Object(&Object {
     id: ObjectId::Producer,
     name: "a producer",
@@ -195,6 +208,7 @@ const PRODUCER: Schema = Schema::Object(&Object {
         COMMON[0],
         COMMON[1],
         COMMON[2],
+        RESTART,
         req("topic", Schema::Text, "The topic to send to."),
         opt("rate", Schema::Rate, "Messages per second, minute or hour. Default: 10/s."),
         opt(
@@ -220,6 +234,7 @@ const CONSUMER: Schema = Schema::Object(&Object {
         COMMON[0],
         COMMON[1],
         COMMON[2],
+        RESTART,
         COMMON[3],
         opt("topics", NAMES, "Topics to read as a member of group."),
         opt(
@@ -260,6 +275,7 @@ const TRANSACTIONAL: Schema = Schema::Object(&Object {
         COMMON[0],
         COMMON[1],
         COMMON[2],
+        RESTART,
         COMMON[3],
         req("from", Schema::Text, "The topic to read."),
         req("to", Schema::Text, "The topic to write to."),
@@ -282,6 +298,7 @@ const ADMIN: Schema = Schema::Object(&Object {
         COMMON[0],
         COMMON[1],
         COMMON[2],
+        RESTART,
         req("every", Schema::DurationRange, "The pause between two runs of the command."),
         req("command", Schema::Text, "A kafka-* command line."),
     ],
@@ -294,6 +311,7 @@ const HOSTILE: Schema = Schema::Object(&Object {
     fields: &[
         COMMON[1],
         COMMON[2],
+        RESTART,
         opt("rate", Schema::Rate, "Frames per second, minute or hour. Default: 20/s."),
         opt(
             "count",
@@ -312,6 +330,54 @@ const HOSTILE: Schema = Schema::Object(&Object {
             "sends",
             Schema::List(&Schema::Words(&Attack::WORDS)),
             "The kinds of frames to send. Default: all kinds.",
+        ),
+    ],
+});
+
+const PROGRAM: Schema = Schema::Object(&Object {
+    id: ObjectId::Program,
+    name: "a program",
+    doc: "Runs an executable with any Kafka library. It finds the brokers in KAFKA_BOOTSTRAP_SERVERS or at \
+          localhost:9092.",
+    fields: &[
+        COMMON[1],
+        COMMON[2],
+        RESTART,
+        req("command", NAMES, "The executable and its arguments. No shell interprets them."),
+        opt(
+            "dir",
+            Schema::Text,
+            "The working directory, relative to the folder of this file. Default: that folder.",
+        ),
+        opt("env", CONFIG, "Environment variables."),
+        opt("delivery", DELIVERY, "The guarantee that the program must give."),
+    ],
+});
+
+const DELIVERY: Schema = Schema::Object(&Object {
+    id: ObjectId::Delivery,
+    name: "a delivery",
+    doc: "A result belongs to the input whose name it contains, such as shop-12.",
+    fields: &[
+        opt(
+            "from",
+            Schema::Text,
+            "The topic of the inputs. Default: none, for a program that only produces.",
+        ),
+        req(
+            "to",
+            Schema::Text,
+            "The topic of the results, or \"stdout\" if the program prints a line for each.",
+        ),
+        opt(
+            "guarantee",
+            Schema::Words(&["at_most_once", "at_least_once", "exactly_once"]),
+            "The number of results for each input. Default: \"at_least_once\".",
+        ),
+        opt(
+            "ordered",
+            Schema::Bool,
+            "If true, the results for each key must be in the order of their inputs. Default: false.",
         ),
     ],
 });

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::program::{Program, ProgramHost};
 use super::{Attack, Duration, DurationRange, Finally, Step, Swarm};
 use crate::mutants::Mutant;
 
@@ -37,6 +38,8 @@ pub struct Scenario {
     pub swarm: Option<Arc<Swarm>>,
     /// JSON pointer and value of everything that the seed drew.
     pub drawn: Vec<(String, String)>,
+    /// The permission to run programs. Without it, a scenario that has any is refused.
+    pub program_host: Option<Arc<ProgramHost>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -152,6 +155,8 @@ pub struct Client {
     pub config: SortedMap<String, String>,
     /// True if the client does not run until a step starts it.
     pub starts_later: bool,
+    /// The delay after which a process that was killed or has failed is started again.
+    pub restart: Option<Duration>,
     /// Number of processes.
     pub instances: u32,
     /// `client.rack`
@@ -269,6 +274,8 @@ pub enum ClientKind {
         /// Attacks to choose from; empty means all.
         sends: Vec<Attack>,
     },
+    /// Runs a user's executable.
+    Program(Box<Program>),
 }
 
 /// Start position of a consumer with manually assigned partitions.

@@ -116,6 +116,7 @@ impl Scenario {
         format::SCENARIO.check(&root)?;
         let scenario =
             build::scenario(&root, &swarm.name, &swarm.text, swarm.variant.as_deref(), &swarm.variants)?;
-        Ok(Scenario { about: swarm.about.clone().or(scenario.about), drawn, ..scenario })
+        let program_host = self.program_host.clone();
+        Ok(Scenario { about: swarm.about.clone().or(scenario.about), drawn, program_host, ..scenario })
     }
 }

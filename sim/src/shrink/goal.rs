@@ -187,7 +187,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::shrink::reduce::attempt;
+    use crate::shrink::reduce::{Target, attempt};
 
     #[test]
     fn assertion_messages_are_compared_without_numbers() {
@@ -215,7 +215,7 @@ mod tests {
     /// Returns a run with this outcome.
     fn ended(verdict: Verdict, reason: &str, waits: &[&str]) -> CandidateRun {
         let file = json!({ "title": "t", "cluster": { "brokers": 1, "controllers": 1 }, "steps": [{ "wait": "1ms" }] });
-        let mut tried = attempt(&file, 1, None).unwrap();
+        let mut tried = attempt(&file, &Target::of_seed(1), None).unwrap();
         (tried.report.verdict, tried.report.reason) = (verdict, Some(reason.to_owned()));
         tried.waits = waits.iter().map(|text| (*text).to_owned()).collect();
         tried

@@ -17,4 +17,4 @@ pub mod reduce;
 pub mod write;
 
 pub use goal::{CandidateRun, Goal};
-pub use reduce::{Limits, Progress, Shrunk, shrink};
+pub use reduce::{Limits, Progress, Shrunk, Target, shrink};

@@ -1,6 +1,7 @@
 //! The reduction loop, which tries ever smaller scenarios.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use rayon::prelude::*;
 use reports::{RunReport, Verdict};
@@ -11,8 +12,23 @@ use super::fixed_steps::{FixedSteps, format_duration};
 use super::goal::{CandidateRun, Goal};
 use super::parts;
 use crate::runner::{self, RunError, RunOptions};
+use crate::scenario::program::ProgramHost;
 use crate::scenario::{self, Duration, LoadError, VerbKind};
 use crate::sweep::pool::interrupted;
+
+/// The inputs that all candidates share.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub seed: u64,
+    pub program_host: Option<Arc<ProgramHost>>,
+}
+
+impl Target {
+    /// Returns the target for a scenario without programs.
+    pub fn of_seed(seed: u64) -> Target {
+        Target { seed, program_host: None }
+    }
+}
 
 /// The resources that shrinking may use.
 #[derive(Clone, Copy, Debug)]
@@ -62,13 +78,18 @@ pub enum AttemptError {
 }
 
 /// Runs a scenario file. Returns an error if it cannot be run.
-pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<CandidateRun, AttemptError> {
-    let file = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
+pub fn attempt(
+    document: &Value,
+    target: &Target,
+    limit: Option<Duration>,
+) -> Result<CandidateRun, AttemptError> {
+    let mut file = scenario::parse("shrunk.json".as_ref(), document.to_string())?;
+    file.program_host.clone_from(&target.program_host);
     let mut scenario = file.variant(None)?;
     if let Some(limit) = limit {
         scenario.limit = scenario.limit.min(limit);
     }
-    let options = RunOptions::of_seed(seed);
+    let options = RunOptions::of_seed(target.seed);
     let outcome = runner::run(&scenario, &options)?;
     Ok(outcome.into())
 }
@@ -78,7 +99,7 @@ pub fn attempt(document: &Value, seed: u64, limit: Option<Duration>) -> Result<C
 pub fn shrink(
     document: &Value,
     report: RunReport,
-    seed: u64,
+    target: &Target,
     goal: &Goal,
     limits: Limits,
     on_progress: &mut dyn FnMut(&Progress),
@@ -86,9 +107,9 @@ pub fn shrink(
     let limit = Duration(((report.virtual_seconds * 1.5 + 120.0) * 1e9) as u64);
     let pool = crate::sweep::pool::threads(limits.jobs).ok()?;
     let limit = Duration(limit.0 + liveness_deadline(&report));
-    let (best, report) = initial_schedule(document, &report, seed, goal, limit)?;
+    let (best, report) = initial_schedule(document, &report, target, goal, limit)?;
     let reproduces =
-        |schedule: &FixedSteps| run_if_reproduces(&schedule.document(), seed, limit, goal).is_some();
+        |schedule: &FixedSteps| run_if_reproduces(&schedule.document(), target, limit, goal).is_some();
     let needs_faults = goal
         .cause
         .is_some()
@@ -98,7 +119,7 @@ pub fn shrink(
     let elapsed = runner::stopwatch();
     let mut reducer = Reducer {
         goal,
-        seed,
+        target,
         limit,
         needs_faults,
         pool,
@@ -123,8 +144,8 @@ fn liveness_deadline(report: &RunReport) -> u64 {
 }
 
 /// Runs a scenario file, and returns the report if it reproduces the goal.
-fn run_if_reproduces(document: &Value, seed: u64, limit: Duration, goal: &Goal) -> Option<RunReport> {
-    let tried = attempt(document, seed, Some(limit)).ok()?;
+fn run_if_reproduces(document: &Value, target: &Target, limit: Duration, goal: &Goal) -> Option<RunReport> {
+    let tried = attempt(document, target, Some(limit)).ok()?;
     goal.is_reproduced_by(&tried).then_some(tried.report)
 }
 
@@ -134,7 +155,7 @@ fn run_if_reproduces(document: &Value, seed: u64, limit: Duration, goal: &Goal) 
 fn initial_schedule(
     document: &Value,
     report: &RunReport,
-    seed: u64,
+    target: &Target,
     goal: &Goal,
     limit: Duration,
 ) -> Option<(FixedSteps, RunReport)> {
@@ -146,7 +167,7 @@ fn initial_schedule(
     files.into_iter().find_map(|file| {
         [false, true].into_iter().find_map(|keep| {
             let schedule = FixedSteps::from_run(file, &report.steps, keep);
-            let report = run_if_reproduces(&schedule.document(), seed, limit, goal)?;
+            let report = run_if_reproduces(&schedule.document(), target, limit, goal)?;
             Some((schedule, report))
         })
     })
@@ -154,7 +175,7 @@ fn initial_schedule(
 
 struct Reducer<'a> {
     goal: &'a Goal,
-    seed: u64,
+    target: &'a Target,
     limit: Duration,
     /// True if the goal is not reached without faults. Candidates must keep that property, since an
     /// expectation that can never hold is a different failure.
@@ -231,11 +252,12 @@ impl Reducer<'_> {
             if batch.is_empty() || (self.out_of_time)() {
                 return None;
             }
-            let (seed, limit, goal, needs_faults) = (self.seed, self.limit, self.goal, self.needs_faults);
+            let (target, limit, goal, needs_faults) = (self.target, self.limit, self.goal, self.needs_faults);
             let run = |schedule: &FixedSteps, document: &Value| {
-                let report = run_if_reproduces(document, seed, limit, goal)?;
+                let report = run_if_reproduces(document, target, limit, goal)?;
                 let fails_without_faults = needs_faults
-                    && run_if_reproduces(&schedule.without_faults().document(), seed, limit, goal).is_some();
+                    && run_if_reproduces(&schedule.without_faults().document(), target, limit, goal)
+                        .is_some();
                 (!fails_without_faults).then_some(report)
             };
             let reports: Vec<Option<RunReport>> = self.pool.install(|| {

@@ -137,6 +137,7 @@ pub fn cases<E>(
                 arguments.push_str(&format!(" --set {}", shell_quote(set)));
             }
             arguments.push_str(extra_arguments);
+            arguments.push_str(scenario.allow_flag());
             let value = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
             let matrix = cell.iter().map(|(pointer, text)| (pointer.clone(), value(text))).collect();
             cases.push(Case { scenario: Arc::new(scenario), variant: variant.clone(), matrix, arguments });

@@ -29,6 +29,8 @@ pub enum SimEventKind {
     Node(Event),
     /// A domain event of a client.
     Client(ClientEvent),
+    /// An event of a user's program.
+    Program(ProgramEvent),
     /// Output of a client on standard output.
     Stdout(String),
     /// Output of a client on standard error.
@@ -49,7 +51,8 @@ pub enum SimEventKind {
     Clock(String),
 }
 
-/// An event of a user's program. Its printed lines are `Stdout` and `Stderr` events, one for each line.
+/// An event of a user's program. Its printed lines are `Stdout` and `Stderr` events, one for each line,
+/// with its `\n`.
 ///
 /// Requests and responses are those that the program itself wrote and was given, whatever an intercept did to them on
 /// the way. Frames have no size prefix. `conn` is unique within the incarnation.
@@ -68,6 +71,15 @@ pub enum ProgramEvent {
     /// A connection to a node has ended. Its open requests get no response.
     Closed {
         conn: ConnId,
+    },
+    /// The program has opened a port. Only the simulator observes this and the next two.
+    Listening {
+        port: u16,
+    },
+    ConnectedToProgram,
+    /// Nothing accepted a connection to this `host:port`.
+    Refused {
+        address: String,
     },
     Notice(supervisor::protocol::Notice),
 }

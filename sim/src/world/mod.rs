@@ -4,6 +4,7 @@
 //!   process that it concerns. A run is a pure function of the initial setup, the seed and the verbs, which
 //!   its [digest] verifies.
 //! - The world is a value: a clone can run independently, and produces the digest that the original would.
+//!   The exception is a world in which a user's [program] is running: cloning it panics.
 //! - [`run`] drives a world on its own thread, in one of two [`runtime`]s. With madsim, each process is a
 //!   madsim node, and kill, start and pause go through madsim. Without it, they are applied to the world
 //!   directly.
@@ -20,6 +21,7 @@ pub mod link;
 pub mod net;
 mod outputs;
 pub mod process;
+pub mod program;
 pub mod queue;
 pub mod rng;
 mod running_hash;
@@ -47,6 +49,7 @@ pub use process::{
     Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,
     ProcId, ProcSpec, ProcState, ProcessFactory, WorkCost,
 };
+pub use program::{ProgramError, ProgramSpec};
 pub use runtime::{Crash, Runtime, Simulation, run, run_in};
 pub use step::{Step, WorldError};
 pub use time::{Between, SimTime};
@@ -110,6 +113,8 @@ pub struct World {
     events: Vec<SimEvent>,
     /// Capture of all frames, if a film is being recorded.
     capture: Option<Box<FrameCapture>>,
+    /// The system calls of programs, if a trace is being recorded.
+    traced_calls: Option<Vec<program::TracedCall>>,
     events_wanted: bool,
     counts: Counts,
     steps_at_instant: u32,
@@ -140,6 +145,7 @@ impl World {
             traffic: Traffic::default(),
             events: Vec::new(),
             capture: None,
+            traced_calls: None,
             events_wanted: true,
             counts: Counts::default(),
             steps_at_instant: 0,
@@ -160,7 +166,7 @@ impl World {
         self.net.add_host(name);
         self.hosts.push(Host {
             name: name.into(),
-            address: format!("10.0.{}.{}", host / 250, host % 250 + 1),
+            address: program::address_of(host).to_string(),
             clock: Clock::default(),
             disk: SimDisk::new(self.spec.seed, name, self.spec.disk),
         });
@@ -338,6 +344,7 @@ impl World {
     /// Starts recording every digested item, to find the first event in which two runs differ.
     pub fn start_trace(&mut self) {
         self.digest.start_trace();
+        self.traced_calls.get_or_insert_default();
     }
 
     /// Takes the items recorded since the last call.
@@ -363,6 +370,11 @@ impl World {
             proc.out.events_wanted = wanted;
             proc.client_out.events_wanted = wanted;
         }
+    }
+
+    /// Returns the failure that has stopped the world.
+    pub fn failure(&self) -> Option<&WorldError> {
+        self.failure.as_ref()
     }
 
     /// Returns true if there are events that have not been taken.

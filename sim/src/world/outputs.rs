@@ -113,7 +113,7 @@ impl World {
 
     #[cold]
     #[inline(never)]
-    fn close(&mut self, p: u32, conn: ConnId, reason: &str) {
+    pub(super) fn close(&mut self, p: u32, conn: ConnId, reason: &str) {
         self.digest.text(ItemKind::Close, self.now, p, conn.0, reason);
         self.procs[p as usize].inbox.retain(|item| item.conn() != Some(conn));
         self.net.close(&mut self.queue, self.now, p, conn);
@@ -141,7 +141,7 @@ impl World {
 
     #[cold]
     #[inline(never)]
-    fn exit(&mut self, p: u32, code: i32) {
+    pub(super) fn exit(&mut self, p: u32, code: i32) {
         self.digest.item(ItemKind::Exit, self.now, p, 0, code as u64);
         self.procs[p as usize].exit_code = Some(code);
         self.end_process(p, ProcState::Down, ExitKind::Exit);

@@ -14,6 +14,7 @@ use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos, Now};
 
 use super::net::EndRef;
+use super::program::{ProgramSlot, ProgramSpec, QueuedInput, StateDir};
 use super::time::{Between, SimTime};
 
 /// Identifies a process in a world.
@@ -141,6 +142,8 @@ pub enum ProcessFactory {
     Client(ClientFactory),
     /// A state machine of the test harness.
     Machine(MachineFactory),
+    /// A user's executable.
+    Program(Arc<ProgramSpec>),
 }
 
 /// Specification of a process.
@@ -189,6 +192,7 @@ pub(super) enum Slot {
     Client(Box<client::Process>),
     /// A state machine of the test harness.
     Machine(Box<dyn Machine>),
+    Program(Box<ProgramSlot>),
 }
 
 impl Clone for Slot {
@@ -198,6 +202,7 @@ impl Clone for Slot {
             Slot::Node(node) => Slot::Node(node.clone()),
             Slot::Client(process) => Slot::Client(process.clone()),
             Slot::Machine(machine) => Slot::Machine(machine.box_clone()),
+            Slot::Program(_) => panic!("a world with a running program cannot be cloned; run its seed again"),
         }
     }
 }
@@ -206,7 +211,8 @@ impl Slot {
     /// Returns the open ports, each with its listener and its frame size limit.
     pub(super) fn listeners(&self) -> Vec<(u16, Listener, i32)> {
         match self {
-            Slot::Empty | Slot::Client(_) => Vec::new(),
+            // A program registers each port when it opens it.
+            Slot::Empty | Slot::Client(_) | Slot::Program(_) => Vec::new(),
             Slot::Node(node) => {
                 let limit = |listener| i32::try_from(node.frame_limit(listener)).unwrap_or(i32::MAX);
                 node.listeners()
@@ -228,7 +234,7 @@ impl Slot {
             Slot::Node(node) => node
                 .listeners()
                 .fold(1, |fingerprint, (_, spec)| fingerprint << 16 | u64::from(spec.endpoint.port)),
-            Slot::Empty | Slot::Client(_) | Slot::Machine(_) => 0,
+            Slot::Empty | Slot::Client(_) | Slot::Machine(_) | Slot::Program(_) => 0,
         }
     }
 
@@ -236,7 +242,7 @@ impl Slot {
     pub(super) fn has_all_ports_open(&self) -> bool {
         match self {
             Slot::Node(node) => node.listeners().count() == node.all_listeners().count(),
-            Slot::Empty | Slot::Client(_) | Slot::Machine(_) => true,
+            Slot::Empty | Slot::Client(_) | Slot::Machine(_) | Slot::Program(_) => true,
         }
     }
 
@@ -247,6 +253,7 @@ impl Slot {
             Slot::Node(node) => node.deadline(),
             Slot::Client(process) => process.deadline(),
             Slot::Machine(machine) => machine.deadline(),
+            Slot::Program(program) => program.deadline(),
         }
     }
 }
@@ -255,7 +262,7 @@ impl Slot {
 #[derive(Clone, Debug)]
 pub(super) enum InboxItem {
     Start,
-    Accepted { conn: ConnId, listener: Listener, peer: String },
+    Accepted { conn: ConnId, listener: Listener, peer: String, from_host: u32, port: u16 },
     Connected { conn: ConnId },
     ConnectFailed { conn: ConnId, error: ConnError },
     Frame { conn: ConnId, end: EndRef, frame: Rope },
@@ -290,12 +297,13 @@ impl InboxItem {
     }
 }
 
-/// Conversion to the input types of clients and nodes.
+/// Conversion to the input types of clients, nodes and programs.
 pub(super) trait IntoInput {
     /// Converts to a client's input, or returns `None` if it does not apply to clients.
     fn for_client(self) -> Option<client::Input>;
     /// Converts to a node's input, or returns `None` if it does not apply to nodes.
     fn for_node(self) -> Option<Input>;
+    fn for_program(self) -> QueuedInput;
 }
 
 /// Fast path for frames, the most common input.
@@ -306,6 +314,10 @@ impl IntoInput for (ConnId, Rope) {
 
     fn for_node(self) -> Option<Input> {
         Some(Input::Frame { conn: self.0, frame: self.1 })
+    }
+
+    fn for_program(self) -> QueuedInput {
+        QueuedInput::Frame(self.0, self.1)
     }
 }
 
@@ -333,7 +345,7 @@ impl IntoInput for InboxItem {
 
     fn for_node(self) -> Option<Input> {
         Some(match self {
-            InboxItem::Accepted { conn, listener, peer } => Input::Accepted { conn, listener, peer },
+            InboxItem::Accepted { conn, listener, peer, .. } => Input::Accepted { conn, listener, peer },
             InboxItem::Connected { conn } => Input::Connected { conn },
             InboxItem::ConnectFailed { conn, error } => Input::ConnectFailed { conn, reason: error },
             InboxItem::Frame { conn, frame, .. } => Input::Frame { conn, frame },
@@ -345,6 +357,10 @@ impl IntoInput for InboxItem {
             InboxItem::Shutdown => Input::Shutdown,
             InboxItem::Start | InboxItem::Stdin { .. } | InboxItem::StdinClosed => return None,
         })
+    }
+
+    fn for_program(self) -> QueuedInput {
+        QueuedInput::Other(self)
     }
 }
 
@@ -382,6 +398,8 @@ pub(super) struct Proc {
     pub exit_code: Option<i32>,
     /// Number of times that the disk was wiped.
     pub wiped: u32,
+    /// A program's `HIGHWATER_DIR`. It is declared after `slot`, so the program has ended when it is removed.
+    pub state_dir: Option<Arc<StateDir>>,
 }
 
 impl Proc {
@@ -408,6 +426,7 @@ impl Proc {
             timer_pending: false,
             exit_code: None,
             wiped: 0,
+            state_dir: None,
         }
     }
 
@@ -446,7 +465,7 @@ impl Proc {
     pub fn owns_disk(&self) -> bool {
         match self.spec.factory {
             ProcessFactory::Node(_) | ProcessFactory::Machine(_) => true,
-            ProcessFactory::Client(_) => false,
+            ProcessFactory::Client(_) | ProcessFactory::Program(_) => false,
         }
     }
 

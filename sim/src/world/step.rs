@@ -16,6 +16,7 @@ use super::disk::{DiskPort, Unsynced};
 use super::event::{ProcEvent, SimEventKind};
 use super::net::{Arrival, Delivery, EndRef, ExitKind, Listening};
 use super::process::{Boot, ClientBoot, InboxItem, IntoInput, ProcId, ProcState, ProcessFactory, Slot};
+use super::program::ProgramError;
 use super::queue::{Key, Kind};
 use super::rng::derive_seed;
 use super::runtime::panic_text;
@@ -52,6 +53,9 @@ pub enum WorldError {
         /// Message and source location of the panic.
         text: String,
     },
+    /// A user's program cannot be run any further.
+    #[error("{name}: {error}")]
+    Program { name: String, error: ProgramError },
 }
 
 /// Interval, in inputs of the whole world, at which a node checks all its invariants. After other inputs it
@@ -200,7 +204,7 @@ impl World {
                 let conn = proc.next_conn();
                 self.net.bind(end, conn);
                 let peer = self.hosts[from_host as usize].address.clone();
-                InboxItem::Accepted { conn, listener, peer }
+                InboxItem::Accepted { conn, listener, peer, from_host, port: self.net.port_of(end) }
             }
             Arrival::Connected { conn } => InboxItem::Connected { conn },
             Arrival::ConnectFailed { conn, error } => InboxItem::ConnectFailed { conn, error },
@@ -259,6 +263,10 @@ impl World {
                 proc.timer_pending = false;
                 // An earlier input may already have handled the deadline.
                 if proc.slot.deadline().is_none_or(|deadline| deadline > self.now.mono()) {
+                    return self.arm_timer(p);
+                }
+                if matches!(proc.slot, Slot::Program(_)) {
+                    self.on_program_deadline(p);
                     return self.arm_timer(p);
                 }
                 self.digest.item(ItemKind::Timer, self.now, p, 0, 0);
@@ -365,6 +373,7 @@ impl World {
                         machine.handle(clocks, input, &mut disk, out);
                     }
                 }
+                Slot::Program(program) => program.queue(item.for_program()),
             },
         ));
         let cost = disk.cost;
@@ -530,8 +539,11 @@ impl World {
         }
     }
 
-    /// Creates the state machine of a new incarnation. Returns `None` if that panicked.
+    /// Creates the state machine of a new incarnation. Returns `None` if that stopped the world.
     fn open(&mut self, p: u32) -> Option<Result<Slot, String>> {
+        if let ProcessFactory::Program(spec) = &self.procs[p as usize].spec.factory {
+            return self.open_program(p, spec.clone()).map(Ok);
+        }
         let World { procs, hosts, chunks, queue, digest, now, spec, net, .. } = self;
         let proc = &mut procs[p as usize];
         let resolves = |name: &str| net.resolve(proc.host, name).is_some();
@@ -569,6 +581,7 @@ impl World {
             ProcessFactory::Machine(factory) => {
                 Ok(Slot::Machine(factory(Boot { seed, incarnation, now: clocks, disk: &mut disk })))
             }
+            ProcessFactory::Program(_) => unreachable!("a program was started above"),
         }));
         match result {
             Ok(result) => Some(result),
@@ -621,6 +634,7 @@ impl World {
     /// Releases the state, connections and open files of a process that has ended.
     pub(super) fn tear_down(&mut self, p: u32, state: ProcState, exit_kind: ExitKind) {
         self.emit_final_events(p);
+        self.flush_program_output(p);
         self.process_generation += 1;
         let proc = &mut self.procs[p as usize];
         proc.clear(state);

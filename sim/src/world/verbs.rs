@@ -109,6 +109,15 @@ impl World {
         self.emit(Some(id), SimEventKind::Proc(ProcEvent::Killed));
     }
 
+    /// kill -9 from within a step of the world. The runtime reaps the process afterwards.
+    pub fn kill_now(&mut self, p: u32) {
+        if self.procs[p as usize].is_alive() {
+            self.kill_verb(ProcId(p));
+            self.end_process(p, ProcState::Down, ExitKind::Killed);
+            self.killed(ProcId(p));
+        }
+    }
+
     pub(super) fn paused(&mut self, id: ProcId) {
         self.digest_verb(id.0, "pause");
         self.procs[id.0 as usize].paused = true;

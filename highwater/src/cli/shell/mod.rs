@@ -36,8 +36,10 @@ pub fn shell(args: &ShellArgs) -> u8 {
     let shell = match args.files.as_slice() {
         [] => Ok(Shell::new(None, seed)),
         [one] if !is_cluster_file(one) => {
-            let document =
-                load(one).and_then(|file| file.document(None, &[]).map_err(|error| error.to_string()));
+            let document = load(one).and_then(|file| {
+                super::programs::refuse("shell", &file)?;
+                file.document(None, &[]).map_err(|error| error.to_string())
+            });
             document.map(|document| Shell::new(Some(document), seed))
         }
         files => from_cluster_files(files, seed),

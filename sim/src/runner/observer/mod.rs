@@ -24,6 +24,8 @@ use super::damage::DamageEvents;
 use super::export::Export;
 use super::group_history::GroupHistory;
 use super::logs::LogContent;
+use super::program_health::ProgramHealth;
+use super::restart::Restarts;
 use super::session_log::SessionLog;
 use super::stats::ClientStats;
 use crate::checkers::history::{FinalRead, PartitionIndex};
@@ -106,6 +108,8 @@ pub struct Observer {
     pub timeline: Timeline,
     pub coverage: Coverage,
     pub consoles: Consoles,
+    pub restarts: Restarts,
+    pub programs: ProgramHealth,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
@@ -135,6 +139,8 @@ impl Observer {
             timeline: Timeline::new(scenario),
             coverage: Coverage::default(),
             consoles: Consoles::new(),
+            restarts: Restarts::new(scenario),
+            programs: ProgramHealth::new(scenario),
             node_events: NodeEvents::new(),
             damage: DamageEvents::default(),
             group_history: None,

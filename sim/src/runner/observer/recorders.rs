@@ -13,6 +13,8 @@ use crate::coverage::Coverage;
 use crate::film::{ProcessEvent, Recorder};
 use crate::runner::export::Export;
 use crate::runner::narrator;
+use crate::runner::program_health::ProgramHealth;
+use crate::runner::restart::Restarts;
 use crate::runner::session_log::SessionLog;
 use crate::world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
@@ -118,6 +120,22 @@ impl Subscriber for Consoles {
             SimEventKind::Stdout(text) => self.entry(event.proc).or_default().stdout.push_str(text),
             SimEventKind::Stderr(text) => self.entry(event.proc).or_default().stderr.push_str(text),
             _ => {}
+        }
+    }
+}
+
+impl Subscriber for Restarts {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let SimEventKind::Proc(change) = &event.sim_event.kind {
+            self.on_process_event(event.sim_event.at, &event.process.name, change);
+        }
+    }
+}
+
+impl Subscriber for ProgramHealth {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if !self.is_empty() {
+            self.record(&event.process.name, event.sim_event);
         }
     }
 }

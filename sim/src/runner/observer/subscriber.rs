@@ -119,6 +119,8 @@ macro_rules! for_each_subscriber {
             $observer.checkers,
             $observer.clients.counter(&mut $observer.checkers),
             $observer.consoles,
+            $observer.restarts,
+            $observer.programs,
             $observer.node_events,
             $observer.timeline
         )

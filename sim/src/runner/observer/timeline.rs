@@ -12,7 +12,7 @@ use super::subscriber::{Observed, Subscriber};
 use crate::runner::groups::CoordinatorKeys;
 use crate::runner::narrator;
 use crate::scenario::Scenario;
-use crate::world::{ProcEvent, SimEventKind, SimTime};
+use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 
 /// The timeline of a run, and the state that suppresses repeated entries.
 #[derive(Clone)]
@@ -27,7 +27,21 @@ pub struct Timeline {
     warned: SortedSet<(String, String)>,
     /// Number of committed transactions, by transactional id.
     commits: SortedMap<Arc<str>, u32>,
+    /// The number of lines that each process of a program has printed.
+    printed: SortedMap<String, PrintedLines>,
 }
+
+#[derive(Clone, Copy, Default)]
+struct PrintedLines {
+    /// In the current incarnation, on standard output and on standard error.
+    by_stream: [u32; 2],
+    /// In the timeline, from all incarnations.
+    shown: u32,
+}
+
+/// The lines of a program that appear in the timeline: for each stream of an incarnation, and for each process.
+const MAX_LINES_PER_STREAM: u32 = 20;
+const MAX_LINES_PER_PROCESS: u32 = 400;
 
 /// Partitions of an internal topic that changed at the same instant for the same reason. They share one
 /// timeline entry.
@@ -63,7 +77,14 @@ impl Subscriber for Timeline {
             }
             (SimEventKind::Client(client_event), Role::Client(_)) => narrator::client_event(client_event)
                 .filter(|(text, _)| self.warned.insert((name.to_owned(), text.clone()))),
+            (SimEventKind::Stdout(line), _) => self.printed_line(name, 0, line),
+            (SimEventKind::Stderr(line), _) => self.printed_line(name, 1, line),
+            (SimEventKind::Program(program_event), _) => describe_program_event(program_event)
+                .filter(|(text, _)| self.is_new_about_program(name, text)),
             (SimEventKind::Proc(proc_event), Role::Node(_) | Role::Client(_)) => {
+                if let (ProcEvent::Started { .. }, Some(printed)) = (proc_event, self.printed.get_mut(name)) {
+                    printed.by_stream = [0; 2];
+                }
                 process_tone(proc_event).map(|tone| (proc_event.to_string(), tone))
             }
             (SimEventKind::BitFlipped { text, .. } | SimEventKind::Disk(text), _) => {
@@ -75,6 +96,15 @@ impl Subscriber for Timeline {
         if let Some((text, tone)) = entry {
             self.push(at, name, text, tone);
         }
+    }
+}
+
+fn describe_program_event(event: &ProgramEvent) -> Option<(String, Tone)> {
+    match event {
+        ProgramEvent::Listening { port } => Some((format!("listens on port {port}"), Tone::Plain)),
+        ProgramEvent::Refused { address } => Some((format!("could not connect to {address}"), Tone::Bad)),
+        ProgramEvent::Notice(notice) => Some((notice.to_string(), Tone::Bad)),
+        _ => None,
     }
 }
 
@@ -92,6 +122,7 @@ fn process_tone(event: &ProcEvent) -> Option<Tone> {
 
 impl Timeline {
     pub(super) fn new(scenario: &Scenario) -> Timeline {
+        let programs = scenario.programs().flat_map(|(client, _)| client.processes());
         Timeline {
             entries: Vec::new(),
             origin: None,
@@ -99,7 +130,36 @@ impl Timeline {
             internal: Vec::new(),
             warned: SortedSet::new(),
             commits: SortedMap::new(),
+            printed: programs.map(|name| (name, PrintedLines::default())).collect(),
         }
+    }
+
+    /// Returns the entry for a line that a program has printed, unless it has printed too many. `stream` is 0 or 1.
+    fn printed_line(&mut self, process: &str, stream: usize, line: &str) -> Option<(String, Tone)> {
+        let printed = self.printed.get_mut(process)?;
+        let count = &mut printed.by_stream[stream];
+        if *count > MAX_LINES_PER_STREAM || printed.shown > MAX_LINES_PER_PROCESS {
+            return None;
+        }
+        (*count, printed.shown) = (*count + 1, printed.shown + 1);
+        let label = ["stdout", "stderr"][stream];
+        let text = if printed.shown > MAX_LINES_PER_PROCESS {
+            "its further output is not shown".to_owned()
+        } else if *count > MAX_LINES_PER_STREAM {
+            format!("its further {label} is not shown")
+        } else {
+            format!("{label}: {}", reports::plain::sanitize_line(&line.trim_end().replace('\t', "  ")))
+        };
+        Some((text, Tone::Plain))
+    }
+
+    /// Returns true if a text about a program is no repetition, and counts it against the program's lines.
+    fn is_new_about_program(&mut self, process: &str, text: &str) -> bool {
+        let Some(printed) = self.printed.get_mut(process) else { return false };
+        let is_new = printed.shown < MAX_LINES_PER_PROCESS
+            && self.warned.insert((process.to_owned(), text.to_owned()));
+        printed.shown += u32::from(is_new);
+        is_new
     }
 
     pub(super) fn begin(&mut self, origin: SimTime) {

@@ -2,6 +2,7 @@
 
 use wire::sorted::SortedSet;
 
+use super::program;
 use crate::diagnostic::Diagnostic;
 use crate::scenario::format::CLIENT_KINDS;
 use crate::scenario::names::{Names, RESERVED};
@@ -91,6 +92,7 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
             processing,
         },
         "hostile" => hostile(tree, cluster)?,
+        "program" => ClientKind::Program(Box::new(program::program(tree)?)),
         _ => {
             let line = tree.required("command")?;
             let nodes: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
@@ -105,12 +107,25 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
         name: name.to_owned(),
         config,
         starts_later: text("start").as_deref() == Some("later"),
+        restart: tree.optional("restart", restart_delay)?,
         instances: tree.optional("instances", read::integer)?.unwrap_or(1),
         rack: tree.optional("rack", read::protocol_string)?,
         kind,
     };
     check_client_config(tree, &client)?;
     Ok(client)
+}
+
+/// Parses `restart`. Without a delay, a client that fails at once would keep time from passing.
+fn restart_delay(tree: &Tree) -> Result<Duration, Diagnostic> {
+    let delay = read::duration(tree)?;
+    if delay < Duration(10_000_000) {
+        return Err(Diagnostic::new(
+            tree.span.clone(),
+            format!("found a delay of {delay}, expected at least 10ms"),
+        ));
+    }
+    Ok(delay)
 }
 
 fn hostile(tree: &Tree, cluster: &Cluster) -> Result<ClientKind, Diagnostic> {
@@ -204,6 +219,9 @@ pub(super) fn check_topic_references(root: &Tree, names: &mut Names<'_>) -> Resu
             let from = if kind.key == "transactional" { named("from") } else { &[] };
             for tree in named("topic").iter().chain(named("topics")).chain(from).chain(named("to")) {
                 names.check_topic(read::text(tree)?, &tree.span)?;
+            }
+            if let Some(delivery) = kind.value.field("delivery") {
+                program::check_topic_references(delivery, names)?;
             }
             for tree in named("partitions") {
                 let (topic, _) = parse_partition(read::text(tree)?, &tree.span)?;

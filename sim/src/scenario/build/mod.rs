@@ -3,6 +3,7 @@
 
 mod clients;
 mod cluster;
+mod program;
 mod topics;
 mod totals;
 
@@ -53,6 +54,7 @@ pub(super) fn scenario(
         warnings: names.warnings,
         swarm: None,
         drawn: Vec::new(),
+        program_host: None,
     })
 }
 

@@ -231,6 +231,8 @@ pub struct Net {
     host_on: Vec<bool>,
     /// Pairs of (resolving host, target host) for which name resolution fails.
     unresolved: SortedSet<(u32, u32)>,
+    /// Incremented whenever a name may resolve differently.
+    names_generation: u64,
     listening: Vec<Listening>,
     /// Ports on a host's `localhost` that are forwarded to a port of another host.
     published: SortedMap<Port, Port>,
@@ -247,6 +249,7 @@ impl Net {
             hosts: Vec::new(),
             host_on: Vec::new(),
             unresolved: SortedSet::new(),
+            names_generation: 0,
             listening: Vec::new(),
             published: SortedMap::new(),
             conns: Vec::new(),
@@ -260,6 +263,7 @@ impl Net {
         self.links.add_host(name);
         self.hosts.push(name.into());
         self.host_on.push(true);
+        self.names_generation += 1;
     }
 
     pub fn add_proc(&mut self) {
@@ -279,6 +283,7 @@ impl Net {
 
     /// Sets whether host `at` can resolve the name of host `of`. Established connections are not affected.
     pub fn set_resolved(&mut self, at: u32, of: u32, resolved: bool) {
+        self.names_generation += 1;
         if resolved {
             self.unresolved.remove(&(at, of));
         } else {
@@ -289,6 +294,12 @@ impl Net {
     /// Ends all name resolution failures.
     pub fn resolve_all(&mut self) {
         self.unresolved.clear();
+        self.names_generation += 1;
+    }
+
+    /// Returns a counter. While it is unchanged, so are the results of [`Net::resolve`].
+    pub fn names_generation(&self) -> u64 {
+        self.names_generation
     }
 
     /// Adds a listening socket.
@@ -304,6 +315,21 @@ impl Net {
     /// Removes a process's listening sockets. Its connections stay open.
     pub fn stop_listening(&mut self, proc: u32) {
         self.listening.retain(|l| l.proc != proc);
+    }
+
+    /// Removes one listening socket of a process.
+    pub fn close_port(&mut self, proc: u32, port: u16) {
+        self.listening.retain(|l| (l.proc, l.port) != (proc, port));
+    }
+
+    /// Returns the hosts that listen on a port, in the order in which they opened it.
+    pub fn listeners_on(&self, port: u16) -> impl Iterator<Item = u32> {
+        self.listening.iter().filter(move |l| l.port == port).map(|l| l.host)
+    }
+
+    /// Returns the destination of a port that some host forwards.
+    pub fn published_port(&self, port: u16) -> Option<Port> {
+        self.published.iter().find(|((_, outside), _)| *outside == port).map(|(_, to)| *to)
     }
 
     /// Returns the number of connections, in any state.
@@ -339,6 +365,17 @@ impl Net {
     pub(super) fn peer_of(&self, proc: u32, id: ConnId) -> Option<(EndRef, u32, u16)> {
         let end = self.find(proc, id)?.peer();
         Some((end, self.proc_at(end), self.conns[end.conn()].port))
+    }
+
+    /// Returns the largest frame that the peer of an established connection accepts.
+    pub(super) fn frame_limit(&self, proc: u32, id: ConnId) -> Option<i32> {
+        let end = self.find(proc, id)?.peer();
+        Some(self.conns[end.conn()].ends[end.side()].frame_limit)
+    }
+
+    /// Returns the destination port of a connection.
+    pub(super) fn port_of(&self, end: EndRef) -> u16 {
+        self.conns[end.conn()].port
     }
 
     /// Returns the process that owns an end.

@@ -19,14 +19,26 @@ impl Net {
         &mut self,
         queue: &mut EventQueue,
         now: SimTime,
-        (proc, incarnation, host): (u32, u32, u32),
+        from @ (_, _, host): (u32, u32, u32),
         id: ConnId,
         to: &Endpoint,
     ) {
-        let (target, port) = match self.published.get(&(host, to.port)) {
+        let to = match self.published.get(&(host, to.port)) {
             Some(&(target, port)) if is_localhost(&to.host) => (Some(target), port),
             _ => (self.resolve(host, &to.host), to.port),
         };
+        self.connect_to_host(queue, now, from, id, to);
+    }
+
+    /// Like [`Net::connect`], for a destination that is already resolved. `None` is a host that does not exist.
+    pub fn connect_to_host(
+        &mut self,
+        queue: &mut EventQueue,
+        now: SimTime,
+        (proc, incarnation, host): (u32, u32, u32),
+        id: ConnId,
+        (target, port): (Option<u32>, u16),
+    ) {
         let end = |proc, host, conn| ConnEnd {
             proc,
             incarnation,

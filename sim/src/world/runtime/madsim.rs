@@ -52,8 +52,10 @@ impl Plugin {
     }
 
     fn executed(&self, proc: ProcId) {
-        let mut shared = self.shared();
-        shared.world.as_mut().expect("a process is executed during a verb").executed(proc);
+        // After `Nodes::spawn`, the body may first be polled when the run has ended.
+        if let Some(world) = &mut self.shared().world {
+            world.executed(proc);
+        }
     }
 
     fn has_executed(&self, proc: ProcId) -> bool {
@@ -134,13 +136,20 @@ impl Nodes {
 
     /// Executes a process that the world has started.
     pub(super) async fn start(&mut self, world: &mut Option<Box<World>>, proc: ProcId) {
+        self.spawn(world, proc);
+        self.lend(world);
+        while !self.plugin.has_executed(proc) {
+            madsim::task::yield_now().await;
+        }
+        self.take_back(world);
+    }
+
+    /// Creates or restarts a process's node. Its body runs when the world's task next yields.
+    pub(super) fn spawn(&mut self, world: &mut Option<Box<World>>, proc: ProcId) {
         self.lend(world);
         match self.find(proc) {
             Some(node) => self.handle.restart(node),
             None => self.create(proc),
-        }
-        while !self.plugin.has_executed(proc) {
-            madsim::task::yield_now().await;
         }
         self.take_back(world);
     }

@@ -173,6 +173,22 @@ impl Simulation {
         Ok(())
     }
 
+    /// Starts a process again, without waiting for the runtime to execute it. The result is that of [`Self::start`].
+    pub fn restart(&mut self, proc: ProcId) -> Result<(), VerbError> {
+        self.world().check_can_start(proc)?;
+        if self.was_started(proc) {
+            self.terminate(proc, ExitKind::Killed);
+        }
+        self.world_mut().start_incarnation(proc);
+        match &mut self.backend {
+            #[cfg(madsim)]
+            Backend::Madsim(nodes) => nodes.spawn(&mut self.world, proc),
+            Backend::Plain => {}
+        }
+        self.world_mut().executed(proc);
+        Ok(())
+    }
+
     /// kill -9.
     pub async fn kill(&mut self, proc: ProcId) -> Result<(), VerbError> {
         self.world().check_alive(proc)?;

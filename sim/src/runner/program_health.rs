@@ -1,0 +1,261 @@
+//! Detects programs that do not work at all: those that crash, never connect, print without end, or need a system call
+//! that the simulator lacks. A run with such a program has tested nothing, so it does not pass.
+//!
+//! Only events are used, so the rules are the same on real nodes.
+
+use std::collections::VecDeque;
+use std::fmt;
+
+use supervisor::protocol::Notice;
+use wire::sans_io::Nanos;
+use wire::sorted::{SortedMap, SortedSet};
+
+use crate::scenario::Scenario;
+use crate::world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime};
+
+/// The number of lines of standard error that a message quotes, and the characters of each.
+const STDERR_LINES: usize = 12;
+const STDERR_LINE_CHARS: usize = 300;
+/// The output of one process in one run.
+const MAX_OUTPUT_LINES: u64 = 500_000;
+const MAX_OUTPUT_BYTES: u64 = 64 << 20;
+/// The crashes after which a program that has never connected is not restarted again. It may be waiting for another.
+const MAX_CRASHES_UNCONNECTED: u32 = 5;
+/// The consecutive crashes after which a run ends. A correct program may crash for as long as the cluster is down.
+const MAX_CRASHES: u32 = 60;
+/// The consecutive crashes from which a program counts as being in a loop at the end of a run.
+const CRASH_LOOP: u32 = 3;
+/// An incarnation that lives this long ends a series of crashes.
+const STABLE_LIFETIME: Nanos = Nanos::from_secs(10);
+/// The number of refused addresses that a message names.
+const MAX_REFUSED: usize = 4;
+
+/// The health of all programs of a run.
+#[derive(Clone, Debug, Default)]
+pub struct ProgramHealth {
+    processes: SortedMap<String, Health>,
+    fatal: Option<ProgramProblem>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Health {
+    restarts: bool,
+    has_delivery: bool,
+    /// The start of the current or last incarnation.
+    started_at: Option<SimTime>,
+    asked_to_stop: bool,
+    /// Whether any incarnation got a response from a node, or reached another program.
+    connected: bool,
+    listens: bool,
+    sent_request: bool,
+    refused: SortedSet<String>,
+    /// The exit code of the last incarnation, if that failed without being asked to stop.
+    crash_code: Option<i32>,
+    /// The length of the current series of crashes, and the longest life of its incarnations.
+    crashes: u32,
+    longest_life: Nanos,
+    /// The end of the standard error of the current or last incarnation, and of the last one that crashed.
+    stderr: Stderr,
+    crash_stderr: Stderr,
+    lines: u64,
+    bytes: u64,
+    notices: Vec<Notice>,
+}
+
+/// The last lines of standard error.
+#[derive(Clone, Debug, Default)]
+pub struct Stderr(VecDeque<String>);
+
+impl fmt::Display for Stderr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.0.is_empty() {
+            f.write_str(". Its standard error ends with:")?;
+        }
+        self.0.iter().try_for_each(|line| write!(f, "\n  | {line}"))
+    }
+}
+
+/// The reason why a program has not worked.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ProgramProblem {
+    #[error("{name} could not start: {reason}")]
+    CannotStart { name: String, reason: String },
+    #[error("{name} exited with {code} before it had connected to a broker{stderr}")]
+    CrashedAtOnce { name: String, code: i32, stderr: Stderr },
+    #[error("{name} exited with {code} and was not started again{stderr}")]
+    Crashed { name: String, code: i32, stderr: Stderr },
+    #[error("{name} crashes in a loop: it failed {crashes} times in a row{stderr}")]
+    CrashLoop { name: String, crashes: u32, stderr: Stderr },
+    #[error("{name} never connected to a broker{}; the brokers are at $KAFKA_BOOTSTRAP_SERVERS, without TLS or SASL{stderr}",
+        if refused.is_empty() { String::new() } else { format!(" (it tried {})", refused.join(", ")) })]
+    NeverConnected { name: String, refused: Vec<String>, stderr: Stderr },
+    #[error("{name} printed more than {MAX_OUTPUT_LINES} lines or {} MiB; make it log less", MAX_OUTPUT_BYTES >> 20)]
+    TooMuchOutput { name: String },
+    #[error("{name} {notice}; run it on real nodes with --live")]
+    Unsupported { name: String, notice: Notice },
+}
+
+impl ProgramHealth {
+    pub(super) fn new(scenario: &Scenario) -> ProgramHealth {
+        let mut health = ProgramHealth::default();
+        for (client, program) in scenario.programs() {
+            let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
+            let initial = Health { restarts, has_delivery, ..Health::default() };
+            health.processes.extend(client.processes().into_iter().map(|name| (name, initial.clone())));
+        }
+        health
+    }
+
+    /// Returns true if the scenario has no programs.
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.processes.is_empty()
+    }
+
+    pub(super) fn record(&mut self, name: &str, event: &SimEvent) {
+        let Some(health) = self.processes.get_mut(name) else { return };
+        let problem = match &event.kind {
+            SimEventKind::Proc(change) => health.on_process_event(name, event.at, change),
+            SimEventKind::Stdout(line) => health.count_output(name, line),
+            SimEventKind::Stderr(line) => {
+                health.stderr.push(line);
+                health.count_output(name, line)
+            }
+            SimEventKind::Program(event) => return health.on_program_event(event),
+            _ => None,
+        };
+        self.fatal = self.fatal.take().or(problem);
+    }
+
+    /// Returns the problem because of which the run cannot go on.
+    pub fn fatal_problem(&self) -> Option<&ProgramProblem> {
+        self.fatal.as_ref()
+    }
+
+    /// Returns the first problem of a run that has ended. `sees_listeners` is false where a program's listening sockets
+    /// cannot be observed. There, any program without `delivery` may be a server for one that has connected.
+    pub(super) fn final_problem(&self, sees_listeners: bool) -> Option<ProgramProblem> {
+        let hidden_servers = !sees_listeners && self.processes.values().any(|health| health.connected);
+        let problem = |(name, health): (&String, &Health)| health.final_problem(name, hidden_servers);
+        self.fatal.clone().or_else(|| self.processes.iter().find_map(problem))
+    }
+
+    /// Returns a line for each limit of the supervisor that a program has met.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        let processes = self.processes.iter();
+        processes
+            .flat_map(|(name, health)| health.notices.iter().map(move |notice| format!("{name} {notice}")))
+    }
+
+    /// Returns the end of a process's standard error, as a sentence to append to a message.
+    pub fn stderr(&self, process: &str) -> Option<&Stderr> {
+        self.processes.get(process).map(|health| &health.stderr)
+    }
+
+    /// Returns whether a process is a program. A program may exit at any time.
+    pub(super) fn contains(&self, process: &str) -> bool {
+        self.processes.contains_key(process)
+    }
+}
+
+impl Stderr {
+    fn push(&mut self, line: &str) {
+        if self.0.len() == STDERR_LINES {
+            self.0.pop_front();
+        }
+        let line: String = line.trim_end().chars().take(STDERR_LINE_CHARS).collect();
+        self.0.push_back(reports::plain::sanitize_line(&line.replace('\t', "  ")).into_owned());
+    }
+}
+
+impl Health {
+    fn count_output(&mut self, name: &str, line: &str) -> Option<ProgramProblem> {
+        self.lines += 1;
+        self.bytes += line.len() as u64;
+        let is_too_much = self.lines > MAX_OUTPUT_LINES || self.bytes > MAX_OUTPUT_BYTES;
+        is_too_much.then(|| ProgramProblem::TooMuchOutput { name: name.to_owned() })
+    }
+
+    fn on_program_event(&mut self, event: &ProgramEvent) {
+        match event {
+            ProgramEvent::Request { .. } => self.sent_request = true,
+            ProgramEvent::Response { .. } => self.connected = true,
+            ProgramEvent::ConnectedToProgram if !self.has_delivery => self.connected = true,
+            ProgramEvent::Listening { .. } => self.listens = true,
+            ProgramEvent::Refused { address } if self.refused.len() < MAX_REFUSED => {
+                self.refused.insert(address.clone());
+            }
+            ProgramEvent::Notice(notice) if !self.notices.contains(notice) => {
+                self.notices.push(notice.clone())
+            }
+            _ => {}
+        }
+    }
+
+    fn on_process_event(&mut self, name: &str, at: SimTime, event: &ProcEvent) -> Option<ProgramProblem> {
+        let life = at.since(self.started_at.unwrap_or(at));
+        match event {
+            ProcEvent::Started { .. } => {
+                (self.started_at, self.asked_to_stop, self.crash_code) = (Some(at), false, None);
+                self.stderr = Stderr::default();
+            }
+            ProcEvent::OpenFailed { reason } => {
+                return Some(ProgramProblem::CannotStart { name: name.to_owned(), reason: reason.clone() });
+            }
+            ProcEvent::Exited { code } if *code != 0 && !self.asked_to_stop => {
+                return self.on_crash(name, *code, life);
+            }
+            ProcEvent::AskedToStop
+            | ProcEvent::Killed
+            | ProcEvent::PowerLost { .. }
+            | ProcEvent::Exited { .. } => {
+                self.asked_to_stop |= *event == ProcEvent::AskedToStop;
+                // The incarnation has outlived those that crashed, or has finished its work.
+                let has_finished = matches!(event, ProcEvent::Exited { .. }) && !self.asked_to_stop;
+                if life > self.longest_life || has_finished {
+                    (self.crashes, self.longest_life) = (0, Nanos::ZERO);
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+
+    fn on_crash(&mut self, name: &str, code: i32, life: Nanos) -> Option<ProgramProblem> {
+        if life >= STABLE_LIFETIME && self.connected {
+            (self.crashes, self.longest_life) = (0, Nanos::ZERO);
+        }
+        self.crashes += 1;
+        self.longest_life = self.longest_life.max(life);
+        (self.crash_code, self.crash_stderr) = (Some(code), self.stderr.clone());
+        let (name, crashes, stderr) = (name.to_owned(), self.crashes, self.stderr.clone());
+        let limit = if self.connected { MAX_CRASHES } else { MAX_CRASHES_UNCONNECTED };
+        if !self.restarts && !self.connected {
+            return Some(ProgramProblem::CrashedAtOnce { name, code, stderr });
+        }
+        (crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, stderr })
+    }
+
+    fn final_problem(&self, name: &str, hidden_servers: bool) -> Option<ProgramProblem> {
+        self.started_at?;
+        let (name, stderr) = (name.to_owned(), self.crash_stderr.clone());
+        let is_server = !self.has_delivery && !self.sent_request && (self.listens || hidden_servers);
+        if let Some(notice) =
+            self.notices.iter().find(|notice| matches!(notice, Notice::UnsupportedCall { .. }))
+        {
+            return Some(ProgramProblem::Unsupported { name, notice: notice.clone() });
+        }
+        match self.crash_code {
+            _ if self.crashes >= CRASH_LOOP => {
+                Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, stderr })
+            }
+            Some(code) if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, stderr }),
+            Some(code) if !self.restarts => Some(ProgramProblem::Crashed { name, code, stderr }),
+            _ if self.connected || is_server => None,
+            _ => {
+                let refused = self.refused.iter().cloned().collect();
+                Some(ProgramProblem::NeverConnected { name, refused, stderr: self.stderr.clone() })
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! The key `restart` of a client: starts a process again after it was killed or has failed, as a service manager does.
+//!
+//! The rules are those of systemd's `Restart=on-failure`. A process stays down if it exits with 0, or was asked to stop.
+
+use reports::Tone;
+use wire::sans_io::Nanos;
+use wire::sorted::{SortedMap, SortedSet};
+
+use super::environment::{ClusterProbe, ConditionInputs, Environment};
+use super::{RunFailure, ScenarioRunner};
+use crate::scenario::{Client, Scenario};
+use crate::world::{ProcEvent, SimTime};
+
+/// The restarts that are pending.
+#[derive(Clone, Debug, Default)]
+pub struct Restarts {
+    /// The delay of each process that is restarted.
+    delays: SortedMap<String, Nanos>,
+    /// The processes whose current incarnation was asked to stop.
+    stopping: SortedSet<String>,
+    due: SortedMap<String, SimTime>,
+}
+
+impl Restarts {
+    pub(super) fn new(scenario: &Scenario) -> Restarts {
+        let mut restarts = Restarts::default();
+        for client in &scenario.clients {
+            let Some(delay) = client.restart else { continue };
+            restarts.delays.extend(client.processes().into_iter().map(|name| (name, Nanos(delay.0))));
+        }
+        restarts
+    }
+
+    pub(super) fn on_process_event(&mut self, at: SimTime, name: &str, event: &ProcEvent) {
+        let Some(delay) = self.delays.get(name) else { return };
+        match event {
+            ProcEvent::Started { .. } => {
+                self.stopping.remove(name);
+                self.due.remove(name);
+            }
+            ProcEvent::AskedToStop => _ = self.stopping.insert(name.to_owned()),
+            ProcEvent::Exited { code: 0 } => {}
+            ProcEvent::Exited { .. }
+            | ProcEvent::Killed
+            | ProcEvent::PowerLost { .. }
+            | ProcEvent::Halted { .. }
+            | ProcEvent::OpenFailed { .. }
+                if !self.stopping.contains(name) =>
+            {
+                self.due.insert(name.to_owned(), at + *delay);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a process has the key `restart`.
+    pub fn applies_to(&self, process: &str) -> bool {
+        self.delays.contains_key(process)
+    }
+
+    /// Returns whether a process is down and will be started again.
+    pub fn is_pending(&self, process: &str) -> bool {
+        self.due.contains_key(process)
+    }
+
+    pub(super) fn cancel(&mut self, process: &str) {
+        self.due.remove(process);
+    }
+
+    fn next_due(&self) -> Option<SimTime> {
+        self.due.values().min().copied()
+    }
+}
+
+impl ScenarioRunner {
+    /// Lets time pass as [`Environment::advance`] does. It also restarts clients, and fails as soon as a program does.
+    pub fn advance<E: Environment>(
+        &mut self,
+        env: &mut E,
+        deadline: SimTime,
+        inputs: &ConditionInputs,
+        mut done: impl FnMut(&ScenarioRunner, &E::Probe) -> bool,
+    ) -> Result<bool, RunFailure> {
+        if self.observer.restarts.delays.is_empty() && self.observer.programs.is_empty() {
+            return env.advance(self, deadline, inputs, done);
+        }
+        self.advance_with_restarts(env, deadline, inputs, &mut done)
+    }
+
+    fn advance_with_restarts<E: Environment>(
+        &mut self,
+        env: &mut E,
+        deadline: SimTime,
+        inputs: &ConditionInputs,
+        done: &mut dyn FnMut(&ScenarioRunner, &E::Probe) -> bool,
+    ) -> Result<bool, RunFailure> {
+        loop {
+            let due = self.observer.restarts.next_due();
+            let until = due.map_or(deadline, |due| due.min(deadline)).max(env.now());
+            let mut is_done = false;
+            env.advance(self, until, inputs, |runner, probe| {
+                is_done = done(runner, probe);
+                let observer = &runner.observer;
+                is_done || observer.restarts.next_due() != due || observer.programs.fatal_problem().is_some()
+            })?;
+            if let Some(problem) = self.observer.programs.fatal_problem() {
+                return Err(RunFailure::expectation(problem));
+            }
+            if is_done {
+                return Ok(true);
+            }
+            self.restart_due_clients(env)?;
+            if until >= deadline && env.now() >= deadline {
+                return Ok(false);
+            }
+        }
+    }
+
+    fn restart_due_clients<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let (scenario, now) = (self.scenario.clone(), env.now());
+        for client in scenario.clients.iter().filter(|client| client.restart.is_some()) {
+            for name in client.processes() {
+                if self.observer.restarts.due.get(&name).is_none_or(|due| *due > now) {
+                    continue;
+                }
+                self.observer.restarts.cancel(&name);
+                if env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc)) {
+                    continue;
+                }
+                self.observer.add_entry(now, &name, "restarted".to_owned(), Tone::Plain);
+                let proc = self.prepare_client(env, client, &name);
+                env.start_now(proc).map_err(|error| RunFailure::in_verb("restart", error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves those processes of a client down that are waiting for their restart.
+    pub(super) fn cancel_restarts(&mut self, client: &Client) {
+        client.processes().iter().for_each(|name| self.observer.restarts.cancel(name));
+    }
+}

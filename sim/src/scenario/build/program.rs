@@ -1,0 +1,86 @@
+//! Builds a client of the kind `program`.
+
+use wire::sorted::SortedMap;
+
+use crate::diagnostic::Diagnostic;
+use crate::scenario::names::Names;
+use crate::scenario::program::{DIR_VARIABLE, Delivery, Guarantee, INSTANCE_VARIABLE, Program, Sink};
+use crate::scenario::read;
+use crate::scenario::tree::Tree;
+use crate::scenario::values::scalar_to_string;
+
+/// The value of `delivery.to` for results that the program prints.
+const STDOUT: &str = "stdout";
+
+pub(super) fn program(tree: &Tree) -> Result<Program, Diagnostic> {
+    let words = tree.required("command")?;
+    let command: Vec<String> = words.one_or_many().iter().map(os_string).collect::<Result<_, _>>()?;
+    if command.first().is_none_or(String::is_empty) {
+        return Err(Diagnostic::new(words.span.clone(), "this command names no executable")
+            .help("list the executable and its arguments, such as [\"python3\", \"billing.py\"]"));
+    }
+    Ok(Program {
+        command,
+        dir: tree.optional("dir", os_string)?,
+        env: tree.optional("env", environment)?.unwrap_or_default(),
+        delivery: tree.optional("delivery", delivery)?,
+    })
+}
+
+/// Parses a value that is passed to the operating system, whose strings end at a NUL.
+fn os_string(tree: &Tree) -> Result<String, Diagnostic> {
+    let text = scalar_to_string(tree);
+    if text.contains('\0') {
+        return Err(Diagnostic::new(tree.span.clone(), "a program cannot be given the character NUL"));
+    }
+    Ok(text)
+}
+
+fn environment(tree: &Tree) -> Result<SortedMap<String, String>, Diagnostic> {
+    let mut variables = SortedMap::new();
+    for entry in tree.entries() {
+        let name = entry.key.as_str();
+        let refuse = |text| Err(Diagnostic::new(entry.key_span.clone(), text));
+        if name.is_empty() || name.contains(['=', '\0']) {
+            return refuse("the name of an environment variable cannot be empty or contain \"=\" or NUL");
+        }
+        if name == DIR_VARIABLE || name == INSTANCE_VARIABLE {
+            return refuse("Highwater sets this variable for each process; choose another name");
+        }
+        variables.insert(entry.key.clone(), os_string(&entry.value)?);
+    }
+    Ok(variables)
+}
+
+fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
+    let (from, to) = (tree.optional("from", read::string)?, tree.required("to")?);
+    let sink = match read::text(to)? {
+        STDOUT if from.is_none() => {
+            return Err(Diagnostic::new(to.span.clone(), "printed results need an input topic")
+                .help("name it in \"from\""));
+        }
+        STDOUT => Sink::Stdout,
+        topic if from.as_deref() == Some(topic) => {
+            return Err(Diagnostic::new(to.span.clone(), "\"from\" and \"to\" are the same topic").help(
+                "results could not be told from inputs: write them to another topic, or to \"stdout\"",
+            ));
+        }
+        topic => Sink::Topic(topic.to_owned()),
+    };
+    let guarantee = match tree.field("guarantee").and_then(Tree::text) {
+        Some("at_most_once") => Guarantee::AtMostOnce,
+        Some("exactly_once") => Guarantee::ExactlyOnce,
+        _ => Guarantee::AtLeastOnce,
+    };
+    let ordered = tree.field("ordered").and_then(Tree::boolean).unwrap_or(false);
+    Ok(Delivery { from, to: sink, guarantee, ordered })
+}
+
+/// Checks the names of the topics in a program's `delivery`.
+pub(super) fn check_topic_references(delivery: &Tree, names: &mut Names<'_>) -> Result<(), Diagnostic> {
+    let to = delivery.field("to").filter(|to| to.text() != Some(STDOUT));
+    for topic in delivery.field("from").into_iter().chain(to) {
+        names.check_topic(read::text(topic)?, &topic.span)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,322 @@
+//! Runs a user's program as a process of the world.
+//!
+//! A [`Supervisor`] executes the program in slices of virtual time. To the event loop, the program is a process with a
+//! deadline, so the path of a frame has no branch for it:
+//!
+//! 1. An input is only queued, which makes the deadline due.
+//! 2. At the deadline, a slice runs with all queued inputs. The new deadline is the slice's end.
+//! 3. At the slice's end its outputs take effect. A program that is killed before has sent and printed nothing of them.
+
+mod buffers;
+mod sockets;
+mod state_dir;
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use supervisor::Supervisor;
+use supervisor::protocol::{self, ExitStatus, Input, Launch, Output, Resume};
+use wire::Rope;
+use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
+
+pub use buffers::{LineBuffer, MAX_LINE_BYTES};
+pub use state_dir::StateDir;
+
+use super::digest::ItemKind;
+use super::process::{InboxItem, Slot};
+use super::rng::derive_seed;
+use super::time::WALL_EPOCH_MS;
+use super::{ProcId, ProgramEvent, SimEventKind, SimTime, World, WorldError};
+use crate::scenario::program::{Program, ProgramHost};
+use sockets::Sockets;
+
+/// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
+/// millions of calls; the start of a JVM takes a few tenths of a second.
+const MAX_BUSY_TIME: Nanos = Nanos::from_secs(3);
+
+/// The most system calls that a trace keeps, which bounds its memory.
+const MAX_TRACED_CALLS: usize = 5_000_000;
+
+/// The parameters of a program's process.
+#[derive(Clone, Debug)]
+pub struct ProgramSpec {
+    pub program: Program,
+    /// Counts from 1.
+    pub instance: u32,
+    pub host: Arc<ProgramHost>,
+    /// The endpoints of the brokers, ordered by id.
+    pub brokers: Vec<Endpoint>,
+}
+
+impl ProgramSpec {
+    /// Returns the program's whole environment, except `HIGHWATER_DIR`. `bootstrap` is a list of `host:port`.
+    pub fn environment(&self, bootstrap: &str) -> Vec<(String, String)> {
+        self.host.environment(&self.program, self.instance, bootstrap)
+    }
+
+    pub fn working_dir(&self) -> std::path::PathBuf {
+        self.host.working_dir_of(&self.program)
+    }
+}
+
+/// The reason why a run cannot go on with a program.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProgramError {
+    #[error(transparent)]
+    Supervisor(#[from] protocol::Error),
+    #[error("cannot create HIGHWATER_DIR in the directory for temporary files: {0}")]
+    StateDir(String),
+    #[error(
+        "it ran for {} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls",
+        MAX_BUSY_TIME.0 / 1_000_000_000
+    )]
+    NeverWaits,
+    #[error("it wrote more than {} MiB to a connection whose peer does not read", sockets::MAX_BACKLOG_BYTES >> 20)]
+    Backlog,
+}
+
+impl ProgramError {
+    /// Returns true if the cause is this machine or the command, and not what the program did in this run.
+    pub fn prevents_start(&self) -> bool {
+        use protocol::Error::{Exec, Internal, UnsupportedPlatform};
+        matches!(
+            self,
+            Self::StateDir(_) | Self::Supervisor(UnsupportedPlatform | Exec { .. } | Internal { .. })
+        )
+    }
+}
+
+/// A system call of a program, for a trace.
+#[derive(Clone, Debug)]
+pub struct TracedCall {
+    /// The number of the last item of the digest before the call.
+    pub after_item: u64,
+    pub proc: ProcId,
+    pub text: String,
+}
+
+/// An input that waits for the next slice.
+pub(super) enum QueuedInput {
+    Frame(ConnId, Rope),
+    Other(InboxItem),
+}
+
+/// One incarnation of a program.
+pub(super) struct ProgramSlot {
+    supervisor: Supervisor,
+    spec: Arc<ProgramSpec>,
+    inputs: Vec<QueuedInput>,
+    /// The outputs of the last slice, until its end.
+    outputs: Vec<Output>,
+    slice_end: SimTime,
+    /// The time at which the program must run even without an input.
+    wake_at: Option<SimTime>,
+    /// The virtual time that the program has run since all its threads last waited.
+    busy: Nanos,
+    /// The generation of the host names that the program knows.
+    names_generation: Option<u64>,
+    sockets: Sockets,
+    stdout: LineBuffer,
+    stderr: LineBuffer,
+}
+
+impl ProgramSlot {
+    #[cold]
+    #[inline(never)]
+    pub fn queue(&mut self, input: QueuedInput) {
+        self.inputs.push(input);
+    }
+
+    #[inline(never)]
+    pub fn deadline(&self) -> Option<Instant> {
+        let has_work = !self.inputs.is_empty() || !self.outputs.is_empty();
+        if has_work { Some(self.slice_end) } else { self.wake_at }.map(SimTime::mono)
+    }
+}
+
+impl World {
+    /// Starts the next incarnation of a program. A failure stops the world, and gives `None`.
+    pub(super) fn open_program(&mut self, p: u32, spec: Arc<ProgramSpec>) -> Option<Slot> {
+        let supervisor = self.launch(p, &spec).map_err(|error| self.fail_program(p, error)).ok()?;
+        Some(Slot::Program(Box::new(ProgramSlot {
+            supervisor,
+            spec,
+            inputs: Vec::new(),
+            outputs: Vec::new(),
+            slice_end: self.now,
+            wake_at: Some(self.now),
+            busy: Nanos::ZERO,
+            names_generation: None,
+            sockets: Sockets::default(),
+            stdout: LineBuffer::default(),
+            stderr: LineBuffer::default(),
+        })))
+    }
+
+    fn launch(&mut self, p: u32, spec: &ProgramSpec) -> Result<Supervisor, ProgramError> {
+        let proc = &mut self.procs[p as usize];
+        let state_dir = match &proc.state_dir {
+            Some(dir) => dir,
+            None => {
+                let dir = StateDir::create().map_err(|error| ProgramError::StateDir(error.to_string()))?;
+                proc.state_dir.insert(Arc::new(dir))
+            }
+        };
+        let brokers: Vec<String> = spec.brokers.iter().map(|at| format!("{}:{}", at.host, at.port)).collect();
+        let launch = Launch {
+            command: spec.program.command.clone(),
+            env: spec.environment(&brokers.join(",")),
+            working_dir: spec.working_dir(),
+            state_dir: state_dir.path().to_owned(),
+            host_name: proc.name.to_string(),
+            address: address_of(proc.host),
+            seed: derive_seed(self.spec.seed, &format!("process/{}/{}", proc.name, proc.incarnation)),
+            trace: self.traced_calls.is_some(),
+        };
+        Ok(Supervisor::start(&spec.host.supervisor, &launch)?)
+    }
+
+    /// Handles a program's deadline: applies the outputs of the slice that has ended, and runs the next one if it is due.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn on_program_deadline(&mut self, p: u32) {
+        for output in self.program(p).map(|program| std::mem::take(&mut program.outputs)).unwrap_or_default()
+        {
+            self.apply_program_output(p, output);
+        }
+        let now = self.now.mono();
+        if self.program(p).and_then(|program| program.deadline()).is_some_and(|due| due <= now)
+            && let Err(error) = self.run_slice(p)
+        {
+            self.fail_program(p, error);
+        }
+    }
+
+    fn run_slice(&mut self, p: u32) -> Result<(), ProgramError> {
+        let inputs = self.take_program_inputs(p)?;
+        let (now, skew) = (self.now, self.clock_skew(self.procs[p as usize].host));
+        let wall = (WALL_EPOCH_MS * 1_000_000).saturating_add(now.0 as i64).saturating_add(skew);
+        self.counts.events += 1;
+        let program = self.program(p).expect("only a running program has a deadline");
+        let resume = Resume { monotonic: now.0, wall, inputs };
+        let slice = program.supervisor.resume(&resume)?;
+        program.slice_end = SimTime(slice.end).max(now);
+        program.wake_at = slice.deadline.map(|at| SimTime(at).max(program.slice_end));
+        program.outputs = slice.outputs;
+        let is_ready = program.wake_at == Some(program.slice_end);
+        program.busy =
+            if is_ready { Nanos(program.busy.0 + program.slice_end.since(now).0) } else { Nanos::ZERO };
+        let never_waits = program.busy > MAX_BUSY_TIME;
+        if let Some(calls) = &mut self.traced_calls {
+            let (after_item, room) = (self.digest.items(), MAX_TRACED_CALLS - calls.len());
+            let call = |text| TracedCall { after_item, proc: ProcId(p), text };
+            calls.extend(slice.trace.into_iter().take(room).map(call));
+        }
+        if never_waits { Err(ProgramError::NeverWaits) } else { Ok(()) }
+    }
+
+    /// Converts the queued inputs for the supervisor, after the host names if they have changed.
+    fn take_program_inputs(&mut self, p: u32) -> Result<Vec<Input>, ProgramError> {
+        let generation = Some(self.net.names_generation());
+        let program = self.program(p).expect("only a running program has a deadline");
+        let queued = std::mem::take(&mut program.inputs);
+        // For the film: a program that was woken by a timeout does not act on the last frame.
+        let timed_out = queued.is_empty() && program.wake_at != Some(program.slice_end);
+        let mut inputs = Vec::new();
+        if std::mem::replace(&mut program.names_generation, generation) != generation {
+            let at = self.procs[p as usize].host;
+            let known = self.hosts().filter(|host| self.net.resolve(at, self.host_name(*host)).is_some());
+            let entry = |host| (self.host_name(host).to_string(), address_of(host));
+            inputs.push(Input::Hosts(known.map(entry).collect()));
+        }
+        if let Some(capture) = self.capture.as_mut().filter(|_| timed_out) {
+            capture.other_input(p);
+        }
+        for input in queued {
+            inputs.extend(match input {
+                QueuedInput::Frame(conn, frame) => self.program_received(p, conn, frame),
+                QueuedInput::Other(InboxItem::Shutdown) => Some(Input::Terminate),
+                QueuedInput::Other(item) => self.socket_input(p, item)?,
+            });
+        }
+        Ok(inputs)
+    }
+
+    fn apply_program_output(&mut self, p: u32, output: Output) {
+        // An earlier output may have ended the program, by its exit or through an intercept.
+        let Some(program) = self.program(p) else { return };
+        match output {
+            Output::Connect { socket, address, port } => self.program_connect(p, socket, address, port),
+            Output::Listen { port } => self.program_listen(p, port),
+            Output::StopListening { port } => self.net.close_port(p, port),
+            Output::Send { socket, bytes } => self.program_send(p, socket, &bytes),
+            Output::Close { socket } => self.program_close(p, socket),
+            Output::Stdout(bytes) => {
+                let lines = program.stdout.push(&bytes);
+                lines.into_iter().for_each(|line| self.print(p, Stream::Stdout, line));
+            }
+            Output::Stderr(bytes) => {
+                let lines = program.stderr.push(&bytes);
+                lines.into_iter().for_each(|line| self.print(p, Stream::Stderr, line));
+            }
+            Output::Notice(notice) => self.emit_program_event(p, ProgramEvent::Notice(notice)),
+            Output::Exit(ExitStatus::Code(code)) => self.exit(p, code),
+            // As a shell reports it.
+            Output::Exit(ExitStatus::Signal(signal)) => self.exit(p, 128 + signal),
+        }
+    }
+
+    /// Emits the incomplete lines of a program that is ending. Other processes have none.
+    pub(super) fn flush_program_output(&mut self, p: u32) {
+        let Some(program) = self.program(p) else { return };
+        for (stream, line) in
+            [(Stream::Stdout, program.stdout.finish()), (Stream::Stderr, program.stderr.finish())]
+        {
+            if let Some(line) = line {
+                self.print(p, stream, line);
+            }
+        }
+    }
+
+    fn print(&mut self, p: u32, stream: Stream, line: String) {
+        self.digest.text(ItemKind::Stdout, self.now, p, stream as u64, &line);
+        let event = match stream {
+            Stream::Stdout => SimEventKind::Stdout(line),
+            Stream::Stderr => SimEventKind::Stderr(line),
+        };
+        self.push_event(Some(ProcId(p)), event);
+    }
+
+    fn emit_program_event(&mut self, p: u32, event: ProgramEvent) {
+        self.emit(Some(ProcId(p)), SimEventKind::Program(event));
+    }
+
+    fn fail_program(&mut self, p: u32, error: ProgramError) {
+        let name = self.procs[p as usize].name.to_string();
+        self.failure.get_or_insert(WorldError::Program { name, error });
+    }
+
+    fn program(&mut self, p: u32) -> Option<&mut ProgramSlot> {
+        match &mut self.procs[p as usize].slot {
+            Slot::Program(program) => Some(program),
+            _ => None,
+        }
+    }
+
+    /// Takes the system calls of programs since [`World::start_trace`] or the last call.
+    pub fn take_traced_calls(&mut self) -> Vec<TracedCall> {
+        self.traced_calls.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+}
+
+/// The values are the file descriptors.
+#[derive(Clone, Copy)]
+enum Stream {
+    Stdout = 1,
+    Stderr = 2,
+}
+
+/// Returns the IP address of a host.
+pub(super) fn address_of(host: u32) -> Ipv4Addr {
+    Ipv4Addr::from_bits(0x0a00_0000 | ((host / 250) << 8) | (host % 250 + 1))
+}

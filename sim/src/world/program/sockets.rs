@@ -1,0 +1,256 @@
+//! Connects a program's sockets to the world's network.
+//!
+//! The network carries frames. On a connection to a node, they are those of Kafka's protocol. Between two programs, each
+//! write travels as one frame, whose size prefix the receiver does not see.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use broker_core::io::Listener;
+use bytes::Bytes;
+use supervisor::protocol::{Input, SocketError, SocketId};
+use wire::Rope;
+use wire::sans_io::{ConnError, ConnId};
+
+use super::buffers::{Chunk, FrameBuffer};
+use super::{ProgramError, address_of};
+use crate::scenario::BROKER_PORT;
+use crate::world::digest::ItemKind;
+use crate::world::net::{Listening, Port};
+use crate::world::process::{InboxItem, ProcessFactory};
+use crate::world::{ProgramEvent, World};
+
+/// The most bytes that may wait at the sender of one connection. A program's writes never block.
+pub(super) const MAX_BACKLOG_BYTES: usize = 256 << 20;
+
+/// The largest frame that a program may send to one of Highwater's clients: Kafka's default for requests.
+const MAX_RESPONSE_BYTES: i32 = 100 << 20;
+
+/// The connections of a program.
+#[derive(Default)]
+pub(super) struct Sockets {
+    by_conn: BTreeMap<ConnId, Socket>,
+    conns: BTreeMap<SocketId, ConnId>,
+    accepted: u64,
+}
+
+struct Socket {
+    id: SocketId,
+    peer: Peer,
+}
+
+enum Peer {
+    /// The connection is not established yet. `node` is the id of the node on the destination's host.
+    Connecting {
+        address: Ipv4Addr,
+        port: u16,
+        node: Option<i32>,
+    },
+    /// A process that uses Kafka's framing: a node, or one of Highwater's clients that has connected to the program.
+    Framed {
+        node: Option<i32>,
+        frames: FrameBuffer,
+    },
+    Program,
+}
+
+impl Sockets {
+    fn insert(&mut self, conn: ConnId, id: SocketId, peer: Peer) {
+        self.conns.insert(id, conn);
+        self.by_conn.insert(conn, Socket { id, peer });
+    }
+
+    fn remove(&mut self, conn: ConnId) -> Option<Socket> {
+        self.by_conn.remove(&conn).inspect(|socket| _ = self.conns.remove(&socket.id))
+    }
+}
+
+impl World {
+    pub(super) fn program_connect(&mut self, p: u32, socket: SocketId, address: Ipv4Addr, port: u16) {
+        let target = self.route(p, address, port);
+        let node = self.procs.iter().find_map(|proc| match &proc.spec.factory {
+            ProcessFactory::Node(setup) if target.is_some_and(|(host, _)| host == proc.host) => {
+                Some(setup.config.node_id)
+            }
+            _ => None,
+        });
+        let proc = &mut self.procs[p as usize];
+        let (conn, from) = (proc.next_conn(), (p, proc.incarnation, proc.host));
+        self.digest.text(ItemKind::Connect, self.now, p, conn.0, &format!("{address}:{port}"));
+        let to = target.map_or((None, port), |(host, port)| (Some(host), port));
+        self.net.connect_to_host(&mut self.queue, self.now, from, conn, to);
+        self.sockets(p).insert(conn, socket, Peer::Connecting { address, port, node });
+    }
+
+    /// Returns the destination of a connection, or `None` if no host has the address.
+    ///
+    /// On `localhost`, a program finds what it would on a developer's machine: its own ports, then those that brokers
+    /// publish, then the brokers from port 9092 upwards, then the ports of other programs.
+    fn route(&mut self, p: u32, address: Ipv4Addr, port: u16) -> Option<Port> {
+        if !address.is_loopback() && !address.is_unspecified() {
+            return self.hosts().find(|host| address_of(*host) == address).map(|host| (host, port));
+        }
+        let spec = self.program(p)?.spec.clone();
+        let own = self.procs[p as usize].host;
+        let listeners = || self.net.listeners_on(port);
+        let broker = || {
+            let endpoint = spec.brokers.get(usize::from(port.checked_sub(BROKER_PORT)?))?;
+            Some((self.host(&endpoint.host)?, endpoint.port))
+        };
+        let program = || listeners().find(|host| self.has_program(*host)).map(|host| (host, port));
+        if listeners().any(|host| host == own) {
+            return Some((own, port));
+        }
+        self.net.published_port(port).or_else(broker).or_else(program).or(Some((own, port)))
+    }
+
+    fn has_program(&self, host: u32) -> bool {
+        let mut procs = self.procs.iter();
+        procs.any(|proc| proc.host == host && matches!(proc.spec.factory, ProcessFactory::Program(_)))
+    }
+
+    pub(super) fn program_listen(&mut self, p: u32, port: u16) {
+        let (host, incarnation) = (self.procs[p as usize].host, self.procs[p as usize].incarnation);
+        let (listener, frame_limit) = (Listener::Broker, i32::MAX);
+        self.net.listen(Listening { host, port, listener, frame_limit, proc: p, incarnation });
+        self.emit_program_event(p, ProgramEvent::Listening { port });
+    }
+
+    pub(super) fn program_send(&mut self, p: u32, socket: SocketId, bytes: &[u8]) {
+        let sockets = self.sockets(p);
+        let Some(&conn) = sockets.conns.get(&socket) else { return };
+        let (node, chunks) = match sockets.by_conn.get_mut(&conn).map(|socket| &mut socket.peer) {
+            Some(Peer::Framed { node, frames }) => (*node, frames.push(bytes)),
+            Some(Peer::Program) => return self.send_to_program(p, conn, bytes),
+            Some(Peer::Connecting { .. }) | None => return,
+        };
+        for chunk in chunks {
+            if self.program(p).is_none() {
+                return;
+            }
+            if let (Chunk::Frame(bytes), Some(broker)) = (&chunk, node) {
+                let frame = bytes.slice(4..).into();
+                self.emit_program_event(p, ProgramEvent::Request { conn, broker, frame });
+            }
+            let (Chunk::Frame(bytes) | Chunk::InvalidPrefix(bytes)) = chunk;
+            self.send(p, conn, bytes.into());
+        }
+    }
+
+    /// Sends bytes that neither the capture nor an intercept may take for a request.
+    fn send_to_program(&mut self, p: u32, conn: ConnId, bytes: &[u8]) {
+        let frame = Bytes::from([&(bytes.len() as u32).to_be_bytes(), bytes].concat());
+        self.digest.bytes(ItemKind::FrameSent, self.now, p, conn.0, std::slice::from_ref(&frame));
+        if let Some(bytes_left) = self.net.send(&mut self.queue, self.now, p, conn, frame.into()) {
+            self.procs[p as usize].inbox.push_back(InboxItem::Sent { conn, bytes_left });
+        }
+    }
+
+    pub(super) fn program_close(&mut self, p: u32, socket: SocketId) {
+        if let Some(&conn) = self.sockets(p).conns.get(&socket) {
+            self.remove_socket(p, conn);
+            self.close(p, conn, "");
+        }
+    }
+
+    fn remove_socket(&mut self, p: u32, conn: ConnId) -> Option<Socket> {
+        let socket = self.sockets(p).remove(conn)?;
+        if matches!(socket.peer, Peer::Framed { node: Some(_), .. }) {
+            self.emit_program_event(p, ProgramEvent::Closed { conn });
+        }
+        Some(socket)
+    }
+
+    /// Returns the input for a frame, unless the program has closed its connection.
+    pub(super) fn program_received(&mut self, p: u32, conn: ConnId, frame: Rope) -> Option<Input> {
+        let Socket { id, peer } = self.sockets(p).by_conn.get(&conn)?;
+        let (socket, from_node) = (*id, matches!(peer, Peer::Framed { node: Some(_), .. }));
+        let mut bytes = Vec::with_capacity(4 + frame.len());
+        if !matches!(peer, Peer::Program) {
+            bytes.extend((frame.len() as u32).to_be_bytes());
+        }
+        frame.pieces().iter().for_each(|piece| bytes.extend_from_slice(piece));
+        if from_node {
+            self.emit_program_event(p, ProgramEvent::Response { conn, frame });
+        }
+        Some(Input::Received { socket, bytes })
+    }
+
+    /// Returns the input for a change of a connection, if the program can observe it.
+    pub(super) fn socket_input(&mut self, p: u32, item: InboxItem) -> Result<Option<Input>, ProgramError> {
+        Ok(match item {
+            InboxItem::Accepted { conn, port, from_host, .. } => {
+                Some(self.accepted(p, conn, port, from_host))
+            }
+            InboxItem::Connected { conn } => self.connected(p, conn),
+            InboxItem::ConnectFailed { conn, error } => self.connect_failed(p, conn, error),
+            InboxItem::Closed { conn, error } => {
+                let error = (error != ConnError::Closed).then(|| socket_error(error));
+                self.remove_socket(p, conn).map(|socket| Input::Closed { socket: socket.id, error })
+            }
+            InboxItem::Sent { bytes_left, .. } if bytes_left > MAX_BACKLOG_BYTES => {
+                return Err(ProgramError::Backlog);
+            }
+            _ => None,
+        })
+    }
+
+    fn accepted(&mut self, p: u32, conn: ConnId, port: u16, from_host: u32) -> Input {
+        let peer = match self.has_program(from_host) {
+            true => Peer::Program,
+            false => Peer::Framed { node: None, frames: FrameBuffer::new(MAX_RESPONSE_BYTES) },
+        };
+        let is_local = from_host == self.procs[p as usize].host;
+        let sockets = self.sockets(p);
+        let socket = SocketId(SocketId::FIRST_ACCEPTED.0 + sockets.accepted);
+        sockets.accepted += 1;
+        sockets.insert(conn, socket, peer);
+        Input::Accepted {
+            socket,
+            port,
+            peer: if is_local { Ipv4Addr::LOCALHOST } else { address_of(from_host) },
+        }
+    }
+
+    fn connected(&mut self, p: u32, conn: ConnId) -> Option<Input> {
+        // Without a limit, the connection has ended already, and that input follows.
+        let limit = self.net.frame_limit(p, conn).unwrap_or(MAX_RESPONSE_BYTES);
+        let is_local = self.net.peer_of(p, conn).is_some_and(|(_, peer, _)| peer == p);
+        let Socket { id, peer } = self.sockets(p).by_conn.get_mut(&conn)?;
+        let (socket, &mut Peer::Connecting { node, .. }) = (*id, &mut *peer) else { return None };
+        *peer = if node.is_some() {
+            Peer::Framed { node, frames: FrameBuffer::new(limit) }
+        } else {
+            Peer::Program
+        };
+        if node.is_none() && !is_local {
+            self.emit_program_event(p, ProgramEvent::ConnectedToProgram);
+        }
+        Some(Input::Connected { socket })
+    }
+
+    fn connect_failed(&mut self, p: u32, conn: ConnId, error: ConnError) -> Option<Input> {
+        let Socket { id, peer } = self.remove_socket(p, conn)?;
+        if let Peer::Connecting { address, port, node } = peer
+            && (node.is_none() || error == ConnError::Refused)
+        {
+            let host = self.hosts().find(|host| address_of(*host) == address);
+            let host = host.map_or_else(|| address.to_string(), |host| self.host_name(host).to_string());
+            self.emit_program_event(p, ProgramEvent::Refused { address: format!("{host}:{port}") });
+        }
+        Some(Input::ConnectFailed { socket: id, error: socket_error(error) })
+    }
+
+    fn sockets(&mut self, p: u32) -> &mut Sockets {
+        &mut self.program(p).expect("only a running program has inputs and outputs").sockets
+    }
+}
+
+fn socket_error(error: ConnError) -> SocketError {
+    match error {
+        ConnError::Refused => SocketError::Refused,
+        ConnError::Reset | ConnError::Closed => SocketError::Reset,
+        ConnError::TimedOut => SocketError::TimedOut,
+        ConnError::UnknownHost => SocketError::Unreachable,
+    }
+}
