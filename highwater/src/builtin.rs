@@ -2,7 +2,20 @@
 
 use include_dir::{Dir, include_dir};
 
-static SCENARIOS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../scenarios");
+/// The folders of `scenarios`, except `programs`: those scenarios need the files beside them, and its libraries and
+/// binaries must not be embedded.
+static FOLDERS: [(&str, Dir<'_>); 10] = [
+    ("anomalies", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/anomalies")),
+    ("bench", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/bench")),
+    ("chaos", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/chaos")),
+    ("course", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/course")),
+    ("explore", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/explore")),
+    ("faults", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/faults")),
+    ("kills", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/kills")),
+    ("labs", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/labs")),
+    ("matrix", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/matrix")),
+    ("single-faults", include_dir!("$CARGO_MANIFEST_DIR/../scenarios/single-faults")),
+];
 
 /// Looks up a scenario by name (`kill-broker-1`). Returns its path in the source tree and its text.
 pub fn find(name: &str) -> Option<(String, &'static str)> {
@@ -23,14 +36,13 @@ pub fn names() -> Vec<String> {
 /// Returns `(folder, name, text)` for all built-in scenarios, sorted.
 pub fn all() -> Vec<(String, String, &'static str)> {
     let mut all = Vec::new();
-    for folder in SCENARIOS.dirs() {
-        for file in folder.files() {
+    for (folder, dir) in &FOLDERS {
+        for file in dir.files() {
             let path = file.path();
             if path.extension().is_some_and(|e| e == "json") {
-                let part = |p: Option<&std::ffi::OsStr>| p.unwrap_or_default().to_string_lossy().into_owned();
                 all.push((
-                    part(folder.path().file_name()),
-                    part(path.file_stem()),
+                    (*folder).to_owned(),
+                    path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
                     file.contents_utf8().unwrap_or_default(),
                 ));
             }
@@ -42,6 +54,15 @@ pub fn all() -> Vec<(String, String, &'static str)> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn every_folder_but_programs_is_built_in() {
+        for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios")).unwrap() {
+            let path = entry.unwrap().path();
+            let is_built_in = super::FOLDERS.iter().any(|(folder, _)| path.ends_with(folder));
+            assert_eq!(is_built_in, path.is_dir() && !path.ends_with("programs"), "{}", path.display());
+        }
+    }
+
     #[test]
     fn the_first_lab_is_built_in() {
         let (path, text) = super::find("kill-broker-1").unwrap();

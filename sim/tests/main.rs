@@ -24,4 +24,5 @@ mod throttles;
 mod tools;
 mod traffic;
 mod transcripts;
+mod value_templates;
 mod world_cluster;

@@ -251,6 +251,7 @@ fn producer(keys: u32) -> Process {
         count: None,
         keys,
         size: 100,
+        values: None,
         partition: None,
         first_message: 0,
         config: Default::default(),

@@ -423,7 +423,7 @@ impl ScenarioGenerator {
                 let max = self.size.replicas_per_broker.max(50);
                 json!(self.rng.log_uniform(0, max).max(least))
             }
-            (ObjectId::Producer, "partition") => return omit,
+            (ObjectId::Producer, "partition" | "value") => return omit,
             (ObjectId::TransactionalClient, "to") => match self.target(earlier_keys.get("from")?.as_str()?) {
                 Some(target) => json!(target),
                 None => return omit,

@@ -4,7 +4,7 @@
 //! wait for a client, so it inspects the files instead.
 
 use bytes::Bytes;
-use client::workload::{Names, parse_message};
+use client::workload::{Names, identify_record};
 use client::{MessageId, PolledRecord};
 use codecs::StdCodecs;
 use wire::Rope;
@@ -66,27 +66,27 @@ impl LogContent {
     /// Returns the offsets of all records, without those of aborted transactions if `committed` is set.
     pub fn offsets(&self, committed: bool) -> Vec<i64> {
         let mut offsets = Vec::new();
-        self.for_each_record(committed, |offset, _| offsets.push(offset));
+        self.for_each_record(committed, |record| offsets.push(record.offset));
         offsets
     }
 
     /// Returns the messages that a `read_committed` consumer would see.
     pub fn messages(&self, names: &Names) -> Vec<PolledRecord> {
         let (mut messages, mut producer_hint) = (Vec::new(), 0);
-        self.for_each_record(true, |offset, value| {
+        self.for_each_record(true, |record| {
             let foreign = MessageId { client: MessageId::FOREIGN, number: 0 };
-            let message = parse_message(names, value, producer_hint).unwrap_or(foreign);
+            let message = identify_record(names, record, producer_hint).unwrap_or(foreign);
             producer_hint = message.client;
-            messages.push(PolledRecord { offset, message });
+            messages.push(PolledRecord { offset: record.offset, message });
         });
         messages
     }
 
-    fn for_each_record(&self, committed: bool, mut visit: impl FnMut(i64, &[u8])) {
+    fn for_each_record(&self, committed: bool, mut visit: impl FnMut(&wire::batch::Record<'_>)) {
         for stored in self.batches.iter().filter(|stored| !(committed && stored.aborted)) {
             let Ok(records) = stored.batch.records(&StdCodecs, MAX_BATCH_BYTES) else { continue };
             for record in records.iter().map_while(Result::ok).filter(|r| r.offset >= self.start) {
-                visit(record.offset, record.value.unwrap_or_default());
+                visit(&record);
             }
         }
     }

@@ -53,7 +53,7 @@ pub enum LoadError {
     },
 }
 
-/// Reads a scenario file and validates it with all its variants.
+/// Reads a scenario file, and the files of values that it names, and validates it with all its variants.
 pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
     let text = text::read(path).map_err(|e| LoadError::Unreadable {
         path: format!("{}{}", path.display(), e.position_suffix()),
@@ -64,6 +64,7 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
         .to_owned(),
         why: e.to_string(),
     })?;
+    let text = super::value_templates::inline_files(path, &text).map_err(|e| invalid(path, &text, e))?;
     parse(path, text)
 }
 

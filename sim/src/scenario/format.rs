@@ -222,6 +222,7 @@ const PRODUCER: Schema = Schema::Object(&Object {
             "Number of distinct keys, used in turn: k0, k1, … Default: 0, which means no keys.",
         ),
         opt("size", Schema::Size, "Size of a value. Default: 100 bytes."),
+        super::value_templates::VALUE,
         opt("partition", Schema::Int(0, 100_000), "Send all messages to this partition."),
     ],
 });

@@ -25,6 +25,7 @@ mod syntax_hints;
 mod topic_requests;
 pub mod tree;
 pub mod units;
+mod value_templates;
 mod values;
 mod verbs;
 
@@ -39,6 +40,7 @@ pub use step::{Step, parse_step};
 pub use swarm::Swarm;
 pub use topic_requests::{TopicRequest, topic_requests};
 pub use units::{Duration, DurationRange};
+pub use value_templates::{ValueFileError, read_value_lines};
 pub use verbs::*;
 
 pub use crate::diagnostic::Diagnostic;

@@ -226,6 +226,8 @@ pub enum ClientKind {
         keys: u64,
         /// Size of a value, in bytes.
         size: u32,
+        /// Replaces the values `NAME-N`, and `size`.
+        values: Option<client::workload::ValueTemplates>,
         /// Fixed partition for all messages.
         partition: Option<i32>,
     },

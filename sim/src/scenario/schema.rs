@@ -102,6 +102,7 @@ pub enum ObjectId {
     TimeBounds,
     Topic,
     TransactionalClient,
+    ValueFile,
     Variant,
     Violation,
     Violations,

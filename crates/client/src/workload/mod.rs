@@ -4,13 +4,14 @@
 //! The messages of client `NAME` have the values `NAME-0`, `NAME-1`, …, padded with spaces to the configured
 //! size, and cycle through the keys `k0`, `k1`, …. Message `i` is due at start + i / rate, so two runs
 //! produce the same messages at the same times. A restarted process continues with the number that it is
-//! given.
+//! given. With [`ValueTemplates`], the name `NAME-N` is in the header [`MESSAGE_HEADER`] instead of the value.
 
 mod admin;
 mod consumer;
 mod polled;
 mod producer;
 mod reader;
+mod template;
 mod transactional;
 
 use alloc::string::ToString;
@@ -25,9 +26,10 @@ use crate::metadata::Metadata;
 
 pub use admin::{AdminClient, AdminSpec};
 pub use consumer::{Assignment, Commit, ConsumerClient, ConsumerSpec, From};
-pub use polled::parse_message;
+pub use polled::{identify_record, parse_message};
 pub use producer::{ProducerClient, ProducerSpec};
 pub use reader::{ReaderClient, ReaderSpec};
+pub use template::{MESSAGE_HEADER, ValueTemplates};
 pub use transactional::{TransactionalClient, TransactionalSpec};
 
 /// A message rate: `messages` per `per`.

@@ -4,11 +4,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use wire::batch::Record;
+use wire::batch::{Headers, Record};
 use wire::same_name;
 use wire::sans_io::{Instant, Nanos};
 
-use super::Names;
+use super::{MESSAGE_HEADER, Names};
 use crate::event::{ClientEvent, MessageId, Polled, PolledRecord, TopicPartition};
 use crate::io::Outputs;
 
@@ -61,6 +61,27 @@ fn push_decimal(out: &mut Vec<u8>, mut number: u64) {
         }
     }
     out.extend_from_slice(&digits[at..]);
+}
+
+/// Returns the message that a record's header names, or else its value. `likely` is as for [`parse_message`].
+#[inline(always)]
+pub fn identify_record(names: &Names, record: &Record<'_>, likely: u32) -> Option<MessageId> {
+    if !record.headers.is_empty()
+        && let Some(message) = parse_header(names, record.headers)
+    {
+        return Some(message);
+    }
+    parse_message(names, record.value.unwrap_or_default(), likely)
+}
+
+#[cold]
+fn parse_header(names: &Names, headers: Headers<'_>) -> Option<MessageId> {
+    parse_message_any_name(names, message_header(headers)?)
+}
+
+/// Returns the value of the header [`MESSAGE_HEADER`].
+pub(super) fn message_header(mut headers: Headers<'_>) -> Option<&[u8]> {
+    headers.find(|header| header.key == MESSAGE_HEADER)?.value
 }
 
 /// Parses a value of the form `NAME-N` with one of the given names. `likely` is the index of the name to try
@@ -146,13 +167,12 @@ impl Collector {
             self.start_partition(partition);
         }
         let (_, records, foreign) = self.parts.last_mut().expect("the record's partition was pushed above");
-        let value = record.value.unwrap_or_default();
-        let message = match parse_message(&self.names, value, self.likely) {
+        let message = match identify_record(&self.names, record, self.likely) {
             Some(message) => {
                 self.likely = message.client;
                 message
             }
-            None => keep_foreign(foreign, value),
+            None => keep_foreign(foreign, record.value.unwrap_or_default()),
         };
         records.push(PolledRecord { offset: record.offset, message });
     }

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use wire::Codecs;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 
-use super::Rate;
 use super::polled::NumberedText;
+use super::{MESSAGE_HEADER, Rate, ValueTemplates};
 use crate::Rng;
 use crate::config::{ConfigError, ProducerConfig, Settings};
 use crate::event::{ClientEvent, SubmittedMessage};
@@ -36,6 +36,8 @@ pub struct ProducerSpec {
     pub keys: u32,
     /// Size of a value in bytes, unless its text is longer.
     pub size: usize,
+    /// Replaces the padded values, and `size`.
+    pub values: Option<ValueTemplates>,
     /// `None` leaves the choice to the partitioner.
     pub partition: Option<i32>,
     /// Number of the first message; after a restart, one more than the last one sent.
@@ -164,6 +166,9 @@ impl ProducerClient {
 
     #[inline(always)]
     fn send(&mut self, now: Now, topic: TopicIndex, number: u64, at: Instant, out: &mut Outputs) {
+        if self.spec.values.is_some() {
+            return self.send_from_template(now, topic, SubmittedMessage { number, at }, out);
+        }
         let value = self.value.format([&self.spec.name, "-"], number, self.spec.size);
         let key = number.checked_rem(u64::from(self.spec.keys)).map(|key| self.key.format(["k", ""], key, 0));
         let record = NewRecord {
@@ -176,6 +181,31 @@ impl ProducerClient {
         };
         if let Err(SendError::Blocked) = self.producer.send(now, topic, &record, out) {
             self.blocked_since = Some(at);
+        }
+    }
+
+    #[cold]
+    fn send_from_template(
+        &mut self,
+        now: Now,
+        topic: TopicIndex,
+        message: SubmittedMessage,
+        out: &mut Outputs,
+    ) {
+        let (number, spec) = (message.number, &self.spec);
+        let name = self.value.format([&spec.name, "-"], number, 0);
+        let key = number.checked_rem(u64::from(spec.keys)).map(|key| self.key.format(["k", ""], key, 0));
+        let value = spec.values.as_ref().map(|values| values.render(name, number, key));
+        let record = NewRecord {
+            partition: spec.partition,
+            timestamp: now.wall_ms,
+            key,
+            value: value.as_deref(),
+            headers: &[(MESSAGE_HEADER, Some(name))],
+            message,
+        };
+        if let Err(SendError::Blocked) = self.producer.send(now, topic, &record, out) {
+            self.blocked_since = Some(message.at);
         }
     }
 

@@ -16,8 +16,8 @@ use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::polled::parse_message;
-use super::{Names, transactional_config};
+use super::polled::{identify_record, message_header};
+use super::{MESSAGE_HEADER, Names, transactional_config};
 use crate::Rng;
 use crate::backoff::fork;
 use crate::config::{ConfigError, Settings};
@@ -71,6 +71,8 @@ struct SourceRecord {
     offset: i64,
     key: Option<Bytes>,
     value: Option<Bytes>,
+    /// Value of the header [`MESSAGE_HEADER`], which the copy keeps.
+    header: Option<Bytes>,
     message: MessageId,
 }
 
@@ -310,9 +312,8 @@ impl TransactionalClient {
         let (names, buffer) = (&self.spec.names, &mut self.buffer);
         let mut likely = 0;
         let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
-            let value = record.value.unwrap_or_default();
             let foreign = MessageId { client: MessageId::FOREIGN, number: 0 };
-            let message = parse_message(names, value, likely).unwrap_or(foreign);
+            let message = identify_record(names, record, likely).unwrap_or(foreign);
             if message.client != MessageId::FOREIGN {
                 likely = message.client;
             }
@@ -321,6 +322,7 @@ impl TransactionalClient {
                 offset: record.offset,
                 key: record.key.map(Bytes::copy_from_slice),
                 value: record.value.map(Bytes::copy_from_slice),
+                header: message_header(record.headers).map(Bytes::copy_from_slice),
                 message,
             });
         });
@@ -427,12 +429,13 @@ impl TransactionalClient {
 
     fn send(&mut self, now: Now, record: usize, out: &mut Outputs) -> Result<i32, SendError> {
         let source = &self.batch[record];
+        let header = source.header.as_deref().map(|name| (MESSAGE_HEADER, Some(name)));
         let new = NewRecord {
             partition: None,
             timestamp: now.wall_ms,
             key: source.key.as_deref(),
             value: source.value.as_deref(),
-            headers: &[],
+            headers: header.as_slice(),
             message: SubmittedMessage { number: self.first + self.sent, at: now.mono },
         };
         let to = self.to.expect("the output topic is registered on Input::Start");

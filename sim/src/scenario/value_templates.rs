@@ -1,0 +1,138 @@
+//! A producer's `value`: templates in the scenario, or the lines of a file.
+//!
+//! Loading a scenario replaces each reference to a file by a list of its lines. The text is then complete, so
+//! records, shrunk scenarios and pages do not depend on the file.
+
+use std::io::Read;
+use std::path::Path;
+
+use client::workload::ValueTemplates;
+
+use super::read;
+use super::schema::{Field, Object, ObjectId, Schema, opt, req};
+use super::tree::{self, Kind, Tree};
+use crate::diagnostic::Diagnostic;
+use crate::text::{self, DecodeError};
+
+/// Limit for all files of one scenario together, in bytes.
+const MAX_FILE_BYTES: usize = 16 << 20;
+
+pub(super) const VALUE: Field = opt(
+    "value",
+    Schema::Either(
+        &[Schema::Text, Schema::List(&Schema::Text), Schema::Object(&VALUE_FILE)],
+        "a template, a list of templates, or { \"file\": PATH }",
+    ),
+    "The text of each value, without padding. {message} is replaced by NAME-N, {number} by N and {key} by the \
+     key. Several templates are used in turn. The header highwater-message then holds NAME-N.",
+);
+
+const VALUE_FILE: Object = Object {
+    id: ObjectId::ValueFile,
+    name: "a file of values",
+    doc: "Each line that is not empty is a template for a producer's value.",
+    fields: &[req("file", Schema::Text, "A text file of at most 16 MiB, in or below the scenario's folder.")],
+};
+
+/// Reason why a file of values cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ValueFileError {
+    #[error("it cannot be read: {0}")]
+    Unreadable(#[from] std::io::Error),
+    #[error("it is not a regular file")]
+    NotAFile,
+    #[error("it is outside the scenario's folder")]
+    OutsideFolder,
+    #[error("the values have more than {} MiB", MAX_FILE_BYTES >> 20)]
+    TooLarge,
+    #[error("{0}")]
+    NotText(DecodeError),
+    #[error("it has only empty lines, expected one value on each line")]
+    Empty,
+}
+
+/// Returns the lines of a file of values, without the empty ones.
+pub fn read_value_lines(path: &Path) -> Result<Vec<String>, ValueFileError> {
+    // Opening a pipe would block.
+    if !path.metadata()?.is_file() {
+        return Err(ValueFileError::NotAFile);
+    }
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.len() > MAX_FILE_BYTES {
+        return Err(ValueFileError::TooLarge);
+    }
+    let text = text::decode(bytes).map_err(ValueFileError::NotText)?;
+    let lines: Vec<String> = text.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect();
+    if lines.is_empty() { Err(ValueFileError::Empty) } else { Ok(lines) }
+}
+
+/// Parses the `value` of a producer.
+pub(super) fn parse(producer: &Tree) -> Result<Option<ValueTemplates>, Diagnostic> {
+    let Some(value) = producer.field("value") else { return Ok(None) };
+    if let Some(size) = producer.field("size") {
+        return Err(Diagnostic::new(size.span.clone(), "a producer with a value cannot have a size")
+            .help("remove \"size\": a value is exactly the text of its template"));
+    }
+    if value.field("file").is_some() {
+        let problem = "a file of values can only be named in a scenario that is itself read from a file";
+        return Err(Diagnostic::new(value.span.clone(), problem)
+            .help("write the lines as a list: \"value\": [\"first\", \"second\"]"));
+    }
+    let texts = value.one_or_many().iter().map(read::string).collect::<Result<_, _>>()?;
+    let empty = || Diagnostic::new(value.span.clone(), "found an empty list, expected at least one template");
+    ValueTemplates::new(texts).ok_or_else(empty).map(Some)
+}
+
+/// Returns the text of the scenario at `path` with the lines of each file of values in place of its name. All
+/// other text keeps its line number.
+pub(super) fn inline_files(path: &Path, text: &str) -> Result<String, Diagnostic> {
+    if !text.contains("\"file\"") {
+        return Ok(text.to_owned());
+    }
+    let root = tree::parse(text)?;
+    let mut references = Vec::new();
+    find_references(&root, &mut references);
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let (mut inlined, mut copied, mut total) = (String::new(), 0, 0);
+    for (value, name) in references {
+        let refuse = |error: ValueFileError| {
+            Diagnostic::new(value.span.clone(), format!("the file \"{name}\" cannot be used: {error}"))
+                .help("name a text file in or below the scenario's folder, with one value on each line")
+        };
+        let lines = read_below(folder, name).map_err(refuse)?;
+        total += lines.iter().map(String::len).sum::<usize>();
+        if total > MAX_FILE_BYTES {
+            return Err(refuse(ValueFileError::TooLarge));
+        }
+        inlined.push_str(&text[copied..value.span.start]);
+        inlined.push_str(&serde_json::Value::from(lines).to_string());
+        inlined.extend(text[value.span.clone()].matches('\n'));
+        copied = value.span.end;
+    }
+    Ok(inlined + &text[copied..])
+}
+
+/// Reads only below `folder`, since somebody else's scenario could otherwise copy any file into a report.
+fn read_below(folder: &Path, name: &str) -> Result<Vec<String>, ValueFileError> {
+    let file = folder.join(name).canonicalize()?;
+    if !file.starts_with(folder.canonicalize()?) {
+        return Err(ValueFileError::OutsideFolder);
+    }
+    read_value_lines(&file)
+}
+
+/// Collects each `"value": { "file": NAME }` in text order, including those in a variant's `set`.
+fn find_references<'t>(tree: &'t Tree, found: &mut Vec<(&'t Tree, &'t str)>) {
+    let Kind::Map(entries) = &tree.kind else { return };
+    for entry in entries {
+        let name =
+            entry.value.field("file").and_then(Tree::text).filter(|_| entry.value.entries().len() == 1);
+        match name {
+            Some(name) if entry.key == "value" || entry.key.ends_with("/value") => {
+                found.push((&entry.value, name))
+            }
+            _ => find_references(&entry.value, found),
+        }
+    }
+}
