@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 pub use wire::TopicPartition;
+use wire::batch::{Record, TimestampType};
 use wire::sans_io::{Endpoint, Instant, Nanos};
 
 /// The cause of a [`ClientEvent::Warning`], for code that reacts to it.
@@ -75,6 +76,30 @@ pub struct Polled {
     pub processing_from: Instant,
     /// Processing time per record: record `i` is done at `processing_from + (i + 1) * per_record`.
     pub per_record: Nanos,
+}
+
+/// A record with its whole content. An absent key or value is empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WholeRecord {
+    pub offset: i64,
+    /// `None` if the broker has replaced the producer's timestamp.
+    pub create_time: Option<i64>,
+    pub key: Vec<u8>,
+    pub value: Vec<u8>,
+    pub headers: Vec<(String, Vec<u8>)>,
+}
+
+impl From<&Record<'_>> for WholeRecord {
+    fn from(record: &Record<'_>) -> WholeRecord {
+        let owned = |bytes: Option<&[u8]>| bytes.unwrap_or_default().to_vec();
+        WholeRecord {
+            offset: record.offset,
+            create_time: (record.timestamp_type == TimestampType::CreateTime).then_some(record.timestamp),
+            key: owned(record.key),
+            value: owned(record.value),
+            headers: record.headers.map(|h| (h.key.into_owned(), owned(h.value))).collect(),
+        }
+    }
 }
 
 /// Outcome of a failed send, as far as the producer can know it.
@@ -188,6 +213,8 @@ pub enum ClientEvent {
         /// Offset up to which the reader will read.
         end: i64,
     },
+    /// A reader has read a record of a topic that it was asked to report in full. `Polled` follows.
+    RecordRead { partition: TopicPartition, record: Box<WholeRecord> },
     /// A reader has read a partition to its end.
     EndReached { partition: TopicPartition, position: i64 },
 

@@ -26,7 +26,7 @@ pub mod workload;
 
 pub use event::{
     ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, ResetReason, SubmittedMessage,
-    TopicPartition,
+    TopicPartition, WholeRecord,
 };
 pub use io::{Input, Output, Outputs, Process};
 pub use net::NO_BOOTSTRAP;

@@ -1,9 +1,11 @@
 //! A reader in assign mode that reads topics from the start to the end offsets it finds, then exits.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::Codecs;
+use wire::batch::Record;
 use wire::error::ErrorCode;
 use wire::sans_io::{Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
@@ -13,7 +15,7 @@ use super::polled::Collector;
 use crate::Rng;
 use crate::config::{ConfigError, ConsumerConfig, Settings};
 use crate::consumer::{Consumer, StartAt};
-use crate::event::{ClientEvent, TopicPartition};
+use crate::event::{ClientEvent, TopicPartition, WholeRecord};
 use crate::io::{Input, Output, Outputs};
 
 /// Configuration of a reader.
@@ -37,6 +39,8 @@ pub struct ReaderClient {
     spec: ReaderSpec,
     consumer: Consumer,
     collector: Collector,
+    /// The topics whose records are emitted as [`ClientEvent::RecordRead`] too.
+    in_full: Vec<Arc<str>>,
     /// The topics whose partitions are not known yet.
     unknown: Vec<Arc<str>>,
     /// Partitions not yet read to their end, with the end offset once it is known.
@@ -57,6 +61,7 @@ impl ReaderClient {
         let consumer = Consumer::new(config, &spec.name, spec.bootstrap.clone(), rng);
         Ok(ReaderClient {
             collector: Collector::new(spec.names.clone()),
+            in_full: Vec::new(),
             unknown: spec.topics.clone(),
             spec,
             consumer,
@@ -66,6 +71,11 @@ impl ReaderClient {
             exited: false,
             deadline: None,
         })
+    }
+
+    /// Makes the reader emit the whole content of each record of these topics.
+    pub fn report_in_full(&mut self, topics: Vec<Arc<str>>) {
+        self.in_full = topics;
     }
 
     /// Handles one input.
@@ -134,10 +144,16 @@ impl ReaderClient {
     /// Polls all buffered records. Returns false if the consumer has failed.
     fn read(&mut self, now: Now, codecs: &dyn Codecs, out: &mut Outputs) -> bool {
         while self.consumer.has_records() {
-            let collector = &mut self.collector;
+            let (collector, in_full, mut whole) = (&mut self.collector, &self.in_full, Vec::new());
             let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
                 collector.push(partition, record);
+                if !in_full.is_empty() {
+                    keep_whole(in_full, partition, record, &mut whole);
+                }
             });
+            for (partition, record) in whole {
+                out.event(|| ClientEvent::RecordRead { partition, record });
+            }
             match polled {
                 Ok(0) => {}
                 Ok(_) => drop(self.collector.emit(now.mono, Nanos::ZERO, out)),
@@ -186,5 +202,17 @@ impl ReaderClient {
         out.items.push(Output::Exit { code });
         self.exited = true;
         self.deadline = None;
+    }
+}
+
+#[cold]
+fn keep_whole(
+    topics: &[Arc<str>],
+    partition: &TopicPartition,
+    record: &Record<'_>,
+    whole: &mut Vec<(TopicPartition, Box<WholeRecord>)>,
+) {
+    if topics.contains(&partition.topic) {
+        whole.push((partition.clone(), Box::new(record.into())));
     }
 }
