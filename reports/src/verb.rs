@@ -29,6 +29,8 @@ pub enum VerbKind {
     Heal,
     Link,
     Names,
+    Intercept,
+    Release,
     Disk,
     Clock,
     Chaos,
@@ -54,16 +56,17 @@ impl VerbKind {
     pub fn is_fault(self) -> bool {
         use VerbKind::*;
         match self {
-            Kill | Stop | PowerOff | Pause | Wipe | Restore | Cut | Reset | Link | Names | Disk | Clock => {
-                true
+            Kill | Stop | PowerOff | Pause | Wipe | Restore | Cut | Reset | Link | Names | Intercept
+            | Disk | Clock => true,
+            Wait | Command | Type | Resume | Start | Snapshot | Heal | Release | Chaos | Expect | Repeat => {
+                false
             }
-            Wait | Command | Type | Resume | Start | Snapshot | Heal | Chaos | Expect | Repeat => false,
         }
     }
 
     /// Returns true if the step does nothing but end an earlier fault.
     pub fn is_recovery(self) -> bool {
-        matches!(self, Self::Start | Self::Resume | Self::Heal)
+        matches!(self, Self::Start | Self::Resume | Self::Heal | Self::Release)
     }
 
     /// Returns true if the step can break links, name resolution or a disk.

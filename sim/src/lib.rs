@@ -15,6 +15,7 @@ pub mod explore;
 pub mod film;
 #[cfg(feature = "mutants")]
 pub mod hunt;
+pub mod intercept;
 pub mod mutants;
 pub mod runner;
 pub mod scenario;

@@ -83,6 +83,16 @@ fn timeouts_do_not_depend_on_wall_clocks() {
 }
 
 #[test]
+fn clients_survive_faults_on_single_requests() {
+    assert_passes("requests");
+}
+
+#[test]
+fn held_end_txn_ends_the_next_transaction_only_before_kip_890() {
+    assert_passes("held-end-txn");
+}
+
+#[test]
 fn hostile_client_crashes_no_node() {
     assert_passes("hostile-client");
 }

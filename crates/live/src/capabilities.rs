@@ -30,6 +30,7 @@ impl Capabilities for NodeKind {
             }
             HostileClients => "hostile clients run only against simulated nodes",
             Programs => "programs run only against simulated nodes",
+            Intercepts => "requests to real nodes cannot be intercepted",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",
             LinkModel => "real links support only a fixed latency",

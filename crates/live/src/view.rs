@@ -130,6 +130,10 @@ impl View for LiveView<'_> {
         self.env.snapshot.quorum.clone().unwrap_or_default()
     }
 
+    fn intercept_hits(&self, name: &str) -> Option<u64> {
+        self.runner.observer.intercepts.hits(name)
+    }
+
     fn violations(&self) -> SortedSet<String> {
         self.runner.observer.finding_names()
     }

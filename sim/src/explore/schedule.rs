@@ -294,6 +294,8 @@ fn weight(verb: VerbKind) -> usize {
         | VerbKind::Resume
         | VerbKind::Expect
         | VerbKind::Heal
+        | VerbKind::Intercept
+        | VerbKind::Release
         | VerbKind::Snapshot
         | VerbKind::Restore
         | VerbKind::Disk => 0,

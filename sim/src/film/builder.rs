@@ -80,6 +80,10 @@ impl FilmBuilder {
             SimEventKind::Proc(event) if !reader => Some(FactKind::Process(event.clone())),
             SimEventKind::Disk(_) | SimEventKind::BitFlipped { .. } => Some(FactKind::Disk),
             SimEventKind::Clock(_) => Some(FactKind::Clock),
+            SimEventKind::Intercept(_) => {
+                self.current_event.2 = "Intercepted";
+                None
+            }
             _ => None,
         };
         if let Some(kind) = kind {

@@ -23,6 +23,10 @@ enum Key {
     Fault,
     /// A step that repairs them.
     Healed,
+    /// A step that starts an intercept.
+    Intercept,
+    /// An intercept acted on a request.
+    Hit,
     Process(u32),
     /// A process stopped responding.
     Unresponsive(u32),
@@ -113,9 +117,11 @@ impl CauseFinder<'_> {
             FactKind::Process(event) => self.process_cause(index, proc, event),
             FactKind::Disk => self.step(index, VerbKind::Disk),
             FactKind::Clock => self.step(index, VerbKind::Clock),
+            FactKind::Line { event: "Intercepted" } => self.last(Key::Intercept),
             FactKind::Line { event: "Started" } => self.last(Key::Process(proc)),
             FactKind::Line { event: "Warning" } if !self.nodes.values().any(|node| *node == proc) => {
-                self.latest_outage()
+                let hit = self.last(Key::Hit).filter(|hit| self.film.facts[*hit].proc == fact.proc);
+                self.latest_outage().max(hit)
             }
             FactKind::Registered { broker, .. } => self.last(Key::Process(*self.nodes.get(broker)?)),
             FactKind::Unfenced { broker } => self.last(Key::Registered(*broker)),
@@ -148,12 +154,13 @@ impl CauseFinder<'_> {
     }
 
     fn process_cause(&self, index: usize, proc: u32, event: &ProcEvent) -> Option<usize> {
+        let hit = || self.last(Key::Hit).filter(|hit| self.film.facts[*hit].at == self.film.facts[index].at);
         match event {
             ProcEvent::Started { .. } => self.step(index, VerbKind::Start),
-            ProcEvent::Killed => self.step(index, VerbKind::Kill),
-            ProcEvent::AskedToStop => self.step(index, VerbKind::Stop),
+            ProcEvent::Killed => self.step(index, VerbKind::Kill).or_else(hit),
+            ProcEvent::AskedToStop => self.step(index, VerbKind::Stop).or_else(hit),
             ProcEvent::PowerLost { .. } => self.step(index, VerbKind::PowerOff),
-            ProcEvent::Paused => self.step(index, VerbKind::Pause),
+            ProcEvent::Paused => self.step(index, VerbKind::Pause).or_else(hit),
             ProcEvent::Resumed => self.step(index, VerbKind::Resume),
             ProcEvent::Wiped => self.step(index, VerbKind::Wipe),
             ProcEvent::Restored { .. } => self.step(index, VerbKind::Restore),
@@ -268,6 +275,9 @@ impl CauseFinder<'_> {
         match kind {
             FactKind::Step { verb } => {
                 keep(Key::Step);
+                if *verb == VerbKind::Intercept {
+                    keep(Key::Intercept);
+                }
                 if verb.can_break_io() {
                     keep(Key::Fault);
                 }
@@ -281,6 +291,7 @@ impl CauseFinder<'_> {
                     keep(Key::Unresponsive(proc));
                 }
             }
+            FactKind::Line { event: "Intercepted" } => _ = keep(Key::Hit),
             FactKind::Disk | FactKind::Line { event: "LogDirOffline" } => _ = keep(Key::Disk(proc)),
             FactKind::Partition { partition, .. } => _ = keep(Key::Partition(*partition)),
             FactKind::BecameLeader { partition, .. } | FactKind::BecameFollower { partition, .. } => {

@@ -25,6 +25,8 @@ pub enum Capability {
     /// Links with a range of latencies, a tail, a bandwidth, packet loss or slow connects.
     LinkModel,
     NameResolution,
+    /// `intercept` and `release`.
+    Intercepts,
     PowerLoss,
     /// `covered`, which needs the log end offsets of all replicas.
     CoveredLoss,
@@ -144,6 +146,7 @@ impl Check<'_> {
             }
             Verb::Reset(_) => require(Capability::ConnectionReset)?,
             Verb::Names(_) => require(Capability::NameResolution)?,
+            Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
             Verb::PowerOff(..) => require(Capability::PowerLoss)?,
             Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => {
                 require(Capability::DiskFaults)?;

@@ -13,6 +13,7 @@ use super::evaluate::View;
 use super::logs::LogContent;
 use super::{RunFailure, ScenarioRunner};
 use crate::checkers::transactions::OpenTransactions;
+use crate::intercept::Control;
 use crate::scenario::{Client, Direction, Duration, LinkSettings, Scenario};
 use crate::world::{ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, Unsynced, VerbError};
 
@@ -83,6 +84,11 @@ pub trait Environment: Capabilities {
     fn close_stdin(&mut self, proc: ProcId) -> Result<(), EnvironmentError>;
 
     fn change_network(&mut self, change: NetworkChange<'_>) -> Result<(), Unsupported>;
+
+    /// Changes the rules of the [`Interceptor`](crate::intercept::Interceptor) that the connections of clients pass.
+    fn intercept(&mut self, _control: Control) -> Result<(), Unsupported> {
+        Err(Unsupported("requests cannot be intercepted here"))
+    }
 
     /// Ends every fault of the network, of disks and of clocks.
     fn heal_everything(&mut self);

@@ -44,6 +44,8 @@ pub trait View {
     fn missed(&self, group: &str) -> Option<u64>;
     /// Returns the quorum's leader, epoch and voters, and the lag of the slowest voter.
     fn quorum(&self) -> QuorumView;
+    /// Returns the number of hits of an intercept, or `None` if no step has started it.
+    fn intercept_hits(&self, name: &str) -> Option<u64>;
     /// Returns the names of the checkers that have reported a violation so far.
     fn violations(&self) -> SortedSet<String>;
     /// Returns true if there is a violation that matches `name` as used in a scenario file.
@@ -143,6 +145,13 @@ pub(super) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> 
         Subject::Group(name) => on_group(expect, view, name),
         Subject::Quorum => on_quorum(expect, view),
         Subject::Node(target) => on_node(expect, view, target),
+        Subject::Intercept(name) => {
+            let hits = view
+                .intercept_hits(name)
+                .ok_or_else(|| format!("no step has started the intercept {name}"))?;
+            let holds = expect.fields.iter().all(|(_, matcher)| number(matcher, hits as f64));
+            if holds { Ok(format!("hits {hits}")) } else { Err(format!("hits {hits}")) }
+        }
         Subject::Violation(matcher) => {
             let found = view.violations();
             let all = || {

@@ -42,6 +42,11 @@ impl ScenarioRunner {
         let (Ok(found) | Err(found)) = poller.result;
         if !held {
             let within = expect.within.map_or(String::new(), |within| format!(" within {within}"));
+            if expect.optional {
+                self.log_step(env.now(), step, format!("waited for {written}{within}; found {found}"));
+                report.detail = found;
+                return Ok(());
+            }
             return Err(unmet(format!("expected {expect}{within}"), found));
         }
         report.detail = found;
@@ -119,7 +124,7 @@ fn inputs_of(expect: &Expect) -> ConditionInputs {
     };
     ConditionInputs {
         time,
-        metadata: needs_logs(expect) || !matches!(expect.subject, Subject::Client(_)),
+        metadata: needs_logs(expect) || !matches!(expect.subject, Subject::Client(_) | Subject::Intercept(_)),
         offsets: needs_logs(expect) || expect.has(ExpectField::HighWatermark) || expect.has(ExpectField::Lag),
         groups: if let Subject::Group(group) = &expect.subject { vec![group.clone()] } else { Vec::new() },
         quorum: matches!(expect.subject, Subject::Quorum),

@@ -14,6 +14,7 @@ use crate::world::{ProcId, ProcState};
 impl ScenarioRunner {
     /// Ends the run after its last step.
     pub async fn finish<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        self.end_intercepts(env)?;
         let drained = self.drain(env).await;
         if matches!(drained, Ok(()) | Err(RunFailure::Liveness(_))) {
             let hanging = env.probe().hanging_transactions(self);
@@ -21,6 +22,7 @@ impl ScenarioRunner {
         }
         drained?;
         self.observer.check_history(env.now());
+        self.check_intercepts_fired()?;
         self.check_final_expectations(env)?;
         self.stalled_clients.extend(self.clients_without_progress());
         Ok(())

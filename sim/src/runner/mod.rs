@@ -22,6 +22,7 @@ pub mod groups;
 pub mod handle;
 mod host_faults;
 pub mod hostile;
+mod intercepts;
 pub mod liveness;
 pub mod logs;
 pub mod narrator;
@@ -57,6 +58,7 @@ use crate::world::{self, DigestTrail, ProgramError, Runtime, SimTime, World, Wor
 use build::BuildError;
 pub use failure::{RunFailure, StepFailure};
 use handle::Handle;
+pub use intercepts::{Intercepts, uses_intercepts};
 pub use report::effective_options;
 pub use scenario_runner::ScenarioRunner;
 use script::{NoScript, Script};

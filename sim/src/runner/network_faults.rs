@@ -54,7 +54,7 @@ impl ScenarioRunner {
             Heal::Everything => {
                 self.log_step(env.now(), step, "heal all network, disk and clock faults".to_owned());
                 env.heal_everything();
-                Ok(())
+                self.end_intercepts(env)
             }
             Heal::Between(cut) => {
                 let (a, b) = self.resolve_sides(env.probe(), &cut.a, &cut.b)?;

@@ -18,6 +18,7 @@ use super::topic_maker::TopicCreator;
 use super::view::SimView;
 use super::{RunFailure, ScenarioRunner, build, liveness};
 use crate::checkers::transactions::OpenTransactions;
+use crate::intercept::Control;
 use crate::scenario::{Client, Duration, LAB, Scenario};
 use crate::world::{
     Between, LinkSpec, ProcId, ProcSpec, ProcState, ProcessFactory, SimTime, Simulation, WorkCost, World,
@@ -111,6 +112,11 @@ impl Environment for Simulation {
             NetworkChange::NameResolution { at, of, resolves } => world.set_resolved(at, of, resolves),
         }
         Ok(())
+    }
+
+    fn intercept(&mut self, control: Control) -> Result<(), Unsupported> {
+        let too_late = Unsupported("a run whose scenario has no intercept cannot get one later");
+        self.control_intercepts(control).then_some(()).ok_or(too_late)
     }
 
     fn heal_everything(&mut self) {

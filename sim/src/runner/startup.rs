@@ -32,6 +32,9 @@ impl ScenarioRunner {
         if let (Some(reel), Some(stage)) = (self.observer.recorder.builder(), env.simulator()) {
             stage.world_mut().start_capture(reel.keeps_bytes);
         }
+        if let Some(stage) = env.simulator().filter(|_| super::uses_intercepts(&scenario)) {
+            stage.world_mut().enable_intercepts();
+        }
         self.update_features(env);
         self.changed_at = origin;
         let summary = self.cluster_summary();

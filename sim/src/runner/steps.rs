@@ -59,6 +59,8 @@ impl ScenarioRunner {
             Verb::Heal(heal) => self.heal(env, step, heal)?,
             Verb::Link(link) => self.configure_links(env, step, link)?,
             Verb::Names(fault) => self.change_name_resolution(env, step, fault)?,
+            Verb::Intercept(intercept) => self.intercept(env, step, intercept)?,
+            Verb::Release(name) => self.release(env, step, name)?,
             Verb::Wipe(node) => self.wipe_disk(disks(env)?, step, node, report)?,
             Verb::Snapshot(snapshot) => self.snapshot_disk(disks(env)?, step, snapshot, report)?,
             Verb::Restore(restore) => self.restore_disk(disks(env)?, step, restore, report)?,

@@ -207,6 +207,10 @@ impl View for SimView<'_> {
         view
     }
 
+    fn intercept_hits(&self, name: &str) -> Option<u64> {
+        self.runner.observer.intercepts.hits(name)
+    }
+
     fn violations(&self) -> SortedSet<String> {
         self.runner.observer.finding_names()
     }

@@ -86,6 +86,7 @@ pub(super) struct Names<'a> {
     pub aliases: SortedSet<String>,
     pub background: SortedSet<String>,
     pub snapshots: SortedSet<String>,
+    pub intercepts: SortedSet<String>,
     /// Log directories of each node.
     pub log_dirs: Vec<(String, Vec<String>)>,
     /// Byte offsets of the file's line breaks, in ascending order.
@@ -113,6 +114,7 @@ impl<'a> Names<'a> {
             aliases: SortedSet::new(),
             background: SortedSet::new(),
             snapshots: SortedSet::new(),
+            intercepts: SortedSet::new(),
             log_dirs: cluster.nodes.iter().map(|n| (n.name.clone(), cluster.log_dirs(n))).collect(),
             line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             variants,

@@ -82,6 +82,8 @@ pub enum ObjectId {
     HasLacks,
     Host,
     HostileClient,
+    Intercept,
+    InterceptAction,
     Latencies,
     LatencyTail,
     Link,

@@ -37,7 +37,7 @@ pub(super) static STEP: Schema = Schema::Object(&Object {
     doc: "A step has exactly one verb (the keys from wait to repeat), and optionally keys that accompany it.",
     fields: &KEYS,
 });
-static KEYS: [Field; 44] = keys(VERB_KEYS, &COMMON);
+static KEYS: [Field; 47] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 const COMMON: [Field; 7] = [
@@ -45,7 +45,11 @@ const COMMON: [Field; 7] = [
     opt("ask", Schema::Text, "A question for the class. A lesson shows it before the step."),
     opt("section", Schema::Text, "A heading, shown before the step."),
     opt("label", Schema::Text, "A name for this step in reports."),
-    opt("as", Schema::Text, "An alias for the node that this step applies to, for use in later steps."),
+    opt(
+        "as",
+        Schema::Text,
+        "A name for the intercept, or for the node that this step applies to, for use in later steps.",
+    ),
     opt("only", Schema::List(&Schema::Text), "Run the step only in these variants."),
     opt("not_in", Schema::List(&Schema::Text), "Skip the step in these variants."),
 ];
@@ -105,7 +109,9 @@ pub(super) fn step(
     let verb = (spec.parse)(&VerbInput { value, step: tree, variant }, names)?;
     let alias = text("as");
     if let Some(name) = &alias {
-        names.aliases.insert(name.clone());
+        let scope =
+            if matches!(verb, Verb::Intercept(_)) { &mut names.intercepts } else { &mut names.aliases };
+        scope.insert(name.clone());
     }
     Ok(Step {
         index,
@@ -145,17 +151,18 @@ fn verb_of(tree: &Tree) -> Result<(&'static VerbSpec, &Tree), Diagnostic> {
 }
 
 /// Parses a step from JSON in the context of a loaded scenario. Chaos uses this to turn generated faults into
-/// steps. `snapshots` names the snapshots taken so far.
+/// steps. `defined` names the snapshots and the intercepts of its earlier steps.
 pub fn parse_step(
     scenario: &Scenario,
     index: usize,
     json: &serde_json::Value,
-    snapshots: &SortedSet<String>,
+    defined: &SortedSet<String>,
 ) -> Result<Step, Diagnostic> {
     let text = json.to_string();
     let tree = tree::parse(&text)?;
     STEP.check(&tree)?;
     let mut names = Names::new(&scenario.cluster, &scenario.topics, &scenario.clients, &text, &[]);
-    names.snapshots.clone_from(snapshots);
+    names.snapshots.clone_from(defined);
+    names.intercepts.clone_from(defined);
     step(index, &tree, &mut names, None)
 }

@@ -44,7 +44,12 @@ impl FixedSteps {
                 gap += took;
                 continue;
             }
-            events.push(TimedStep { gap, took, step: strip_annotations(step) });
+            let mut step = strip_annotations(step);
+            // An intercept may stop firing when other steps are removed, which is not the failure to reproduce.
+            if let Some(intercept) = step.get_mut("intercept").filter(|_| !keep_expectations) {
+                intercept["optional"] = json!(true);
+            }
+            events.push(TimedStep { gap, took, step });
             gap = 0;
         }
         FixedSteps { file: file.clone(), events, trailing_gap: gap }

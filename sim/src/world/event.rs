@@ -49,6 +49,8 @@ pub enum SimEventKind {
     },
     /// Description of a change to a clock.
     Clock(String),
+    /// An intercept has acted on a request of this client, or on its response.
+    Intercept(Box<crate::intercept::Hit>),
 }
 
 /// An event of a user's program. Its printed lines are `Stdout` and `Stderr` events, one for each line,

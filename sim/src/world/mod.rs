@@ -17,6 +17,7 @@ pub mod clock;
 pub mod digest;
 pub mod disk;
 pub mod event;
+mod interception;
 pub mod link;
 pub mod net;
 mod outputs;
@@ -115,13 +116,16 @@ pub struct World {
     capture: Option<Box<FrameCapture>>,
     /// The system calls of programs, if a trace is being recorded.
     traced_calls: Option<Vec<program::TracedCall>>,
+    /// The proxy in front of the nodes, if the scenario has intercepts.
+    interception: Option<Box<interception::Interception>>,
     events_wanted: bool,
     counts: Counts,
     steps_at_instant: u32,
     next_alarm: u32,
     /// Disk snapshots, by name.
     snapshots: SortedMap<String, Arc<DiskImage>>,
-    /// Processes that have exited by themselves and that the runtime has not reaped yet.
+    /// Processes that have exited by themselves and that the runtime has not reaped yet, and those for which an
+    /// intercept has a signal.
     exited: Vec<ProcId>,
     /// Incremented whenever a node starts or exits.
     process_generation: u64,
@@ -146,6 +150,7 @@ impl World {
             events: Vec::new(),
             capture: None,
             traced_calls: None,
+            interception: None,
             events_wanted: true,
             counts: Counts::default(),
             steps_at_instant: 0,

@@ -92,11 +92,34 @@ impl World {
             frame.len() as u64,
             frame.pieces(),
         );
+        // One branch for both, since this is the path of every frame.
+        if self.capture.is_some() | self.interception.is_some() {
+            return self.send_observed(p, conn, frame);
+        }
+        self.put_on_link(p, conn, frame);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn send_observed(&mut self, p: u32, conn: ConnId, frame: Rope) {
+        if let Some(frame) = self.intercept_response(p, conn, frame) {
+            self.transmit(p, conn, frame);
+        }
+    }
+
+    /// Sends a frame that no intercept can act on any more.
+    #[inline(never)]
+    pub(super) fn transmit(&mut self, p: u32, conn: ConnId, frame: Rope) {
         if let Some(tape) = &mut self.capture
             && let Some(to) = self.net.peer_of(p, conn)
         {
             tape.sent(self.now, p, to, &frame);
         }
+        self.put_on_link(p, conn, frame);
+    }
+
+    #[inline(always)]
+    fn put_on_link(&mut self, p: u32, conn: ConnId, frame: Rope) {
         if let Some(bytes_left) = self.net.send(&mut self.queue, self.now, p, conn, frame) {
             self.procs[p as usize].inbox.push_back(InboxItem::Sent { conn, bytes_left });
         }
@@ -117,6 +140,7 @@ impl World {
         self.digest.text(ItemKind::Close, self.now, p, conn.0, reason);
         self.procs[p as usize].inbox.retain(|item| item.conn() != Some(conn));
         self.net.close(&mut self.queue, self.now, p, conn);
+        self.forget_intercepted(p, Some(conn));
     }
 
     #[cold]

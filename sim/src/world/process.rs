@@ -13,6 +13,7 @@ use bytes::Bytes;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos, Now};
 
+use super::interception::Forwarded;
 use super::net::EndRef;
 use super::program::{ProgramSlot, ProgramSpec, QueuedInput, StateDir};
 use super::time::{Between, SimTime};
@@ -269,6 +270,7 @@ pub(super) enum InboxItem {
     Oversized { conn: ConnId, announced: i32 },
     Sent { conn: ConnId, bytes_left: usize },
     Closed { conn: ConnId, error: ConnError },
+    Forwarded { conn: ConnId, item: Forwarded },
     Synced { ticket: Ticket, result: Result<(), DiskError> },
     Timer,
     Shutdown,
@@ -286,6 +288,7 @@ impl InboxItem {
             | InboxItem::Frame { conn, .. }
             | InboxItem::Oversized { conn, .. }
             | InboxItem::Sent { conn, .. }
+            | InboxItem::Forwarded { conn, .. }
             | InboxItem::Closed { conn, .. } => Some(*conn),
             InboxItem::Start
             | InboxItem::Synced { .. }
@@ -337,6 +340,7 @@ impl IntoInput for InboxItem {
             InboxItem::Accepted { .. }
             | InboxItem::Oversized { .. }
             | InboxItem::Sent { .. }
+            | InboxItem::Forwarded { .. }
             | InboxItem::Synced { .. } => {
                 return None;
             }
@@ -356,6 +360,7 @@ impl IntoInput for InboxItem {
             InboxItem::Timer => Input::Timer,
             InboxItem::Shutdown => Input::Shutdown,
             InboxItem::Start | InboxItem::Stdin { .. } | InboxItem::StdinClosed => return None,
+            InboxItem::Forwarded { .. } => unreachable!("take_forwarded unwraps it"),
         })
     }
 

@@ -41,9 +41,11 @@ pub enum Kind {
     FaultStarts,
     /// An alarm set by the driver of the world fires: (token, 0).
     Alarm,
+    /// A delay or a pause of an intercept ends: (0, 0).
+    Intercept,
 }
 
-const KINDS: [Kind; 14] = [
+const KINDS: [Kind; 15] = [
     Kind::Arrive,
     Kind::Syn,
     Kind::SynAck,
@@ -58,6 +60,7 @@ const KINDS: [Kind; 14] = [
     Kind::SyncDone,
     Kind::FaultStarts,
     Kind::Alarm,
+    Kind::Intercept,
 ];
 
 const KIND_BITS: u32 = 4;

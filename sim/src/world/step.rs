@@ -138,6 +138,7 @@ impl World {
                 Step::Internal
             }
             Kind::Alarm => Step::Alarm(key.a),
+            Kind::Intercept => self.on_intercept_timer(),
             kind => match self.net.due(&mut self.queue, self.now, kind, key.a, key.b) {
                 Some((proc, incarnation, arrival)) => self.on_arrival(proc, incarnation, arrival),
                 None => Step::Internal,
@@ -149,7 +150,9 @@ impl World {
     fn on_frame(&mut self, delivery: Delivery) -> Step {
         let Delivery { proc: p, incarnation, conn, end, frame } = delivery;
         let proc = &self.procs[p as usize];
-        if proc.incarnation != incarnation || !proc.is_alive() || !proc.is_free() || !proc.inbox.is_empty() {
+        let is_ready =
+            proc.incarnation == incarnation && proc.is_alive() && proc.is_free() && proc.inbox.is_empty();
+        if !is_ready || self.interception.is_some() {
             return self.on_arrival(p, incarnation, Arrival::Frame { conn, end, frame });
         }
         self.take_frame(p, conn, end, frame);
@@ -203,6 +206,7 @@ impl World {
             Arrival::Accepted { end, listener, from_host } => {
                 let conn = proc.next_conn();
                 self.net.bind(end, conn);
+                self.intercept_accepted(p, conn, end);
                 let peer = self.hosts[from_host as usize].address.clone();
                 InboxItem::Accepted { conn, listener, peer, from_host, port: self.net.port_of(end) }
             }
@@ -231,7 +235,7 @@ impl World {
 
     /// Feeds a process from its inbox until it is busy.
     #[inline(always)]
-    fn drain_inbox(&mut self, p: u32) {
+    pub(super) fn drain_inbox(&mut self, p: u32) {
         if !self.procs[p as usize].inbox.is_empty() {
             self.drain_inbox_slow(p);
         }
@@ -251,13 +255,19 @@ impl World {
     }
 
     /// Passes one input to a process.
-    fn take(&mut self, p: u32, item: InboxItem) {
+    pub(super) fn take(&mut self, p: u32, item: InboxItem) {
         match item {
             InboxItem::Frame { conn, end, frame } => {
-                if let Some(frame) = self.net.hold_back(end, frame) {
+                let mut frame = self.net.hold_back(end, frame);
+                if self.interception.is_some() {
+                    frame = frame.and_then(|frame| self.intercept_request(p, conn, end, frame));
+                }
+                if let Some(frame) = frame {
                     self.take_frame(p, conn, end, frame);
                 }
             }
+            InboxItem::Forwarded { conn, item } => self.take_forwarded(p, conn, item),
+            InboxItem::Closed { conn, error } if self.intercept_closed(p, conn, error) => {}
             InboxItem::Timer => {
                 let proc = &mut self.procs[p as usize];
                 proc.timer_pending = false;
@@ -283,13 +293,24 @@ impl World {
     fn take_frame(&mut self, p: u32, conn: ConnId, end: EndRef, frame: Rope) {
         let bytes = frame.len();
         self.net.taken(&mut self.queue, self.now, end, bytes);
-        self.counts.frames += 1;
-        self.counts.frame_bytes += bytes as u64;
-        self.digest.item(ItemKind::FrameTaken, self.now, p, conn.0, bytes as u64);
+        self.count_frame(p, conn, bytes);
         // For the film: this frame is the cause of the process's next outputs.
         if let Some(tape) = &mut self.capture {
             tape.taken(self.now, p, end, self.net.proc_at(end.peer()), bytes);
         }
+        self.handle_frame(p, conn, frame);
+    }
+
+    #[inline(always)]
+    pub(super) fn count_frame(&mut self, p: u32, conn: ConnId, bytes: usize) {
+        self.counts.frames += 1;
+        self.counts.frame_bytes += bytes as u64;
+        self.digest.item(ItemKind::FrameTaken, self.now, p, conn.0, bytes as u64);
+    }
+
+    #[inline(always)]
+    pub(super) fn handle_frame(&mut self, p: u32, conn: ConnId, frame: Rope) {
+        let bytes = frame.len();
         if let Some(disk_cost) = self.handle(p, (conn, frame)) {
             self.spend(p, true, bytes, disk_cost);
         }
@@ -323,7 +344,7 @@ impl World {
             InboxItem::Start => (ItemKind::Verb, 1, 0),
             InboxItem::Shutdown => (ItemKind::Verb, 2, 0),
             InboxItem::StdinClosed => (ItemKind::Stdin, 1, 0),
-            InboxItem::Frame { .. } | InboxItem::Timer => {
+            InboxItem::Frame { .. } | InboxItem::Forwarded { .. } | InboxItem::Timer => {
                 unreachable!("frames and timers are digested by take_frame and take")
             }
         };
@@ -635,6 +656,7 @@ impl World {
     pub(super) fn tear_down(&mut self, p: u32, state: ProcState, exit_kind: ExitKind) {
         self.emit_final_events(p);
         self.flush_program_output(p);
+        self.forget_intercepted(p, None);
         self.process_generation += 1;
         let proc = &mut self.procs[p as usize];
         proc.clear(state);

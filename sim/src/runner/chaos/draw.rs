@@ -11,7 +11,7 @@ use wire::sorted::SortedSet;
 use super::super::ScenarioRunner;
 use super::keep::{self, FaultImpact, pair};
 use super::plan::{Plan, Slot};
-use super::{admin, keys};
+use super::{admin, keys, requests};
 use crate::scenario::{ChaosKind, ClientKind};
 use crate::world::rng::SimRng;
 use crate::world::{Between, ProcState, World};
@@ -111,6 +111,10 @@ impl Draw<'_> {
             ChaosKind::BitFlip => self.bit_flips(),
             ChaosKind::LostSync => self.lost_syncs(duration),
             ChaosKind::UncleanElection => vec![admin::unclean_election(self)],
+            ChaosKind::RequestDrop
+            | ChaosKind::RequestError
+            | ChaosKind::RequestDelay
+            | ChaosKind::RequestKill => requests::candidates(self, &mut rng, duration),
         }
     }
 

@@ -13,6 +13,7 @@ mod admin;
 pub mod draw;
 pub mod keep;
 pub mod plan;
+mod requests;
 pub mod schedule;
 
 use reports::{StepReport, Tone};
@@ -80,8 +81,8 @@ struct Nemesis<'a> {
     /// Nodes that were running when the step started.
     initially_running: Vec<String>,
     monitor: MinIsrMonitor,
-    /// Names of the disk snapshots taken so far.
-    snapshots: SortedSet<String>,
+    /// Names of the disk snapshots and of the intercepts so far.
+    defined: SortedSet<String>,
 }
 
 /// Returns true if a step may destroy data on a disk.
@@ -114,7 +115,7 @@ pub async fn play(
         next_restart: now,
         initially_running: nodes.filter(runs).collect(),
         monitor: MinIsrMonitor::new(runner, sim.world(), chaos.keep.min_isr),
-        snapshots: SortedSet::new(),
+        defined: SortedSet::new(),
     };
     runner.in_chaos = true;
     runner.observer.checkers.covered(chaos.keep.min_isr && chaos.keep.quorum);
@@ -349,10 +350,12 @@ impl Nemesis<'_> {
         if may_lose_data(&json) && self.keeps_data() {
             json["covered"] = json!(true);
         }
-        let step = parse_step(&runner.scenario, self.step.index, &json, &self.snapshots);
+        let step = parse_step(&runner.scenario, self.step.index, &json, &self.defined);
         let step = step.unwrap_or_else(|e| panic!("{json}: {e}"));
-        if let Verb::Snapshot(snapshot) = &step.verb {
-            self.snapshots.insert(snapshot.name.clone());
+        match &step.verb {
+            Verb::Snapshot(snapshot) => _ = self.defined.insert(snapshot.name.clone()),
+            Verb::Intercept(_) => self.defined.extend(step.alias.clone()),
+            _ => {}
         }
         let at = sim.world().now().since(self.started_at);
         runner.schedule.push(Scheduled { chaos: self.step.index, at, step: json });

@@ -109,6 +109,11 @@ impl Observer {
         let cluster = &self.cluster;
         let observed = Observed { sim_event, proc, process: &process, world, cluster, of_deleted_topic };
         for_each_subscriber!(self, |subscriber| subscriber.on_event(&observed));
+        if let SimEventKind::Intercept(hit) = &sim_event.kind
+            && let Some(text) = self.intercepts.count(hit)
+        {
+            self.timeline.push(at, &process.name, text, Tone::Bad);
+        }
         self.film_entries(at, first_entry);
 
         match (&sim_event.kind, process.role, world) {

@@ -23,6 +23,7 @@ use wire::sorted::SortedSet;
 use super::damage::DamageEvents;
 use super::export::Export;
 use super::group_history::GroupHistory;
+use super::intercepts::Intercepts;
 use super::logs::LogContent;
 use super::program_health::ProgramHealth;
 use super::restart::Restarts;
@@ -109,6 +110,7 @@ pub struct Observer {
     pub coverage: Coverage,
     pub consoles: Consoles,
     pub restarts: Restarts,
+    pub intercepts: Intercepts,
     pub programs: ProgramHealth,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
@@ -140,6 +142,7 @@ impl Observer {
             coverage: Coverage::default(),
             consoles: Consoles::new(),
             restarts: Restarts::new(scenario),
+            intercepts: Intercepts::default(),
             programs: ProgramHealth::new(scenario),
             node_events: NodeEvents::new(),
             damage: DamageEvents::default(),

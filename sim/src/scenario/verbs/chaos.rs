@@ -28,7 +28,7 @@ const CHAOS_SCHEMA: Schema = Schema::Object(&Object {
                 doc: "How often each kind is drawn, relative to the others. faults.md describes the kinds.",
                 fields: &CHAOS_KINDS,
             }),
-            "Weights of the kinds of faults. Default: 1 for every kind that keep can cover.",
+            "Weights of the kinds of faults. Default: 1 for every kind that keep can cover, except those on single requests.",
         ),
         opt(
             "keep",
@@ -61,7 +61,7 @@ const fn weight(name: &'static str) -> Field {
     opt(name, Schema::Int(0, 1_000_000), "The weight of this kind. Default: 0, which means never.")
 }
 
-const CHAOS_KINDS: [Field; 19] = [
+const CHAOS_KINDS: [Field; 23] = [
     weight("kill"),
     weight("crash_loop"),
     weight("stop"),
@@ -81,6 +81,10 @@ const CHAOS_KINDS: [Field; 19] = [
     weight("bit_flip"),
     weight("lost_sync"),
     weight("unclean_election"),
+    weight("request_drop"),
+    weight("request_error"),
+    weight("request_delay"),
+    weight("request_kill"),
 ];
 
 /// A kind of fault that chaos can inject.
@@ -125,11 +129,19 @@ pub enum ChaosKind {
     LostSync,
     /// An unclean election. `keep` cannot cover this, so it needs an explicit weight.
     UncleanElection,
+    /// Loses requests of a client, or their responses.
+    RequestDrop,
+    /// Responds to requests of a client with a transient error.
+    RequestError,
+    /// Delays requests of a client, or their responses.
+    RequestDelay,
+    /// Kills a client just before or after one of its requests is applied, and restarts it.
+    RequestKill,
 }
 
 impl ChaosKind {
     /// All kinds, in the order of the manual.
-    pub const ALL: [ChaosKind; 19] = [
+    pub const ALL: [ChaosKind; 23] = [
         ChaosKind::Kill,
         ChaosKind::CrashLoop,
         ChaosKind::Stop,
@@ -149,6 +161,10 @@ impl ChaosKind {
         ChaosKind::BitFlip,
         ChaosKind::LostSync,
         ChaosKind::UncleanElection,
+        ChaosKind::RequestDrop,
+        ChaosKind::RequestError,
+        ChaosKind::RequestDelay,
+        ChaosKind::RequestKill,
     ];
 
     /// Returns the kind's name in scenario files.
@@ -173,13 +189,24 @@ impl ChaosKind {
             ChaosKind::BitFlip => "bit_flip",
             ChaosKind::LostSync => "lost_sync",
             ChaosKind::UncleanElection => "unclean_election",
+            ChaosKind::RequestDrop => "request_drop",
+            ChaosKind::RequestError => "request_error",
+            ChaosKind::RequestDelay => "request_delay",
+            ChaosKind::RequestKill => "request_kill",
         }
     }
 
-    /// Returns true if `keep` can cover this kind, so that all guarantees hold despite it. Other kinds are
-    /// drawn only if the scenario gives them a weight.
-    pub fn can_be_covered(self) -> bool {
+    /// Returns true if the kind is drawn without `faults`: `keep` can cover it, so that all guarantees hold despite
+    /// it, and it needs no proxy in front of the brokers.
+    pub fn is_default(self) -> bool {
         !matches!(self, ChaosKind::BitFlip | ChaosKind::LostSync | ChaosKind::UncleanElection)
+            && !self.is_intercept()
+    }
+
+    /// Returns true if the kind acts on single requests.
+    pub fn is_intercept(self) -> bool {
+        use ChaosKind::*;
+        matches!(self, RequestDrop | RequestError | RequestDelay | RequestKill)
     }
 }
 
@@ -218,7 +245,7 @@ fn chaos(tree: &Tree) -> Result<Chaos, Diagnostic> {
         ));
     }
     let weight = |kind: ChaosKind| match tree.field("faults") {
-        None => u32::from(kind.can_be_covered()),
+        None => u32::from(kind.is_default()),
         Some(faults) => faults.field(kind.word()).and_then(Tree::integer).unwrap_or(0) as u32,
     };
     let faults: Vec<(ChaosKind, u32)> = ChaosKind::ALL
@@ -229,7 +256,7 @@ fn chaos(tree: &Tree) -> Result<Chaos, Diagnostic> {
     if faults.is_empty() {
         let at = tree.field("faults").map_or(tree.span.clone(), |t| t.span.clone());
         return Err(Diagnostic::new(at, "chaos has no kind of fault, expected at least one weight above 0")
-            .help("without \"faults\", every kind that \"keep\" can cover has the weight 1"));
+            .help("without \"faults\", every kind that \"keep\" can cover has the weight 1, except those on single requests"));
     }
     let keep = tree.field("keep");
     let flag = |key: &str| keep.and_then(|k| k.field(key)).and_then(Tree::boolean).unwrap_or(false);

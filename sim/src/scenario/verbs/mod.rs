@@ -6,6 +6,7 @@ mod clock;
 pub(super) mod command;
 mod disks;
 pub(super) mod expect;
+mod intercept;
 mod network;
 mod processes;
 mod repeat;
@@ -15,6 +16,7 @@ pub use clock::Clock;
 pub use command::{Command, Pattern, TypedInput, tools};
 pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
 pub use expect::{Expect, ExpectField, Matcher, Quantile, Subject};
+pub use intercept::Intercept;
 pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;
 pub use reports::VerbKind;
@@ -62,6 +64,10 @@ pub enum Verb {
     Link(Link),
     /// Starts or ends a DNS failure.
     Names(NamesFault),
+    /// Starts a fault on single requests.
+    Intercept(Box<Intercept>),
+    /// Ends the intercept with this name.
+    Release(String),
     /// Starts or ends a disk fault.
     Disk(DiskFault),
     /// Changes a wall clock.
@@ -124,6 +130,8 @@ impl Verb {
             Verb::Heal(_) => VerbKind::Heal,
             Verb::Link(_) => VerbKind::Link,
             Verb::Names(_) => VerbKind::Names,
+            Verb::Intercept(_) => VerbKind::Intercept,
+            Verb::Release(_) => VerbKind::Release,
             Verb::Disk(_) => VerbKind::Disk,
             Verb::Clock(_) => VerbKind::Clock,
             Verb::Chaos(_) => VerbKind::Chaos,
@@ -175,7 +183,7 @@ pub(super) struct VerbInput<'a> {
 }
 
 /// All verbs, in the order of the manual.
-pub static VERBS: [&VerbSpec; 22] = [
+pub static VERBS: [&VerbSpec; 24] = [
     &processes::WAIT,
     &command::COMMAND,
     &command::TYPE,
@@ -193,6 +201,8 @@ pub static VERBS: [&VerbSpec; 22] = [
     &network::HEAL,
     &network::LINK,
     &network::NAMES,
+    &intercept::INTERCEPT,
+    &intercept::RELEASE,
     &disks::DISK,
     &clock::CLOCK,
     &chaos::CHAOS,
@@ -209,7 +219,7 @@ const COVERED: Field = opt(
 
 /// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
 /// verbs.
-pub(super) const fn keys<const ALL: usize>(verbs: [Field; 22], common: &[Field]) -> [Field; ALL] {
+pub(super) const fn keys<const ALL: usize>(verbs: [Field; 24], common: &[Field]) -> [Field; ALL] {
     let groups: [&[Field]; 6] =
         [&verbs, common, &expect::EXTRA_KEYS, &command::EXTRA_KEYS, &processes::EXTRA_KEYS, &[COVERED]];
     let mut keys = [COVERED; ALL];
@@ -227,8 +237,8 @@ pub(super) const fn keys<const ALL: usize>(verbs: [Field; 22], common: &[Field])
 }
 
 /// The key of each verb.
-pub(super) static VERB_KEYS: [Field; 22] = {
-    let mut keys = [COVERED; 22];
+pub(super) static VERB_KEYS: [Field; 24] = {
+    let mut keys = [COVERED; 24];
     let mut index = 0;
     while index < keys.len() {
         keys[index] = VERBS[index].key;

@@ -35,7 +35,7 @@ pub(super) static HEAL: VerbSpec = VerbSpec {
             &[Schema::Words(&["all", "everything"]), CUT_SCHEMA],
             "{ \"between\": [[…], […]] }, \"all\" or \"everything\"",
         ),
-        "End one cut, \"all\" cuts, or \"everything\": all network, disk and clock faults.",
+        "End one cut, \"all\" cuts, or \"everything\": all network, disk and clock faults, and all intercepts.",
     ),
     extra_keys: &[],
     parse: |verb, names| {
@@ -76,7 +76,7 @@ pub struct Cut {
 pub enum Heal {
     /// All cuts.
     All,
-    /// All network, disk and clock faults.
+    /// All network, disk and clock faults, and all intercepts.
     Everything,
     /// One cut.
     Between(Cut),

@@ -494,7 +494,13 @@ impl Net {
             Kind::Retransmit => self.retransmit(queue, now, end),
             Kind::Drain => self.drain(queue, now, end),
             Kind::ResetBack => self.on_reset(end),
-            Kind::Wake | Kind::Timer | Kind::Boot | Kind::SyncDone | Kind::FaultStarts | Kind::Alarm => {
+            Kind::Wake
+            | Kind::Timer
+            | Kind::Boot
+            | Kind::SyncDone
+            | Kind::FaultStarts
+            | Kind::Alarm
+            | Kind::Intercept => {
                 unreachable!("{kind:?} is not about a connection")
             }
         }

@@ -8,6 +8,7 @@
 
 #[cfg(madsim)]
 mod madsim;
+mod signals;
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -270,9 +271,10 @@ impl Simulation {
         }
     }
 
-    /// Removes the processes that have exited by themselves from the runtime.
+    /// Removes the processes that have exited by themselves from the runtime, and delivers the signals of intercepts.
     #[cold]
     fn reap(&mut self) {
+        self.deliver_signals();
         for proc in std::mem::take(&mut self.world_mut().exited) {
             // If the process is alive again, a verb has restarted it and has already updated the runtime.
             if !self.world().procs[proc.0 as usize].is_alive() {

@@ -41,6 +41,7 @@ pub enum ExpectField {
     Voters,
     Event,
     Partition,
+    Hits,
 }
 
 impl ExpectField {

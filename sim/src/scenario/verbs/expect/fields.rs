@@ -99,8 +99,8 @@ const WORD: Schema = Schema::Either(&[Schema::Text, Schema::Object(&NOT)], "a wo
 const BOOLEAN: Schema = Schema::Either(&[Schema::Bool, Schema::Object(&NOT)], "true or false");
 
 /// Keys that select the subject of an expectation.
-pub(super) const SUBJECTS: [&str; 7] =
-    ["partition", "topic", "client", "group", "quorum", "node", "violation"];
+pub(super) const SUBJECTS: [&str; 8] =
+    ["partition", "topic", "client", "group", "quorum", "node", "intercept", "violation"];
 
 /// Returns the fields that are valid for a subject.
 pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
@@ -131,6 +131,7 @@ pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
         }
         Subject::Quorum => &[Leader, Epoch, Voters, Lag],
         Subject::Node(_) => &[State, Event, Partition],
+        Subject::Intercept(_) => &[Hits],
         Subject::Violation(_) => &[],
     }
 }
@@ -151,6 +152,11 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
         opt("group", Schema::Text, "A consumer group."),
         opt("quorum", Schema::Bool, "Set to true to select the metadata quorum."),
         opt("node", TARGET, "A node."),
+        opt(
+            "intercept",
+            Schema::Text,
+            "An intercept, by the name that \"as\" gave it. \"within\" defaults to 60s.",
+        ),
         opt("violation", WORD, "The name of a checker that has already reported a violation."),
         opt("leader", LEADER, "The broker id of the leader."),
         opt("isr", SET, "The in-sync replicas, in any order."),
@@ -224,5 +230,6 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
         opt("epoch", NUMBER, "The quorum's epoch."),
         opt("voters", SET, "The quorum's voters."),
         opt("event", WORD, "A domain event of the node since the last step that was not an expect."),
+        opt("hits", NUMBER, "The number of requests on which an intercept has acted."),
     ],
 });

@@ -23,17 +23,30 @@ use fields::{SUBJECTS, expectation_fields};
 
 pub(super) static EXPECT: VerbSpec = VerbSpec {
     key: opt("expect", EXPECT_SCHEMA, "Check a condition. The run fails if it does not hold."),
-    extra_keys: &["within", "for"],
+    extra_keys: &["within", "for", "optional"],
     parse: |verb, names| {
         let (within, holds_for) = (verb.step.field("within"), verb.step.field("for"));
-        Ok(Verb::Expect(Box::new(expect(verb.value, within, holds_for, names)?)))
+        let mut expect = expect(verb.value, within, holds_for, names)?;
+        expect.optional = verb.step.field("optional").and_then(Tree::boolean).unwrap_or(false);
+        if matches!(expect.subject, Subject::Intercept(_)) {
+            expect.within.get_or_insert(INTERCEPT_WAIT);
+        }
+        Ok(Verb::Expect(Box::new(expect)))
     },
 };
 
+/// The default of `within` for an intercept, which fires only when a client sends its request.
+const INTERCEPT_WAIT: Duration = Duration(60_000_000_000);
+
 /// Keys that can accompany `expect`.
-pub(super) const EXTRA_KEYS: [Field; 2] = [
+pub(super) const EXTRA_KEYS: [Field; 3] = [
     opt("within", Schema::Duration, "expect: wait up to this long for the condition to hold."),
     opt("for", Schema::Duration, "expect: once the condition holds, it must keep holding for this long."),
+    opt(
+        "optional",
+        Schema::Bool,
+        "expect: if true, the step only waits, and the run goes on if the condition does not hold.",
+    ),
 ];
 
 /// A condition that must hold.
@@ -46,6 +59,8 @@ pub struct Expect {
     pub within: Option<Duration>,
     /// Time for which the condition must then keep holding.
     pub holds_for: Option<Duration>,
+    /// If true, the run goes on if the condition does not hold.
+    pub optional: bool,
 }
 
 impl Expect {
@@ -75,6 +90,7 @@ pub enum Subject {
     Group(String),
     Quorum,
     Node(Target),
+    Intercept(String),
     /// A violation, matched by the name of its checker.
     Violation(Matcher),
 }
@@ -163,7 +179,13 @@ pub(in crate::scenario) fn expect(
         .help(format!("fields: {}", known.join(", "))));
     }
     let (within, holds_for) = (within.map(read::duration), holds_for.map(read::duration));
-    Ok(Expect { subject: on, fields, within: within.transpose()?, holds_for: holds_for.transpose()? })
+    Ok(Expect {
+        subject: on,
+        fields,
+        within: within.transpose()?,
+        holds_for: holds_for.transpose()?,
+        optional: false,
+    })
 }
 
 /// Rejects rate windows that can never fit, since a window must not start before the last step that changed
@@ -287,6 +309,7 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Diagnos
             }
             Subject::Quorum
         }
+        "intercept" => Subject::Intercept(super::intercept::intercept_name(&entry.value, names)?),
         "node" => Subject::Node(target(&entry.value, names)?),
         _ => {
             let name = word(&entry.value)?;

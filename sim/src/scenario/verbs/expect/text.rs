@@ -27,6 +27,7 @@ impl fmt::Display for Subject {
             Subject::Partition(topic, partition) => write!(f, "{topic}-{partition}"),
             Subject::Topic(name) | Subject::Client(name) => f.write_str(name),
             Subject::Group(group) => write!(f, "group {group}"),
+            Subject::Intercept(name) => write!(f, "intercept {name}"),
             Subject::Quorum => f.write_str("the quorum"),
             Subject::Node(node) => write!(f, "{node}"),
             Subject::Violation(want) => write!(f, "violation {}", describe(want, Unit::Count)),
@@ -102,7 +103,8 @@ mod tests {
 
     fn of_client(field: ExpectField, want: Matcher) -> String {
         let subject = Subject::Client("shop".to_owned());
-        Expect { subject, fields: vec![(field, want)], within: None, holds_for: None }.to_string()
+        Expect { subject, fields: vec![(field, want)], within: None, holds_for: None, optional: false }
+            .to_string()
     }
 
     #[test]

@@ -1,0 +1,329 @@
+//! One connection through the proxy: its requests that have not reached the broker, and the responses that its client
+//! is owed, both in order.
+
+use std::collections::VecDeque;
+
+use wire::sans_io::Nanos;
+use wire::{ApiKey, Rope};
+
+use super::error_response::error_frame;
+use super::request::{FetchSession, Header, Request};
+use super::rule::{Action, Hit, ProcessFault, Rule, RuleId, Stage};
+use super::{ConnKey, Context, Expiry, Output, Pause, Signal};
+use crate::world::{ProcId, SimTime};
+
+/// The size of the requests behind a held frame at which the client is disconnected, in bytes. TCP would block the
+/// sender instead, until its request timeout.
+const MAX_QUEUED_BYTES: usize = 64 << 20;
+/// The number of responses behind a held one at which no more requests are forwarded.
+const MAX_OWED: usize = 1024;
+
+#[derive(Clone, Debug)]
+pub(super) struct Connection {
+    key: ConnKey,
+    client: ProcId,
+    broker: i32,
+    held_request: Option<Held>,
+    /// The requests that no rule has seen yet.
+    queue: VecDeque<Rope>,
+    queued_bytes: usize,
+    owed: VecDeque<Owed>,
+    client_side: ClientSide,
+    is_broker_open: bool,
+    session: FetchSession,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ClientSide {
+    Open,
+    /// Closed with requests left in the proxy. The broker's side stays open until it has responded to all of them,
+    /// because a broker drops the remaining requests of a connection once a write to it has failed.
+    Draining,
+    Closed,
+}
+
+#[derive(Clone, Debug)]
+struct Held {
+    frame: Rope,
+    rule: RuleId,
+    /// `None` lasts until the rule ends.
+    until: Option<SimTime>,
+}
+
+/// The response to one request.
+#[derive(Clone, Debug)]
+enum Owed {
+    /// The broker has yet to send it. `claim` is the rule that will act on it.
+    Awaited {
+        header: Header,
+        claim: Option<(RuleId, Action)>,
+    },
+    Ready(Rope),
+    Held(Held),
+    /// The connection is closed in its place.
+    Close,
+    /// Nothing more is delivered until this rule ends.
+    Silence(RuleId),
+}
+
+/// What an action leaves of a frame.
+enum Fate {
+    Passes(Rope),
+    Held(Held),
+    Lost(Owed),
+}
+
+impl Connection {
+    pub fn new(key: ConnKey, client: ProcId, broker: i32) -> Connection {
+        Connection {
+            key,
+            client,
+            broker,
+            held_request: None,
+            queue: VecDeque::new(),
+            queued_bytes: 0,
+            owed: VecDeque::new(),
+            client_side: ClientSide::Open,
+            is_broker_open: true,
+            session: FetchSession::default(),
+        }
+    }
+
+    pub fn on_request(&mut self, frame: Rope, cx: &mut Context<'_>) {
+        if self.client_side != ClientSide::Open || self.is_broken() {
+            return;
+        }
+        if !self.queue.is_empty() && self.queued_bytes + frame.len() > MAX_QUEUED_BYTES {
+            cx.out.push(Output::CloseClient { conn: self.key });
+            return self.on_client_closed(cx);
+        }
+        self.queued_bytes += frame.len();
+        self.queue.push_back(frame);
+    }
+
+    pub fn on_response(&mut self, frame: Rope, cx: &mut Context<'_>) {
+        let awaited = self.owed.iter_mut().enumerate().find_map(|(index, owed)| match owed {
+            Owed::Awaited { header, claim } if header.is_answered_by(&frame) => {
+                Some((index, *header, claim.take()))
+            }
+            _ => None,
+        });
+        // The client decides what to make of a response that it has not asked for.
+        let Some((index, header, claim)) = awaited else {
+            return self.send_to_client(frame, cx);
+        };
+        if header.api == ApiKey::Metadata {
+            cx.shared.topics.learn(self.client, header.version, &frame);
+        }
+        let fate = match claim {
+            Some((rule, action)) => self.apply(rule, action, header, frame, cx),
+            None => Fate::Passes(frame),
+        };
+        self.owed[index] = match fate {
+            Fate::Passes(frame) => Owed::Ready(frame),
+            Fate::Held(held) => Owed::Held(held),
+            Fate::Lost(end) => end,
+        };
+    }
+
+    pub fn on_client_closed(&mut self, cx: &mut Context<'_>) {
+        let has_requests = self.held_request.is_some() || !self.queue.is_empty();
+        self.client_side = if has_requests { ClientSide::Draining } else { ClientSide::Closed };
+        self.refund_claims(cx);
+        for owed in &mut self.owed {
+            if matches!(owed, Owed::Silence(_)) {
+                *owed = Owed::Close;
+            }
+        }
+        self.owed.retain(|owed| !matches!(owed, Owed::Held(_)));
+    }
+
+    pub fn on_broker_closed(&mut self, _: &mut Context<'_>) {
+        self.is_broker_open = false;
+    }
+
+    /// Lets go of the frames whose hold or delay is over.
+    pub fn expire(&mut self, expiry: Expiry, cx: &mut Context<'_>) {
+        if let Some(held) = self.held_request.take_if(|held| expiry.selects(held.rule, held.until)) {
+            cx.out.push(Output::ToBroker { conn: self.key, frame: held.frame });
+        }
+        for owed in &mut self.owed {
+            match owed {
+                Owed::Held(held) if expiry.selects(held.rule, held.until) => {
+                    *owed = Owed::Ready(std::mem::take(&mut held.frame));
+                }
+                Owed::Silence(rule) if expiry.selects(*rule, None) => *owed = Owed::Close,
+                Owed::Awaited { claim, .. } => _ = claim.take_if(|(rule, _)| expiry.selects(*rule, None)),
+                _ => {}
+            }
+        }
+    }
+
+    /// Delivers all that can be delivered. Returns false if the connection has ended.
+    pub fn advance(&mut self, cx: &mut Context<'_>) -> bool {
+        while self.is_broker_open {
+            while let Some(Owed::Ready(frame)) = self.owed.front_mut() {
+                let frame = std::mem::take(frame);
+                self.owed.pop_front();
+                self.send_to_client(frame, cx);
+            }
+            if self.is_blocked() {
+                break;
+            }
+            let Some(frame) = self.queue.pop_front() else { break };
+            self.queued_bytes -= frame.len();
+            self.forward(frame, cx);
+        }
+        let is_drained = self.held_request.is_none() && self.queue.is_empty() && self.owed.is_empty();
+        let has_ended = !self.is_broker_open
+            || matches!(self.owed.front(), Some(Owed::Close))
+            || self.client_side == ClientSide::Closed
+            || self.client_side == ClientSide::Draining && is_drained;
+        if !has_ended {
+            return true;
+        }
+        self.refund_claims(cx);
+        if self.client_side == ClientSide::Open {
+            cx.out.push(Output::CloseClient { conn: self.key });
+        }
+        if self.is_broker_open {
+            cx.out.push(Output::CloseBroker { conn: self.key });
+        }
+        false
+    }
+
+    /// Returns true if a frame was lost. Nothing is queued behind a loss, so only the last entry can be one.
+    fn is_broken(&self) -> bool {
+        matches!(self.owed.back(), Some(Owed::Close | Owed::Silence(_)))
+    }
+
+    /// Returns true if the next request must wait. One that follows a response which is about to be lost waits too, so
+    /// that whether it is applied does not depend on timing.
+    fn is_blocked(&self) -> bool {
+        let is_doomed = matches!(self.owed.back(),
+            Some(Owed::Awaited { claim: Some((_, action)), .. }) if action.loses_frame_of(self.client));
+        let is_congested = self.owed.len() >= MAX_OWED && matches!(self.owed.front(), Some(Owed::Held(_)));
+        self.held_request.is_some() || self.is_broken() || is_doomed || is_congested
+    }
+
+    fn send_to_client(&self, frame: Rope, cx: &mut Context<'_>) {
+        if self.client_side == ClientSide::Open {
+            cx.out.push(Output::ToClient { conn: self.key, frame });
+        }
+    }
+
+    fn refund_claims(&mut self, cx: &mut Context<'_>) {
+        for owed in &mut self.owed {
+            if let Owed::Awaited { claim, .. } = owed
+                && let Some((rule, _)) = claim.take()
+            {
+                cx.shared.rules.refund(rule);
+            }
+        }
+    }
+
+    /// Passes the next request to the rules, and then to the broker unless one of them prevents it.
+    fn forward(&mut self, frame: Rope, cx: &mut Context<'_>) {
+        // The broker decides what to make of a frame that is no request.
+        let Some(request) = Request::decode(&frame) else {
+            return cx.out.push(Output::ToBroker { conn: self.key, frame });
+        };
+        self.session.update(&request);
+        let (header, has_response) = (request.header, request.header.has_response);
+        let (mut claim, error) = self.claim(&request, cx);
+        let fate = match claim.take_if(|(_, action)| action.stage() == Stage::Request || !has_response) {
+            Some((rule, action)) => self.apply(rule, action, header, frame, cx),
+            None => Fate::Passes(frame),
+        };
+        match fate {
+            Fate::Passes(frame) => cx.out.push(Output::ToBroker { conn: self.key, frame }),
+            Fate::Held(held) => self.held_request = Some(held),
+            // With acks=0, Kafka reports an error by closing the connection.
+            Fate::Lost(end) => {
+                return self.owed.push_back(error.filter(|_| has_response).map_or(end, Owed::Ready));
+            }
+        }
+        if has_response {
+            self.owed.push_back(Owed::Awaited { header, claim });
+        }
+    }
+
+    /// Returns the rule that acts on a request, and the response if its action is an error.
+    fn claim(&self, request: &Request<'_>, cx: &mut Context<'_>) -> (Option<(RuleId, Action)>, Option<Rope>) {
+        let (topics, mut error) = (&cx.shared.topics, None);
+        let claim = cx.shared.rules.claim(|rule| {
+            let filter = &rule.filter;
+            let matches = filter.apis.contains(&request.header.api)
+                && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
+                && filter.brokers.as_ref().is_none_or(|brokers| brokers.contains(&self.broker))
+                && filter.topic.as_ref().is_none_or(|topic| request.has_topic(topic, topics, &self.session))
+                && filter.group.as_ref().is_none_or(|group| request.has_group(group))
+                && self.can_apply(rule, request);
+            match rule.action {
+                Action::Error(code) if matches => {
+                    error = error_frame(request, code, &self.session, topics.cluster_seen_by(self.client));
+                    error.is_some()
+                }
+                _ => matches,
+            }
+        });
+        let is_error = matches!(claim, Some((_, Action::Error(_))));
+        (claim, error.filter(|_| is_error))
+    }
+
+    fn can_apply(&self, rule: &Rule, request: &Request<'_>) -> bool {
+        let is_open = self.client_side == ClientSide::Open;
+        match (&rule.action, rule.action.stage()) {
+            // The sender of a late request may have been replaced by another incarnation.
+            (Action::Process { .. }, _) => is_open,
+            (_, Stage::Request) => true,
+            (_, Stage::Response) => is_open && request.header.has_response,
+        }
+    }
+
+    /// Applies an action to a request or a response. A request without a response also stands in for its response, and
+    /// then always passes: the broker applies it.
+    fn apply(&self, rule: RuleId, action: Action, header: Header, frame: Rope, cx: &mut Context<'_>) -> Fate {
+        let Header { api, correlation_id, .. } = header;
+        let (client, broker) = (self.client, self.broker);
+        cx.out.push(Output::Hit(Hit { rule, client, broker, api, correlation_id, action: action.clone() }));
+        let delay = |frame, by: Nanos, cx: &mut Context<'_>| {
+            let until = SimTime(cx.now.0.saturating_add(by.0));
+            cx.shared.wakeups.push(until);
+            Fate::Held(Held { frame, rule, until: Some(until) })
+        };
+        match action {
+            Action::Drop { close: false, .. } if self.client_side == ClientSide::Open => {
+                Fate::Lost(Owed::Silence(rule))
+            }
+            Action::Drop { .. } | Action::Error(_) => Fate::Lost(Owed::Close),
+            Action::Hold(_) => Fate::Held(Held { frame, rule, until: None }),
+            Action::Delay { by, .. } => delay(frame, by, cx),
+            Action::Process { stage, fault, victim } => {
+                let victims = victim.resolve(client);
+                victims.iter().for_each(|proc| signal(rule, *proc, fault, cx));
+                let is_affected =
+                    victims.contains(&client) && (stage == Stage::Request || header.has_response);
+                match fault {
+                    ProcessFault::Kill if is_affected => Fate::Lost(Owed::Close),
+                    ProcessFault::Pause(span) if is_affected => delay(frame, span, cx),
+                    _ => Fate::Passes(frame),
+                }
+            }
+        }
+    }
+}
+
+fn signal(rule: RuleId, proc: ProcId, fault: ProcessFault, cx: &mut Context<'_>) {
+    let signal = match fault {
+        ProcessFault::Kill => Signal::Kill,
+        ProcessFault::Stop => Signal::Stop,
+        ProcessFault::Pause(span) => {
+            // The latest pause of a process decides when it resumes.
+            cx.shared.pauses.retain(|pause| pause.proc != proc);
+            cx.shared.pauses.push(Pause { rule, proc, until: SimTime(cx.now.0.saturating_add(span.0)) });
+            Signal::Pause
+        }
+    };
+    cx.out.push(Output::Signal { proc, signal });
+}

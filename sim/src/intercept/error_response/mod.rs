@@ -1,0 +1,101 @@
+//! Builds the response to a request that failed entirely, as `AbstractRequest.getErrorResponse` does. An API has either
+//! one error code, or one for each requested item.
+
+mod coordinators;
+mod partitions;
+
+use broker_core::api::error::ApiError;
+use broker_core::api::error_response::error_response as controller_error;
+use wire::frame::encode_any_response;
+use wire::messages::*;
+use wire::{ApiKey, ErrorCode, Rope};
+
+use super::request::{FetchSession, Header, Request, client_apis};
+
+/// Returns true if the requests of an API can be answered with an error. WriteTxnMarkers is the only one that a broker
+/// serves and that cannot: coordinators send it.
+pub fn can_fail(api: ApiKey) -> bool {
+    client_apis().contains(&api) && api != ApiKey::WriteTxnMarkers
+}
+
+/// Returns the error with this name in Kafka, such as `NOT_ENOUGH_REPLICAS`, or else the names of all errors.
+pub fn error_named(name: &str) -> Result<ErrorCode, Vec<&'static str>> {
+    let unknown = ErrorCode::UNKNOWN_SERVER_ERROR;
+    let known = (1..).map(ErrorCode).take_while(|code| code.name() != unknown.name());
+    let all = || std::iter::once(unknown).chain(known.clone());
+    all().find(|code| code.name() == name).ok_or_else(|| all().map(ErrorCode::name).collect())
+}
+
+/// Returns the response without its size prefix, or `None` if this request has no place for the error.
+///
+/// `cluster` has the brokers for a Metadata response, without which clients ignore it.
+pub(super) fn error_frame(
+    request: &Request<'_>,
+    code: ErrorCode,
+    session: &FetchSession,
+    cluster: Option<&MetadataResponse<'static>>,
+) -> Option<Rope> {
+    let (Header { version, correlation_id, .. }, body) = (request.header, request.body.as_ref()?);
+    let response = match body {
+        AnyRequest::Fetch(_) => AnyResponse::Fetch(partitions::fetch(session, version, code)?),
+        AnyRequest::Metadata(r) => AnyResponse::Metadata(partitions::metadata(r, version, code, cluster)?),
+        AnyRequest::ElectLeaders(_) if version < 1 => return None,
+        _ => partitions::response(body, code.0)
+            .or_else(|| coordinators::response(body, version, code.0))
+            .or_else(|| cluster_response(body, version, code.0))
+            .or_else(|| controller_error(body, version, &ApiError::without_message(code)))?,
+    };
+    let mut frame = encode_any_response(version, correlation_id, &response).ok()?;
+    frame.advance(4);
+    Some(frame)
+}
+
+/// Builds a struct from some of its fields.
+macro_rules! with {
+    ($($type:ident)::+ { $($field:ident $(: $value:expr)?),* $(,)? }) => {
+        $($type)::+ { $($field $(: $value)?,)* ..Default::default() }
+    };
+}
+use with;
+
+/// Maps the items of a request to those of its response.
+fn each<'a, T, U>(items: &'a [T], convert: impl FnMut(&'a T) -> U) -> Vec<U> {
+    items.iter().map(convert).collect()
+}
+
+/// Responds to the requests about the cluster and its settings that a broker does not forward.
+fn cluster_response<'a>(
+    request: &'a AnyRequest<'a>,
+    version: i16,
+    error_code: i16,
+) -> Option<AnyResponse<'a>> {
+    Some(match request {
+        AnyRequest::ApiVersions(_) => AnyResponse::ApiVersions(with!(ApiVersionsResponse { error_code })),
+        AnyRequest::DescribeCluster(_) => {
+            AnyResponse::DescribeCluster(with!(DescribeClusterResponse { error_code }))
+        }
+        AnyRequest::DescribeLogDirs(_) if version >= 3 => {
+            AnyResponse::DescribeLogDirs(with!(DescribeLogDirsResponse { error_code }))
+        }
+        AnyRequest::ListConfigResources(_) => {
+            AnyResponse::ListConfigResources(with!(ListConfigResourcesResponse { error_code }))
+        }
+        AnyRequest::DescribeClientQuotas(_) => {
+            AnyResponse::DescribeClientQuotas(with!(DescribeClientQuotasResponse {
+                error_code,
+                entries: None
+            }))
+        }
+        AnyRequest::DescribeConfigs(r) => {
+            let results = each(&r.resources, |resource| {
+                with!(describe_configs_response::DescribeConfigsResult {
+                    error_code,
+                    resource_type: resource.resource_type,
+                    resource_name: resource.resource_name.clone(),
+                })
+            });
+            AnyResponse::DescribeConfigs(with!(DescribeConfigsResponse { results }))
+        }
+        _ => return None,
+    })
+}

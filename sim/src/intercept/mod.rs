@@ -1,0 +1,216 @@
+//! Faults on single requests: a proxy between clients and brokers, as a state machine without IO.
+//!
+//! The simulated world and the proxy in front of real nodes drive the same [`Interceptor`]:
+//!
+//! 1. Report each connection from a client to a broker with [`Input::Opened`], and pass in all of its frames. Without
+//!    rules they come out unchanged and at once.
+//! 2. Apply the outputs in order. Close a side of a connection only when an output says so, because a held request
+//!    outlives its client.
+//! 3. Pass [`Input::Timer`] at the [`deadline`](Interceptor::deadline).
+//!
+//! As on TCP, requests and responses of one connection keep their order: whatever follows a held frame waits for it, and
+//! nothing follows a dropped one.
+
+mod connection;
+mod error_response;
+mod request;
+mod rule;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use wire::Rope;
+
+use crate::world::{ProcId, SimTime};
+use connection::Connection;
+pub use error_response::{can_fail, error_named};
+use request::Topics;
+pub use request::{client_apis, names_group, names_topic};
+use rule::Rules;
+pub use rule::{Action, Filter, Hit, ProcessFault, Rule, RuleId, Stage, Victim};
+
+/// Identifies a connection. The driver chooses it, and never reuses it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConnKey(pub u64);
+
+/// An input of the [`Interceptor`]. Frames have no size prefix. Inputs for an unknown connection are ignored.
+#[derive(Clone, Debug)]
+pub enum Input {
+    Control(Control),
+    /// The process `client` has connected to the node with the id `broker`.
+    Opened {
+        conn: ConnKey,
+        client: ProcId,
+        broker: i32,
+    },
+    Request {
+        conn: ConnKey,
+        frame: Rope,
+    },
+    Response {
+        conn: ConnKey,
+        frame: Rope,
+    },
+    ClientClosed {
+        conn: ConnKey,
+    },
+    BrokerClosed {
+        conn: ConnKey,
+    },
+    Timer,
+}
+
+/// A change of the rules.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Control {
+    Add(Box<Rule>),
+    /// Ends a rule: delivers what it holds, closes the connections that it silenced, and resumes what it paused.
+    End(RuleId),
+    EndAll,
+}
+
+/// An effect that the driver must apply. Frames have no size prefix.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Output {
+    ToBroker {
+        conn: ConnKey,
+        frame: Rope,
+    },
+    ToClient {
+        conn: ConnKey,
+        frame: Rope,
+    },
+    /// Closes the broker's side, after the frames that were sent to it.
+    CloseBroker {
+        conn: ConnKey,
+    },
+    /// Closes the client's side, after the frames that were sent to it.
+    CloseClient {
+        conn: ConnKey,
+    },
+    /// Has no effect on a process that is not in a state for it.
+    Signal {
+        proc: ProcId,
+        signal: Signal,
+    },
+    Hit(Hit),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// SIGKILL.
+    Kill,
+    /// SIGTERM.
+    Stop,
+    /// SIGSTOP.
+    Pause,
+    /// SIGCONT.
+    Resume,
+}
+
+/// The rules, and the state of all connections between clients and brokers.
+#[derive(Clone, Debug, Default)]
+pub struct Interceptor {
+    connections: BTreeMap<ConnKey, Connection>,
+    shared: Shared,
+}
+
+/// The state that belongs to no single connection.
+#[derive(Clone, Debug, Default)]
+struct Shared {
+    rules: Rules,
+    topics: Topics,
+    /// The times at which a delay ends, unordered. One may remain after its frame is gone.
+    wakeups: Vec<SimTime>,
+    pauses: Vec<Pause>,
+}
+
+/// A process that a rule has paused.
+#[derive(Clone, Copy, Debug)]
+struct Pause {
+    rule: RuleId,
+    proc: ProcId,
+    until: SimTime,
+}
+
+/// Selects the holds, delays and pauses that are over.
+#[derive(Clone, Copy, Debug)]
+enum Expiry {
+    DueAt(SimTime),
+    Rule(RuleId),
+    All,
+}
+
+impl Expiry {
+    fn selects(self, rule: RuleId, until: Option<SimTime>) -> bool {
+        match self {
+            Expiry::DueAt(now) => until.is_some_and(|until| until <= now),
+            Expiry::Rule(ended) => rule == ended,
+            Expiry::All => true,
+        }
+    }
+}
+
+/// What a connection needs to handle one input.
+struct Context<'a> {
+    now: SimTime,
+    shared: &'a mut Shared,
+    out: &'a mut Vec<Output>,
+}
+
+impl Interceptor {
+    /// Handles one input, and appends its effects to `out`.
+    pub fn handle(&mut self, now: SimTime, input: Input, out: &mut Vec<Output>) {
+        match input {
+            Input::Control(Control::Add(rule)) => self.shared.rules.add(*rule),
+            Input::Control(Control::End(rule)) => self.expire(now, Expiry::Rule(rule), out),
+            Input::Control(Control::EndAll) => self.expire(now, Expiry::All, out),
+            Input::Timer => self.expire(now, Expiry::DueAt(now), out),
+            Input::Opened { conn, client, broker } => {
+                let previous = self.connections.insert(conn, Connection::new(conn, client, broker));
+                assert!(previous.is_none(), "the driver reused {conn:?}");
+            }
+            Input::Request { conn, frame } => self.update(now, conn, out, |c, cx| c.on_request(frame, cx)),
+            Input::Response { conn, frame } => self.update(now, conn, out, |c, cx| c.on_response(frame, cx)),
+            Input::ClientClosed { conn } => self.update(now, conn, out, Connection::on_client_closed),
+            Input::BrokerClosed { conn } => self.update(now, conn, out, Connection::on_broker_closed),
+        }
+    }
+
+    /// Returns the time at which the next delay or pause ends.
+    pub fn deadline(&self) -> Option<SimTime> {
+        let pauses = self.shared.pauses.iter().map(|pause| pause.until);
+        self.shared.wakeups.iter().copied().chain(pauses).min()
+    }
+
+    fn update(
+        &mut self,
+        now: SimTime,
+        conn: ConnKey,
+        out: &mut Vec<Output>,
+        change: impl FnOnce(&mut Connection, &mut Context<'_>),
+    ) {
+        let Some(connection) = self.connections.get_mut(&conn) else { return };
+        let mut cx = Context { now, shared: &mut self.shared, out };
+        change(connection, &mut cx);
+        if !connection.advance(&mut cx) {
+            self.connections.remove(&conn);
+        }
+    }
+
+    fn expire(&mut self, now: SimTime, expiry: Expiry, out: &mut Vec<Output>) {
+        let shared = &mut self.shared;
+        shared.rules.remove(|rule| expiry.selects(rule, None));
+        shared.wakeups.retain(|at| *at > now && !matches!(expiry, Expiry::All));
+        let over = shared.pauses.extract_if(.., |pause| expiry.selects(pause.rule, Some(pause.until)));
+        out.extend(over.map(|pause| Output::Signal { proc: pause.proc, signal: Signal::Resume }));
+        let mut cx = Context { now, shared, out };
+        self.connections.retain(|_, connection| {
+            // The wakeups up to `now` are gone, whatever the reason for this call.
+            connection.expire(Expiry::DueAt(now), &mut cx);
+            connection.expire(expiry, &mut cx);
+            connection.advance(&mut cx)
+        });
+    }
+}

@@ -1,0 +1,226 @@
+//! Decodes requests, and finds the topics and groups that they concern.
+//!
+//! A request alone does not always say that. Recent versions name a topic by its id (KIP-516), and a Fetch in a session
+//! names only the partitions that have changed (KIP-227).
+
+use std::borrow::Cow;
+
+use broker_core::api::incoming::BROKER_APIS;
+use wire::frame::{RequestHeader, decode_response};
+use wire::messages::metadata_response::MetadataResponseBroker;
+use wire::messages::{AnyRequest, MetadataRequest, MetadataResponse};
+use wire::sorted::{SortedMap, SortedSet};
+use wire::{ApiKey, Reader, Rope, Uuid};
+
+use crate::world::ProcId;
+
+/// FindCoordinator's `key_type` of a group.
+const GROUP_KEY: i8 = 0;
+
+/// Returns the APIs that a client can send to a broker.
+pub fn client_apis() -> &'static [ApiKey] {
+    BROKER_APIS
+}
+
+/// Returns true if a rule can select the requests of this API by topic.
+pub fn names_topic(api: ApiKey) -> bool {
+    use ApiKey::*;
+    matches!(
+        api,
+        Produce
+            | Fetch
+            | ListOffsets
+            | Metadata
+            | OffsetCommit
+            | OffsetFetch
+            | OffsetDelete
+            | OffsetForLeaderEpoch
+            | AddPartitionsToTxn
+            | TxnOffsetCommit
+            | CreateTopics
+            | DeleteTopics
+            | CreatePartitions
+            | DeleteRecords
+    )
+}
+
+/// Returns true if a rule can select the requests of this API by group.
+pub fn names_group(api: ApiKey) -> bool {
+    use ApiKey::*;
+    matches!(
+        api,
+        OffsetCommit
+            | OffsetFetch
+            | OffsetDelete
+            | FindCoordinator
+            | JoinGroup
+            | SyncGroup
+            | Heartbeat
+            | LeaveGroup
+            | ConsumerGroupHeartbeat
+            | AddOffsetsToTxn
+            | TxnOffsetCommit
+            | DescribeGroups
+            | ConsumerGroupDescribe
+            | DeleteGroups
+    )
+}
+
+/// The part of a request that is needed until its response has passed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Header {
+    pub api: ApiKey,
+    pub version: i16,
+    pub correlation_id: i32,
+    /// False for a Produce with acks=0.
+    pub has_response: bool,
+}
+
+impl Header {
+    pub fn is_answered_by(&self, response: &Rope) -> bool {
+        Reader::new(response).i32().is_ok_and(|id| id == self.correlation_id)
+    }
+}
+
+pub(super) struct Request<'a> {
+    pub header: Header,
+    /// `None` if it cannot be decoded. A broker still responds to an ApiVersions request of an unknown version.
+    pub body: Option<AnyRequest<'a>>,
+}
+
+impl<'a> Request<'a> {
+    /// Returns `None` if the frame has no header of a known API.
+    pub fn decode(frame: &'a Rope) -> Option<Request<'a>> {
+        let mut reader = Reader::new(frame);
+        let header = RequestHeader::decode(&mut reader).ok()?;
+        let (api, version, correlation_id) = (header.key()?, header.api_version, header.correlation_id);
+        let body = AnyRequest::decode(api, version, &mut reader).ok();
+        let has_response = !matches!(&body, Some(AnyRequest::Produce(produce)) if produce.acks == 0);
+        Some(Request { header: Header { api, version, correlation_id, has_response }, body })
+    }
+
+    pub fn has_topic(&self, topic: &str, topics: &Topics, session: &FetchSession) -> bool {
+        let is =
+            |name: &str, id: Uuid| name == topic || topics.names.get(&id).is_some_and(|name| name == topic);
+        let Some(body) = &self.body else { return false };
+        match body {
+            AnyRequest::Produce(r) => r.topic_data.iter().any(|t| is(&t.name, t.topic_id)),
+            AnyRequest::Fetch(_) => session.topics.keys().any(|(name, id)| is(name, *id)),
+            AnyRequest::ListOffsets(r) => r.topics.iter().any(|t| t.name == topic),
+            AnyRequest::Metadata(r) => {
+                r.topics.iter().flatten().any(|t| is(t.name.as_deref().unwrap_or_default(), t.topic_id))
+            }
+            AnyRequest::OffsetCommit(r) => r.topics.iter().any(|t| is(&t.name, t.topic_id)),
+            AnyRequest::OffsetFetch(r) => {
+                let mut of_groups = r.groups.iter().flat_map(|group| group.topics.iter().flatten());
+                r.topics.iter().flatten().any(|t| t.name == topic)
+                    || of_groups.any(|t| is(&t.name, t.topic_id))
+            }
+            AnyRequest::OffsetDelete(r) => r.topics.iter().any(|t| t.name == topic),
+            AnyRequest::OffsetForLeaderEpoch(r) => r.topics.iter().any(|t| t.topic == topic),
+            AnyRequest::AddPartitionsToTxn(r) => {
+                let batched = r.transactions.iter().flat_map(|transaction| &transaction.topics);
+                r.v3_and_below_topics.iter().chain(batched).any(|t| t.name == topic)
+            }
+            AnyRequest::TxnOffsetCommit(r) => r.topics.iter().any(|t| is(&t.name, t.topic_id)),
+            AnyRequest::CreateTopics(r) => r.topics.iter().any(|t| t.name == topic),
+            AnyRequest::DeleteTopics(r) => {
+                r.topic_names.iter().any(|name| name == topic)
+                    || r.topics.iter().any(|t| is(t.name.as_deref().unwrap_or_default(), t.topic_id))
+            }
+            AnyRequest::CreatePartitions(r) => r.topics.iter().any(|t| t.name == topic),
+            AnyRequest::DeleteRecords(r) => r.topics.iter().any(|t| t.name == topic),
+            _ => false,
+        }
+    }
+
+    pub fn has_group(&self, group: &str) -> bool {
+        let among = |ids: &[Cow<'_, str>]| ids.iter().any(|id| id == group);
+        let Some(body) = &self.body else { return false };
+        match body {
+            AnyRequest::OffsetCommit(r) => r.group_id == group,
+            AnyRequest::OffsetFetch(r) => r.group_id == group || r.groups.iter().any(|g| g.group_id == group),
+            AnyRequest::OffsetDelete(r) => r.group_id == group,
+            AnyRequest::FindCoordinator(r) => {
+                r.key_type == GROUP_KEY && (r.key == group || among(&r.coordinator_keys))
+            }
+            AnyRequest::JoinGroup(r) => r.group_id == group,
+            AnyRequest::SyncGroup(r) => r.group_id == group,
+            AnyRequest::Heartbeat(r) => r.group_id == group,
+            AnyRequest::LeaveGroup(r) => r.group_id == group,
+            AnyRequest::ConsumerGroupHeartbeat(r) => r.group_id == group,
+            AnyRequest::AddOffsetsToTxn(r) => r.group_id == group,
+            AnyRequest::TxnOffsetCommit(r) => r.group_id == group,
+            AnyRequest::DescribeGroups(r) => among(&r.groups),
+            AnyRequest::ConsumerGroupDescribe(r) => among(&r.group_ids),
+            AnyRequest::DeleteGroups(r) => among(&r.groups_names),
+            _ => false,
+        }
+    }
+}
+
+/// The partitions that the last Fetch of a connection asked for, including those that its session implies.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FetchSession {
+    /// By name and id, of which a request has one.
+    pub topics: SortedMap<(String, Uuid), SortedSet<i32>>,
+}
+
+impl FetchSession {
+    pub fn update(&mut self, request: &Request<'_>) {
+        let Some(AnyRequest::Fetch(fetch)) = &request.body else { return };
+        if fetch.session_epoch <= 0 {
+            self.topics.clear();
+        }
+        for topic in &fetch.topics {
+            let partitions = self.topics.get_or_default((topic.topic.to_string(), topic.topic_id));
+            partitions.extend(topic.partitions.iter().map(|partition| partition.partition));
+        }
+        for topic in &fetch.forgotten_topics_data {
+            if let Some(partitions) = self.topics.get_mut(&(topic.topic.to_string(), topic.topic_id)) {
+                partitions.retain(|partition| !topic.partitions.contains(partition));
+            }
+        }
+        self.topics.retain(|_, partitions| !partitions.is_empty());
+    }
+}
+
+/// What Metadata responses have said. A client learns topic ids from these too, before it can use one.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Topics {
+    names: SortedMap<Uuid, String>,
+    /// The last response to each client, without its topics. Clients may know a broker under different addresses.
+    clusters: SortedMap<ProcId, MetadataResponse<'static>>,
+}
+
+impl Topics {
+    pub fn learn(&mut self, client: ProcId, version: i16, frame: &Rope) {
+        let Ok((_, response)) = decode_response::<MetadataRequest<'_>>(frame, version) else { return };
+        for topic in response.topics.iter().filter(|topic| topic.topic_id != Uuid::ZERO) {
+            if let Some(name) = &topic.name {
+                self.names.insert(topic.topic_id, name.to_string());
+            }
+        }
+        let brokers = response.brokers.iter().map(|broker| MetadataResponseBroker {
+            node_id: broker.node_id,
+            host: owned(&broker.host),
+            port: broker.port,
+            rack: broker.rack.as_deref().map(owned),
+        });
+        let cluster = MetadataResponse {
+            brokers: brokers.collect(),
+            cluster_id: response.cluster_id.as_deref().map(owned),
+            controller_id: response.controller_id,
+            ..MetadataResponse::default()
+        };
+        self.clusters.insert(client, cluster);
+    }
+
+    pub fn cluster_seen_by(&self, client: ProcId) -> Option<&MetadataResponse<'static>> {
+        self.clusters.get(&client)
+    }
+}
+
+fn owned(text: &str) -> Cow<'static, str> {
+    Cow::Owned(text.to_owned())
+}

@@ -1,0 +1,138 @@
+//! Generates the faults on single requests: one optional `intercept` for one client process, and its `release`.
+
+use serde_json::{Value, json};
+use wire::sans_io::Nanos;
+use wire::{ApiKey, ErrorCode};
+
+use super::draw::{Candidate, Draw, Recovery};
+use super::keys;
+use crate::scenario::{ChaosKind, ClientKind};
+use crate::world::Between;
+use crate::world::rng::SimRng;
+
+/// The APIs that a fault aims at. Those of one entry belong to one phase of a client, or replace each other.
+type Apis = &'static [ApiKey];
+
+const PRODUCING: &[Apis] =
+    &[&[ApiKey::Produce], &[ApiKey::Produce], &[ApiKey::Metadata, ApiKey::InitProducerId]];
+const FETCHING: &[Apis] = &[&[ApiKey::Fetch], &[ApiKey::ListOffsets, ApiKey::OffsetForLeaderEpoch]];
+const MEMBERSHIP: &[Apis] = &[
+    &[ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat],
+    &[ApiKey::JoinGroup],
+    &[ApiKey::SyncGroup],
+    &[ApiKey::FindCoordinator, ApiKey::OffsetFetch],
+];
+const COMMITTING: &[Apis] = &[&[ApiKey::OffsetCommit], &[ApiKey::OffsetCommit]];
+const TRANSACTIONS: &[Apis] = &[
+    &[ApiKey::EndTxn],
+    &[ApiKey::EndTxn],
+    &[ApiKey::TxnOffsetCommit],
+    &[ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn],
+];
+
+fn apis_of(kind: &ClientKind) -> Vec<Apis> {
+    match kind {
+        ClientKind::Producer { .. } => PRODUCING.to_vec(),
+        ClientKind::Consumer { group: None, .. } => FETCHING.to_vec(),
+        ClientKind::Consumer { .. } => [FETCHING, MEMBERSHIP, COMMITTING].concat(),
+        ClientKind::Transactional { .. } => [PRODUCING, FETCHING, MEMBERSHIP, TRANSACTIONS].concat(),
+        ClientKind::Admin { .. } | ClientKind::Hostile { .. } => Vec::new(),
+        ClientKind::Program(_) => [PRODUCING, FETCHING, MEMBERSHIP, COMMITTING, TRANSACTIONS].concat(),
+    }
+}
+
+/// Returns errors that Kafka gives to a correct client for this API while leaders and coordinators move, without having
+/// applied the request. A client is expected to recover from each.
+fn transient_errors(api: ApiKey) -> Vec<ErrorCode> {
+    use ErrorCode as E;
+    let leader = [E::NOT_LEADER_OR_FOLLOWER, E::UNKNOWN_TOPIC_OR_PARTITION, E::KAFKA_STORAGE_ERROR];
+    let epoch = [E::FENCED_LEADER_EPOCH, E::UNKNOWN_LEADER_EPOCH];
+    let moved = [E::NOT_COORDINATOR, E::COORDINATOR_NOT_AVAILABLE];
+    let loading = [E::COORDINATOR_LOAD_IN_PROGRESS];
+    match api {
+        ApiKey::Produce => [&leader[..], &[E::NOT_ENOUGH_REPLICAS, E::REQUEST_TIMED_OUT]].concat(),
+        ApiKey::Fetch => [&leader[..], &epoch, &[E::FETCH_SESSION_ID_NOT_FOUND]].concat(),
+        ApiKey::ListOffsets => [&leader[..], &epoch, &[E::OFFSET_NOT_AVAILABLE]].concat(),
+        ApiKey::OffsetForLeaderEpoch => [&leader[..], &epoch].concat(),
+        ApiKey::Metadata => vec![E::UNKNOWN_TOPIC_OR_PARTITION],
+        ApiKey::FindCoordinator => vec![E::COORDINATOR_NOT_AVAILABLE],
+        // While a coordinator loads, Kafka reports a rebalance to SyncGroup and no error to Heartbeat.
+        ApiKey::Heartbeat | ApiKey::SyncGroup => [&moved[..], &[E::REBALANCE_IN_PROGRESS]].concat(),
+        ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn => {
+            [&moved[..], &loading, &[E::CONCURRENT_TRANSACTIONS]].concat()
+        }
+        // A producer without a transactional id has no coordinator, but can wait for a block of producer ids.
+        ApiKey::InitProducerId => loading.to_vec(),
+        _ => [&moved[..], &loading].concat(),
+    }
+}
+
+/// The random numbers of one slot, which are the same for all its candidates.
+struct Numbers {
+    apis: usize,
+    variant: usize,
+    skip: u64,
+    times: u64,
+    delay: Nanos,
+}
+
+pub(super) fn candidates(draw: &Draw<'_>, rng: &mut SimRng, duration: Nanos) -> Vec<Candidate> {
+    let longest = [100, 2_000, 40_000][rng.below(3) as usize];
+    let numbers = Numbers {
+        apis: rng.below(1 << 30) as usize,
+        variant: rng.below(1 << 30) as usize,
+        skip: rng.below(3),
+        times: 1 + rng.below(4),
+        delay: rng.between(Between { low: Nanos::from_millis(10), high: Nanos::from_millis(longest) }),
+    };
+    let name = format!("chaos-{}-{}", draw.runner.chaos_count, draw.slot.number);
+    let clients = &draw.runner.scenario.clients;
+    let processes: Vec<String> = clients.iter().flat_map(|client| client.processes()).collect();
+    let candidate = |process: String| {
+        let choices = apis_of(&clients.iter().find(|client| client.processes().contains(&process))?.kind);
+        let apis = choices.get(numbers.apis % choices.len().max(1))?;
+        let mut intercept = intercept(draw.slot.kind, apis, &numbers);
+        intercept["from"] = json!(process);
+        intercept["optional"] = json!(true);
+        let kills = draw.slot.kind == ChaosKind::RequestKill;
+        Some(Candidate {
+            inject: vec![json!({ "intercept": intercept, "as": name })],
+            keys: vec![if kills { keys::process(&process) } else { name.clone() }],
+            recovery: Recovery {
+                steps: vec![json!({ "release": name })],
+                recover: if kills { vec![process] } else { Vec::new() },
+                ..Recovery::default()
+            },
+            duration,
+            ..Candidate::default()
+        })
+    };
+    let running = draw.plan.order(draw.slot, &processes).into_iter().filter(|name| draw.is_running(name));
+    running.filter_map(candidate).collect()
+}
+
+fn intercept(kind: ChaosKind, apis: Apis, numbers: &Numbers) -> Value {
+    let Numbers { variant, skip, times, delay, .. } = *numbers;
+    let names: Vec<&str> = apis.iter().map(|api| api.name()).collect();
+    let is_late = variant % 2 == 1;
+    match kind {
+        ChaosKind::RequestDrop => {
+            let action = if is_late { "drop_response" } else { "drop_request" };
+            json!({ "api": names, "skip": skip, "times": times, "do": action, "close": variant / 2 % 4 > 0 })
+        }
+        ChaosKind::RequestDelay => {
+            let action = if is_late { "delay_response" } else { "delay" };
+            json!({ "api": names, "skip": skip, "times": times, "do": { action: format!("{}ms", delay.as_millis()) } })
+        }
+        ChaosKind::RequestKill => {
+            let when = if is_late { "after" } else { "before" };
+            json!({ "api": names, "skip": skip, "do": { "kill": "sender", "when": when } })
+        }
+        _ => {
+            let api = apis[variant % apis.len()];
+            let errors = transient_errors(api);
+            let error = errors[variant / apis.len() % errors.len()];
+            json!({ "api": api.name(), "skip": skip, "times": times, "do": { "error": error.name() } })
+        }
+    }
+}

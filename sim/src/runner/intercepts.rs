@@ -1,0 +1,170 @@
+//! The verbs `intercept` and `release`: turns a step into a rule for the environment, and keeps count of its hits.
+
+use super::capabilities::any_verb;
+use super::environment::{ClusterProbe, Environment};
+use super::target::{join, process_named};
+use super::{RunFailure, ScenarioRunner};
+use crate::intercept::{Control, Filter, Hit, Rule, RuleId};
+use crate::scenario::{Client, Intercept, Scenario, Step, Target, Verb};
+use crate::world::ProcId;
+
+/// The number of hits of one intercept that appear in the timeline.
+const MAX_HIT_ENTRIES: u64 = 20;
+
+/// Returns whether the connections of a scenario's clients must pass an [`Interceptor`](crate::intercept::Interceptor).
+pub fn uses_intercepts(scenario: &Scenario) -> bool {
+    any_verb(&scenario.steps, &|verb| match verb {
+        Verb::Intercept(_) => true,
+        Verb::Chaos(chaos) => chaos.faults.iter().any(|(kind, _)| kind.is_intercept()),
+        _ => false,
+    })
+}
+
+/// The intercepts of a run. The index of each is its [`RuleId`].
+#[derive(Clone, Debug, Default)]
+pub struct Intercepts(Vec<Entry>);
+
+#[derive(Clone, Debug)]
+struct Entry {
+    name: Option<String>,
+    /// The requests that it selects, and what it does to them.
+    requests: String,
+    action: String,
+    optional: bool,
+    hits: u64,
+}
+
+impl Intercepts {
+    /// Returns the hits of the latest intercept with this name.
+    pub fn hits(&self, name: &str) -> Option<u64> {
+        self.0.iter().rfind(|entry| entry.name.as_deref() == Some(name)).map(|entry| entry.hits)
+    }
+
+    /// Counts a hit. Returns its text for the timeline, unless the intercept has had too many.
+    pub(super) fn count(&mut self, hit: &Hit) -> Option<String> {
+        let entry = self.0.get_mut(hit.rule.0 as usize)?;
+        entry.hits += 1;
+        let name = entry.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
+        let last = if entry.hits == MAX_HIT_ENTRIES { "; later hits are not shown" } else { "" };
+        (entry.hits <= MAX_HIT_ENTRIES).then(|| {
+            format!("{} to broker {} intercepted{name}: {}{last}", hit.api, hit.broker, entry.action)
+        })
+    }
+}
+
+impl ScenarioRunner {
+    pub(super) fn intercept<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        intercept: &Intercept,
+    ) -> Result<(), RunFailure> {
+        let probe = env.probe();
+        let everybody: Vec<Target> =
+            self.scenario.clients.iter().map(|client| Target::Name(client.name.clone())).collect();
+        let from = if intercept.from.is_empty() { &everybody } else { &intercept.from };
+        let mut brokers = Vec::new();
+        for target in &intercept.to {
+            brokers.extend(self.resolve_node_ids(probe, target)?);
+        }
+        let rule = Rule {
+            id: RuleId(self.observer.intercepts.0.len() as u32),
+            filter: Filter {
+                apis: intercept.apis.clone(),
+                clients: Some(self.client_processes(probe, from)?),
+                brokers: (!intercept.to.is_empty()).then_some(brokers),
+                topic: intercept.topic.clone(),
+                group: intercept.group.clone(),
+            },
+            skip: intercept.skip,
+            times: intercept.times,
+            action: intercept.action.try_map(|victims| self.client_processes(probe, victims))?,
+        };
+        let (requests, action) = (describe_requests(intercept), intercept.action.to_string());
+        let name = step.alias.as_ref().map_or(String::new(), |name| format!(" as {name}"));
+        self.log_step(env.now(), step, format!("intercept {requests}{name}: {action}"));
+        let entry =
+            Entry { name: step.alias.clone(), requests, action, optional: intercept.optional, hits: 0 };
+        self.observer.intercepts.0.push(entry);
+        control(env, Control::Add(Box::new(rule)))
+    }
+
+    /// Ends every intercept with this name. A `repeat` can have started several.
+    pub(super) fn release<E: Environment>(
+        &mut self,
+        env: &mut E,
+        step: &Step,
+        name: &str,
+    ) -> Result<(), RunFailure> {
+        if self.observer.intercepts.hits(name).is_none() {
+            return Err(RunFailure::in_verb("release", format!("no step has started the intercept {name}")));
+        }
+        self.log_step(env.now(), step, format!("release {name}"));
+        let mut named =
+            (0..).zip(&self.observer.intercepts.0).filter(|(_, entry)| entry.name.as_deref() == Some(name));
+        named.try_for_each(|(id, _)| control(env, Control::End(RuleId(id))))
+    }
+
+    /// Ends all intercepts, which delivers what they hold and resumes what they have paused.
+    pub(super) fn end_intercepts<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        if !self.observer.intercepts.0.is_empty() {
+            control(env, Control::EndAll)?;
+            env.deliver_events(self);
+        }
+        Ok(())
+    }
+
+    /// Fails if an intercept has never fired: the run has then not tested what the scenario says.
+    pub(super) fn check_intercepts_fired(&self) -> Result<(), RunFailure> {
+        let mut entries = self.observer.intercepts.0.iter();
+        let Some(entry) = entries.find(|entry| entry.hits == 0 && !entry.optional) else { return Ok(()) };
+        let name = entry.name.as_ref().map_or(String::new(), |name| format!(" {name}"));
+        Err(RunFailure::expectation(format!(
+            "the intercept{name} of {} never fired; correct its conditions, wait for it with \"expect\", or add \
+             \"optional\": true",
+            entry.requests
+        )))
+    }
+
+    fn client_processes(
+        &self,
+        probe: &impl ClusterProbe,
+        targets: &[Target],
+    ) -> Result<Vec<ProcId>, RunFailure> {
+        let known: Vec<String> = self.scenario.clients.iter().flat_map(Client::processes).collect();
+        let mut procs = Vec::new();
+        for target in targets {
+            for name in self.resolve(probe, target)? {
+                if !known.contains(&name) {
+                    return Err(RunFailure::in_verb("intercept", format!("{name} is not a client")));
+                }
+                procs.push(process_named(probe, &name)?);
+            }
+        }
+        Ok(procs)
+    }
+}
+
+fn control<E: Environment>(env: &mut E, control: Control) -> Result<(), RunFailure> {
+    env.intercept(control).map_err(|error| RunFailure::in_verb("intercept", error))
+}
+
+/// Describes the conditions: `Produce from shop for orders (skip 2, 3 times)`.
+fn describe_requests(intercept: &Intercept) -> String {
+    let mut text = intercept.apis.iter().map(|api| api.name()).collect::<Vec<_>>().join(" or ");
+    let conditions = [
+        (!intercept.from.is_empty()).then(|| format!(" from {}", join(&intercept.from))),
+        (!intercept.to.is_empty()).then(|| format!(" to {}", join(&intercept.to))),
+        intercept.topic.as_ref().map(|topic| format!(" for {topic}")),
+        intercept.group.as_ref().map(|group| format!(" of group {group}")),
+    ];
+    text.extend(conditions.into_iter().flatten());
+    let times = match intercept.times {
+        Some(1) => None,
+        Some(times) => Some(format!("{times} times")),
+        None => Some("always".to_owned()),
+    };
+    let skip = (intercept.skip > 0).then(|| format!("skip {}", intercept.skip));
+    let counts: Vec<String> = skip.into_iter().chain(times).collect();
+    if counts.is_empty() { text } else { format!("{text} ({})", counts.join(", ")) }
+}

@@ -1,0 +1,282 @@
+//! Syntax of the verbs `intercept` and `release`.
+
+use wire::ApiKey;
+use wire::sans_io::Nanos;
+
+use super::{VerbInput, VerbSpec};
+use crate::diagnostic::Diagnostic;
+use crate::intercept::{self, Action, ProcessFault, Stage, Victim};
+use crate::scenario::names::{Names, TARGETS, only_nodes, targets};
+use crate::scenario::nearest::{nearest, suggestion};
+use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
+use crate::scenario::tree::Tree;
+use crate::scenario::{Target, Verb, read};
+
+pub(super) static INTERCEPT: VerbSpec = VerbSpec {
+    key: opt("intercept", INTERCEPT_SCHEMA, "Inject a fault into single requests of clients."),
+    extra_keys: &[],
+    parse: |verb, names| Ok(Verb::Intercept(Box::new(intercept(verb, names)?))),
+};
+
+pub(super) static RELEASE: VerbSpec = VerbSpec {
+    key: opt(
+        "release",
+        Schema::Text,
+        "End the intercept that \"as\" has named so, and deliver what it holds.",
+    ),
+    extra_keys: &[],
+    parse: |verb, names| Ok(Verb::Release(intercept_name(verb.value, names)?)),
+};
+
+/// A fault on the requests that meet all conditions.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Intercept {
+    pub apis: Vec<ApiKey>,
+    /// Clients and instances; all if empty.
+    pub from: Vec<Target>,
+    /// Brokers; all if empty.
+    pub to: Vec<Target>,
+    pub topic: Option<String>,
+    pub group: Option<String>,
+    /// The number of matching requests that pass first.
+    pub skip: u64,
+    /// The number of hits; `None` is unlimited.
+    pub times: Option<u64>,
+    /// If true, the run may end without a hit.
+    pub optional: bool,
+    pub action: Action<Target>,
+}
+
+/// The word for the process that sent the request.
+const SENDER: &str = "sender";
+
+const NAMES: Schema =
+    Schema::Either(&[Schema::Text, Schema::List(&Schema::Text)], "a name, or a list of names");
+
+const INTERCEPT_SCHEMA: Schema = Schema::Object(&Object {
+    id: ObjectId::Intercept,
+    name: "an intercept",
+    doc: "An intercept acts on the requests that meet all its conditions. \"as\" in its step gives it a name.",
+    fields: &[
+        req("api", NAMES, "The API under Kafka's name, such as \"Produce\", or a list of them."),
+        opt("from", NAMES, "The clients or instances that send the request. Default: all clients."),
+        opt("to", TARGETS, "The brokers that receive it. Default: all."),
+        opt("topic", Schema::Text, "A topic that the request concerns."),
+        opt("group", Schema::Text, "A group that the request concerns."),
+        opt("skip", Schema::Int(0, i64::MAX), "The number of matching requests that pass first. Default: 0."),
+        opt(
+            "times",
+            Schema::Either(
+                &[Schema::Int(1, i64::MAX), Schema::Words(&["always"])],
+                "a number from 1, or \"always\"",
+            ),
+            "The number of requests to act on. Default: 1.",
+        ),
+        req("do", ACTION, "What happens to the request."),
+        opt(
+            "close",
+            Schema::Bool,
+            "drop_request, drop_response: if false, the connection stays open and delivers nothing more. Default: true.",
+        ),
+        opt("optional", Schema::Bool, "If true, the run does not fail if the intercept never fires."),
+    ],
+});
+
+const ACTION: Schema = Schema::Either(
+    &[
+        Schema::Words(&["drop_request", "drop_response", "hold", "hold_response"]),
+        Schema::Object(&ACTION_OBJECT),
+    ],
+    "\"drop_request\", \"drop_response\", \"hold\", \"hold_response\", or an object such as { \"delay\": \"2s\" }",
+);
+
+/// The keys of which an action has exactly one.
+const ACTION_KEYS: [&str; 6] = ["error", "delay", "delay_response", "kill", "stop", "pause"];
+
+const ACTION_OBJECT: Object = Object {
+    id: ObjectId::InterceptAction,
+    name: "an action of an intercept",
+    doc: "An action has exactly one of the keys from error to pause.",
+    fields: &[
+        opt("error", Schema::Text, "Respond with this error of Kafka. The broker does not get the request."),
+        opt("delay", Schema::Duration, "Delay the request."),
+        opt("delay_response", Schema::Duration, "Delay the response."),
+        opt("kill", NAMES, "kill -9 of these clients, or of the \"sender\" of the request."),
+        opt("stop", NAMES, "SIGTERM for these clients, or for the \"sender\"."),
+        opt("pause", NAMES, "SIGSTOP for these clients, or for the \"sender\"."),
+        opt("for", Schema::Duration, "pause: the time until SIGCONT."),
+        opt(
+            "when",
+            Schema::Words(&["before", "after"]),
+            "kill, stop, pause: before or after the broker has applied the request. Default: \"before\".",
+        ),
+    ],
+};
+
+/// Parses a reference to an intercept of an earlier step.
+pub(super) fn intercept_name(tree: &Tree, names: &Names<'_>) -> Result<String, Diagnostic> {
+    let name = read::string(tree)?;
+    if names.intercepts.contains(&name) {
+        return Ok(name);
+    }
+    let known: Vec<&str> = names.intercepts.iter().map(String::as_str).collect();
+    let help = suggestion(&name, &known)
+        .unwrap_or_else(|| format!("add \"as\": \"{name}\" to the step with \"intercept\""));
+    Err(Diagnostic::new(tree.span.clone(), format!("no earlier step has an intercept \"{name}\"")).help(help))
+}
+
+fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, Diagnostic> {
+    let tree = verb.value;
+    let apis = apis(tree.required("api")?)?;
+    check_condition(tree, "topic", &apis, intercept::names_topic)?;
+    check_condition(tree, "group", &apis, intercept::names_group)?;
+    if let Some(topic) = tree.field("topic") {
+        names.check_topic(read::text(topic)?, &topic.span)?;
+    }
+    if names.clients.is_empty() {
+        return Err(Diagnostic::new(
+            tree.span.start..tree.span.start + 1,
+            "the scenario has no client to intercept",
+        )
+        .help("an intercept acts on the requests of \"clients\", not on those of commands or nodes"));
+    }
+    let times = match tree.field("times") {
+        Some(always) if always.text().is_some() => None,
+        times => Some(times.map(read::integer).transpose()?.unwrap_or(1)),
+    };
+    Ok(Intercept {
+        from: tree.optional("from", |from| clients(from, names))?.unwrap_or_default(),
+        to: tree.optional("to", |to| brokers(to, names))?.unwrap_or_default(),
+        topic: tree.optional("topic", read::string)?,
+        group: tree.optional("group", read::string)?,
+        skip: tree.optional("skip", read::integer)?.unwrap_or(0),
+        times,
+        optional: tree.field("optional").and_then(Tree::boolean).unwrap_or(false),
+        action: action(tree, &apis, names)?,
+        apis,
+    })
+}
+
+fn non_empty(tree: &Tree) -> Result<&[Tree], Diagnostic> {
+    match tree.one_or_many() {
+        [] => Err(Diagnostic::new(tree.span.clone(), "found an empty list, expected at least one name")),
+        items => Ok(items),
+    }
+}
+
+fn apis(tree: &Tree) -> Result<Vec<ApiKey>, Diagnostic> {
+    let known = || intercept::client_apis().iter().copied();
+    let api = |item: &Tree| {
+        let name = read::text(item)?;
+        known().find(|api| api.name() == name).ok_or_else(|| {
+            let help = match nearest(name, known().map(ApiKey::name)) {
+                Some(near) => format!("did you mean \"{near}\"?"),
+                None => format!("APIs: {}", known().map(ApiKey::name).collect::<Vec<_>>().join(", ")),
+            };
+            Diagnostic::new(item.span.clone(), format!("\"{name}\" is not an API that a broker serves"))
+                .help(help)
+        })
+    };
+    non_empty(tree)?.iter().map(api).collect()
+}
+
+/// Rejects a condition that the requests of one of the APIs could never meet.
+fn check_condition(
+    tree: &Tree,
+    key: &str,
+    apis: &[ApiKey],
+    has: fn(ApiKey) -> bool,
+) -> Result<(), Diagnostic> {
+    let Some((value, api)) = tree.field(key).zip(apis.iter().find(|api| !has(**api))) else { return Ok(()) };
+    let possible: Vec<&str> =
+        intercept::client_apis().iter().filter(|api| has(**api)).map(|api| api.name()).collect();
+    Err(Diagnostic::new(value.span.clone(), format!("{api} requests cannot be selected by {key}"))
+        .help(format!("remove \"{key}\", or use one of {}", possible.join(", "))))
+}
+
+fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
+    let client = |item: &Tree| {
+        let name = read::string(item)?;
+        if names.clients.contains(&name) || names.aliases.contains(&name) {
+            return Ok(Target::Name(name));
+        }
+        let known: Vec<&str> = names.clients.iter().map(String::as_str).collect();
+        let diagnostic = Diagnostic::new(item.span.clone(), format!("there is no client \"{name}\""));
+        Err(Diagnostic { help: suggestion(&name, &known), ..diagnostic })
+    };
+    non_empty(tree)?.iter().map(client).collect()
+}
+
+fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
+    only_nodes(targets(tree, names)?, tree, names)
+        .map_err(|diagnostic| diagnostic.help("\"to\" selects brokers, and \"from\" clients"))
+}
+
+fn action(intercept: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
+    let (tree, close) = (intercept.required("do")?, intercept.field("close"));
+    let drop = |stage| Action::Drop { stage, close: close.and_then(Tree::boolean).unwrap_or(true) };
+    let action = match tree.text() {
+        Some("drop_request") => return Ok(drop(Stage::Request)),
+        Some("drop_response") => return Ok(drop(Stage::Response)),
+        Some("hold") => Action::Hold(Stage::Request),
+        Some(_) => Action::Hold(Stage::Response),
+        None => action_object(tree, apis, names)?,
+    };
+    close.map_or(Ok(action), |close| {
+        Err(Diagnostic::new(close.span.clone(), "\"close\" goes only with drop_request and drop_response"))
+    })
+}
+
+fn action_object(tree: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {
+    let Some(entry) = tree.entries().iter().find(|entry| ACTION_KEYS.contains(&entry.key.as_str())) else {
+        return Err(Diagnostic::new(tree.span.clone(), "this action does nothing")
+            .help(format!("add one of {}", ACTION_KEYS.join(", "))));
+    };
+    let (key, value) = (entry.key.as_str(), &entry.value);
+    let companions: &[&str] = match key {
+        "pause" => &["for", "when"],
+        "kill" | "stop" => &["when"],
+        _ => &[],
+    };
+    if let Some(other) = tree.entries().iter().find(|e| e.key != key && !companions.contains(&e.key.as_str()))
+    {
+        return Err(Diagnostic::new(
+            other.key_span.clone(),
+            format!("\"{}\" does not go with \"{key}\"", other.key),
+        ));
+    }
+    let span = |tree: &Tree| read::duration(tree).map(|duration| Nanos(duration.0));
+    let fault = match key {
+        "error" => return error(value, apis),
+        "delay" => return Ok(Action::Delay { stage: Stage::Request, by: span(value)? }),
+        "delay_response" => return Ok(Action::Delay { stage: Stage::Response, by: span(value)? }),
+        "kill" => ProcessFault::Kill,
+        "stop" => ProcessFault::Stop,
+        _ => ProcessFault::Pause(span(tree.required("for")?)?),
+    };
+    let stage = if tree.field("when").and_then(Tree::text) == Some("after") {
+        Stage::Response
+    } else {
+        Stage::Request
+    };
+    // A client may itself be called "sender".
+    let is_sender = value.text() == Some(SENDER) && !names.clients.iter().any(|client| client == SENDER);
+    let victim = if is_sender { Victim::Sender } else { Victim::Processes(clients(value, names)?) };
+    Ok(Action::Process { stage, fault, victim })
+}
+
+fn error(tree: &Tree, apis: &[ApiKey]) -> Result<Action<Target>, Diagnostic> {
+    let name = read::text(tree)?;
+    if let Some(api) = apis.iter().find(|api| !intercept::can_fail(**api)) {
+        return Err(Diagnostic::new(
+            tree.span.clone(),
+            format!("{api} requests cannot be answered with an error"),
+        )
+        .help("use drop_request"));
+    }
+    intercept::error_named(name).map(Action::Error).map_err(|known| {
+        let help = suggestion(&name.to_uppercase(), &known)
+            .unwrap_or_else(|| "expected a name such as \"NOT_ENOUGH_REPLICAS\"".to_owned());
+        Diagnostic::new(tree.span.clone(), format!("\"{name}\" is not an error of Kafka")).help(help)
+    })
+}

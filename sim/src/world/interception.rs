@@ -1,0 +1,246 @@
+//! Drives the [`Interceptor`] in the simulated world.
+//!
+//! It sits at the brokers' sockets: a request passes it when the broker reads it, and a response when the broker writes
+//! it. Links therefore apply to both as usual, also to an injected error. While no rule acts, frames pass without
+//! taking time, and the digest is that of a run without it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use wire::Rope;
+use wire::sans_io::{ConnError, ConnId};
+
+use super::digest::ItemKind;
+use super::event::{SimEvent, SimEventKind};
+use super::net::EndRef;
+use super::process::{InboxItem, ProcId, ProcessFactory};
+use super::queue::Kind;
+use super::step::Step;
+use super::{SimTime, World};
+use crate::intercept::{ConnKey, Control, Input, Interceptor, Output, Signal};
+
+#[derive(Clone, Default)]
+pub(super) struct Interception {
+    machine: Interceptor,
+    /// The connections from clients, by the node's process and its id for them.
+    keys: BTreeMap<(u32, ConnId), ConnKey>,
+    sockets: BTreeMap<ConnKey, Socket>,
+    opened: u64,
+    /// The time of the earliest [`Kind::Intercept`] in the event queue.
+    timer: Option<SimTime>,
+    /// The signals that the runtime has yet to deliver.
+    signals: Vec<(ProcId, Signal)>,
+}
+
+/// A node's end of a connection from a client.
+#[derive(Clone, Copy)]
+struct Socket {
+    node: u32,
+    conn: ConnId,
+    /// What the node is given as the reason when the connection ends.
+    error: ConnError,
+}
+
+/// An input of a node that has passed the interceptor.
+#[derive(Clone, Debug)]
+pub(super) enum Forwarded {
+    /// `is_late` is set if the request is not the frame that the node has just read.
+    Request {
+        frame: Rope,
+        is_late: bool,
+    },
+    Closed(ConnError),
+}
+
+impl World {
+    /// Routes the connections that clients open from now on through an [`Interceptor`].
+    pub fn enable_intercepts(&mut self) {
+        self.interception.get_or_insert_default();
+    }
+
+    /// Changes the rules. Returns false if intercepts are not enabled.
+    pub(super) fn control_intercepts(&mut self, control: Control) -> bool {
+        self.intercept_between_steps(Input::Control(control));
+        self.interception.is_some()
+    }
+
+    pub(super) fn take_signals(&mut self) -> Vec<(ProcId, Signal)> {
+        self.interception.as_mut().map_or_else(Vec::new, |state| std::mem::take(&mut state.signals))
+    }
+
+    pub(super) fn on_intercept_timer(&mut self) -> Step {
+        let now = self.now;
+        if let Some(state) = &mut self.interception
+            && state.timer.take_if(|at| *at <= now).is_some()
+        {
+            self.intercept_between_steps(Input::Timer);
+        }
+        Step::Internal
+    }
+
+    /// Registers a connection that `p` has accepted, if it is from a client to a node.
+    pub(super) fn intercept_accepted(&mut self, p: u32, conn: ConnId, end: EndRef) {
+        let Some(state) = &mut self.interception else { return };
+        let ProcessFactory::Node(setup) = &self.procs[p as usize].spec.factory else { return };
+        let (client, broker) = (ProcId(self.net.proc_at(end.peer())), setup.config.node_id);
+        if matches!(self.procs[client.0 as usize].spec.factory, ProcessFactory::Node(_)) {
+            return;
+        }
+        state.opened += 1;
+        let key = ConnKey(state.opened);
+        state.keys.insert((p, conn), key);
+        state.sockets.insert(key, Socket { node: p, conn, error: ConnError::Closed });
+        self.intercept(Input::Opened { conn: key, client, broker });
+    }
+
+    /// Takes a frame that `p` is about to read. Returns it unless it is a client's request.
+    #[cold]
+    pub(super) fn intercept_request(
+        &mut self,
+        p: u32,
+        conn: ConnId,
+        end: EndRef,
+        frame: Rope,
+    ) -> Option<Rope> {
+        let Some(key) = self.intercepted(p, conn) else { return Some(frame) };
+        self.net.taken(&mut self.queue, self.now, end, frame.len());
+        if let Some(tape) = &mut self.capture {
+            tape.taken(self.now, p, end, self.net.proc_at(end.peer()), frame.len());
+        }
+        self.intercept(Input::Request { conn: key, frame });
+        None
+    }
+
+    /// Takes a frame that `p` writes, with its size prefix. Returns it unless it is a response to a client.
+    pub(super) fn intercept_response(&mut self, p: u32, conn: ConnId, mut frame: Rope) -> Option<Rope> {
+        let Some(key) = self.intercepted(p, conn) else { return Some(frame) };
+        frame.advance(4);
+        self.intercept(Input::Response { conn: key, frame });
+        None
+    }
+
+    /// Takes the notification that the peer of `p` is gone. Returns false unless that peer is a client.
+    pub(super) fn intercept_closed(&mut self, p: u32, conn: ConnId, error: ConnError) -> bool {
+        let (Some(key), Some(state)) = (self.intercepted(p, conn), &mut self.interception) else {
+            return false;
+        };
+        state.sockets.insert(key, Socket { node: p, conn, error });
+        self.intercept(Input::ClientClosed { conn: key });
+        true
+    }
+
+    /// Forgets a connection that `p` has closed, or all of them. The network notifies the clients as usual.
+    pub(super) fn forget_intercepted(&mut self, p: u32, conn: Option<ConnId>) {
+        let Some(state) = &mut self.interception else { return };
+        let range = (p, conn.unwrap_or(ConnId(0)))..=(p, conn.unwrap_or(ConnId(u64::MAX)));
+        let keys: Vec<ConnKey> = state.keys.range(range).map(|(_, key)| *key).collect();
+        keys.iter().for_each(|key| state.remove(*key));
+        for key in keys {
+            self.intercept(Input::BrokerClosed { conn: key });
+        }
+    }
+
+    /// Passes an input that has left the interceptor to its node.
+    pub(super) fn take_forwarded(&mut self, p: u32, conn: ConnId, item: Forwarded) {
+        match item {
+            Forwarded::Closed(error) => self.take(p, InboxItem::Closed { conn, error }),
+            Forwarded::Request { frame, is_late } => {
+                if let Some(tape) = self.capture.as_mut().filter(|_| is_late) {
+                    tape.other_input(p);
+                }
+                self.count_frame(p, conn, frame.len());
+                self.handle_frame(p, conn, frame);
+            }
+        }
+    }
+
+    fn intercepted(&self, p: u32, conn: ConnId) -> Option<ConnKey> {
+        self.interception.as_ref()?.keys.get(&(p, conn)).copied()
+    }
+
+    /// Like `intercept`, where no node is in a step after which it would read its inbox.
+    fn intercept_between_steps(&mut self, input: Input) {
+        self.intercept(input);
+        for p in 0..self.procs.len() {
+            if matches!(self.procs[p].slot, super::process::Slot::Node(_)) {
+                self.drain_inbox(p as u32);
+            }
+        }
+    }
+
+    fn intercept(&mut self, input: Input) {
+        let Some(state) = &mut self.interception else { return };
+        let (is_late, mut outputs) = (!matches!(input, Input::Request { .. }), Vec::new());
+        state.machine.handle(self.now, input, &mut outputs);
+        if let Some(at) = state.machine.deadline().filter(|at| state.timer.is_none_or(|timer| *at < timer)) {
+            state.timer = Some(at);
+            self.queue.push(at, Kind::Intercept, 0, 0);
+        }
+        for output in outputs {
+            self.apply_intercept_output(output, is_late);
+        }
+    }
+
+    fn apply_intercept_output(&mut self, output: Output, is_late: bool) -> Option<()> {
+        let state = self.interception.as_mut()?;
+        match output {
+            Output::ToBroker { conn, frame } => {
+                let socket = *state.sockets.get(&conn)?;
+                self.forward(socket, Forwarded::Request { frame, is_late });
+            }
+            Output::ToClient { conn, frame } => {
+                let socket = *state.sockets.get(&conn)?;
+                let mut sized = Rope::from(Bytes::copy_from_slice(&(frame.len() as u32).to_be_bytes()));
+                sized.append(frame);
+                self.transmit(socket.node, socket.conn, sized);
+            }
+            Output::CloseBroker { conn } => {
+                let socket = *state.sockets.get(&conn)?;
+                state.remove(conn);
+                self.forward(socket, Forwarded::Closed(socket.error));
+            }
+            Output::CloseClient { conn } => {
+                let Socket { node, conn, .. } = *state.sockets.get(&conn)?;
+                let is_unread = |item: &InboxItem| item.conn() == Some(conn) && !is_forwarded(item);
+                self.procs[node as usize].inbox.retain(|item| !is_unread(item));
+                self.net.close(&mut self.queue, self.now, node, conn);
+            }
+            Output::Signal { proc, signal } => {
+                state.signals.push((proc, signal));
+                self.exited.push(proc);
+            }
+            Output::Hit(hit) => {
+                self.digest.item(
+                    ItemKind::Verb,
+                    self.now,
+                    hit.client.0,
+                    u64::from(hit.rule.0),
+                    hit.api as u64,
+                );
+                let (proc, kind) = (Some(hit.client), SimEventKind::Intercept(Box::new(hit)));
+                self.events.push(SimEvent { at: self.now, proc, frame: None, kind });
+            }
+        }
+        Some(())
+    }
+
+    /// Puts an input into a node's inbox: after those that were forwarded earlier, but before the frames that have yet
+    /// to pass the interceptor.
+    fn forward(&mut self, Socket { node, conn, .. }: Socket, item: Forwarded) {
+        let inbox = &mut self.procs[node as usize].inbox;
+        let position = inbox.iter().rposition(is_forwarded).map_or(0, |last| last + 1);
+        inbox.insert(position, InboxItem::Forwarded { conn, item });
+    }
+}
+
+impl Interception {
+    fn remove(&mut self, key: ConnKey) {
+        if let Some(socket) = self.sockets.remove(&key) {
+            self.keys.remove(&(socket.node, socket.conn));
+        }
+    }
+}
+
+fn is_forwarded(item: &InboxItem) -> bool {
+    matches!(item, InboxItem::Forwarded { .. })
+}
