@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 
@@ -15,7 +16,7 @@ use codecs::StdCodecs;
 use mio::Waker;
 use rand_core::SeedableRng;
 use wire::Codecs;
-use wire::sans_io::{Instant, Now};
+use wire::sans_io::{Endpoint, Instant, Now};
 
 use crate::clock::Clock;
 use crate::fault_injection::FaultInjectingSockets;
@@ -134,6 +135,12 @@ impl ClientDriver {
         let (feed, stdin) = sync_channel(STDIN_QUEUE_LEN);
         let handle = ClientHandle { control: sender, feed, waker: net.sockets.waker() };
         Ok(ClientDriver { net, clock, control, deferred: VecDeque::new(), stdin, handle })
+    }
+
+    /// Sends the connections for an endpoint of the network to another address, such as that of a proxy. The faults of
+    /// the link to that endpoint still apply.
+    pub fn redirect(&mut self, endpoint: Endpoint, address: SocketAddr) {
+        self.net.links.detours.insert(endpoint, address);
     }
 
     /// Returns a handle for other threads.

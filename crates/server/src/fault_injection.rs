@@ -16,7 +16,7 @@ use crate::network::{Links, Network, Traffic};
 pub(crate) struct FaultInjectingSockets {
     /// For operations that link faults do not affect.
     pub sockets: Sockets,
-    links: Links,
+    pub links: Links,
     clock: Clock,
     /// Failures of connection attempts that could not be started.
     pending_events: VecDeque<SocketEvent>,
@@ -56,6 +56,7 @@ impl FaultInjectingSockets {
                     self.sockets.send(conn, &frame);
                     self.sockets.flush();
                 }
+                Traffic::Close => self.close(conn, ""),
                 Traffic::Received(event) => return Some(self.deliver(event)),
             }
         }

@@ -5,6 +5,7 @@
 //! - [`control`] lets another process request those operations.
 //! - [`single`] runs one node from Kafka's own `server.properties`.
 //! - [`client`] runs a client or a `kafka-*` command.
+//! - [`proxy`] shows and changes the requests of any Kafka client, and applies link faults to them.
 //!
 //! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
 //! independent of their environment.
@@ -25,6 +26,7 @@ pub mod metrics;
 mod net;
 pub mod network;
 mod node;
+pub mod proxy;
 pub mod single;
 mod status;
 

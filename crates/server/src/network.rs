@@ -138,6 +138,8 @@ pub(crate) enum Traffic {
     Connect(Endpoint),
     /// An outgoing frame.
     Sent(Rope),
+    /// The close that follows the last outgoing frame.
+    Close,
     /// An incoming event.
     Received(SocketEvent),
 }
@@ -163,6 +165,8 @@ pub(crate) struct Links {
     name: Arc<str>,
     /// Destination node of each outbound connection.
     peers: SortedMap<ConnId, Arc<str>>,
+    /// Addresses that replace the real ones of these endpoints.
+    pub detours: SortedMap<Endpoint, SocketAddr>,
     /// In arrival order.
     held: Vec<Held>,
 }
@@ -170,7 +174,7 @@ pub(crate) struct Links {
 impl Links {
     pub(crate) fn new(network: Arc<Network>, name: Arc<str>, waker: &Arc<Waker>) -> Links {
         network.register_waker(waker);
-        Links { network, name, peers: SortedMap::new(), held: Vec::new() }
+        Links { network, name, peers: SortedMap::new(), detours: SortedMap::new(), held: Vec::new() }
     }
 
     /// Returns the real endpoint to connect to, or `Ok(None)` if the attempt is held back.
@@ -188,7 +192,8 @@ impl Links {
                 true => Err(ConnError::UnknownHost),
             };
         };
-        let at = Endpoint::new(listener.address.ip().to_string(), listener.address.port());
+        let address = self.detours.get(&to).unwrap_or(&listener.address);
+        let at = Endpoint::new(address.ip().to_string(), address.port());
         self.peers.insert(conn, listener.name.clone());
         Ok(match self.pass(now, conn, Traffic::Connect(at)) {
             Some(Traffic::Connect(at)) => Some(at),
@@ -223,7 +228,7 @@ impl Links {
             Traffic::Connect(_) => {
                 Fault { cut: outbound.cut || inbound.cut, delay: outbound.delay + inbound.delay }
             }
-            Traffic::Sent(_) => outbound,
+            Traffic::Sent(_) | Traffic::Close => outbound,
             Traffic::Received(_) => inbound,
         }
     }

@@ -1,7 +1,7 @@
 //! Listeners: binding ports and accepting connections.
 
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 
 use broker_core::io::Listener;
 use mio::{Interest, Token};
@@ -113,7 +113,7 @@ impl Sockets {
     fn admit(
         &mut self,
         port: usize,
-        mut stream: mio::net::TcpStream,
+        stream: mio::net::TcpStream,
         peer: IpAddr,
         ids: &mut dyn FnMut() -> ConnId,
     ) {
@@ -123,19 +123,45 @@ impl Sockets {
                 format!("refused a connection from {peer}: it already has {count} (max.connections.per.ip)");
             return self.pending_events.push_back(SocketEvent::Warning(text));
         }
-        let conn = ids();
-        let interest = Interest::READABLE | Interest::WRITABLE;
-        if let Err(error) = self.poll.registry().register(&mut stream, Token(conn.0 as usize), interest) {
+        let (conn, Port { listener, frame_limit, .. }) = (ids(), &self.ports[port]);
+        let listener = *listener;
+        if let Err(error) = self.register(conn, stream, peer, *frame_limit) {
             return self
                 .pending_events
                 .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
         }
+        self.pending_events.push_back(SocketEvent::Accepted { conn, listener, peer });
+    }
+
+    /// Takes over a connection that another listener has accepted. No [`SocketEvent::Accepted`] follows.
+    pub fn adopt(&mut self, conn: ConnId, stream: TcpStream, frame_limit: usize) -> io::Result<()> {
+        if self.is_full() {
+            return Err(ErrorKind::ConnectionRefused.into());
+        }
+        stream.set_nonblocking(true)?;
+        let peer = stream.peer_addr()?.ip();
+        self.register(conn, mio::net::TcpStream::from_std(stream), peer, frame_limit)
+    }
+
+    /// Returns the port at which a connection was accepted.
+    pub fn local_port(&self, conn: ConnId) -> Option<u16> {
+        Some(self.conns.get(&conn)?.stream.local_addr().ok()?.port())
+    }
+
+    fn register(
+        &mut self,
+        conn: ConnId,
+        mut stream: mio::net::TcpStream,
+        peer: IpAddr,
+        frame_limit: usize,
+    ) -> io::Result<()> {
+        let interest = Interest::READABLE | Interest::WRITABLE;
+        self.poll.registry().register(&mut stream, Token(conn.0 as usize), interest)?;
         // Disable Nagle's algorithm for responses; the socket also works if this fails.
         stream.set_nodelay(true).ok();
-        let Port { listener, frame_limit, .. } = self.ports[port];
-        self.addresses.insert(peer, count + 1);
+        *self.addresses.entry(peer).or_default() += 1;
         self.accepted += 1;
         self.conns.insert(conn, Conn::new(stream, Some(peer), frame_limit, self.clock.mono()));
-        self.pending_events.push_back(SocketEvent::Accepted { conn, listener, peer });
+        Ok(())
     }
 }
