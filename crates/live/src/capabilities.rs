@@ -15,22 +15,23 @@ impl Capabilities for NodeKind {
     fn supports(&self, capability: Capability) -> Result<(), Unsupported> {
         use Capability::*;
         let reason = match capability {
-            Mutants | DynamicQuorum | Cut | FixedLatency | PowerLoss | NodeEvents | DeletionCauses
+            Cut | FixedLatency | Programs | Intercepts => return Ok(()),
+            Mutants | DynamicQuorum | LinksBetweenNodes | PowerLoss | NodeEvents | DeletionCauses
                 if *self == NodeKind::Highwater =>
             {
                 return Ok(());
             }
             Mutants => "Apache Kafka has no bugs that can be switched on",
             DynamicQuorum => "Apache Kafka's nodes are formatted only with controller.quorum.voters",
-            Cut | FixedLatency => "faults cannot be injected into the links between Apache Kafka's nodes",
+            LinksBetweenNodes => "faults cannot be injected into the links between Apache Kafka's nodes",
             PowerLoss => "it is not known which writes Apache Kafka's nodes have synced",
             NodeEvents => "Apache Kafka's nodes emit no events",
             DeletionCauses => {
                 "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
             }
             HostileClients => "hostile clients run only against simulated nodes",
-            Programs => "programs run only against simulated nodes",
-            Intercepts => "requests to real nodes cannot be intercepted",
+            LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
+            ClientPowerLoss => "only nodes can lose power; use \"kill\" for a client",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",
             LinkModel => "real links support only a fixed latency",
@@ -65,7 +66,9 @@ mod tests {
         let text = format!(
             r#"{{ "title": "t", "cluster": {{ "brokers": 2, "controllers": 1 }},
                  "topics": [{{ "name": "t", "partitions": 1, "replication_factor": 2 }}],
-                 "clients": {{ "c": {{ "consumer": {{ "topics": ["t"], "group": "g" }} }} }},
+                 "clients": {{ "c": {{ "consumer": {{ "topics": ["t"], "group": "g" }} }},
+                              "p": {{ "program": {{ "command": ["p"] }} }},
+                              "q": {{ "program": {{ "command": ["q"], "instances": 2 }} }} }},
                  "steps": [
                    {{ "wait": "1s" }},
                    {steps}
@@ -86,6 +89,7 @@ mod tests {
         for (steps, highwater, kafka) in [
             (r#"{ "kill": "broker-1" }"#, None, None),
             (r#"{ "power_off": "broker-1" }"#, None, Some("power_off")),
+            (r#"{ "power_off": "p" }"#, Some("power_off"), Some("power_off")),
             (r#"{ "power_off": "broker-1", "covered": true }"#, Some("covered"), Some("power_off")),
             (
                 r#"{ "repeat": { "times": 2, "steps": [{ "wipe": "broker-1" }] } }"#,
@@ -94,7 +98,10 @@ mod tests {
             ),
             (r#"{ "expect": { "partition": "t-0", "log_end": 0 } }"#, Some("log_end"), Some("log_end")),
             (r#"{ "cut": { "between": [["broker-1"], ["broker-2"]] } }"#, None, Some("cut")),
-            (r#"{ "link": { "from": ["c"], "to": ["broker-1"], "latency": "1s" } }"#, None, Some("link")),
+            (r#"{ "link": { "from": ["c"], "to": ["broker-1"], "latency": "1s" } }"#, None, None),
+            (r#"{ "cut": { "between": [["p", "q"], ["rest"]] } }"#, None, None),
+            (r#"{ "cut": { "between": [["p"], ["rest"]] } }"#, Some("cut"), Some("cut")),
+            (r#"{ "cut": { "between": [["p"], ["q.2"]] } }"#, Some("cut"), Some("cut")),
             (
                 r#"{ "link": { "from": ["c"], "to": ["broker-1"], "loss": 0.01 } }"#,
                 Some("link"),

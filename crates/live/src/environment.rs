@@ -1,6 +1,5 @@
 //! The [`Environment`] of real nodes: real time, events from threads, and polling of the cluster's state.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -10,6 +9,7 @@ use client::{ClientEvent, Input, TopicPartition};
 use reports::Tone;
 use server::Clock;
 use server::network::Fault;
+use sim::intercept::Control;
 use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
 use sim::runner::environment::{
     ConditionInputs, Environment, EnvironmentError, Links, NetworkChange, ProcessAction,
@@ -20,12 +20,14 @@ use sim::world::{ProcId, ProcSpec, ProcessFactory, SimEvent, SimEventKind, SimTi
 use wire::sorted::SortedMap;
 
 use crate::admin::AdminSession;
+use crate::clients::ClientContext;
 use crate::highwater::HighwaterNodes;
 use crate::kafka::KafkaNodes;
 use crate::nodes::Nodes;
 use crate::processes::{EventSender, ProcessTable};
 use crate::snapshot::ClusterSnapshot;
-use crate::{LiveError, NodeKind};
+use crate::traffic::Traffic;
+use crate::{LiveError, NodeKind, Options};
 
 /// The interval at which a condition is evaluated, in nanoseconds.
 const POLL_INTERVAL: u64 = 100_000_000;
@@ -51,12 +53,9 @@ pub(crate) struct LiveEnvironment {
 }
 
 impl LiveEnvironment {
-    /// Starts Apache Kafka's nodes from `kafka_home`, or Highwater's without it.
-    pub(crate) fn start(
-        scenario: Arc<Scenario>,
-        seed: u64,
-        kafka_home: Option<&Path>,
-    ) -> Result<LiveEnvironment, LiveError> {
+    /// Starts Apache Kafka's nodes from [`Options::kafka_home`], or Highwater's without it.
+    pub(crate) fn start(scenario: Arc<Scenario>, options: &Options) -> Result<LiveEnvironment, LiveError> {
+        let (seed, kafka_home) = (options.seed, options.kafka_home.as_deref());
         let kind = if kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
         capabilities::check(&scenario, &kind)?;
         let (sender, events) = channel();
@@ -68,10 +67,13 @@ impl LiveEnvironment {
         let infers_retention = kind.supports(Capability::DeletionCauses).is_err()
             && !capabilities::deletes_records(&scenario)
             && !ConditionInputs::consumption(&scenario).groups.is_empty();
-        let now = sender.now();
+        let (now, network) = (sender.now(), nodes.network().clone());
+        let traffic = Traffic::start(&scenario, network.clone(), sender.clone()).map_err(LiveError::Proxy)?;
+        let default_ports = options.default_ports.clone();
+        let context = ClientContext { seed, network, events: sender.clone(), traffic, default_ports };
         Ok(LiveEnvironment {
             clock: sender.clock,
-            processes: ProcessTable::new(&scenario, nodes.clone(), sender, seed),
+            processes: ProcessTable::new(&scenario, nodes.clone(), context),
             scenario,
             nodes,
             events,
@@ -199,10 +201,14 @@ impl Environment for LiveEnvironment {
 
     fn deliver_events(&mut self, runner: &mut ScenarioRunner) {
         self.processes.reap_nodes();
-        while let Ok(event) = self.events.try_recv() {
+        // A program may emit events faster than they are handled, so later ones wait for the next call.
+        let until = self.real_time();
+        while self.now <= until
+            && let Ok(event) = self.events.try_recv()
+        {
             self.deliver(runner, event);
         }
-        self.now = self.now.max(self.real_time());
+        self.now = self.now.max(until);
         runner.observer.advance_to(self.now);
     }
 
@@ -258,6 +264,12 @@ impl Environment for LiveEnvironment {
             NetworkChange::Jam(_) => return self.supports(Capability::Jam),
             NetworkChange::NameResolution { .. } => return self.supports(Capability::NameResolution),
         }
+        Ok(())
+    }
+
+    fn intercept(&mut self, control: Control) -> Result<(), Unsupported> {
+        self.last_activity = self.now;
+        self.processes.context.traffic.intercept(control);
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use sim::runner::build::BuildError;
 use sim::runner::capabilities::UnsupportedFeature;
 use sim::runner::environment::EnvironmentError;
 
-/// The reason why there is no cluster to run a scenario on.
+/// The reason why a scenario cannot run on real nodes.
 #[derive(Debug, thiserror::Error)]
 pub enum LiveError {
     /// The values that the seed drew for the scenario are invalid.
@@ -22,6 +22,20 @@ pub enum LiveError {
     Highwater(#[from] server::UpError),
     #[error(transparent)]
     Kafka(#[from] KafkaError),
+    #[error("cannot start the proxy: {0}")]
+    Proxy(io::Error),
+    #[error(transparent)]
+    Start(#[from] StartError),
+}
+
+/// The reason why a client's process cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error("{name}: cannot run {command:?}: {error}")]
+    Command { name: String, command: String, error: io::Error },
+    /// This machine lacks threads, descriptors, ports or a directory for temporary files.
+    #[error("{name} cannot be started: {error}")]
+    Setup { name: String, error: io::Error },
 }
 
 /// A failure to set up or control Apache Kafka's nodes.

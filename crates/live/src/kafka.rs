@@ -6,13 +6,12 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use server::network::Network;
 use server::single::random_id;
 use sim::runner::capabilities::{Capabilities, Capability};
@@ -22,6 +21,7 @@ use tempfile::TempDir;
 use wire::sans_io::Endpoint;
 
 use crate::nodes::{NodeState, Nodes};
+use crate::process_group::ProcessGroup;
 use crate::{KafkaError, NodeKind};
 
 /// The settings whose values are paths on a node's disk.
@@ -50,7 +50,7 @@ struct Node {
 #[derive(Default)]
 struct Process {
     /// `None` after the node was killed or stopped.
-    child: Option<Child>,
+    child: Option<ProcessGroup>,
     paused: bool,
 }
 
@@ -120,7 +120,12 @@ impl KafkaNodes {
     }
 
     /// Starts a Java process whose output is appended to `log_file`.
-    fn spawn_java(&self, log_file: &str, class: &str, arguments: &[&str]) -> Result<Child, KafkaError> {
+    fn spawn_java(
+        &self,
+        log_file: &str,
+        class: &str,
+        arguments: &[&str],
+    ) -> Result<ProcessGroup, KafkaError> {
         let java = std::env::var_os("JAVA_HOME").map(|home| PathBuf::from(home).join("bin/java"));
         let java = java.filter(|java| java.exists()).unwrap_or_else(|| "java".into());
         let log_error = |error| KafkaError::Io { path: self.path(log_file), error };
@@ -134,10 +139,8 @@ impl KafkaNodes {
             .args(arguments)
             .stdin(Stdio::null())
             .stderr(log.try_clone().map_err(log_error)?)
-            .stdout(log)
-            // Ctrl-C must reach only this process, which then ends the nodes.
-            .process_group(0);
-        command.spawn().map_err(|error| match error.kind() {
+            .stdout(log);
+        ProcessGroup::spawn(&mut command).map_err(|error| match error.kind() {
             ErrorKind::NotFound => KafkaError::NoJava,
             _ => KafkaError::Io { path: java, error },
         })
@@ -155,7 +158,8 @@ impl KafkaNodes {
             ));
         }
         // All children are reaped before the first failure is reported.
-        let exits: Vec<_> = children.into_iter().map(|(name, mut child)| (name, child.wait())).collect();
+        children.iter().for_each(|(_, child)| child.exit_waiter().wait());
+        let exits: Vec<_> = children.into_iter().map(|(name, mut child)| (name, child.end())).collect();
         let failed = exits.into_iter().find(|(_, exit)| !exit.as_ref().is_ok_and(|status| status.success()));
         failed.map_or(Ok(()), |(name, _)| {
             Err(KafkaError::Format { node: name.clone(), log_tail: self.log_tail(&format!("{name}.format")) })
@@ -184,11 +188,10 @@ impl KafkaNodes {
         self.node(name).process.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn signal(&self, name: &str, signal: Signal) -> Result<MutexGuard<'_, Process>, KafkaError> {
+    fn signal(&self, name: &str, send: fn(&ProcessGroup)) -> Result<MutexGuard<'_, Process>, KafkaError> {
         let process = self.process(name);
         let child = process.child.as_ref().ok_or_else(|| KafkaError::NotRunning(name.to_owned()))?;
-        let sent = kill_process(Pid::from_child(child), signal);
-        sent.map_err(|errno| KafkaError::Signal { node: name.to_owned(), error: errno.into() })?;
+        send(child);
         Ok(process)
     }
 }
@@ -209,8 +212,7 @@ impl Nodes for KafkaNodes {
     fn kill(&self, name: &str) -> Result<(), EnvironmentError> {
         let mut process = self.process(name);
         let mut child = process.child.take().ok_or_else(|| KafkaError::NotRunning(name.to_owned()))?;
-        let killed = child.kill().and_then(|()| child.wait());
-        killed.map_err(|error| KafkaError::Signal { node: name.to_owned(), error })?;
+        child.end().map_err(|error| KafkaError::Signal { node: name.to_owned(), error })?;
         Ok(())
     }
 
@@ -223,13 +225,13 @@ impl Nodes for KafkaNodes {
     }
 
     fn stop(&self, name: &str) -> Result<(), EnvironmentError> {
-        drop(self.signal(name, Signal::TERM)?);
+        self.signal(name, ProcessGroup::terminate).map(drop)?;
         let started = Instant::now();
         while started.elapsed() < STOP_TIMEOUT {
             let mut process = self.process(name);
             // Another thread may have killed the node.
-            let Some(child) = &mut process.child else { return Ok(()) };
-            if !matches!(child.try_wait(), Ok(None)) {
+            let Some(child) = &process.child else { return Ok(()) };
+            if child.has_ended() {
                 process.child = None;
                 return Ok(());
             }
@@ -240,23 +242,22 @@ impl Nodes for KafkaNodes {
     }
 
     fn pause(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.signal(name, Signal::STOP)?.paused = true;
+        self.signal(name, |child| child.signal(Signal::STOP))?.paused = true;
         Ok(())
     }
 
     fn resume(&self, name: &str) -> Result<(), EnvironmentError> {
-        self.signal(name, Signal::CONT)?.paused = false;
+        self.signal(name, |child| child.signal(Signal::CONT))?.paused = false;
         Ok(())
     }
 
     fn state(&self, name: &str) -> NodeState {
-        let mut process = self.process(name);
-        let paused = process.paused;
-        match process.child.as_mut().map(Child::try_wait) {
+        let process = self.process(name);
+        match process.child.as_ref().map(ProcessGroup::has_ended) {
             None => NodeState::Down,
-            Some(Ok(None)) if paused => NodeState::Paused,
-            Some(Ok(None)) => NodeState::Up,
-            Some(_) => NodeState::Halted(self.log_tail(&format!("{name}.log"))),
+            Some(false) if process.paused => NodeState::Paused,
+            Some(false) => NodeState::Up,
+            Some(true) => NodeState::Halted(self.log_tail(&format!("{name}.log"))),
         }
     }
 
@@ -271,15 +272,6 @@ impl Nodes for KafkaNodes {
 
     fn dir(&self) -> &Path {
         self.dir.path()
-    }
-}
-
-impl Drop for KafkaNodes {
-    fn drop(&mut self) {
-        for node in &self.nodes {
-            // This fails only for a node that has already ended.
-            self.kill(&node.name).ok();
-        }
     }
 }
 

@@ -5,23 +5,30 @@
 //! ([`server::Cluster`]) or Apache Kafka's. Their state is known from admin requests and from their log segments, so both
 //! are checked in the same way. [`check`] refuses what they do not support before anything starts.
 //!
+//! A user's program runs natively, as a child process. Its frames pass through a [proxy](server::proxy), which shows them
+//! to the checkers and applies link faults and intercepts.
+//!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod admin;
 mod capabilities;
+mod clients;
 mod environment;
 mod error;
 mod highwater;
 mod kafka;
 mod nodes;
 mod probe;
+mod process_group;
 mod processes;
+mod program;
 mod segments;
 mod snapshot;
+mod traffic;
 mod view;
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use reports::RunReport;
 use sim::runner::environment::{ConditionInputs, Environment};
@@ -31,7 +38,8 @@ use sim::scenario::Scenario;
 
 pub use capabilities::{NodeKind, check};
 use environment::LiveEnvironment;
-pub use error::{KafkaError, LiveError};
+pub use error::{KafkaError, LiveError, StartError};
+pub use program::{DefaultPorts, PortWarning};
 
 /// The options of a run on real nodes.
 #[derive(Clone, Debug, Default)]
@@ -46,6 +54,8 @@ pub struct Options {
     pub history: bool,
     /// Publishes the progress of the run, and lets another thread interrupt it.
     pub handle: Option<Arc<Handle>>,
+    /// The listeners at `localhost:9092` and after it. Concurrent runs must have clones of one value.
+    pub default_ports: DefaultPorts,
 }
 
 /// The result of a run on real nodes.
@@ -65,13 +75,18 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
         ..RunOptions::of_seed(options.seed)
     };
     let scenario = Arc::new(sim::runner::drawn(scenario, &run_options)?);
-    let mut env = LiveEnvironment::start(scenario.clone(), options.seed, options.kafka_home.as_deref())?;
+    let port_warning = options.default_ports.open(&scenario).err();
+    let mut env = LiveEnvironment::start(scenario.clone(), options)?;
     let mut runner = ScenarioRunner::with_options(scenario.clone(), &run_options);
     let result = runner.run_blocking(&mut env);
+    if let Some(error) = env.processes.take_start_error() {
+        return Err(error.into());
+    }
 
     env.refresh(&mut runner, &ConditionInputs::consumption(&scenario));
     let mut report = runner.report(&env, &result, &options.reproduce);
     report.wall_seconds = report.virtual_seconds;
+    report.warnings.extend(port_warning.map(|warning| warning.to_string()));
     report.events = env.event_count;
     report.options.insert("nodes".to_owned(), env.nodes.description());
     for partition in &mut report.partitions {
@@ -79,4 +94,9 @@ pub fn run(scenario: &Scenario, options: &Options) -> Result<Outcome, LiveError>
         partition.log_end = None;
     }
     Ok(Outcome { report, edn: runner.observer.take_history() })
+}
+
+/// Locks a mutex even if a thread has panicked with it. That panic ends the run, which must still be cleaned up.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -39,6 +39,13 @@ pub fn check(args: &LiveArgs, scenario: &Scenario, file: &ScenarioFile) -> Resul
     })
 }
 
+/// Warns if a program that connects to `localhost:9092` would reach something other than the cluster under test.
+pub fn warn_of_taken_ports(options: &live::Options, scenario: &Scenario) {
+    if let Err(warning) = options.default_ports.open(scenario) {
+        super::out::eprintln(&format!("warning: {warning}"));
+    }
+}
+
 /// Runs a scenario on real nodes.
 pub fn run(
     args: &RunArgs,
@@ -49,7 +56,15 @@ pub fn run(
 ) -> Result<RunReport, String> {
     let kafka_home = args.live.kafka_home.clone();
     let history = args.edn.is_some();
-    let options = live::Options { seed, kafka_home, reproduce, history, handle: Some(handle.clone()) };
+    let options = live::Options {
+        seed,
+        kafka_home,
+        reproduce,
+        history,
+        handle: Some(handle.clone()),
+        ..Default::default()
+    };
+    warn_of_taken_ports(&options, scenario);
     let outcome =
         wait::for_run(handle, args.json, || live::run(scenario, &options)).map_err(|e| e.to_string())?;
     if let (Some(path), Some(history)) = (&args.edn, outcome.edn) {

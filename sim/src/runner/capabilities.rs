@@ -2,9 +2,11 @@
 
 use std::ops::Range;
 
+use super::network_faults::REST;
 use crate::diagnostic::Diagnostic;
 use crate::scenario::{
-    BOOTSTRAP_SERVERS, ClientKind, Expect, ExpectField, LinkSettings, Scenario, Step, Verb,
+    BOOTSTRAP_SERVERS, Client, ClientKind, Expect, ExpectField, LAB, LinkSettings, Scenario, Step, Target,
+    Verb,
 };
 
 /// A feature that not every environment has. All of them can run clients and commands, start, kill, stop and pause
@@ -24,10 +26,16 @@ pub enum Capability {
     FixedLatency,
     /// Links with a range of latencies, a tail, a bandwidth, packet loss or slow connects.
     LinkModel,
+    /// A `cut` or a `link` with a node on each side.
+    LinksBetweenNodes,
+    /// A `cut` or a `link` with a program on each side.
+    LinksBetweenPrograms,
     NameResolution,
     /// `intercept` and `release`.
     Intercepts,
     PowerLoss,
+    /// `power_off` of a client.
+    ClientPowerLoss,
     /// `covered`, which needs the log end offsets of all replicas.
     CoveredLoss,
     /// `wipe`, `snapshot`, `restore` and `disk`.
@@ -93,7 +101,7 @@ fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
 
 /// Returns the first feature of a scenario that the environment does not support, as an error.
 pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), UnsupportedFeature> {
-    let check = Check { environment, deletes_records: deletes_records(scenario) };
+    let check = Check { scenario, environment, deletes_records: deletes_records(scenario) };
     if !scenario.cluster.mutants.is_empty() {
         check.require(Capability::Mutants, Origin::File, "mutants")?;
     }
@@ -111,6 +119,7 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
 }
 
 struct Check<'a> {
+    scenario: &'a Scenario,
     environment: &'a dyn Capabilities,
     deletes_records: bool,
 }
@@ -131,6 +140,7 @@ impl Check<'_> {
             Verb::Expect(expect) => self.expectation(expect, origin)?,
             Verb::Cut(cut) => {
                 require(Capability::Cut)?;
+                self.link_kinds(&cut.a, &cut.b).try_for_each(require)?;
                 if cut.jam {
                     self.require(Capability::Jam, origin, "jam")?;
                 }
@@ -140,6 +150,7 @@ impl Check<'_> {
             }
             Verb::Link(link) => {
                 require(Capability::FixedLatency)?;
+                self.link_kinds(&link.from, &link.to).try_for_each(require)?;
                 if link.settings.as_ref().is_some_and(|settings| fixed_latency(settings).is_none()) {
                     require(Capability::LinkModel)?;
                 }
@@ -147,7 +158,13 @@ impl Check<'_> {
             Verb::Reset(_) => require(Capability::ConnectionReset)?,
             Verb::Names(_) => require(Capability::NameResolution)?,
             Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
-            Verb::PowerOff(..) => require(Capability::PowerLoss)?,
+            Verb::PowerOff(targets, _) => {
+                require(Capability::PowerLoss)?;
+                let mut clients = self.scenario.clients.iter();
+                if clients.any(|client| targets.iter().any(|target| is_name_of(target, client))) {
+                    require(Capability::ClientPowerLoss)?;
+                }
+            }
             Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => {
                 require(Capability::DiskFaults)?;
             }
@@ -158,6 +175,26 @@ impl Check<'_> {
             self.require(Capability::CoveredLoss, origin, "covered")?;
         }
         Ok(())
+    }
+
+    /// Returns the capabilities that a fault between two sides needs because of the hosts on them.
+    fn link_kinds(&self, a: &[Target], b: &[Target]) -> impl Iterator<Item = Capability> {
+        let names = |side: &[Target], client: &Client| side.iter().any(|target| is_name_of(target, client));
+        // An alias can be anything, so it counts as a node.
+        let has_node = |side: &[Target]| {
+            let is_client = |target| self.scenario.clients.iter().any(|client| is_name_of(target, client));
+            side.iter().any(|target| !is_client(target) && *target != Target::Name(LAB.to_owned()))
+        };
+        let has_program = |side: &[Target], other: &[Target]| {
+            let has_rest = side.contains(&Target::Name(REST.to_owned()));
+            self.scenario
+                .programs()
+                .any(|(client, _)| names(side, client) || has_rest && !names(other, client))
+        };
+        let nodes = (has_node(a) && has_node(b)).then_some(Capability::LinksBetweenNodes);
+        nodes
+            .into_iter()
+            .chain((has_program(a, b) && has_program(b, a)).then_some(Capability::LinksBetweenPrograms))
     }
 
     fn expectation(&self, expect: &Expect, origin: Origin) -> Result<(), UnsupportedFeature> {
@@ -173,6 +210,11 @@ impl Check<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns whether a target is a client or one of its instances.
+fn is_name_of(target: &Target, client: &Client) -> bool {
+    matches!(target, Target::Name(name) if *name == client.name || client.processes().contains(name))
 }
 
 /// Returns the latency in nanoseconds if the settings consist of nothing but a constant one, and 0 if they are empty.

@@ -6,7 +6,7 @@ use super::{RunFailure, ScenarioRunner, TargetError};
 use crate::scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
 
 /// The target that selects all hosts which neither side names.
-const REST: &str = "rest";
+pub(super) const REST: &str = "rest";
 
 impl ScenarioRunner {
     pub(super) fn cut<E: Environment>(

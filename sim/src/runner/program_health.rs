@@ -17,8 +17,8 @@ use crate::world::{ProcEvent, ProgramEvent, SimEvent, SimEventKind, SimTime};
 const STDERR_LINES: usize = 12;
 const STDERR_LINE_CHARS: usize = 300;
 /// The output of one process in one run.
-const MAX_OUTPUT_LINES: u64 = 500_000;
-const MAX_OUTPUT_BYTES: u64 = 64 << 20;
+pub const MAX_OUTPUT_LINES: u64 = 500_000;
+pub const MAX_OUTPUT_BYTES: u64 = 64 << 20;
 /// The crashes after which a program that has never connected is not restarted again. It may be waiting for another.
 const MAX_CRASHES_UNCONNECTED: u32 = 5;
 /// The consecutive crashes after which a run ends. A correct program may crash for as long as the cluster is down.
