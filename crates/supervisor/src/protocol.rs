@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 pub struct Launch {
     /// The program and its arguments. The program is looked up in the `PATH` of `env`.
     pub command: Vec<String>,
-    /// The whole environment, except `HIGHWATER_DIR`.
+    /// The environment. The supervisor adds `HIGHWATER_DIR`, and defaults for `TERM`, `NO_COLOR` and
+    /// `PYTHONDONTWRITEBYTECODE`.
     pub env: Vec<(String, String)>,
     pub working_dir: PathBuf,
     /// The real directory behind `HIGHWATER_DIR`. Its name differs between runs, so the program sees a fixed path instead.
@@ -144,6 +145,14 @@ pub enum Notice {
         "computed for over a second without a system call and was interrupted, so this run may not repeat"
     )]
     Preempted,
+    #[error("used {feature}, which the simulator does not support; the call failed")]
+    UnsupportedFeature { feature: String },
+    #[error("sent UDP datagrams, which the simulator discards")]
+    DatagramsDiscarded,
+    #[error("has a thread that has spun in a loop without a system call for over a second")]
+    Spinning,
+    #[error("is deadlocked: every thread waits for a lock or a condition without a timeout")]
+    Deadlock,
 }
 
 /// The reason why a program cannot start or go on.
@@ -155,6 +164,21 @@ pub enum Error {
     UnsupportedPlatform,
     #[error("cannot run \"{command}\": {reason}")]
     Exec { command: String, reason: String },
+    #[error("has more than {limit} threads and processes; look for a loop that starts them without end")]
+    TooManyTasks { limit: usize },
+    #[error("has printed more than {mebibytes} MiB; look for a loop that prints without end, or log less")]
+    TooMuchOutput { mebibytes: usize },
+    #[error("has left more than {mebibytes} MiB unread in its connections; read them, or send less to it")]
+    TooMuchUnread { mebibytes: usize },
+    #[error("spins in a loop without a system call, and no other thread can end that loop")]
+    EndlessLoop,
+    #[error("has computed for {seconds} s of processor time without waiting; look for an endless loop")]
+    EndlessComputation { seconds: u64 },
+    #[error(
+        "was blocked for {seconds} s by something outside the simulator, such as a named pipe or a device; \
+         add --live to run it in real time"
+    )]
+    Blocked { seconds: u64 },
     #[error("the supervisor failed to {action}: {reason}")]
     Internal { action: String, reason: String },
 }

@@ -1,0 +1,317 @@
+//! The part of the kernel that the supervisor emulates, and its scheduler.
+//!
+//! A *local* system call, such as reading a regular file, concerns no other thread. It takes neither virtual time nor a
+//! random draw, so the number of such calls cannot change a run. Every other call is *shared*: it takes virtual time, and
+//! before and after it the seed may choose another thread.
+
+mod descriptors;
+mod dispatch;
+mod files;
+mod futex;
+mod host;
+mod io;
+mod paths;
+mod poll;
+mod process;
+mod run;
+mod signal;
+mod socket;
+mod time;
+mod wait;
+
+use std::collections::BTreeMap;
+
+use rand_chacha::ChaCha8Rng;
+use rand_core::{Rng, SeedableRng};
+
+use super::sys::memory::Memory;
+use super::sys::ptrace::{self, Registers};
+use super::tracer::{self, Failure, Result, Tracer};
+use super::vdso::Clock;
+use super::{internal, launch, names};
+use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice};
+use files::Files;
+use process::{Process, State, Thread, Zombie};
+use wait::Wait;
+
+/// A process or thread id as the program sees it.
+type Id = i32;
+
+const FIRST_ID: Id = 5000;
+/// The virtual time after which a slice ends without an output, so that inputs are not held up.
+const SLICE_NANOS: u64 = 500_000;
+const SWITCH_PERCENT: u32 = 10;
+
+/// The virtual time of a shared call. It doubles after each [`CALLS_PER_DOUBLING`] calls that no idle time makes up for,
+/// up to about a millisecond. So a program that never waits reaches the end of a run in bounded real time.
+const CALL_NANOS: u64 = 1_000;
+const CALLS_PER_DOUBLING: u64 = 30_000;
+const MAX_DOUBLINGS: u64 = 10;
+const IDLE_NANOS_PER_CALL: u64 = 20_000;
+
+/// Bounds the memory of a program that tries ever new system calls.
+const MAX_NOTICES: usize = 64;
+
+/// A system call at which a thread is stopped.
+#[derive(Clone, Copy)]
+struct Call {
+    thread: Id,
+    process: Id,
+    memory: Memory,
+    number: i64,
+    args: [u64; 6],
+}
+
+impl Call {
+    /// Returns an argument of the C type `int`, whose upper half is arbitrary.
+    fn int(&self, index: usize) -> i32 {
+        self.args[index] as i32
+    }
+}
+
+enum Outcome {
+    Return(u64),
+    /// The host's kernel executes the call when the thread next runs.
+    Pass,
+    /// The call is repeated when the wait ends.
+    Wait(Wait),
+    /// The thread has ended, or its registers are already set.
+    Done,
+}
+
+const SUCCESS: Result<Outcome> = Ok(Outcome::Return(0));
+
+pub struct Kernel {
+    launch: Launch,
+    tracer: Tracer,
+    clock: Clock,
+    schedule: ChaCha8Rng,
+    entropy: ChaCha8Rng,
+    threads: BTreeMap<Id, Thread>,
+    processes: BTreeMap<Id, Process>,
+    zombies: Vec<Zombie>,
+    files: Files,
+    hosts: String,
+    next_id: Id,
+    /// The thread that ran last. `None` makes the scheduler draw.
+    current: Option<Id>,
+    /// The number of waits so far, which orders the waiters of a futex.
+    waits: u64,
+    busy_calls: u64,
+    /// The virtual time that the program has run for, which it sees as its processor time.
+    busy_nanos: u64,
+    watchdog: run::Watchdog,
+    printed_bytes: usize,
+    cpuid: BTreeMap<(u32, u32), [u32; 4]>,
+    notices: Vec<Notice>,
+    slice: Slice,
+}
+
+impl Kernel {
+    pub fn start(mut launch: Launch) -> std::result::Result<Kernel, Error> {
+        launch.state_dir =
+            launch.state_dir.canonicalize().map_err(|error| internal("find HIGHWATER_DIR", error))?;
+        let clock = Clock::new().map_err(|error| internal("create the clock", error))?;
+        let first = launch::launch(&launch)?;
+        let stream = |number| {
+            let mut rng = ChaCha8Rng::from_seed(launch.seed);
+            rng.set_stream(number);
+            rng
+        };
+        let mut kernel = Kernel {
+            tracer: Tracer::default(),
+            clock,
+            schedule: stream(0),
+            entropy: stream(1),
+            threads: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            zombies: Vec::new(),
+            files: Files::default(),
+            hosts: String::new(),
+            next_id: FIRST_ID,
+            current: None,
+            waits: 0,
+            busy_calls: 0,
+            busy_nanos: 0,
+            watchdog: run::Watchdog::default(),
+            printed_bytes: 0,
+            cpuid: BTreeMap::new(),
+            notices: Vec::new(),
+            slice: Slice::default(),
+            launch,
+        };
+        kernel.add_first_process(first).map_err(into_error)?;
+        Ok(kernel)
+    }
+
+    pub fn resume(&mut self, resume: Resume) -> std::result::Result<Slice, Error> {
+        let start = resume.monotonic.max(self.clock.now());
+        let idle = start - self.clock.now();
+        self.busy_calls = self.busy_calls.saturating_sub(idle / IDLE_NANOS_PER_CALL);
+        self.watchdog.credit(idle);
+        self.set_clocks(start, resume.wall.saturating_sub_unsigned(resume.monotonic));
+        for input in resume.inputs {
+            self.apply(input).map_err(into_error)?;
+        }
+        loop {
+            self.wake_waiters().map_err(into_error)?;
+            self.slice.outputs.append(&mut self.files.outputs);
+            if !self.slice.outputs.is_empty() || self.clock.now() - start >= SLICE_NANOS {
+                break;
+            }
+            let Some(thread) = self.choose_thread() else { break };
+            let (process, before) = (self.threads[&thread].process, self.clock.now());
+            match self.step(thread) {
+                Err(Failure::Died(status)) => self.end_process(process, status),
+                result => result,
+            }
+            .map_err(into_error)?;
+            self.busy_nanos += self.clock.now().saturating_sub(before);
+        }
+        self.slice.end = self.clock.now().max(start);
+        self.slice.deadline = self.deadline().map(|deadline| deadline.max(self.slice.end));
+        if self.slice.deadline.is_none() && self.is_deadlocked() {
+            self.notice(Notice::Deadlock);
+        }
+        Ok(std::mem::take(&mut self.slice))
+    }
+
+    fn apply(&mut self, input: Input) -> Result<()> {
+        match input {
+            Input::Hosts(hosts) => self.set_hosts(&hosts),
+            Input::Terminate => {
+                self.signal_process(FIRST_ID, signal::Signal::from_process(libc::SIGTERM, 1))?
+            }
+            Input::Connected { socket } => self.files.connected(socket),
+            Input::ConnectFailed { socket, error } => self.files.disconnected(socket, Some(error)),
+            Input::Closed { socket, error } => self.files.disconnected(socket, error),
+            Input::Received { socket, bytes } => self.files.received(socket, &bytes)?,
+            Input::Accepted { socket, port, peer } => self.accepted(socket, port, peer),
+        }
+        Ok(())
+    }
+
+    fn choose_thread(&mut self) -> Option<Id> {
+        let is_ready = |thread: &Thread| matches!(thread.state, State::Ready);
+        let current = self.current.filter(|id| self.threads.get(id).is_some_and(is_ready));
+        if current.is_some() && self.schedule.next_u32() % 100 >= SWITCH_PERCENT {
+            return current;
+        }
+        let others = || self.threads.iter().filter(|(id, thread)| Some(**id) != current && is_ready(thread));
+        self.current = match others().count() {
+            0 => current,
+            count => others().nth(self.schedule.next_u32() as usize % count).map(|(id, _)| *id),
+        };
+        self.current
+    }
+
+    /// Either runs a thread up to its next shared call, or makes an attempt at that call.
+    fn step(&mut self, id: Id) -> Result<()> {
+        let Some(attempt) = &self.threads[&id].attempt else { return self.run(id) };
+        if !attempt.repeated {
+            self.busy_calls = (self.busy_calls + 1).min(CALLS_PER_DOUBLING * MAX_DOUBLINGS);
+            self.clock.advance(CALL_NANOS << (self.busy_calls / CALLS_PER_DOUBLING));
+        }
+        self.clock.reset_readings();
+        let call = self.call_of(id);
+        match self.shared_call(&call) {
+            Ok(Outcome::Wait(wait)) => self.wait(&call, wait),
+            outcome => {
+                if let Some(thread) = self.threads.get_mut(&id) {
+                    thread.empty_polls = 0;
+                }
+                self.finish(&call, outcome)
+            }
+        }
+    }
+
+    fn call_of(&self, id: Id) -> Call {
+        let thread = &self.threads[&id];
+        let Registers { orig_rax, rdi, rsi, rdx, r10, r8, r9, .. } = thread.registers;
+        let args = [rdi, rsi, rdx, r10, r8, r9];
+        Call {
+            thread: id,
+            process: thread.process,
+            memory: Memory(thread.real),
+            number: orig_rax as i64,
+            args,
+        }
+    }
+
+    /// Ends a call, and restores the arguments that [`Kernel::real_call`] has replaced.
+    fn finish(&mut self, call: &Call, outcome: Result<Outcome>) -> Result<()> {
+        let result = match outcome {
+            Ok(Outcome::Return(value)) => Some(value as i64),
+            Err(Failure::Errno(errno)) => Some(-i64::from(errno)),
+            Ok(_) => None,
+            Err(failure) => return Err(failure),
+        };
+        let Some(thread) = self.threads.get_mut(&call.thread) else { return Ok(()) };
+        let is_shared = thread.attempt.take().is_some();
+        if let Some(result) = result {
+            // The number -1 skips a call that has not started. The kernel needs the real one only to restart it.
+            let orig_rax = if wait::RESTART_CODES.contains(&-result) { call.number } else { -1 } as u64;
+            ptrace::set_registers(
+                thread.real,
+                &Registers { rax: result as u64, orig_rax, ..thread.registers },
+            )?;
+        }
+        if self.launch.trace {
+            let (now, name, place) = (self.clock.now(), names::name(call.number), thread.registers.rip);
+            let result = result.filter(|_| is_shared).map_or(String::new(), |result| format!(" = {result}"));
+            let (seconds, nanos) = (now / time::SECOND, now % time::SECOND);
+            self.slice
+                .trace
+                .push(format!("{seconds}.{nanos:09} thread {} at {place:#x}: {name}{result}", call.thread));
+        }
+        Ok(())
+    }
+
+    /// Lets the host's kernel execute a call in place of the one that has stopped. It works once for each stop.
+    fn real_call(&mut self, call: &Call, number: i64, args: &[u64]) -> Result<u64> {
+        let thread = &self.threads[&call.thread];
+        let registers = Registers { orig_rax: number as u64, ..tracer::with_args(&thread.registers, args) };
+        ptrace::set_registers(thread.real, &registers)?;
+        self.tracer.complete_call(thread.real)?;
+        tracer::call_result(thread.real)
+    }
+
+    fn thread(&mut self, id: Id) -> &mut Thread {
+        self.threads.get_mut(&id).expect("the thread is alive")
+    }
+
+    fn process(&mut self, id: Id) -> &mut Process {
+        self.processes.get_mut(&id).expect("the process is alive")
+    }
+
+    fn notice(&mut self, notice: Notice) {
+        if self.notices.len() < MAX_NOTICES && !self.notices.contains(&notice) {
+            self.notices.push(notice.clone());
+            self.slice.outputs.push(Output::Notice(notice));
+        }
+    }
+
+    fn unsupported<T>(&mut self, feature: &str, errno: i32) -> Result<T> {
+        self.notice(Notice::UnsupportedFeature { feature: feature.to_owned() });
+        Err(Failure::Errno(errno))
+    }
+}
+
+impl Drop for Kernel {
+    fn drop(&mut self) {
+        self.kill_all();
+    }
+}
+
+fn into_error(failure: Failure) -> Error {
+    match failure {
+        Failure::Fatal(error) => error,
+        Failure::Errno(errno) => internal("control the program", std::io::Error::from_raw_os_error(errno)),
+        Failure::Died(ExitStatus::Code(code)) => {
+            internal("control the program", format!("it exited with {code}"))
+        }
+        Failure::Died(ExitStatus::Signal(signal)) => {
+            internal("control the program", format!("signal {signal} killed it"))
+        }
+    }
+}

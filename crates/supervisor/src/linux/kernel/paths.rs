@@ -1,0 +1,227 @@
+//! The program's view of the file system, which is the host's with these exceptions:
+//!
+//! - `HIGHWATER_DIR` has the same name in every run.
+//! - What the program creates directly in a temporary directory is private. Names drawn from the seed would otherwise
+//!   collide with those of other runs.
+//! - The resolver's files describe the world, and the random devices follow the seed.
+//! - `/proc` and `/sys` hold only a few files.
+
+#![expect(non_upper_case_globals, reason = "libc names the system calls in lower case")]
+
+use std::ffi::OsStr;
+use std::fs::{self, FileTimes};
+use std::io::Write;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Component, Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use libc::*;
+
+use super::files::{File, Kind};
+use super::{Call, Id, Kernel, Outcome};
+use crate::linux::launch::STATE_DIR;
+use crate::linux::layout::{self, SCRATCH};
+use crate::linux::sys;
+use crate::linux::tracer::{Result, errno, shared_path};
+
+/// The directory within `HIGHWATER_DIR` that holds the private parts of the temporary directories.
+const PRIVATE_DIR: &str = ".private";
+
+enum Target {
+    Unchanged,
+    Path(PathBuf),
+    Content(Vec<u8>),
+    /// Another name of one of the process's emulated files, such as `/dev/stdout`.
+    Descriptor(i32),
+    Random,
+}
+
+/// Returns the positions of the paths among the arguments of a system call, if it has any.
+pub fn path_arguments(number: i64) -> Option<&'static [usize]> {
+    Some(match number {
+        SYS_open | SYS_creat | SYS_stat | SYS_lstat | SYS_access | SYS_readlink | SYS_chdir | SYS_mkdir
+        | SYS_rmdir | SYS_unlink | SYS_truncate | SYS_chmod | SYS_chown | SYS_lchown | SYS_utime
+        | SYS_utimes | SYS_statfs | SYS_getxattr | SYS_lgetxattr | SYS_setxattr | SYS_lsetxattr
+        | SYS_listxattr | SYS_llistxattr | SYS_removexattr | SYS_lremovexattr => &[0],
+        SYS_openat | SYS_newfstatat | SYS_statx | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat
+        | SYS_mkdirat | SYS_unlinkat | SYS_fchmodat | SYS_fchownat | SYS_utimensat | SYS_futimesat => &[1],
+        SYS_rename | SYS_link | SYS_symlink => &[0, 1],
+        SYS_symlinkat => &[0, 2],
+        SYS_renameat | SYS_renameat2 | SYS_linkat => &[1, 3],
+        _ => return None,
+    })
+}
+
+/// Copies a path into the program's scratch pages, and returns its address.
+fn place(call: &Call, slot: usize, path: &Path) -> Result<u64> {
+    let bytes = [path.as_os_str().as_bytes(), b"\0"].concat();
+    if bytes.len() > PATH_MAX as usize {
+        return errno(ENAMETOOLONG);
+    }
+    call.memory.write(SCRATCH[slot], &bytes)?;
+    Ok(SCRATCH[slot])
+}
+
+impl Kernel {
+    pub(super) fn path_call(&mut self, call: &Call, positions: &[usize]) -> Result<Outcome> {
+        if matches!(call.number, SYS_readlink | SYS_readlinkat) {
+            return self.readlink(call, positions[0]);
+        }
+        let open_flags = matches!(call.number, SYS_open | SYS_openat).then(|| call.int(positions[0] + 1));
+        // The files of generated content must stay open until the call has ended.
+        let (mut args, mut generated) = (call.args, Vec::new());
+        for (slot, &position) in positions.iter().enumerate() {
+            match (self.target(call, position)?, open_flags) {
+                (Target::Path(path), _) => args[position] = place(call, slot, &path)?,
+                (Target::Content(content), _) => {
+                    let mut file = sys::memory_file()?;
+                    file.write_all(&content)?;
+                    file.set_times(FileTimes::new().set_accessed(UNIX_EPOCH).set_modified(UNIX_EPOCH))?;
+                    args[position] = place(call, slot, Path::new(&shared_path(&file)))?;
+                    generated.push(file);
+                }
+                (Target::Descriptor(fd), Some(flags)) => {
+                    let command = if flags & O_CLOEXEC != 0 { F_DUPFD_CLOEXEC } else { F_DUPFD };
+                    let copy = self.real_call(call, SYS_fcntl, &[fd as u64, command as u64, 0])?;
+                    self.copy_descriptor(call.process, fd, copy as i32);
+                    return Ok(Outcome::Return(copy));
+                }
+                (Target::Random, Some(flags)) => {
+                    let fd = self.real_call(call, call.number, &[])?;
+                    return self.install_new(call, fd, File::with_flags(Kind::Random, flags));
+                }
+                _ => {}
+            }
+        }
+        if args == call.args {
+            Ok(Outcome::Pass)
+        } else {
+            self.real_call(call, call.number, &args).map(Outcome::Return)
+        }
+    }
+
+    pub(super) fn executable_arguments(&mut self, call: &Call) -> Result<[u64; 6]> {
+        let (mut args, position) = (call.args, usize::from(call.number == SYS_execveat));
+        if let Target::Path(path) = self.target(call, position)? {
+            args[position] = place(call, 0, &path)?;
+        }
+        Ok(args)
+    }
+
+    fn readlink(&mut self, call: &Call, position: usize) -> Result<Outcome> {
+        let (buffer, room) = (call.args[position + 1], call.int(position + 2));
+        let mut args = call.args;
+        let link = if call.memory.read_path(args[position])? == b"/proc/self" {
+            call.process.to_string().into_bytes()
+        } else {
+            match self.target(call, position)? {
+                Target::Path(path) => args[position] = place(call, 0, &path)?,
+                Target::Content(_) => return errno(EINVAL),
+                _ => {}
+            }
+            // The real name goes to a scratch page, so that no part of it stays in the program's buffer.
+            (args[position + 1], args[position + 2]) = (SCRATCH[1], PATH_MAX as u64);
+            let length = self.real_call(call, call.number, &args)?;
+            self.visible_path(call.memory.read(SCRATCH[1], length as usize)?)
+        };
+        let Ok(room @ 1..) = usize::try_from(room) else { return errno(EINVAL) };
+        let link = &link[..link.len().min(room)];
+        call.memory.write(buffer, link)?;
+        Ok(Outcome::Return(link.len() as u64))
+    }
+
+    pub(super) fn getcwd(&mut self, call: &Call) -> Result<Outcome> {
+        self.real_call(call, call.number, &[SCRATCH[0], PATH_MAX as u64])?;
+        let mut path = self.visible_path(call.memory.read_path(SCRATCH[0])?);
+        path.push(0);
+        if path.len() as u64 > call.args[1] {
+            return errno(ERANGE);
+        }
+        call.memory.write(call.args[0], &path)?;
+        Ok(Outcome::Return(path.len() as u64))
+    }
+
+    /// Replaces the real name of `HIGHWATER_DIR` wherever it occurs in a text.
+    fn visible_path(&self, text: Vec<u8>) -> Vec<u8> {
+        let real = self.launch.state_dir.to_string_lossy();
+        match String::from_utf8(text) {
+            Ok(text) => {
+                text.replace(&format!("{real}/{PRIVATE_DIR}/"), "/").replace(&*real, STATE_DIR).into_bytes()
+            }
+            Err(error) => error.into_bytes(),
+        }
+    }
+
+    fn target(&self, call: &Call, position: usize) -> Result<Target> {
+        if call.args[position] == 0 {
+            return Ok(Target::Unchanged);
+        }
+        let bytes = call.memory.read_path(call.args[position])?;
+        let path = Path::new(OsStr::from_bytes(&bytes));
+        if !path.is_absolute() {
+            return Ok(Target::Unchanged);
+        }
+        let names: Vec<_> =
+            path.components().skip(1).map(|name| Component::as_os_str(name).to_string_lossy()).collect();
+        let names: Vec<&str> = names.iter().map(|name| &**name).collect();
+        let below = |base: PathBuf, skipped: usize| {
+            base.join(path.components().skip(skipped + 1).collect::<PathBuf>())
+        };
+        Ok(match names[..] {
+            [first] if first == &STATE_DIR[1..] => Target::Path(self.launch.state_dir.clone()),
+            [first, ..] if first == &STATE_DIR[1..] => Target::Path(below(self.launch.state_dir.clone(), 1)),
+            // A JVM would delete the files of other JVMs there, whose process ids it takes for unused.
+            ["tmp", name, ..] if name.starts_with("hsperfdata_") => return errno(EACCES),
+            ["tmp", name, ..] | ["var", "tmp", name, ..] | ["dev", "shm", name, ..] if name != ".." => {
+                let entry: PathBuf =
+                    path.components().skip(1).take(if names[0] == "tmp" { 2 } else { 3 }).collect();
+                let private = self.launch.state_dir.join(PRIVATE_DIR);
+                let exists = |base: &Path| base.join(&entry).symlink_metadata().is_ok();
+                if exists(Path::new("/")) && !exists(&private) {
+                    return Ok(Target::Unchanged);
+                }
+                fs::create_dir_all(private.join(&entry).parent().unwrap_or(&private))?;
+                Target::Path(below(private, 0))
+            }
+            ["dev", "random" | "urandom"] => Target::Random,
+            ["dev", "tty"] => return errno(ENXIO),
+            ["dev", "stdin"] => self.descriptor_target(call.process, "0"),
+            ["dev", "stdout"] => self.descriptor_target(call.process, "1"),
+            ["dev", "stderr"] => self.descriptor_target(call.process, "2"),
+            ["dev", "fd", fd] => self.descriptor_target(call.process, fd),
+            ["proc"] => Target::Unchanged,
+            ["proc", owner, ref rest @ ..] if owner == "self" || owner.parse() == Ok(call.process) => {
+                match self.own_process_file(call.process, rest)? {
+                    Target::Unchanged if owner != "self" => Target::Path(below("/proc/self/.".into(), 2)),
+                    target => target,
+                }
+            }
+            _ => match self.host_file(&names) {
+                Some(content) => Target::Content(content.into_bytes()),
+                None if matches!(names[..], ["proc" | "sys", ..]) => return errno(ENOENT),
+                None => Target::Unchanged,
+            },
+        })
+    }
+
+    fn descriptor_target(&self, process: Id, fd: &str) -> Target {
+        let fd = fd.parse().ok().filter(|fd| self.processes[&process].descriptors.contains_key(fd));
+        fd.map_or(Target::Unchanged, Target::Descriptor)
+    }
+
+    fn own_process_file(&self, id: Id, names: &[&str]) -> Result<Target> {
+        let process = &self.processes[&id];
+        Ok(match names {
+            ["fd", fd] => self.descriptor_target(id, fd),
+            [] | ["exe" | "cmdline" | "environ" | "comm" | "limits"] | ["fd" | "cwd", ..] => {
+                Target::Unchanged
+            }
+            ["maps"] => Target::Content(self.visible_path(layout::visible_maps(process.real)?.into_bytes())),
+            ["auxv"] => Target::Content(process.auxv.iter().flat_map(|word| word.to_le_bytes()).collect()),
+            [name] => self
+                .process_status(id, name)
+                .map_or(errno(ENOENT), |text| Ok(Target::Content(text.into_bytes())))?,
+            _ => return errno(ENOENT),
+        })
+    }
+}

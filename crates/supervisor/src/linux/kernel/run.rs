@@ -1,0 +1,227 @@
+//! Runs a thread up to its next shared call, and deals with threads that never get there.
+//!
+//! A thread may spin without a call until another one, which is stopped, changes a variable; Go's collector does. The
+//! watchdog single-steps such a thread. If its state is periodic, the thread is parked at the state with the least hash,
+//! so the real moment of the interruption leaves no trace. Any other long computation is preempted with a notice.
+
+use xxhash_rust::xxh3::Xxh3;
+
+use super::time::SECOND;
+use super::wait::Attempt;
+use super::{Id, Kernel};
+use crate::linux::sys::Pid;
+use crate::linux::sys::memory::Memory;
+use crate::linux::sys::ptrace::{self, Stop, Until};
+use crate::linux::tracer::{Result, ThreadStat};
+use crate::protocol::{Error, Notice};
+
+/// A thread is parked after this many stops without a shared call, twice as long each time. It may be polling a file.
+const MAX_LOCAL_STOPS: u32 = 20_000;
+
+/// The processor time without a stop after which a thread is examined, and after which it is preempted.
+const PROBE_MS: u64 = 60;
+const PREEMPT_MS: u64 = 1_000;
+/// The processor time in spins and preemptions, less the idle virtual time since, at which the program is given up.
+const MAX_STALLED_MS: u64 = 10_000;
+const PREEMPTED_NANOS: u64 = 10_000_000;
+
+/// The number of instructions that are examined. A period must fit three times.
+const PROBE_STEPS: usize = 3_000;
+/// The bytes at the top of the stack that belong to a state. Registers alone confuse two calls of one function.
+const STACK_BYTES: usize = 512;
+const ARITHMETIC_FLAGS: u64 = 0xcd5;
+
+#[derive(Default)]
+pub struct Watchdog {
+    stalled_nanos: u64,
+}
+
+impl Watchdog {
+    pub fn credit(&mut self, idle_nanos: u64) {
+        self.stalled_nanos = self.stalled_nanos.saturating_sub(idle_nanos);
+    }
+
+    fn charge(&mut self, ms: u64) -> Result<()> {
+        self.stalled_nanos += ms * 1_000_000;
+        if self.stalled_nanos >= MAX_STALLED_MS * 1_000_000 {
+            return Err(Error::EndlessComputation { seconds: MAX_STALLED_MS / 1000 }.into());
+        }
+        Ok(())
+    }
+}
+
+/// A loop in which a thread is parked.
+#[derive(Clone, Copy)]
+pub struct Spin {
+    state: u64,
+    period: usize,
+    since: u64,
+}
+
+enum Step {
+    State(u64),
+    /// The thread has stopped for another reason than the step.
+    Stopped(Stop),
+}
+
+enum Probe {
+    Periodic(Spin),
+    Progressing,
+    Stopped(Stop),
+}
+
+impl Kernel {
+    pub(super) fn run(&mut self, id: Id) -> Result<()> {
+        self.take_process_signals(id, None)?;
+        for _ in 0..MAX_LOCAL_STOPS {
+            match self.next_stop(id)? {
+                None => return Ok(()),
+                Some(Stop::Signal(signal)) => {
+                    self.thread(id).signal_to_deliver = self.on_signal(id, signal)?
+                }
+                Some(Stop::Seccomp) => {
+                    let thread = self.thread(id);
+                    thread.registers = ptrace::registers(thread.real)?;
+                    let call = self.call_of(id);
+                    let Some(outcome) = self.local_call(&call) else {
+                        let thread = self.thread(id);
+                        thread.attempt = Some(Attempt::default());
+                        thread.local_loops = 0;
+                        return Ok(());
+                    };
+                    self.finish(&call, outcome)?;
+                }
+                // An interruption that crossed another stop, or a signal of job control.
+                Some(_) => {}
+            }
+        }
+        let thread = self.thread(id);
+        thread.local_loops = (thread.local_loops + 1).min(12);
+        let nanos = 1_000_000 << thread.local_loops;
+        self.park(id, nanos);
+        Ok(())
+    }
+
+    /// Resumes a thread until it stops. Returns `None` if it has been parked instead.
+    fn next_stop(&mut self, id: Id) -> Result<Option<Stop>> {
+        let thread = self.thread(id);
+        let (real, signal) = (thread.real, std::mem::take(&mut thread.signal_to_deliver));
+        if let Some(spin) = thread.spin.take() {
+            match self.step_to(real, spin)? {
+                Probe::Periodic(spin) => return self.park_spinning(id, spin).map(|()| None),
+                Probe::Stopped(stop) => return Ok(Some(stop)),
+                Probe::Progressing => {}
+            }
+        }
+        ptrace::resume(real, Until::Trap, signal)?;
+        let (mut start_ms, mut probe_ms) = (None, PROBE_MS);
+        loop {
+            if let Some(stop) = self.tracer.wait_or_tick(real)? {
+                return Ok(Some(stop));
+            }
+            let Some(stat) = ThreadStat::read(real) else { continue };
+            let used_ms = stat.processor_ms - *start_ms.get_or_insert(stat.processor_ms);
+            if used_ms < probe_ms {
+                continue;
+            }
+            probe_ms = (probe_ms * 4).min(used_ms + PREEMPT_MS);
+            ptrace::interrupt(real)?;
+            match self.probe(real)? {
+                Probe::Stopped(stop) => return Ok(Some(stop)),
+                Probe::Periodic(spin) => {
+                    self.watchdog.charge(2 * PROBE_MS)?;
+                    return self.park_spinning(id, spin).map(|()| None);
+                }
+                Probe::Progressing if used_ms >= MAX_STALLED_MS => self.watchdog.charge(used_ms)?,
+                Probe::Progressing if used_ms >= PREEMPT_MS && !self.runs_alone(id) => {
+                    self.notice(Notice::Preempted);
+                    self.watchdog.charge(used_ms)?;
+                    self.park(id, PREEMPTED_NANOS);
+                    return Ok(None);
+                }
+                Probe::Progressing => {}
+            }
+            ptrace::resume(real, Until::Trap, 0)?;
+        }
+    }
+
+    /// Whether nothing in the program can happen before this thread makes a call.
+    fn runs_alone(&self, id: Id) -> bool {
+        self.processes.values().all(|process| process.alarm.next.is_none())
+            && self
+                .threads
+                .iter()
+                .all(|(other, thread)| *other == id || thread.state.depends_on_other_threads())
+    }
+
+    fn park_spinning(&mut self, id: Id, spin: Spin) -> Result<()> {
+        if self.runs_alone(id) {
+            return Err(Error::EndlessLoop.into());
+        }
+        let spun = self.clock.now() - spin.since;
+        if spun > SECOND {
+            self.notice(Notice::Spinning);
+        }
+        self.thread(id).spin = Some(spin);
+        self.park(id, (spun / 4).clamp(20_000, SECOND));
+        Ok(())
+    }
+
+    /// Single-steps a thread that has been sent an interruption.
+    fn probe(&mut self, thread: Pid) -> Result<Probe> {
+        match self.tracer.wait(thread)? {
+            Stop::Interrupted => {}
+            stop => return Ok(Probe::Stopped(stop)),
+        }
+        let mut states = Vec::with_capacity(PROBE_STEPS);
+        while states.len() < PROBE_STEPS {
+            match self.single_step(thread)? {
+                Step::State(state) => states.push(state),
+                Step::Stopped(stop) => return Ok(Probe::Stopped(stop)),
+            }
+            if states.len() == PROBE_STEPS / 3 + 1 && !states[1..].contains(&states[0]) {
+                return Ok(Probe::Progressing);
+            }
+        }
+        let period = (1..=PROBE_STEPS / 3).find(|&period| states[period..] == states[..PROBE_STEPS - period]);
+        let (Some(period), Some(&state)) = (period, states.iter().min()) else {
+            return Ok(Probe::Progressing);
+        };
+        self.step_to(thread, Spin { state, period, since: self.clock.now() })
+    }
+
+    /// Single-steps a thread for at most one period, until it is in the state at which it is parked.
+    fn step_to(&mut self, thread: Pid, spin: Spin) -> Result<Probe> {
+        for _ in 0..spin.period {
+            match self.single_step(thread)? {
+                Step::State(state) if state == spin.state => return Ok(Probe::Periodic(spin)),
+                Step::State(_) => {}
+                Step::Stopped(stop) => return Ok(Probe::Stopped(stop)),
+            }
+        }
+        Ok(Probe::Progressing)
+    }
+
+    fn single_step(&mut self, thread: Pid) -> Result<Step> {
+        ptrace::resume(thread, Until::NextInstruction, 0)?;
+        let stop = self.tracer.wait(thread)?;
+        // SI_KERNEL marks a breakpoint instruction of the program itself.
+        if stop != Stop::Signal(libc::SIGTRAP) || ptrace::signal_info(thread)?[2] == libc::SI_KERNEL {
+            return Ok(Step::Stopped(stop));
+        }
+        let r = ptrace::registers(thread)?;
+        let mut hash = Xxh3::new();
+        let general = [
+            r.rax, r.rbx, r.rcx, r.rdx, r.rsi, r.rdi, r.rbp, r.rsp, r.r8, r.r9, r.r10, r.r11, r.r12, r.r13,
+            r.r14, r.r15,
+        ];
+        for register in general.into_iter().chain([r.rip, r.eflags & ARITHMETIC_FLAGS]) {
+            hash.update(&register.to_le_bytes());
+        }
+        // These bytes are xmm0 to xmm15.
+        hash.update(&ptrace::float_registers(thread)?[160..416]);
+        // Leaf functions keep their variables in the 128 bytes below the stack pointer.
+        hash.update(&Memory(thread).read(r.rsp.wrapping_sub(128), 128 + STACK_BYTES).unwrap_or_default());
+        Ok(Step::State(hash.digest()))
+    }
+}

@@ -1,0 +1,255 @@
+//! Threads that wait in virtual time.
+//!
+//! A waiting thread stays stopped at the start of its call. When its condition may hold, its timeout is due or a signal
+//! arrives, the supervisor makes another attempt at the call.
+
+use std::ops::RangeInclusive;
+
+use super::process::State;
+use super::time::SECOND;
+use super::{Call, Id, Kernel, Outcome};
+use crate::linux::tracer::{Failure, Result, errno};
+
+/// The kernel's internal errors that restart a call after a signal: if the handler has `SA_RESTART`, always, and only if
+/// there is no handler.
+pub const RESTART_IF_ASKED: i32 = 512;
+pub const RESTART_ALWAYS: i32 = 513;
+pub const RESTART_IF_UNHANDLED: i32 = 514;
+pub const RESTART_CODES: RangeInclusive<i64> = RESTART_IF_ASKED as i64..=RESTART_IF_UNHANDLED as i64;
+
+/// The shortest timeout, like Linux's timer slack.
+const MIN_TIMEOUT_NANOS: u64 = 50_000;
+
+/// After this many empty polls or yields in a row, each further one waits twice as long as the last, up to
+/// [`MAX_BRAKE_NANOS`]. librdkafka, for one, polls without a timeout for seconds while a broker is down.
+const FREE_POLLS: u32 = 16;
+const MAX_BRAKE_NANOS: u64 = 1_000_000;
+
+pub enum Condition {
+    /// Only the timeout or a signal ends the wait.
+    Sleep,
+    /// One of the descriptors has one of its poll events.
+    Files(Vec<(i32, u32)>),
+    Futex(FutexWait),
+    Child,
+    /// One of a set of signals is pending.
+    Signals(u64),
+}
+
+pub struct FutexWait {
+    pub address: u64,
+    pub expected: i32,
+    pub bits: u32,
+    pub is_private: bool,
+}
+
+#[derive(Clone, Copy)]
+pub enum Timeout {
+    Never,
+    After(u64),
+    /// A value of the world's monotonic clock. If `follows_wall`, it moves when the wall clock is set.
+    At {
+        time: u64,
+        follows_wall: bool,
+    },
+}
+
+/// The signal mask of calls such as `ppoll`, which applies while they wait.
+#[derive(Clone, Copy)]
+pub struct TemporaryMask {
+    pub address: u64,
+    pub signals: u64,
+}
+
+pub struct Wait {
+    pub condition: Condition,
+    pub timeout: Timeout,
+    /// The error at the timeout, or 0.
+    pub timeout_errno: i32,
+    /// The address and length of each buffer to zero at the timeout.
+    pub cleared_at_timeout: Vec<(u64, usize)>,
+    /// The address that gets the remaining time after a signal, and the nanoseconds in a unit of its fraction.
+    pub remaining: Option<(u64, u64)>,
+    pub restart: i32,
+    pub mask: Option<TemporaryMask>,
+}
+
+impl Wait {
+    pub fn new(condition: Condition, timeout: Timeout) -> Wait {
+        Wait {
+            condition,
+            timeout,
+            timeout_errno: 0,
+            cleared_at_timeout: Vec::new(),
+            remaining: None,
+            restart: RESTART_IF_UNHANDLED,
+            mask: None,
+        }
+    }
+
+    /// Returns a wait like that of `read`, which `SA_RESTART` restarts unless it has a timeout.
+    pub fn restartable(condition: Condition, timeout: Timeout, timeout_errno: i32) -> Wait {
+        let restart = if matches!(timeout, Timeout::Never) { RESTART_IF_ASKED } else { RESTART_IF_UNHANDLED };
+        Wait { timeout_errno, restart, ..Wait::new(condition, timeout) }
+    }
+}
+
+/// The state of a shared call that lasts across its attempts.
+#[derive(Default)]
+pub struct Attempt {
+    pub repeated: bool,
+    pub deadline: Option<u64>,
+    pub follows_wall: bool,
+    /// The bytes that a blocking transfer has moved.
+    pub progress: usize,
+    /// Whether a futex wake has chosen this thread.
+    pub woken: bool,
+}
+
+pub struct Waiting {
+    pub condition: Condition,
+    pub deadline: Option<u64>,
+    pub mask: Option<TemporaryMask>,
+    pub sequence: u64,
+}
+
+impl Kernel {
+    pub(super) fn attempt(&mut self, call: &Call) -> &mut Attempt {
+        self.thread(call.thread).attempt.as_mut().expect("the thread is in a shared call")
+    }
+
+    /// Handles an attempt whose condition does not hold: the call times out, is interrupted, or waits.
+    pub(super) fn wait(&mut self, call: &Call, wait: Wait) -> Result<()> {
+        let now = self.clock.now();
+        if !self.attempt(call).repeated {
+            self.start_timeout(call, wait.timeout);
+        }
+        let &mut Attempt { deadline, progress, .. } = self.attempt(call);
+        let is_due = deadline.is_some_and(|deadline| deadline <= now);
+        let is_interrupted = self.has_signal(call.thread, wait.mask)?;
+        let outcome = if !is_due && !is_interrupted {
+            self.waits += 1;
+            let waiting =
+                Waiting { condition: wait.condition, deadline, mask: wait.mask, sequence: self.waits };
+            self.thread(call.thread).state = State::Waiting(waiting);
+            return Ok(());
+        } else if progress > 0 {
+            Ok(Outcome::Return(progress as u64))
+        } else if is_interrupted && (!is_due || wait.mask.is_some()) {
+            self.interrupt(call, &wait, deadline.map_or(0, |deadline| deadline.saturating_sub(now)))
+        } else {
+            time_out(call, &wait)
+        };
+        self.finish(call, outcome)
+    }
+
+    fn start_timeout(&mut self, call: &Call, timeout: Timeout) {
+        let now = self.clock.now();
+        let (nanos, follows_wall) = match timeout {
+            Timeout::Never => (None, false),
+            Timeout::After(nanos) => (Some(nanos), false),
+            Timeout::At { time, follows_wall } => (Some(time.saturating_sub(now)), follows_wall),
+        };
+        let thread = self.thread(call.thread);
+        thread.empty_polls = if nanos == Some(0) { thread.empty_polls.saturating_add(1) } else { 0 };
+        let nanos = nanos.map(|nanos| match (nanos, thread.empty_polls.checked_sub(FREE_POLLS)) {
+            (0, None) => 0,
+            (0, Some(excess)) => (2_000 << excess.min(16)).min(MAX_BRAKE_NANOS),
+            _ => nanos.max(MIN_TIMEOUT_NANOS),
+        });
+        let attempt = self.attempt(call);
+        attempt.repeated = true;
+        attempt.follows_wall = follows_wall;
+        // A timeout of centuries means none, and would overflow the world's clock.
+        attempt.deadline = nanos.filter(|&nanos| nanos < 1 << 62).map(|nanos| now + nanos);
+    }
+
+    /// Ends a call with a restart code, from which the host's kernel makes `EINTR` or a restart as it runs the handler.
+    fn interrupt(&mut self, call: &Call, wait: &Wait, remaining_nanos: u64) -> Result<Outcome> {
+        if let Some((address, unit)) = wait.remaining {
+            call.memory.write_words(address, &[remaining_nanos / SECOND, remaining_nanos % SECOND / unit])?;
+        }
+        let result = match wait.mask {
+            // This returns at once, and restores the thread's mask after the handler.
+            Some(mask) => self.real_call(call, libc::SYS_rt_sigsuspend, &[mask.address, 8]),
+            None => self.real_call(call, libc::SYS_getuid, &[]),
+        };
+        match result {
+            // A yield cannot fail.
+            Ok(_) if call.number == libc::SYS_sched_yield => Ok(Outcome::Return(0)),
+            Ok(_) | Err(Failure::Errno(_)) => errno(wait.restart),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Takes a thread that is outside a shared call off the processor for a while.
+    pub(super) fn park(&mut self, id: Id, nanos: u64) {
+        let deadline = Some(self.clock.now() + nanos);
+        self.thread(id).state =
+            State::Waiting(Waiting { condition: Condition::Sleep, deadline, mask: None, sequence: 0 });
+    }
+
+    pub(super) fn wake_waiters(&mut self) -> Result<()> {
+        let now = self.clock.now();
+        self.fire_alarms(now)?;
+        self.files.fire_timers(now);
+        let files_changed = std::mem::take(&mut self.files.changed);
+        for thread in self.threads.values_mut() {
+            let State::Waiting(waiting) = &thread.state else { continue };
+            let is_ready = |&(fd, events): &(i32, u32)| {
+                let file = self.processes[&thread.process].descriptors.get(&fd);
+                file.is_none_or(|&file| self.files.events(file) & events != 0)
+            };
+            if waiting.deadline.is_some_and(|deadline| deadline <= now)
+                || files_changed
+                    && matches!(&waiting.condition, Condition::Files(fds) if fds.iter().any(is_ready))
+            {
+                thread.state = State::Ready;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the time at which the program can next run without an input.
+    pub(super) fn deadline(&self) -> Option<u64> {
+        let threads = self.threads.values().filter_map(|thread| match &thread.state {
+            State::Ready => Some(0),
+            State::Waiting(waiting) => waiting.deadline,
+            State::Vfork | State::Exited => None,
+        });
+        let alarms = self.processes.values().filter_map(|process| process.alarm.next);
+        threads.chain(alarms).chain(self.files.next_timer()).min().filter(|_| !self.threads.is_empty())
+    }
+
+    /// Whether a program without a deadline waits only for itself.
+    pub(super) fn is_deadlocked(&self) -> bool {
+        !self.threads.is_empty()
+            && self.threads.values().all(|thread| thread.state.depends_on_other_threads())
+    }
+
+    /// Sets both clocks, and moves the deadlines that refer to the wall clock.
+    pub(super) fn set_clocks(&mut self, now: u64, wall_offset: i64) {
+        let step = wall_offset.saturating_sub(self.clock.wall_offset());
+        self.clock.set(now, wall_offset);
+        if step == 0 {
+            return;
+        }
+        for thread in self.threads.values_mut() {
+            let Some(attempt) = thread.attempt.as_mut().filter(|attempt| attempt.follows_wall) else {
+                continue;
+            };
+            attempt.deadline =
+                attempt.deadline.map(|deadline| deadline.saturating_add_signed(step.saturating_neg()));
+            if let State::Waiting(waiting) = &mut thread.state {
+                waiting.deadline = attempt.deadline;
+            }
+        }
+    }
+}
+
+fn time_out(call: &Call, wait: &Wait) -> Result<Outcome> {
+    for &(address, length) in &wait.cleared_at_timeout {
+        call.memory.write(address, &vec![0; length])?;
+    }
+    errno(wait.timeout_errno)
+}

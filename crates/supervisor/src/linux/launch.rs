@@ -1,0 +1,93 @@
+//! Finding the command, and running it up to its `execve`.
+
+use std::collections::BTreeMap;
+use std::ffi::CString;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+use super::sys::ptrace::{self, Stop, Until};
+use super::sys::spawn::{self, Child, SETUP_FAILED};
+use super::sys::{self, Pid};
+use super::tracer::TICK_MS;
+use super::{filter, internal};
+use crate::protocol::{Error, Launch};
+
+/// The value of `HIGHWATER_DIR`. It has one component, because `realpath` examines each.
+pub const STATE_DIR: &str = "/highwater-dir";
+
+/// Standard output is a terminal, so that runtimes flush each line; the first two keep colours out of it. Python would
+/// run differently once it has cached its bytecode.
+const DEFAULT_ENV: [(&str, &str); 3] =
+    [("TERM", "dumb"), ("NO_COLOR", "1"), ("PYTHONDONTWRITEBYTECODE", "1")];
+const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+
+/// Returns the program's first process, stopped at [`Stop::Executed`].
+pub fn launch(launch: &Launch) -> Result<Pid, Error> {
+    let command = launch.command.first().map_or("", String::as_str);
+    let cannot_run = |reason: String| Error::Exec { command: command.to_owned(), reason };
+    let c_string = |bytes: &[u8]| {
+        CString::new(bytes)
+            .map_err(|_| cannot_run("an argument or a variable contains a NUL character".to_owned()))
+    };
+
+    env::set_current_dir(&launch.working_dir)
+        .map_err(|error| cannot_run(format!("cannot enter {}: {error}", launch.working_dir.display())))?;
+    let mut variables = BTreeMap::from(DEFAULT_ENV);
+    variables.extend(launch.env.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    variables.insert("HIGHWATER_DIR", STATE_DIR);
+    let executable = find(command, variables.get("PATH").unwrap_or(&DEFAULT_PATH)).ok_or_else(|| {
+        cannot_run("it is in no directory of PATH; install it, or give its path".to_owned())
+    })?;
+    let args: Vec<_> = launch.command.iter().map(|arg| c_string(arg.as_bytes())).collect::<Result<_, _>>()?;
+    let env: Vec<_> = variables
+        .iter()
+        .map(|(name, value)| c_string(format!("{name}={value}").as_bytes()))
+        .collect::<Result<_, _>>()?;
+
+    sys::reset_signals();
+    sys::start_ticks(TICK_MS).map_err(|error| internal("start its timer", error))?;
+    sys::cpu::set_traps().map_err(|error| internal("handle SIGSEGV", error))?;
+    let path = c_string(executable.as_os_str().as_bytes())?;
+    let child =
+        spawn::spawn(&Child { executable: &path, args: &args, env: &env, filter: &filter::program() })
+            .map_err(|error| {
+                internal("trace the program", format!("{error}; allow ptrace, or add --live"))
+            })?;
+    loop {
+        let signal = match ptrace::wait(Some(child)).map(|(_, stop)| stop) {
+            Ok(Stop::Executed) => return Ok(child),
+            Ok(Stop::Exited(SETUP_FAILED)) => {
+                let reason =
+                    "the host refuses seccomp filters, a stack of 8 MiB or 1,024 open files; add --live";
+                return Err(internal("prepare the program", reason));
+            }
+            Ok(Stop::Exited(libc::ENOENT)) if executable.exists() => {
+                return Err(cannot_run(
+                    "its interpreter is missing; check its #! line or its loader".to_owned(),
+                ));
+            }
+            Ok(Stop::Exited(errno)) => {
+                return Err(cannot_run(io::Error::from_raw_os_error(errno).to_string()));
+            }
+            Ok(Stop::Killed(signal)) => {
+                return Err(cannot_run(format!("signal {signal} killed it while loading")));
+            }
+            Ok(Stop::Signal(signal)) => signal,
+            Ok(_) => 0,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+            Err(error) => return Err(internal("wait for the program", error)),
+        };
+        ptrace::resume(child, Until::Trap, signal).map_err(|error| internal("start the program", error))?;
+    }
+}
+
+fn find(command: &str, search_path: &str) -> Option<PathBuf> {
+    if command.contains('/') {
+        return Some(command.into());
+    }
+    let is_executable =
+        |path: &PathBuf| path.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
+    search_path.split(':').map(|directory| Path::new(directory).join(command)).find(is_executable)
+}

@@ -1,0 +1,113 @@
+//! Thin, safe wrappers of the system calls and instructions that the standard library lacks.
+
+pub mod cpu;
+pub mod memory;
+pub mod ptrace;
+pub mod spawn;
+pub mod vdso_code;
+
+use std::fs::File;
+use std::io;
+use std::os::fd::FromRawFd;
+use std::{mem, ptr};
+
+/// The id of a process or thread in the host's kernel. A program never sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pid(pub i32);
+
+fn check(result: impl Into<i64>) -> io::Result<i64> {
+    match result.into() {
+        -1 => Err(io::Error::last_os_error()),
+        result => Ok(result),
+    }
+}
+
+/// Returns the id of this thread, which in a supervisor is also that of the process.
+pub fn thread_id() -> Pid {
+    // SAFETY: gettid has no arguments and no effect.
+    Pid(unsafe { libc::syscall(libc::SYS_gettid) } as i32)
+}
+
+pub fn user_id() -> u32 {
+    // SAFETY: getuid has no arguments and no effect.
+    unsafe { libc::getuid() }
+}
+
+pub fn current_core() -> Option<usize> {
+    // SAFETY: sched_getcpu has no arguments and no effect.
+    usize::try_from(unsafe { libc::sched_getcpu() }).ok()
+}
+
+type CoreMask = [u64; 16];
+
+/// Returns the cores on which this thread may run.
+pub fn affinity() -> io::Result<Vec<usize>> {
+    let mut mask = CoreMask::default();
+    // SAFETY: The kernel writes at most the given size to `mask`.
+    check(unsafe {
+        libc::syscall(libc::SYS_sched_getaffinity, 0, size_of::<CoreMask>(), mask.as_mut_ptr())
+    })?;
+    Ok((0..mask.len() * 64).filter(|core| mask[core / 64] >> (core % 64) & 1 == 1).collect())
+}
+
+pub fn set_affinity(thread: Pid, cores: &[usize]) -> io::Result<()> {
+    let mut mask = CoreMask::default();
+    for core in cores {
+        mask[core / 64] |= 1 << (core % 64);
+    }
+    // SAFETY: The kernel reads the given size from `mask`.
+    check(unsafe {
+        libc::syscall(libc::SYS_sched_setaffinity, thread.0, size_of::<CoreMask>(), mask.as_ptr())
+    })
+    .map(drop)
+}
+
+/// Creates an empty file that exists only in memory.
+pub fn memory_file() -> io::Result<File> {
+    // SAFETY: The name is a C string.
+    let fd =
+        check(unsafe { libc::syscall(libc::SYS_memfd_create, c"highwater".as_ptr(), libc::MFD_CLOEXEC) })?;
+    // SAFETY: The descriptor is new, so nothing else owns it.
+    Ok(unsafe { File::from_raw_fd(fd as i32) })
+}
+
+/// Whether the writer of standard input has closed it.
+pub fn stdin_is_closed() -> bool {
+    let mut entry = libc::pollfd { fd: 0, events: 0, revents: 0 };
+    // SAFETY: `entry` is an array of one element.
+    unsafe { libc::poll(&mut entry, 1, 0) == 1 }
+}
+
+/// Makes blocking system calls of this process fail with `EINTR` at an interval of under a second.
+pub fn start_ticks(interval_ms: u64) -> io::Result<()> {
+    extern "C" fn ignore(_signal: i32) {}
+    let interval = libc::timeval { tv_sec: 0, tv_usec: interval_ms as i64 * 1000 };
+    let timer = libc::itimerval { it_interval: interval, it_value: interval };
+    // SAFETY: The handler does nothing, and takes the one argument that it gets without SA_SIGINFO.
+    unsafe { set_handler(libc::SIGALRM, ignore as *const () as usize, 0) }?;
+    // SAFETY: The kernel reads `timer`; the old value is not requested.
+    check(unsafe { libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &timer, 0usize) }).map(drop)
+}
+
+/// Unblocks all signals and restores their default actions, because both are inherited from the user's shell.
+pub fn reset_signals() {
+    let (default_action, empty_mask) = ([0u64; 4], 0u64);
+    for signal in 1..=64 {
+        // SAFETY: The kernel reads a sigaction of four words, whose zeros mean SIG_DFL. It refuses SIGKILL and SIGSTOP.
+        unsafe { libc::syscall(libc::SYS_rt_sigaction, signal, &default_action, 0usize, 8usize) };
+    }
+    // SAFETY: The kernel reads a mask of eight bytes.
+    unsafe { libc::syscall(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &empty_mask, 0usize, 8usize) };
+}
+
+/// # Safety
+///
+/// `handler` must be `SIG_DFL` or an async-signal-safe function with the signature that `flags` implies.
+unsafe fn set_handler(signal: i32, handler: usize, flags: i32) -> io::Result<()> {
+    // SAFETY: All zeros are a valid sigaction, with an empty mask.
+    let mut action: libc::sigaction = unsafe { mem::zeroed() };
+    action.sa_sigaction = handler;
+    action.sa_flags = flags;
+    // SAFETY: `action` is initialised, and the caller vouches for the handler.
+    check(unsafe { libc::sigaction(signal, &action, ptr::null_mut()) }).map(drop)
+}

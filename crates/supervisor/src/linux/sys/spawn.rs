@@ -1,0 +1,75 @@
+//! Starting a traced child under a seccomp filter.
+
+use std::ffi::{CStr, CString, c_char};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::fd::AsRawFd;
+use std::ptr;
+
+use super::{Pid, check, ptrace, reset_signals};
+
+pub const STACK_BYTES: u64 = 8 << 20;
+pub const MAX_FILES: u64 = 1024;
+
+/// The exit code of a child that could not install its filter or its limits. Any other is the errno of `execve`.
+pub const SETUP_FAILED: i32 = 255;
+
+pub struct Child<'a> {
+    pub executable: &'a CStr,
+    pub args: &'a [CString],
+    pub env: &'a [CString],
+    pub filter: &'a [libc::sock_filter],
+}
+
+/// Forks a traced child that goes on to `execve`, with `/dev/null` as its three standard streams and no other file.
+pub fn spawn(child: &Child) -> io::Result<Pid> {
+    let pointers = |strings: &[CString]| -> Vec<*const c_char> {
+        strings.iter().map(|string| string.as_ptr()).chain([ptr::null()]).collect()
+    };
+    let (args, env) = (pointers(child.args), pointers(child.env));
+    let filter =
+        libc::sock_fprog { len: child.filter.len() as u16, filter: child.filter.as_ptr().cast_mut() };
+    let null = File::options().read(true).write(true).open("/dev/null")?;
+    let (gate, mut opener) = io::pipe()?;
+    let open_files: Vec<i32> = fs::read_dir("/proc/self/fd")?
+        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+        .collect();
+
+    // SAFETY: The child makes only async-signal-safe calls, and never returns from this function.
+    let pid = Pid(check(unsafe { libc::fork() })? as i32);
+    if pid.0 != 0 {
+        // If this fails, the child reads the end of the pipe and exits.
+        ptrace::seize(pid)?;
+        opener.write_all(&[1])?;
+        return Ok(pid);
+    }
+
+    drop(opener);
+    reset_signals();
+    // SAFETY: All pointers refer to live locals, and the two lists end with null. No destructor runs after the
+    // descriptors are closed, because the block ends in `execve` or `_exit`.
+    unsafe {
+        let mut byte = 0u8;
+        let mut ready = libc::read(gate.as_raw_fd(), (&raw mut byte).cast(), 1) == 1;
+        for stream in 0..3 {
+            ready &= libc::dup2(null.as_raw_fd(), stream) == stream;
+        }
+        for &fd in open_files.iter().filter(|&&fd| fd > 2) {
+            libc::close(fd);
+        }
+        for (resource, limit) in
+            [(libc::RLIMIT_STACK, STACK_BYTES), (libc::RLIMIT_NOFILE, MAX_FILES), (libc::RLIMIT_CORE, 0)]
+        {
+            ready &= libc::setrlimit(resource, &libc::rlimit { rlim_cur: limit, rlim_max: limit }) == 0;
+        }
+        libc::umask(0o022);
+        ready &= libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) == 0;
+        if !ready
+            || libc::prctl(libc::PR_SET_SECCOMP, u64::from(libc::SECCOMP_MODE_FILTER), &raw const filter) != 0
+        {
+            libc::_exit(SETUP_FAILED);
+        }
+        libc::execve(child.executable.as_ptr(), args.as_ptr(), env.as_ptr());
+        libc::_exit(*libc::__errno_location())
+    }
+}

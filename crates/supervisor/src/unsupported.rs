@@ -1,0 +1,23 @@
+//! The refusal on platforms other than Linux on x86-64.
+
+use std::process::ExitCode;
+
+use crate::protocol::{Error, Launch, Resume, Slice, SupervisorCommand};
+
+#[derive(Debug)]
+pub enum Handle {}
+
+impl Handle {
+    pub fn start(_command: &SupervisorCommand, _launch: &Launch) -> Result<Handle, Error> {
+        Err(Error::UnsupportedPlatform)
+    }
+
+    pub fn resume(&mut self, _resume: &Resume) -> Result<Slice, Error> {
+        match *self {}
+    }
+}
+
+pub fn serve() -> ExitCode {
+    eprintln!("{}", Error::UnsupportedPlatform);
+    ExitCode::FAILURE
+}
