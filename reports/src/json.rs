@@ -8,7 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::{ClientReport, GroupReport, PartitionReport, RunReport, StepReport, VerbKind, ViolationReport};
+use crate::{
+    ClientReport, GroupReport, PartitionReport, ProgramReport, RunReport, StepReport, VerbKind,
+    ViolationReport,
+};
 
 /// Returns the document as one JSON object.
 pub fn document(report: &RunReport) -> Value {
@@ -38,6 +41,8 @@ pub struct Document<'a> {
     pub steps: Vec<Step<'a>>,
     pub violations: Vec<Violation<'a>>,
     pub clients: Named<'a, Client<'a>>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    programs: BTreeMap<&'a str, Program<'a>>,
     pub groups: Named<'a, Group<'a>>,
     partitions: Named<'a, Partition<'a>>,
     coverage: Coverage<'a>,
@@ -128,6 +133,29 @@ struct Latency {
     max: f64,
 }
 
+/// See [`ProgramReport`].
+#[derive(Serialize)]
+struct Program<'a> {
+    starts: u64,
+    delivery: Option<Delivery>,
+    warnings: Vec<Warning<'a>>,
+}
+
+#[derive(Serialize)]
+struct Delivery {
+    guarantee: &'static str,
+    inputs: u64,
+    processed: u64,
+    missing: u64,
+    duplicates: u64,
+}
+
+#[derive(Serialize)]
+struct Warning<'a> {
+    name: &'static str,
+    text: &'a str,
+}
+
 /// See [`GroupReport`].
 #[derive(Serialize)]
 pub struct Group<'a> {
@@ -191,6 +219,7 @@ impl<'a> Document<'a> {
             steps: report.steps.iter().map(step).collect(),
             violations: report.violations.iter().map(violation).collect(),
             clients: Named(report.clients.iter().map(|(name, c)| (name.as_str(), client(c))).collect()),
+            programs: report.programs.iter().map(|(name, p)| (name.as_str(), program(p))).collect(),
             groups: Named(report.groups.iter().map(|(name, g)| (name.as_str(), group(g))).collect()),
             partitions: Named(
                 report.partitions.iter().map(|p| (p.partition.as_str(), partition(p))).collect(),
@@ -205,6 +234,18 @@ impl<'a> Document<'a> {
             schedule: report.schedule.iter().map(scheduled).collect(),
         }
     }
+}
+
+fn program(program: &ProgramReport) -> Program<'_> {
+    let delivery = program.delivery.as_ref().map(|delivery| Delivery {
+        guarantee: delivery.guarantee,
+        inputs: delivery.inputs,
+        processed: delivery.processed,
+        missing: delivery.missing(),
+        duplicates: delivery.duplicates,
+    });
+    let warnings = program.warnings.iter().map(|warning| Warning { name: warning.name, text: &warning.text });
+    Program { starts: program.starts, delivery, warnings: warnings.collect() }
 }
 
 fn step(step: &StepReport) -> Step<'_> {

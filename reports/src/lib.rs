@@ -15,12 +15,14 @@ pub mod github;
 pub mod json;
 pub mod junit;
 pub mod plain;
+mod program;
 pub mod sarif;
 pub mod terminal;
 mod verb;
 
 use std::collections::BTreeMap;
 
+pub use program::{DeliveryReport, ProgramReport, ProgramWarning};
 pub use verb::VerbKind;
 
 /// The `actor` of the timeline entries and decisive events that report a violation.
@@ -113,6 +115,8 @@ pub struct RunReport {
     pub violations: Vec<ViolationReport>,
     /// By client name.
     pub clients: BTreeMap<String, ClientReport>,
+    /// The programs that were started, by client name. Empty if the run did not reach its end.
+    pub programs: BTreeMap<String, ProgramReport>,
     /// The groups that a coordinator knew at the end, by name.
     pub groups: BTreeMap<String, GroupReport>,
     /// Every effective option, by name.

@@ -111,6 +111,16 @@ checkers! {
     IntNonmonotonicPoll = "int-nonmonotonic-poll",
     /// A producer's messages are not in the order in which it sent them.
     NonmonotonicSend = "nonmonotonic-send",
+    /// A program has left an input behind without a result.
+    MissingResult = "missing-result",
+    /// A program made a result from a record of an aborted transaction.
+    AbortedInput = "aborted-input",
+    /// An input has more than one result.
+    DuplicateResult = "duplicate-result",
+    /// The results for one key are not in the order of their inputs.
+    ReorderedResult = "reordered-result",
+    /// A program has not caught up with its inputs after all faults were healed.
+    NoProgress = "no-progress",
 }
 
 impl std::fmt::Display for Checker {

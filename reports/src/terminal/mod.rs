@@ -55,6 +55,7 @@ pub fn render_with_width(report: &RunReport, width: usize) -> String {
     partitions(&mut page, &report.partitions, &named);
     clients(&mut page, report, &named);
     groups(&mut page, report, &named);
+    programs(&mut page, report);
     found::violations(&mut page, &report.violations);
     footer(&mut page, report);
     plain::escape_workflow_commands(&page.text).into_owned()
@@ -203,6 +204,35 @@ fn groups(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
         ]
     }));
     table(page, &rows, &[false, false, true, true, true, true, true, true], selection.omitted);
+}
+
+/// Renders the counts of each guarantee, and the warnings about programs.
+fn programs(page: &mut Page, report: &RunReport) {
+    let mut rows = vec![
+        ["program", "guarantee", "starts", "inputs", "processed", "missing", "duplicates"].map(str::to_owned),
+    ];
+    for (name, program) in &report.programs {
+        let Some(delivery) = &program.delivery else { continue };
+        let [starts, inputs, processed, missing, duplicates] =
+            [program.starts, delivery.inputs, delivery.processed, delivery.missing(), delivery.duplicates]
+                .map(|n| n.to_string());
+        rows.push([
+            name.clone(),
+            delivery.guarantee.to_owned(),
+            starts,
+            inputs,
+            processed,
+            missing,
+            duplicates,
+        ]);
+    }
+    if rows.len() > 1 {
+        table(page, &rows, &[false, false, true, true, true, true, true], None);
+    }
+    for warning in report.programs.values().flat_map(|program| &program.warnings) {
+        wrapped(page, "warning: ", "         ", &format!("{} [{}]", warning.text, warning.name), CAUTION);
+        let _ = writeln!(page);
+    }
 }
 
 fn producer_row(name: &str, client: &ClientReport) -> [String; 9] {
@@ -368,6 +398,7 @@ mod tests {
                 },
             )]
             .into(),
+            programs: Default::default(),
             groups: [(
                 "billing".to_owned(),
                 GroupReport {

@@ -42,6 +42,10 @@ pub enum ExemptionKind {
     LastBatchOnly,
     /// A command sent the same message, so it is there twice although each producer sent it once.
     SentByCommand,
+    /// A program sent a record that looks like the same message.
+    SentByProgram,
+    /// Retention or a command deleted a program's input before the program fetched it.
+    InputDeleted,
     /// Two groups copy the same messages into the topic.
     CopiedTwice,
     /// A message also reaches the topic through another topic, or through a cycle.
@@ -93,6 +97,8 @@ impl ExemptionKind {
             ExemptionKind::ProducerIdExpired => "producer.id.expiration.ms below delivery.timeout.ms",
             ExemptionKind::LastBatchOnly => "a restarted broker knows only the last batch of each producer",
             ExemptionKind::SentByCommand => "a command sent it as well",
+            ExemptionKind::SentByProgram => "a program sent it as well",
+            ExemptionKind::InputDeleted => "the input was deleted before it was fetched",
             ExemptionKind::CopiedTwice => "two groups copy it there",
             ExemptionKind::MultipleRoutes => "copies come there in several ways",
             ExemptionKind::TopicDeleted => "the topic was deleted",
@@ -137,6 +143,8 @@ impl ExemptionKind {
             | ExemptionKind::ProducerIdExpired
             | ExemptionKind::LastBatchOnly
             | ExemptionKind::SentByCommand
+            | ExemptionKind::SentByProgram
+            | ExemptionKind::InputDeleted
             | ExemptionKind::CopiedTwice
             | ExemptionKind::MultipleRoutes
             | ExemptionKind::TopicDeleted

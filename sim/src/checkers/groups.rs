@@ -96,11 +96,15 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// Creates the checker for a scenario. If there is a hostile client, only the groups of the other clients
-    /// are checked.
+    /// Creates the checker for a scenario. If there is a hostile client or a program, which may commit any offset,
+    /// only the groups of the other clients are checked.
     pub fn from_scenario(scenario: &Scenario) -> Groups {
         let mut groups = Groups::default();
-        if scenario.clients.iter().any(|client| matches!(client.kind, ClientKind::Hostile { .. })) {
+        if scenario
+            .clients
+            .iter()
+            .any(|client| matches!(client.kind, ClientKind::Hostile { .. } | ClientKind::Program(_)))
+        {
             groups.check_only(scenario.clients.iter().filter_map(|client| group_of(client).map(Arc::from)));
         }
         groups

@@ -12,6 +12,7 @@ pub mod history;
 pub mod incarnations;
 pub mod jepsen;
 pub mod positions;
+pub mod program;
 pub mod quorum;
 pub mod replicas;
 pub mod storage;

@@ -137,6 +137,13 @@ impl Transactions {
         Transactions { topics: topics.into_iter().collect(), ..Transactions::default() }
     }
 
+    /// Adds a topic that a program writes to in transactions, whose outcomes this checker does not see.
+    pub fn add_topic(&mut self, topic: &str) {
+        if !self.writes_to(topic) {
+            self.topics.insert(topic.to_owned());
+        }
+    }
+
     /// Returns true if a transactional client writes to the topic.
     pub fn writes_to(&self, topic: &str) -> bool {
         self.topics.contains(topic)

@@ -8,15 +8,18 @@ use std::sync::Arc;
 use super::Checker;
 use super::exemption_kind::ExemptionKind;
 use super::history::Message;
+use super::program::Mistake;
 use super::transactions::Outcome;
 use crate::world::SimTime;
 
-/// The partition, quorum or broker that a finding concerns.
+/// The partition, quorum, broker or program that a finding concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Partition(String, i32),
     Quorum,
     Node(i32),
+    /// A user's program, by the name of its client.
+    Program(String),
 }
 
 impl Subject {
@@ -24,7 +27,7 @@ impl Subject {
     pub fn topic(&self) -> Option<&str> {
         match self {
             Subject::Partition(topic, _) => Some(topic),
-            Subject::Quorum | Subject::Node(_) => None,
+            Subject::Quorum | Subject::Node(_) | Subject::Program(_) => None,
         }
     }
 }
@@ -35,6 +38,7 @@ impl std::fmt::Display for Subject {
             Subject::Partition(topic, partition) => write!(f, "{topic}-{partition}"),
             Subject::Quorum => f.write_str("the metadata quorum"),
             Subject::Node(id) => write!(f, "broker-{id}"),
+            Subject::Program(name) => f.write_str(name),
         }
     }
 }
@@ -100,6 +104,12 @@ pub enum Detail {
         since: SimTime,
         /// The offset that was committed before, if the finding is about commits.
         previous: Option<i64>,
+    },
+    /// A finding that a program's frames show. It comes with its explanation.
+    Program {
+        mistake: Mistake,
+        /// The description without the advice.
+        summary: String,
     },
 }
 

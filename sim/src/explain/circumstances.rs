@@ -69,7 +69,8 @@ pub fn explanation_kind(checker: Checker) -> ExplanationKind {
         | MetadataLogMatching
         | FlushedBeforeCounted
         | CommittedMetadataNeverLost => ExplanationKind::Quorum,
-        CleanMarkHoldsOnce => ExplanationKind::Process,
+        CleanMarkHoldsOnce | MissingResult | AbortedInput | DuplicateResult | ReorderedResult
+        | NoProgress => ExplanationKind::Process,
     }
 }
 

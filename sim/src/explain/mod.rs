@@ -35,7 +35,9 @@ pub fn explain(
     report: &mut RunReport,
     unlimited: bool,
 ) -> Result<(), RunError> {
-    let explained = &findings[..findings.len().min(MAX_EXPLAINED)];
+    // The findings about programs are the last ones, and have their explanations already.
+    let unexplained = findings.iter().take_while(|f| !matches!(f.violation.detail, Detail::Program { .. }));
+    let explained = &findings[..unexplained.count().min(MAX_EXPLAINED)];
     if explained.is_empty() {
         return Ok(());
     }

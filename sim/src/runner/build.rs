@@ -408,8 +408,9 @@ fn exact_rate(per_second: f64) -> Rate {
     Rate { messages, per: Nanos::from_secs(1_000) }
 }
 
-/// Returns the process that reads all topics at the end of a run.
-pub fn reader(scenario: &Scenario, topics: &[String]) -> ProcSpec {
+/// Returns the process that reads all topics at the end of a run. It reports the whole records of `in_full`.
+pub fn reader(scenario: &Scenario, topics: &[String], in_full: &[String]) -> ProcSpec {
+    let in_full: Vec<Arc<str>> = in_full.iter().map(|topic| topic.as_str().into()).collect();
     let spec = ReaderSpec {
         name: "final-reader".into(),
         bootstrap: bootstrap(scenario),
@@ -418,8 +419,9 @@ pub fn reader(scenario: &Scenario, topics: &[String]) -> ProcSpec {
         config: SortedMap::from([("isolation.level".to_owned(), "read_committed".to_owned())]),
     };
     let factory: ClientFactory = Arc::new(move |boot| {
-        let created = ReaderClient::new(spec.clone(), client::Rng::from_seed(boot.seed));
-        Ok(Process::Reader(Box::new(created?)))
+        let mut reader = ReaderClient::new(spec.clone(), client::Rng::from_seed(boot.seed))?;
+        reader.report_in_full(in_full.clone());
+        Ok(Process::Reader(Box::new(reader)))
     });
     ProcSpec::client("final-reader", LAB, factory)
 }

@@ -23,6 +23,8 @@ impl ScenarioRunner {
         drained?;
         self.observer.check_history(env.now());
         self.check_intercepts_fired()?;
+        let unchecked = self.observer.check_programs(&self.scenario, env.now());
+        self.stalled_clients.extend(unchecked);
         self.check_final_expectations(env)?;
         self.stalled_clients.extend(self.clients_without_progress());
         Ok(())
@@ -48,15 +50,16 @@ impl ScenarioRunner {
         copy
     }
 
-    /// Returns the existing topics that the scenario's clients write to, sorted.
+    /// Returns the existing topics that the scenario's clients write to or that a program's guarantee names, sorted.
     fn written_topics(&self) -> Vec<String> {
         let written = self.scenario.clients.iter().filter_map(|client| match &client.kind {
             ClientKind::Producer { topic, .. } | ClientKind::Transactional { to: topic, .. } => Some(topic),
             _ => None,
         });
+        let of_programs = self.program_topics();
         let exists =
             |topic: &&String| self.observer.cluster.partitions.keys().any(|(known, _)| known == *topic);
-        let mut topics: Vec<String> = written.filter(exists).cloned().collect();
+        let mut topics: Vec<String> = written.chain(&of_programs).filter(exists).cloned().collect();
         topics.sort();
         topics.dedup();
         topics
@@ -65,10 +68,20 @@ impl ScenarioRunner {
     /// Stops all clients and reads all written topics.
     async fn drain<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let is_consumer = |kind: &ClientKind| matches!(kind, ClientKind::Consumer { .. });
-        // The cluster cannot become idle while other clients write or change it.
-        self.stop_clients(env, |kind| !is_consumer(kind)).await?;
-        if self.scenario.finally.restore || chaos::contains_chaos(&self.scenario.steps) {
+        // A program can be expected to catch up only with a healthy cluster.
+        let has_delivery = self.scenario.programs().any(|(_, program)| program.delivery.is_some());
+        if has_delivery {
             self.restore_cluster(env).await?;
+        }
+        // The cluster cannot become idle while other clients write or change it.
+        self.stop_clients(env, |kind| !is_consumer(kind) && !matches!(kind, ClientKind::Program(_))).await?;
+        let restores =
+            has_delivery || self.scenario.finally.restore || chaos::contains_chaos(&self.scenario.steps);
+        if restores {
+            self.restore_cluster(env).await?;
+        }
+        self.finish_programs(env).await?;
+        if restores {
             self.await_recovery(env).await?;
         } else {
             self.await_consumers(env)?;
@@ -163,7 +176,7 @@ impl ScenarioRunner {
         if topics.is_empty() {
             return Ok(());
         }
-        let reader = env.add_process(build::reader(&self.scenario, &topics));
+        let reader = env.add_process(build::reader(&self.scenario, &topics, &self.program_topics()));
         self.observer.register_reader(reader);
         control(env, reader, ProcessAction::Start).await?;
         let within = self.scenario.finally.within;
@@ -225,11 +238,15 @@ impl ScenarioRunner {
     }
 }
 
-async fn control<E: Environment>(env: &mut E, proc: ProcId, action: ProcessAction) -> Result<(), RunFailure> {
+pub(super) async fn control<E: Environment>(
+    env: &mut E,
+    proc: ProcId,
+    action: ProcessAction,
+) -> Result<(), RunFailure> {
     env.control(proc, action).await.map_err(RunFailure::liveness)
 }
 
-async fn resume_if_paused<E: Environment>(env: &mut E, proc: ProcId) -> Result<(), RunFailure> {
+pub(super) async fn resume_if_paused<E: Environment>(env: &mut E, proc: ProcId) -> Result<(), RunFailure> {
     if env.probe().process_state(proc) == ProcState::Paused {
         control(env, proc, ProcessAction::Resume).await?;
     }

@@ -17,6 +17,7 @@ mod expectation;
 mod export;
 mod failure;
 mod finish;
+mod finish_programs;
 pub mod group_history;
 pub mod groups;
 pub mod handle;

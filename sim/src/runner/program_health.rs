@@ -95,6 +95,13 @@ pub enum ProgramProblem {
     Unsupported { name: String, notice: Notice },
 }
 
+impl ProgramProblem {
+    /// Returns whether a program that had connected has crashed.
+    pub(super) fn is_crash(&self) -> bool {
+        matches!(self, ProgramProblem::Crashed { .. } | ProgramProblem::CrashLoop { .. })
+    }
+}
+
 impl ProgramHealth {
     pub(super) fn new(scenario: &Scenario) -> ProgramHealth {
         let mut health = ProgramHealth::default();

@@ -8,6 +8,7 @@ use super::chaos::Scheduled;
 use super::environment::ClusterProbe;
 use super::evaluate::View;
 use super::{RunFailure, ScenarioRunner, liveness};
+use crate::checkers::Detail;
 use crate::checkers::suite::Finding;
 use crate::scenario::{ClientKind, ExpectedViolation, ExpectedViolations, Scenario};
 
@@ -47,6 +48,12 @@ impl ScenarioRunner {
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
             clients: self.client_reports(),
+            programs: self
+                .observer
+                .verdicts
+                .as_ref()
+                .map(|verdicts| verdicts.reports.clone())
+                .unwrap_or_default(),
             groups: group_reports(scenario, &view),
             options: effective_options(scenario),
             timeline: self.observer.timeline.entries.clone(),
@@ -95,7 +102,10 @@ impl ScenarioRunner {
         match &self.scenario.finally.violations {
             None => {
                 let violation = findings.iter().find(|finding| finding.exemption_kind.is_none());
-                describe(violation, "violates a guarantee of this configuration")
+                match violation.map(|finding| &finding.violation.detail) {
+                    Some(Detail::Program { summary, .. }) => Some(summary.clone()),
+                    _ => describe(violation, "violates a guarantee of this configuration"),
+                }
             }
             Some(ExpectedViolations::Exactly(allowed)) => {
                 let extra = findings.iter().find(|finding| !is_listed(allowed, finding));

@@ -15,6 +15,7 @@ use super::handle::Handle;
 use super::observer::Observer;
 use super::script::{NoScript, Script};
 use super::{RunFailure, RunOptions};
+use crate::checkers::Checker;
 use crate::scenario::{Scenario, Step, Target, Verb};
 use crate::world::SimTime;
 use crate::world::rng::{SimRng, derive};
@@ -185,6 +186,10 @@ impl ScenarioRunner {
         let finished = self.finish(env).await;
         // A program that has not worked explains the findings and the failures of the last phase.
         let problem = self.observer.programs.final_problem(env.simulator().is_some());
+        // The finding of a program that has not caught up says at which input it crashes.
+        let has_stalled =
+            self.observer.checkers.findings.iter().any(|f| f.violation.checker == Checker::NoProgress);
+        let problem = problem.filter(|problem| !(has_stalled && problem.is_crash()));
         match problem.filter(|_| !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_)))) {
             Some(problem) => Err(RunFailure::expectation(problem)),
             None => self.tolerate(finished),

@@ -102,6 +102,17 @@ impl Settings {
         settings
     }
 
+    /// Returns whether a topic's own settings, or the defaults of any broker, ask for compaction.
+    pub fn may_compact(&self, topic: &str) -> bool {
+        let own = self.dynamic.get(&format!("topic {topic}")).and_then(|values| values.get("cleanup.policy"));
+        let defaults = self
+            .nodes
+            .values()
+            .chain(self.dynamic.values())
+            .filter_map(|values| values.get("log.cleanup.policy"));
+        own.into_iter().chain(defaults.filter(|_| own.is_none())).any(|policy| policy.contains("compact"))
+    }
+
     /// Applies a dynamic setting. `written` lists the topics that have records.
     pub fn changed<'a>(
         &mut self,

@@ -25,7 +25,7 @@ pub struct ClientInfo {
     pub reads_committed: bool,
 }
 
-const NOT_READ: FinalRead = FinalRead { start: 0, end: 0, complete: false };
+pub(super) const NOT_READ: FinalRead = FinalRead { start: 0, end: 0, complete: false };
 
 /// Returns the offsets and messages of the records that the scenario's producers wrote.
 fn messages(records: &[PolledRecord]) -> impl Iterator<Item = (i64, Message)> + Clone {
@@ -226,6 +226,9 @@ impl Checkers {
             for record in records {
                 self.transactions.read(at, record.offset, Reader::Final, None);
             }
+        }
+        if self.has_only_results(topic) {
+            return self.history.read_all(at, messages(records));
         }
         self.history.record_final_reads(at, messages(records));
     }

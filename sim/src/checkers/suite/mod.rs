@@ -9,9 +9,10 @@ mod describe;
 mod exemptions;
 mod faults;
 mod nodes;
+mod programs;
 mod retries;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
@@ -26,7 +27,7 @@ use super::evidence::settings::Settings;
 use super::evidence::topology::Topology;
 use super::evidence::voters::Voters;
 use super::groups::Groups;
-use super::history::{FinalRead, History, PartitionIndex};
+use super::history::{FinalRead, History, Message, PartitionIndex};
 use super::incarnations::Incarnations;
 use super::positions::Positions;
 use super::quorum::Quorum;
@@ -37,6 +38,7 @@ use crate::scenario::{ClientKind, Scenario};
 use crate::world::SimTime;
 pub use clients::ClientInfo;
 pub use nodes::Nodes;
+pub use programs::FinalEvidence;
 
 /// All violations of one checker with the same subject and cause.
 #[derive(Clone, Debug, PartialEq)]
@@ -100,6 +102,8 @@ pub struct Checkers {
     producer_ids: SortedMap<i64, u32>,
     /// The transactional ids of each group's members.
     transactional_ids: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
+    /// The messages that programs' records name, for each topic that programs have written to.
+    program_writes: BTreeMap<Arc<str>, BTreeSet<Message>>,
     /// Present only with real nodes, whose logs the checkers cannot see.
     real_nodes: Option<RealNodeEvidence>,
     /// The brokers that have started and are still opening their logs.
@@ -141,6 +145,7 @@ impl Checkers {
             readded: ReaddedReplicas::default(),
             producer_ids: SortedMap::new(),
             transactional_ids: SortedMap::new(),
+            program_writes: BTreeMap::new(),
             real_nodes: None,
             loading: SortedSet::new(),
             covered: false,

@@ -8,6 +8,7 @@ mod clients;
 mod cluster;
 mod dispatch;
 mod polled;
+mod programs;
 mod recorders;
 pub mod recording;
 mod roles;
@@ -38,6 +39,7 @@ use crate::scenario::Scenario;
 use crate::world::{ProcId, SimEvent, SimTime, World};
 pub use clients::Clients;
 pub use cluster::ClusterState;
+use programs::ProgramVerdicts;
 use recorders::{Consoles, NodeEvents};
 use recording::Recording;
 pub use timeline::Timeline;
@@ -112,6 +114,7 @@ pub struct Observer {
     pub restarts: Restarts,
     pub intercepts: Intercepts,
     pub programs: ProgramHealth,
+    pub(super) verdicts: Option<Box<ProgramVerdicts>>,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
@@ -144,6 +147,7 @@ impl Observer {
             restarts: Restarts::new(scenario),
             intercepts: Intercepts::default(),
             programs: ProgramHealth::new(scenario),
+            verdicts: ProgramVerdicts::new(scenario),
             node_events: NodeEvents::new(),
             damage: DamageEvents::default(),
             group_history: None,

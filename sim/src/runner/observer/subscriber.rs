@@ -121,6 +121,11 @@ macro_rules! for_each_subscriber {
             $observer.consoles,
             $observer.restarts,
             $observer.programs,
+            $crate::runner::observer::programs::ProgramWatcher {
+                verdicts: &mut $observer.verdicts,
+                clients: &mut $observer.clients,
+                checkers: &mut $observer.checkers,
+            },
             $observer.node_events,
             $observer.timeline
         )

@@ -1,6 +1,6 @@
 //! Exemptions for a message that is in a topic more than once.
 //!
-//! A second copy comes from the message's producer, from a command, or from a transactional client that copies it again.
+//! A second copy comes from the message's producer, from a command or program, or from a transactional client that copies it again.
 //! A duplicate in a source topic is also copied, so all topics upstream count.
 
 use broker_core::coordinator::TRANSACTION_TOPIC;
@@ -30,6 +30,7 @@ impl PartitionView<'_> {
                     .iter()
                     .find_map(|topic| checkers.sent_by_command(topic, message, *topic != self.topic))
             })
+            .or_else(|| upstream.iter().find_map(|topic| checkers.sent_by_program(topic, message)))
             .or_else(|| route().find_map(|topic| checkers.copied_again(topic, message)))
             .or_else(|| self.corrupt_on_leader(offset))
     }

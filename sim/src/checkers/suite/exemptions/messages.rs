@@ -9,6 +9,7 @@ use crate::checkers::evidence::drops::Dropped;
 use crate::checkers::evidence::resends::Reset;
 use crate::checkers::evidence::settings::Producer;
 use crate::checkers::history::Message;
+use crate::world::SimTime;
 
 impl<'a> PartitionView<'a> {
     /// Returns the settings of a message's producer, unless a transaction copied the message into this topic.
@@ -97,6 +98,18 @@ impl<'a> PartitionView<'a> {
         let out_of_range =
             || ExemptionKind::OutOfRange.because(format!("{moved}, after OFFSET_OUT_OF_RANGE."));
         dropped.or_else(|| (reason == ResetReason::OutOfRange).then(out_of_range))
+    }
+
+    /// Returns why the committed record that was at `offset` at the time `since` may no longer be there.
+    pub(in crate::checkers::suite) fn committed_record_gone(
+        self,
+        offset: i64,
+        since: SimTime,
+    ) -> Option<Exemption> {
+        let mut drops = self.drops().filter(|dropped| dropped.until.at >= since);
+        drops
+            .find_map(|dropped| self.drop_exemption(dropped, offset))
+            .or_else(|| self.missing_without_drop(offset, None))
     }
 
     /// Returns why a record that a client saw at `offset` may no longer be there.

@@ -20,6 +20,7 @@ use crate::checkers::history::{Message, PartitionIndex};
 use crate::checkers::replicas::losses::Evidence;
 use crate::checkers::replicas::state::Partition;
 use crate::checkers::{Cause, Checker, Detail, ExemptionKind, Subject, Violation};
+use crate::world::SimTime;
 
 /// A partition, with access to all evidence that the checkers have collected.
 #[derive(Clone, Copy)]
@@ -38,7 +39,7 @@ impl Checkers {
         match &violation.subject {
             Subject::Partition(topic, partition) => self.view(topic, *partition).exemption(violation),
             Subject::Quorum => self.quorum_exemption(violation),
-            Subject::Node(_) => None,
+            Subject::Node(_) | Subject::Program(_) => None,
         }
     }
 
@@ -76,6 +77,11 @@ impl Checkers {
         let partition = (count > 0).then(|| partition_for(key, count))?;
         let loss = self.view(topic, partition).committed_loss(matters)?;
         Some(loss.and(&format!("This was in {topic}-{partition}, which stores the state of {key}.")))
+    }
+
+    /// Returns why the offsets that a group had committed by the time `since` may be lost.
+    pub(super) fn offsets_lost_since(&self, group: &str, since: SimTime) -> Option<Exemption> {
+        self.offsets_loss(group, |dropped| dropped.until.at >= since)
     }
 
     /// Returns whether a new leader of a partition has dropped committed records in an allowed way.

@@ -1,0 +1,148 @@
+//! All evidence about one program at the end of a run, and the phrases that explanations are made of.
+
+use wire::sans_io::Nanos;
+
+use super::ClusterEvidence;
+use super::journal::{Act, Attempt, End, Journal, RunId, SentRecord, Stamp};
+use super::log::{FinalLog, Placement, SendId, sends};
+use super::mistake::Mistake;
+use super::names::MessageNames;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::{Checker, Detail, Subject, Violation};
+
+/// The end of a process explains a missing result only if it comes this soon after the last step of the work on it.
+const SOON: Nanos = Nanos::from_millis(10_000);
+/// The exit code of a process that SIGTERM has ended.
+const TERMINATED: i32 = 128 + 15;
+
+#[derive(Clone, Copy)]
+pub struct Case<'a> {
+    pub journals: &'a [Journal],
+    /// The index of `journal` in `journals`.
+    pub index: usize,
+    pub journal: &'a Journal,
+    pub names: &'a MessageNames,
+    pub log: &'a FinalLog,
+    pub placement: &'a Placement,
+    pub cluster: &'a dyn ClusterEvidence,
+}
+
+/// The cause of a finding about one message.
+#[derive(Clone, Debug)]
+pub struct Explanation {
+    pub mistake: Mistake,
+    /// Sentences that state only what the journal shows.
+    pub facts: String,
+    pub exemption: Option<Exemption>,
+}
+
+impl Mistake {
+    pub(super) fn because(self, facts: String) -> Explanation {
+        Explanation { mistake: self, facts, exemption: None }
+    }
+}
+
+impl Explanation {
+    pub fn allowed_by(self, exemption: Option<Exemption>) -> Explanation {
+        Explanation { exemption, ..self }
+    }
+
+    /// Returns the finding whose first sentence is `headline`.
+    pub fn finding(self, checker: Checker, subject: Subject, headline: &str) -> ProgramFinding {
+        let summary = format!("{headline} {}", self.facts).trim_end().to_owned();
+        let text =
+            self.mistake.advice().map_or_else(|| summary.clone(), |advice| format!("{summary} {advice}"));
+        let violation =
+            checker.observed(text).with(Detail::Program { mistake: self.mistake, summary }).on(subject);
+        ProgramFinding { violation, exemption: self.exemption, count: 1 }
+    }
+}
+
+/// The occurrences of one violation with one cause. The texts are those of the first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProgramFinding {
+    pub violation: Violation,
+    pub exemption: Option<Exemption>,
+    pub count: u64,
+}
+
+impl ProgramFinding {
+    pub fn mistake(&self) -> Mistake {
+        match self.violation.detail {
+            Detail::Program { mistake, .. } => mistake,
+            _ => Mistake::Unknown,
+        }
+    }
+
+    /// Adds this finding to a list, or to the count of its like.
+    pub(super) fn add_to(self, findings: &mut Vec<ProgramFinding>) {
+        let kind =
+            |f: &ProgramFinding| (f.violation.checker, f.mistake(), f.exemption.as_ref().map(|e| e.kind));
+        let is_like = |other: &&mut ProgramFinding| {
+            kind(other) == kind(&self) && other.violation.subject == self.violation.subject
+        };
+        match findings.iter_mut().find(is_like) {
+            Some(known) => known.count += self.count,
+            None => findings.push(self),
+        }
+    }
+}
+
+impl<'a> Case<'a> {
+    pub fn subject(&self) -> Subject {
+        Subject::Program(self.journal.name.clone())
+    }
+
+    pub fn sends(&self) -> impl Iterator<Item = (SendId, &'a Attempt, &'a SentRecord)> + Clone + use<'a> {
+        sends(self.index, self.journal)
+    }
+
+    pub fn attempt(&self, id: SendId) -> &'a Attempt {
+        &self.journals[id.journal].output.attempts[id.attempt]
+    }
+
+    pub fn record(&self, id: SendId) -> &'a SentRecord {
+        &self.attempt(id).records[id.record]
+    }
+
+    /// Returns a time as reports write it.
+    pub fn time(&self, at: Stamp) -> String {
+        self.cluster.format_time(at.time)
+    }
+
+    /// Returns the name of a run's instance.
+    pub fn who(&self, run: RunId) -> &'a str {
+        &self.journal.runs[run].process
+    }
+
+    /// Returns the end of a run if it came soon after `act`.
+    pub fn end_soon_after(&self, act: Act) -> Option<End> {
+        self.journal.runs[act.run].end.filter(|end| end.at.time <= act.at.time + SOON)
+    }
+
+    /// Returns a predicate such as "was killed at 6.116 s".
+    pub fn ended(&self, end: End) -> String {
+        let at = self.time(end.at);
+        match end.exit_code {
+            None => format!("was killed at {at}"),
+            Some(0) => format!("exited at {at}"),
+            Some(TERMINATED) => format!("was ended by SIGTERM at {at}"),
+            Some(code) => format!("exited with code {code} at {at}"),
+        }
+    }
+
+    /// Returns a sentence with the last line on a run's standard error, after a space, or an empty string.
+    pub fn last_error_line(&self, run: RunId) -> String {
+        let line = self.journal.runs[run].last_error_line.as_ref();
+        line.map_or_else(String::new, |line| format!(" The last line on its standard error was \"{line}\"."))
+    }
+}
+
+/// Returns "once", "twice" or "3 times".
+pub fn times(count: u64) -> String {
+    match count {
+        1 => "once".to_owned(),
+        2 => "twice".to_owned(),
+        _ => format!("{count} times"),
+    }
+}

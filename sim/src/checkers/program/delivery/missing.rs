@@ -1,0 +1,256 @@
+//! Explains why a message has no result.
+
+use super::{Input, Trace};
+use crate::checkers::program::case::{Case, Explanation};
+use crate::checkers::program::journal::{Act, Answer, Attempt, Commit, End, Jump, JumpReason, Stamp};
+use crate::checkers::program::mistake::Mistake;
+
+impl<'a> Case<'a> {
+    /// Explains an input that the program has left behind without a result.
+    pub(super) fn explain_missing(&self, input: &Input<'_>, trace: &Trace) -> Explanation {
+        if let Some(gone) = self.gone(&trace.sends) {
+            return self.explain_gone(gone, "it");
+        }
+        let commit = self.commit_beyond(input);
+        let jump =
+            self.jump_over(input).filter(|jump| commit.is_none_or(|commit| jump.act.at < commit.act.at));
+        if let Some(jump) = jump {
+            return self.explain_jump(input, jump);
+        }
+        let Some(commit) = commit else {
+            return Mistake::Unknown.because(self.facts_without_commit(input, trace));
+        };
+        let Some(fetch) =
+            self.fetches(input).iter().rfind(|fetch| fetch.run == commit.act.run && fetch.at < commit.act.at)
+        else {
+            return self.explain_unfetched(input, commit);
+        };
+        let attempts = trace.sends.iter().map(|id| self.attempt(*id));
+        let attempt = attempts.rev().find(|attempt| attempt.act.run == commit.act.run);
+        if let Some(explanation) = self.explain_transaction(input, *fetch, attempt, commit) {
+            return explanation;
+        }
+        match attempt {
+            Some(attempt) => {
+                self.explain_failed_send(attempt, Some((commit.act.at, self.committed(input, commit))))
+            }
+            None => self.explain_unsent(input, *fetch, commit),
+        }
+    }
+
+    /// Returns the commit that took the group's offset beyond an input for good.
+    fn commit_beyond(&self, input: &Input<'_>) -> Option<&'a Commit> {
+        let commits = self.journal.effective_commits(input.partition.partition);
+        commits.rev().take_while(|commit| commit.offset > input.offset).last()
+    }
+
+    /// Returns a jump to the end of the log that skipped an input, unless the input was fetched afterwards.
+    pub(super) fn jump_over(&self, input: &Input<'_>) -> Option<Jump> {
+        let last_fetch = self.fetches(input).last().map(|fetch| fetch.at);
+        let jumps = &self.journal.input.partition(input.partition.partition).jumps;
+        jumps.iter().find(|jump| jump.to > input.offset && last_fetch < Some(jump.act.at)).copied()
+    }
+
+    /// Returns a predicate such as "committed offset 213 of orders-0 at 6.114 s".
+    pub(super) fn committed(&self, input: &Input<'_>, commit: &Commit) -> String {
+        format!("committed offset {} of {} at {}", commit.offset, input.partition, self.time(commit.act.at))
+    }
+
+    fn explain_jump(&self, input: &Input<'_>, Jump { act, to, reason }: Jump) -> Explanation {
+        let reason = match reason {
+            JumpReason::NoCommittedOffset => "found no committed offset, ",
+            JumpReason::OutOfRange => "received OFFSET_OUT_OF_RANGE, ",
+            JumpReason::Unknown => "",
+        };
+        Mistake::StartedAtLatest.because(format!(
+            "It is at offset {} of {}. {} {reason}asked for the end of the partition, and began to fetch at offset {to} at {}.",
+            input.offset,
+            input.partition,
+            self.who(act.run),
+            self.time(act.at)
+        ))
+    }
+
+    fn facts_without_commit(&self, input: &Input<'_>, trace: &Trace) -> String {
+        let place = format!("It is at offset {} of {}", input.offset, input.partition);
+        match (trace.sends.last(), self.fetches(input).last()) {
+            (Some(send), _) => self.explain_failed_send(self.attempt(*send), None).facts,
+            (None, Some(fetch)) => {
+                format!("{place}, and {} fetched it at {}.", self.who(fetch.run), self.time(fetch.at))
+            }
+            (None, None) => format!("{place}, and {} never fetched it.", self.journal.name),
+        }
+    }
+
+    /// Explains a commit beyond an input that its run had not fetched.
+    fn explain_unfetched(&self, input: &Input<'_>, commit: &Commit) -> Explanation {
+        let (who, committed, offset) =
+            (self.who(commit.act.run), self.committed(input, commit), input.offset);
+        if let Some(reach) = commit.beyond_fetched.filter(|reach| *reach <= offset) {
+            return Mistake::CommitBeyondFetched.because(format!(
+                "It is at offset {offset}, and {who} {committed}, when it had fetched only the offsets below {reach}."
+            ));
+        }
+        // A new leader that lacks committed records gives their offsets to other records.
+        let loss = self.cluster.loss(&input.partition, offset, Stamp::default().time);
+        let facts = format!("It is at offset {offset}, and {who} {committed} without having fetched it.");
+        match loss.filter(|_| self.fetches(input).is_empty()) {
+            Some(loss) => Mistake::Cluster
+                .because(format!("{facts} The cluster had lost an earlier record at that offset."))
+                .allowed_by(Some(loss)),
+            None => Mistake::Unknown.because(facts),
+        }
+    }
+
+    fn explain_transaction(
+        &self,
+        input: &Input<'_>,
+        fetch: Act,
+        attempt: Option<&Attempt>,
+        commit: &Commit,
+    ) -> Option<Explanation> {
+        let transactions = &self.journal.output.transactions;
+        let (who, committed) = (self.who(commit.act.run), self.committed(input, commit));
+        let own = attempt.and_then(|attempt| attempt.transaction).map(|index| &transactions[index]);
+        // A client drops the records of an aborted transaction that it has not sent yet.
+        let candidates =
+            transactions.iter().filter(|other| attempt.is_none() && other.began.run == fetch.run);
+        let mut aborts =
+            own.into_iter().chain(candidates).filter_map(|transaction| transaction.abort_requested);
+        if let Some(abort) = aborts.rfind(|abort| fetch.at < *abort && *abort < commit.act.at) {
+            let which = if own.is_some() { "the transaction that had it" } else { "a transaction" };
+            let (fetched, aborted) = (self.time(fetch.at), self.time(abort));
+            return Some(Mistake::AbortWithoutRewind.because(format!(
+                "{who} fetched offset {} at {fetched} and aborted {which} at {aborted}. It did not fetch that offset again, and {committed}.",
+                input.offset
+            )));
+        }
+        let is_acked = attempt?.answer.is_acked();
+        own.filter(|own| is_acked && !own.is_committed()).map(|own| {
+            let facts = format!(
+                "{who} sent it in the transaction that began at {}, which was not committed.",
+                self.time(own.began.at)
+            );
+            match commit.transaction {
+                None => Mistake::OffsetsOutsideTransaction
+                    .because(format!("{facts} It {committed}, outside any transaction.")),
+                Some(_) => {
+                    Mistake::Unknown.because(format!("{facts} It {committed} in another transaction."))
+                }
+            }
+        })
+    }
+
+    /// Explains a record whose last attempt was not acknowledged. `done` is the time and the predicate of the act with
+    /// which the program declared the work on it complete.
+    pub(super) fn explain_failed_send(
+        &self,
+        attempt: &Attempt,
+        done: Option<(Stamp, String)>,
+    ) -> Explanation {
+        let (run, broker) = (attempt.act.run, attempt.broker);
+        let (who, sent) = (self.who(run), self.time(attempt.act.at));
+        let (last, outcome) = match attempt.answer {
+            Answer::Error { at, error } => {
+                (at, format!("received {} from broker-{broker} at {}", error.name(), self.time(at)))
+            }
+            Answer::Acked { at, .. } if attempt.transaction.is_some() => {
+                (at, "did not commit its transaction".to_owned())
+            }
+            Answer::Acked { at, .. } => (at, "received an acknowledgement".to_owned()),
+            Answer::None => (attempt.act.at, "received no response".to_owned()),
+        };
+        let mut facts = format!("{who} sent it at {sent}, {outcome}, and did not send it again.");
+        let (done_at, done) = done.unzip();
+        let is_final = match attempt.answer {
+            Answer::Error { error, .. } => !error.retriable() || done_at > Some(last),
+            _ => false,
+        };
+        let end = self.end_soon_after(Act { run, at: last }).filter(|_| !is_final);
+        let predicates: Vec<String> = done.into_iter().chain(end.map(|end| self.ended(end))).collect();
+        if !predicates.is_empty() {
+            facts = format!("{facts} It {}.", predicates.join(", and "));
+        }
+        let mistake = match (end, done_at) {
+            _ if attempt.answer.is_acked() => Mistake::Unknown,
+            (Some(end), Some(done_at)) => self.early_end(Act { run, at: done_at }, end),
+            _ => Mistake::FailureIgnored,
+        };
+        mistake.because(facts)
+    }
+
+    /// Names the mistake of a run that ended before the work was complete that `done` had declared complete.
+    pub(super) fn early_end(&self, done: Act, end: End) -> Mistake {
+        let asked_to_stop = self.journal.runs[done.run].asked_to_stop;
+        let has_inputs = self.journal.input.topic.is_some();
+        let is_shutdown =
+            end.exit_code == Some(0) || asked_to_stop.is_some_and(|asked| asked < done.at || !has_inputs);
+        match (is_shutdown && end.exit_code.is_some() && self.journal.result_topic().is_some(), has_inputs) {
+            (true, _) => Mistake::ExitWithoutFlush,
+            (false, true) => Mistake::CommitBeforeResult,
+            (false, false) => Mistake::StatedBeforeAck,
+        }
+    }
+
+    /// Explains an input that the run of the commit had fetched, and for which it sent nothing.
+    fn explain_unsent(&self, input: &Input<'_>, fetch: Act, commit: &Commit) -> Explanation {
+        let (who, committed) = (self.who(commit.act.run), self.committed(input, commit));
+        let produced = if self.journal.result_topic().is_some() { "produced" } else { "printed" };
+        let end = self.journal.runs[commit.act.run].end;
+        // An instance that was paused, or has a backlog, may end long after its commit without having worked since.
+        let is_cut_short = |end: &End| {
+            self.end_soon_after(commit.act).is_some()
+                || self.journal.stopped_at > Some(end.at) && self.is_idle_after(commit.act)
+        };
+        let Some(end) = end.filter(is_cut_short).filter(|_| !self.has_passed(input, commit.act.run)) else {
+            let fetched = self.time(fetch.at);
+            return Mistake::Unknown.because(format!(
+                "{who} fetched it at {fetched}, at offset {}, and {committed} without having {produced} a result.",
+                input.offset
+            ));
+        };
+        let facts = format!("{who} {committed}, and {} before it had {produced} a result.", self.ended(end));
+        let mut commits = self.journal.all_effective_commits().filter(|_| commit.offset == input.offset + 1);
+        match commits.find(|(_, other)| other.beyond_fetched == Some(other.offset - 1)) {
+            Some((index, other)) => Mistake::CommitBeyondFetched.because(format!(
+                "{facts} At {}, it committed offset {} of {}-{index}, one beyond the next offset to fetch.",
+                self.time(other.act.at),
+                other.offset,
+                input.partition.topic
+            )),
+            None => self.early_end(commit.act, end).because(facts),
+        }
+    }
+
+    /// Returns whether a run sent no batch after this act.
+    fn is_idle_after(&self, act: Act) -> bool {
+        !self
+            .journal
+            .output
+            .attempts
+            .iter()
+            .any(|attempt| attempt.act.run == act.run && attempt.act.at > act.at)
+    }
+
+    /// Returns whether a run made a result for an input of the same partition that it fetched over a second after this
+    /// one. Its end is then not the likely reason why this one has none.
+    fn has_passed(&self, input: &Input<'_>, run: usize) -> bool {
+        let fetch_by_run = |acts: &[Act]| acts.iter().rfind(|act| act.run == run).map(|act| act.at.time);
+        let Some(fetched) = fetch_by_run(self.fetches(input)) else { return false };
+        let is_much_later = |message| {
+            let mut copies =
+                self.journal.input.copies(message).filter(|(at, ..)| *at == input.partition.partition);
+            copies
+                .any(|(.., copy)| fetch_by_run(&copy.acts).is_some_and(|at| at.0 > fetched.0 + 1_000_000_000))
+        };
+        let output = &self.journal.output;
+        let sent = output.attempts.iter().rev().filter(|attempt| attempt.act.run == run).take(RECENT_BATCHES);
+        let sent = sent.flat_map(|attempt| &attempt.records).flat_map(|record| record.names.iter().copied());
+        let printed =
+            output.printed.iter().rev().filter(|(_, (_, acts))| acts.iter().any(|act| act.run == run));
+        sent.chain(printed.take(RECENT_BATCHES).map(|(message, _)| *message)).any(is_much_later)
+    }
+}
+
+/// The number of a run's last batches or lines that show how far it got.
+const RECENT_BATCHES: usize = 32;

@@ -1,0 +1,289 @@
+//! Checks a program's guarantee: ties each result to the inputs that it names, and counts.
+
+mod missing;
+mod order;
+mod producer;
+mod repeated;
+mod setup;
+mod stall;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wire::TopicPartition;
+
+use super::case::{Case, ProgramFinding};
+use super::catch_up::{Ending, writes_results_of};
+use super::journal::{Act, Fetched};
+use super::log::{Fate, SendId};
+use super::mistake::Mistake;
+use crate::checkers::history::Message;
+use crate::checkers::{Checker, ExemptionKind};
+use crate::scenario::program::Delivery;
+
+/// The outcome of the check of one guarantee.
+#[derive(Clone, Debug, Default)]
+pub struct Judgement {
+    pub findings: Vec<ProgramFinding>,
+    /// The reason why the guarantee could not be checked. Such a run does not pass.
+    pub problem: Option<String>,
+    pub inputs: u64,
+    /// The number of inputs that have a result.
+    pub processed: u64,
+    /// The number of results beyond the first for each input.
+    pub duplicates: u64,
+    /// The number of inputs that were left because the scenario had stopped or killed all instances.
+    pub abandoned: u64,
+}
+
+/// A message at its first place in the input topic.
+#[derive(Clone, Debug)]
+struct Input<'a> {
+    message: Message,
+    partition: TopicPartition,
+    offset: i64,
+    key: Option<&'a (u64, String)>,
+    /// The number of times that the message is in the topic. Each copy may have a result.
+    copies: usize,
+}
+
+/// A record in the result topic, or a printed line.
+#[derive(Clone, Debug)]
+struct Outcome {
+    /// `None` if another program wrote it.
+    act: Option<Act>,
+    send: Option<SendId>,
+    /// `None` for a printed line.
+    place: Option<(TopicPartition, i64)>,
+}
+
+/// Everything about the results for one message.
+#[derive(Clone, Debug, Default)]
+struct Trace {
+    /// In the order in which they were sent. Of printed lines there are only the first ones.
+    results: Vec<Outcome>,
+    count: u64,
+    /// The program's own attempts to write a result, in order.
+    sends: Vec<SendId>,
+    /// Whether an attempt may have written a result that the final read cannot show.
+    is_uncertain: bool,
+}
+
+impl Trace {
+    fn lacks_result(&self) -> bool {
+        self.count == 0 && !self.is_uncertain
+    }
+}
+
+static NO_TRACE: Trace = Trace { results: Vec::new(), count: 0, sends: Vec::new(), is_uncertain: false };
+
+/// The traces of all messages that results or attempts name.
+struct Traces<K>(BTreeMap<K, Trace>);
+
+impl<K: Ord> Traces<K> {
+    fn of(&self, name: &K) -> &Trace {
+        self.0.get(name).unwrap_or(&NO_TRACE)
+    }
+}
+
+impl<'a> Case<'a> {
+    /// Checks the guarantee. `ends` are the end offsets of the input partitions when the program was stopped.
+    pub fn judge(&self, delivery: &Delivery, ending: Ending, ends: &BTreeMap<i32, i64>) -> Judgement {
+        if let Some(problem) = self.unreadable(delivery) {
+            return Judgement { problem: Some(problem), ..Judgement::default() };
+        }
+        let Some(from) = &delivery.from else {
+            let topic = self.journal.result_topic().expect("printed results have an input topic");
+            return self.judge_producer(delivery, topic);
+        };
+        let (inputs, traces) = (self.inputs(from, ends), self.result_traces());
+        let mut judgement = Judgement { inputs: inputs.len() as u64, ..Judgement::default() };
+        for input in &inputs {
+            let trace = traces.of(&input.message);
+            judgement.processed += u64::from(trace.count > 0);
+            judgement.duplicates += trace.count.saturating_sub(input.copies as u64);
+        }
+        let pending = self.check_missing(&inputs, &traces, ending, &mut judgement.findings);
+        let aborted = self.check_aborted(from, &inputs, &traces, &mut judgement.findings);
+        if self.journal.forbids_duplicates() {
+            let rest = inputs.iter().filter(|input| !aborted.contains(&input.message));
+            self.check_repeated(rest, &traces, &mut judgement.findings);
+        }
+        if delivery.ordered {
+            self.check_order(&inputs, &traces, &mut judgement.findings);
+        }
+        self.check_backlog(&pending, &traces, ending, &mut judgement);
+        if let Some(problem) = self.wrong_setup(delivery, &inputs, &traces, &judgement) {
+            (judgement.problem, judgement.findings) = (Some(problem), Vec::new());
+        }
+        judgement
+    }
+
+    /// Returns the inputs in the order of their partitions and offsets.
+    fn inputs(&self, from: &str, ends: &BTreeMap<i32, i64>) -> Vec<Input<'a>> {
+        let mut all = Vec::new();
+        for (partition, offset, record) in self.log.records(from) {
+            let input = |message| Input {
+                message,
+                partition: partition.clone(),
+                offset,
+                key: record.key.as_ref(),
+                copies: 1,
+            };
+            all.extend(record.identity.iter().copied().map(input));
+        }
+        // Retention or compaction may have removed an input after the program had fetched it.
+        let compacted = self.cluster.may_compact(from);
+        for (&(message, index, offset), fetched) in &self.journal.input.fetched {
+            let partition = TopicPartition::new(from, index);
+            let is_removed = self.cluster.final_read(&partition).is_some_and(|read| offset < read.start)
+                || compacted && self.log.get(&partition, offset).is_none();
+            // A copy that the cluster has lost may have a result as well.
+            let is_lost = || self.cluster.loss(&partition, offset, fetched.acts[0].at.time).is_some();
+            let is_present =
+                self.log.get(&partition, offset).is_some_and(|record| record.identity.contains(&message));
+            if !is_present && !fetched.dirty && (is_removed || is_lost()) {
+                all.push(Input { message, partition, offset, key: None, copies: 1 });
+            }
+        }
+        all.sort_by_key(|input| (input.partition.partition, input.offset));
+        let (mut inputs, mut positions) = (Vec::<Input<'_>>::new(), BTreeMap::<Message, usize>::new());
+        for input in all {
+            match positions.get(&input.message) {
+                Some(first) => inputs[*first].copies += 1,
+                None if ends.get(&input.partition.partition).is_some_and(|end| input.offset >= *end) => {}
+                None => {
+                    positions.insert(input.message, inputs.len());
+                    inputs.push(input);
+                }
+            }
+        }
+        inputs
+    }
+
+    fn result_traces(&self) -> Traces<Message> {
+        if let Some(topic) = self.journal.result_topic() {
+            return self.traces(topic, &|_, names| names.to_vec());
+        }
+        let trace = |(count, acts): &(u64, Vec<Act>)| {
+            let results = acts.iter().map(|act| Outcome { act: Some(*act), send: None, place: None });
+            Trace { results: results.collect(), count: *count, ..Trace::default() }
+        };
+        Traces(
+            self.journal.output.printed.iter().map(|(message, printed)| (*message, trace(printed))).collect(),
+        )
+    }
+
+    /// Collects the results in a topic. `names_of` takes a record's fingerprint and the messages in it.
+    fn traces<K: Ord>(&self, topic: &str, names_of: &dyn Fn(u64, &[Message]) -> Vec<K>) -> Traces<K> {
+        let mut traces: BTreeMap<K, Trace> = BTreeMap::new();
+        let outcome = |origin: Option<SendId>, partition: &TopicPartition, offset: i64| {
+            let send = origin.filter(|id| id.journal == self.index);
+            Outcome {
+                act: send.map(|id| self.attempt(id).act),
+                send,
+                place: Some((partition.clone(), offset)),
+            }
+        };
+        for (partition, offset, record) in self.log.records(topic) {
+            let origin = self.placement.origin(partition, offset);
+            let is_result = match origin {
+                Some(id) => writes_results_of(self.journals, id.journal, self.index),
+                None => !self.cluster.has_simulated_writer(topic),
+            };
+            for name in names_of(record.fingerprint, &record.names).into_iter().filter(|_| is_result) {
+                traces.entry(name).or_default().results.push(outcome(origin, partition, offset));
+            }
+        }
+        let mut removed = BTreeSet::new();
+        for (id, attempt, record) in self.sends().filter(|(_, attempt, _)| *attempt.partition.topic == *topic)
+        {
+            let fate = self.placement.fate(id);
+            let result = match fate {
+                Fate::Removed(offset) if removed.insert((&attempt.partition, offset)) => {
+                    Some(outcome(Some(id), &attempt.partition, offset))
+                }
+                _ => None,
+            };
+            for name in names_of(record.fingerprint, &record.names) {
+                let trace = traces.entry(name).or_default();
+                trace.sends.push(id);
+                trace.results.extend(result.clone());
+                trace.is_uncertain |= fate == Fate::Unknown;
+            }
+        }
+        for trace in traces.values_mut() {
+            trace.count = trace.results.len() as u64;
+            trace.results.sort_by_key(|result| result.act.map(|act| act.at));
+            trace.sends.sort_by_key(|id| self.attempt(*id).act.at);
+        }
+        Traces(traces)
+    }
+
+    /// Returns the fetches of an input.
+    fn fetches(&self, input: &Input<'_>) -> &'a [Act] {
+        self.fetched(input).map_or(&[], |fetched| &fetched.acts)
+    }
+
+    fn fetched(&self, input: &Input<'_>) -> Option<&'a Fetched> {
+        self.journal.input.fetched.get(&(input.message, input.partition.partition, input.offset))
+    }
+
+    /// Reports the inputs without a result that the program has left behind, and returns those that it has not reached.
+    fn check_missing<'i>(
+        &self,
+        inputs: &'i [Input<'a>],
+        traces: &Traces<Message>,
+        ending: Ending,
+        findings: &mut Vec<ProgramFinding>,
+    ) -> Vec<&'i Input<'a>> {
+        let mut pending = Vec::new();
+        for inputs in inputs.chunk_by(|one, next| one.partition == next.partition) {
+            let index = inputs[0].partition.partition;
+            let (committed, partition) = (self.journal.committed(index), self.journal.input.partition(index));
+            let last_processed =
+                inputs.iter().rfind(|input| traces.of(&input.message).count > 0).map(|input| input.offset);
+            for input in inputs.iter().filter(|input| traces.of(&input.message).lacks_result()) {
+                let is_overtaken = last_processed > Some(input.offset);
+                let is_left_behind = committed > Some(input.offset)
+                    || ending == Ending::CaughtUp
+                    || self.jump_over(input).is_some()
+                    || is_overtaken
+                        && matches!(ending, Ending::TimedOut { .. })
+                        && partition.commits.is_empty();
+                if !self.journal.forbids_loss() {
+                    pending.extend((!is_left_behind && !is_overtaken).then_some(input));
+                } else if is_left_behind {
+                    let headline = match traces.of(&input.message).sends.is_empty() {
+                        true => format!("{} was never processed.", self.names.format(input.message)),
+                        false => format!("The result for {} is lost.", self.names.format(input.message)),
+                    };
+                    let explanation = self.explain_missing(input, traces.of(&input.message));
+                    explanation.finding(Checker::MissingResult, self.subject(), &headline).add_to(findings);
+                } else {
+                    pending.push(input);
+                }
+            }
+        }
+        self.check_deleted(findings);
+        pending
+    }
+
+    /// Reports the offsets that retention or a command deleted before the program fetched them.
+    fn check_deleted(&self, findings: &mut Vec<ProgramFinding>) {
+        let (name, input) = (&self.journal.name, &self.journal.input);
+        let Some(topic) = input.topic.as_ref().filter(|_| self.journal.forbids_loss()) else { return };
+        for (index, (start, end)) in
+            input.partitions.iter().filter_map(|(index, at)| Some((index, at.deleted?)))
+        {
+            let headline = format!(
+                "Offsets {start} to {} of {topic}-{index} were deleted, and {name} had not fetched them.",
+                end - 1
+            );
+            let evidence = format!("A Fetch response showed that {topic}-{index} starts at offset {end}.");
+            let explanation = Mistake::Cluster
+                .because(String::new())
+                .allowed_by(Some(ExemptionKind::InputDeleted.because(evidence)));
+            explanation.finding(Checker::MissingResult, self.subject(), &headline).add_to(findings);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Checks that the first results for the inputs of each key are in the order of those inputs.
+//!
+//! Later copies of a result do not count, since a redelivery repeats a whole stretch of the input. Results in different
+//! partitions have no order.
+
+use std::collections::BTreeMap;
+
+use super::{Input, Outcome, Trace, Traces};
+use crate::checkers::Checker;
+use crate::checkers::history::Message;
+use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
+use crate::checkers::program::journal::Stamp;
+use crate::checkers::program::mistake::Mistake;
+use crate::checkers::program::writes::has_failed;
+
+/// Returns the offset of a record, or the stamp of a line.
+fn position(result: &Outcome) -> (i64, Option<Stamp>) {
+    result.place.as_ref().map_or((0, result.act.map(|act| act.at)), |(_, offset)| (*offset, None))
+}
+
+impl Case<'_> {
+    pub(super) fn check_order(
+        &self,
+        inputs: &[Input<'_>],
+        traces: &Traces<Message>,
+        findings: &mut Vec<ProgramFinding>,
+    ) {
+        // For each input partition, key and result partition: the input whose first result is the last so far.
+        let mut latest: BTreeMap<_, (&Input<'_>, &Outcome)> = BTreeMap::new();
+        for input in inputs {
+            let trace = traces.of(&input.message);
+            let first =
+                trace.results.iter().min_by_key(|result| position(result)).filter(|_| !trace.is_uncertain);
+            let Some(((hash, key), result)) = input.key.zip(first) else { continue };
+            let stream =
+                (input.partition.partition, *hash, result.place.as_ref().map(|(partition, _)| partition));
+            let Some((older, older_result)) = latest.insert(stream, (input, result)) else { continue };
+            if position(result) >= position(older_result) {
+                continue;
+            }
+            let (name, older_name) = (self.names.format(input.message), self.names.format(older.message));
+            let places = match (&result.place, &older_result.place) {
+                (Some((partition, at)), Some((_, older_at))) => {
+                    format!(", at offsets {at} and {older_at} of {partition}")
+                }
+                _ => String::new(),
+            };
+            let headline = format!(
+                "The result for {name} comes before that for {older_name}{places}, although {older_name} is the earlier input with the key \"{key}\"."
+            );
+            let explanation =
+                self.explain_order(&older_name, traces.of(&older.message), older_result, result);
+            explanation.finding(Checker::ReorderedResult, self.subject(), &headline).add_to(findings);
+        }
+    }
+
+    /// Explains why `late`, the result for the message `name`, is behind `early`.
+    fn explain_order(&self, name: &str, trace: &Trace, late: &Outcome, early: &Outcome) -> Explanation {
+        let Some((late_act, early_act)) = late.act.zip(early.act) else {
+            return Mistake::Unknown.because(String::new());
+        };
+        let noun = format!("the result for {name}");
+        let before: Vec<_> =
+            trace.sends.iter().copied().filter(|id| self.attempt(*id).act.at < early_act.at).collect();
+        if let Some(gone) = self.gone(&before) {
+            return self.explain_gone(gone, &format!("an earlier result for {name}"));
+        }
+        if let Some((failed, again)) = before.first().copied().zip(late.send)
+            && has_failed(self.attempt(failed), late_act.at)
+            && self.attempt(failed).act.run == late_act.run
+            && failed != again
+        {
+            let mistake = if self.attempt(again).sequence.is_none() {
+                Mistake::RetryWithoutIdempotence
+            } else {
+                Mistake::SentAgain
+            };
+            return mistake.because(self.retry_facts(failed, again, &noun));
+        }
+        let verb = if late.place.is_some() { "sent" } else { "printed" };
+        Mistake::Unknown.because(format!(
+            "{} {verb} {noun} at {}, and {} {verb} the other at {}.",
+            self.who(late_act.run),
+            self.time(late_act.at),
+            self.who(early_act.run),
+            self.time(early_act.at)
+        ))
+    }
+}

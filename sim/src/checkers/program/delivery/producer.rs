@@ -1,0 +1,145 @@
+//! Checks the guarantee of a program without inputs.
+//!
+//! The messages of such a program are those that it states with a line `highwater: sent ID`. If it states none, they
+//! are the records that it was told are written.
+
+use std::collections::BTreeMap;
+
+use super::{Judgement, Trace};
+use crate::checkers::Checker;
+use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
+use crate::checkers::program::journal::Act;
+use crate::checkers::program::log::Fate;
+use crate::checkers::program::mistake::Mistake;
+use crate::checkers::program::names::StatedIds;
+use crate::checkers::program::writes::Anomaly;
+use crate::scenario::program::Delivery;
+
+impl Case<'_> {
+    pub(super) fn judge_producer(&self, delivery: &Delivery, topic: &str) -> Judgement {
+        let (name, output) = (&self.journal.name, &self.journal.output);
+        let refusal = |problem: String| Judgement { problem: Some(problem), ..Judgement::default() };
+        if let Some(line) = &output.malformed_statement {
+            return refusal(format!(
+                "{name} printed \"{line}\"; expected \"highwater: sent ID\", with one word of at most 256 bytes"
+            ));
+        }
+        let others = self.other_written_topics();
+        if output.sample.is_none() && (output.stated.is_empty() || !others.is_empty()) {
+            return refusal(format!("{name} sent no record to {topic}{others}"));
+        }
+        let mut judgement = match output.stated.is_empty() {
+            true => self.count_records(topic),
+            false => self.check_statements(topic),
+        };
+        let anomalies = self.write_anomalies(true).into_iter();
+        for anomaly in anomalies.filter(|anomaly| *self.attempt(anomaly.send()).partition.topic == *topic) {
+            let is_unstated = output.stated.is_empty();
+            judgement.inputs += u64::from(is_unstated && matches!(anomaly, Anomaly::Gone(_)));
+            if is_unstated && matches!(anomaly, Anomaly::Repeated(_)) {
+                (judgement.inputs, judgement.processed) = (judgement.inputs - 1, judgement.processed - 1);
+                judgement.duplicates += 1;
+            }
+            let checker = match anomaly {
+                Anomaly::Gone(_) if is_unstated && self.journal.forbids_loss() => Checker::MissingResult,
+                Anomaly::Repeated(_) if is_unstated && self.journal.forbids_duplicates() => {
+                    Checker::DuplicateResult
+                }
+                Anomaly::Overtaken { .. } if delivery.ordered => Checker::ReorderedResult,
+                _ => continue,
+            };
+            let (headline, explanation) = self.explain_write(anomaly);
+            explanation.finding(checker, self.subject(), &headline).add_to(&mut judgement.findings);
+        }
+        if judgement.processed == 0 && judgement.findings.is_empty() && judgement.problem.is_none() {
+            return refusal(format!(
+                "no record of {name} is committed in {topic}, so its delivery was not checked"
+            ));
+        }
+        judgement
+    }
+
+    fn count_records(&self, topic: &str) -> Judgement {
+        let own = self.sends().filter(|(_, attempt, _)| *attempt.partition.topic == *topic);
+        let count = own
+            .filter(|(id, ..)| matches!(self.placement.fate(*id), Fate::Found(_) | Fate::Removed(_)))
+            .count() as u64;
+        Judgement { inputs: count, processed: count, ..Judgement::default() }
+    }
+
+    fn check_statements(&self, topic: &str) -> Judgement {
+        let output = &self.journal.output;
+        let ids = StatedIds::new(output.stated.keys().map(String::as_str));
+        let named: BTreeMap<u64, Vec<usize>> =
+            output.contents.iter().map(|(hash, record)| (*hash, ids.in_record(record))).collect();
+        let traces =
+            self.traces(topic, &|fingerprint, _| named.get(&fingerprint).cloned().unwrap_or_default());
+        let mut stated: Vec<(usize, (&String, &Act))> = output.stated.iter().enumerate().collect();
+        stated.sort_by_key(|(_, (_, act))| act.at);
+        let mut judgement = Judgement { inputs: stated.len() as u64, ..Judgement::default() };
+        if let Some(((_, (id, _)), sample)) =
+            stated.first().zip(output.sample.as_ref()).filter(|_| traces.0.is_empty())
+        {
+            judgement.problem = Some(format!(
+                "no record of {} in {topic} contains an id that it stated, such as {id}; the first is \"{sample}\"",
+                self.journal.name
+            ));
+            return judgement;
+        }
+        for (index, (id, act)) in stated {
+            let trace = traces.of(&index);
+            judgement.processed += u64::from(trace.count > 0);
+            judgement.duplicates += trace.count.saturating_sub(1);
+            if trace.lacks_result() && self.journal.forbids_loss() {
+                let explanation = self.explain_stated(*act, trace);
+                let headline = format!("{id} is not in {topic}.");
+                explanation
+                    .finding(Checker::MissingResult, self.subject(), &headline)
+                    .add_to(&mut judgement.findings);
+            } else if trace.count > 1 && self.journal.forbids_duplicates() {
+                let finding = self.explain_copies(trace).finding(
+                    Checker::DuplicateResult,
+                    self.subject(),
+                    &self.repeated_headline(id, "records", trace),
+                );
+                ProgramFinding { count: trace.count - 1, ..finding }.add_to(&mut judgement.findings);
+            }
+        }
+        judgement
+    }
+
+    /// Explains a message that was stated at `act` and is not in the log.
+    fn explain_stated(&self, act: Act, trace: &Trace) -> Explanation {
+        if let Some(gone) = self.gone(&trace.sends) {
+            return self.explain_gone(gone, "it");
+        }
+        let (who, stated) = (self.who(act.run), format!("stated at {} that it was sent", self.time(act.at)));
+        if let Some(attempt) = trace.sends.last().map(|id| self.attempt(*id)) {
+            return self
+                .explain_failed_send(attempt, (attempt.act.run == act.run).then_some((act.at, stated)));
+        }
+        match self.end_soon_after(act) {
+            Some(end) => self.early_end(act, end).because(format!(
+                "{who} {stated}, and {} before any request had contained it.",
+                self.ended(end)
+            )),
+            None => Mistake::FailureIgnored.because(format!("{who} {stated}, but no request contained it.")),
+        }
+    }
+
+    fn explain_copies(&self, trace: &Trace) -> Explanation {
+        let (first, second) = (&trace.results[0], &trace.results[1]);
+        self.explain_resend(first, second, &[]).unwrap_or_else(|| {
+            let facts = first.act.zip(second.act).map(|(one, other)| {
+                let restart = if one.run == other.run { "" } else { ", in another process," };
+                let (who, whom) = (self.who(one.run), self.who(other.run));
+                format!(
+                    "{who} sent it at {}, and {whom}{restart} at {}.",
+                    self.time(one.at),
+                    self.time(other.at)
+                )
+            });
+            Mistake::Unknown.because(facts.unwrap_or_default())
+        })
+    }
+}

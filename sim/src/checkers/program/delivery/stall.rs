@@ -1,0 +1,140 @@
+//! Explains a program that has not caught up with its inputs.
+
+use wire::sans_io::Nanos;
+
+use super::{Input, Judgement, Traces};
+use crate::checkers::Checker;
+use crate::checkers::history::Message;
+use crate::checkers::program::case::{Case, Explanation, times};
+use crate::checkers::program::catch_up::Ending;
+use crate::checkers::program::journal::{End, RunId};
+use crate::checkers::program::mistake::Mistake;
+use crate::scenario::Duration;
+use crate::world::SimTime;
+
+/// The number of repetitions from which crashes without progress are a loop.
+const LOOP: usize = 2;
+/// A program that made a new result this shortly before the time was over is slow, and does not stand still.
+const RECENTLY: Nanos = Nanos::from_millis(5_000);
+
+impl Case<'_> {
+    /// Judges the inputs that the program has not reached.
+    pub(super) fn check_backlog(
+        &self,
+        pending: &[&Input<'_>],
+        traces: &Traces<Message>,
+        ending: Ending,
+        judgement: &mut Judgement,
+    ) {
+        let Some(first) = pending.iter().min_by_key(|input| input.message) else { return };
+        let (name, count) = (&self.journal.name, pending.len());
+        let place =
+            format!("{} at offset {} of {}", self.names.format(first.message), first.offset, first.partition);
+        let left = match count {
+            1 => format!("{place} has no result"),
+            _ => format!("{count} inputs have no result, the first of them {place}"),
+        };
+        let (headline, explanation) = match ending {
+            Ending::TimedOut { since, until } => {
+                let waited = until.since(since).0 / 1_000_000_000;
+                let headline =
+                    format!("{name} had not caught up {waited} s after all faults were healed: {left}.");
+                (headline, self.explain_stall(first, traces, until))
+            }
+            Ending::NotRunning => {
+                let last = self
+                    .own_exits()
+                    .filter(|(run, _)| self.journal.latest.values().any(|latest| latest == run));
+                let Some((run, end)) = last.max_by_key(|(_, end)| end.at) else {
+                    judgement.abandoned = count as u64;
+                    return;
+                };
+                let facts = format!(
+                    "{} {}, and was not started again.{}",
+                    self.who(run),
+                    self.ended(end),
+                    self.last_error_line(run)
+                );
+                (format!("{name} did not catch up: {left}."), Mistake::Exited.because(facts))
+            }
+            Ending::ClusterUnavailable | Ending::CaughtUp => {
+                let problem = format!(
+                    "the delivery of {name} could not be checked, because the cluster did not recover: {left}"
+                );
+                judgement.problem = Some(problem);
+                return;
+            }
+        };
+        judgement.findings.push(explanation.finding(Checker::NoProgress, self.subject(), &headline));
+    }
+
+    /// Returns the runs that have exited without being asked to.
+    pub(super) fn own_exits(&self) -> impl DoubleEndedIterator<Item = (RunId, End)> + Clone {
+        let unasked = self.journal.runs.iter().enumerate().filter(|(_, run)| run.asked_to_stop.is_none());
+        unasked.filter_map(|(id, run)| Some((id, run.end.filter(|end| end.exit_code.is_some())?)))
+    }
+
+    fn explain_stall(&self, first: &Input<'_>, traces: &Traces<Message>, until: SimTime) -> Explanation {
+        let name = self.names.format(first.message);
+        let first_results = traces.0.values().filter_map(|trace| trace.results.first()?.act);
+        let progress = first_results.filter(|act| act.at.time <= until).map(|act| act.at).max();
+        let fetches = self.fetches(first);
+        let has_fetched = |(run, _): &(RunId, End)| fetches.iter().any(|fetch| fetch.run == *run);
+        let crashes: Vec<_> =
+            self.own_exits().filter(|crash| has_fetched(crash) || Some(crash.1.at) > progress).collect();
+        if let [.., (run, end)] = crashes[..]
+            && crashes.len() >= LOOP
+        {
+            let count = self.fetched(first).map_or(0, |fetched| fetched.count);
+            let fetched =
+                if count > 1 { format!("fetched {name} {} and ", times(count)) } else { String::new() };
+            return Mistake::CrashLoop.because(format!(
+                "It {fetched}exited by itself at least {}; {} last {}.{}",
+                times(crashes.len() as u64),
+                self.who(run),
+                self.ended(end),
+                self.last_error_line(run)
+            ));
+        }
+        if let Some((count, last)) =
+            self.journal.poll_timeouts.filter(|(count, last)| *count > 1 || Some(last.at) > progress)
+        {
+            let interval = Duration(self.journal.runs[last.run].max_poll_interval.unwrap_or(Nanos::ZERO).0);
+            return Mistake::PollInterval.because(format!(
+                "It left its group and joined again {}, last at {}, when its max.poll.interval.ms of {interval} had passed since an assignment.",
+                times(count),
+                self.time(last.at)
+            ));
+        }
+        if let Some(progress) = progress.filter(|progress| progress.time + RECENTLY >= until) {
+            return Mistake::Slow
+                .because(format!("It still made new results, the last at {}.", self.time(progress)));
+        }
+        Mistake::Unknown.because(self.stall_facts(first, traces))
+    }
+
+    /// States what happened to an input and what the instance that should process it did last.
+    fn stall_facts(&self, first: &Input<'_>, traces: &Traces<Message>) -> String {
+        let name = self.names.format(first.message);
+        let partition = self.journal.input.partition(first.partition.partition);
+        let last_fetch = self.fetched(first).and_then(|fetched| Some((fetched.count, *fetched.acts.last()?)));
+        let mut facts = match last_fetch {
+            Some((1, fetch)) => format!("{} fetched {name} at {}.", self.who(fetch.run), self.time(fetch.at)),
+            Some((count, fetch)) => {
+                format!("It fetched {name} {}, last at {}.", times(count), self.time(fetch.at))
+            }
+            None => format!("It never fetched {name}."),
+        };
+        if let Some(send) = traces.of(&first.message).sends.last() {
+            let failed = self.explain_failed_send(self.attempt(*send), None).facts;
+            facts = format!("{facts} As for its result, {failed}");
+        }
+        let Some(run) = partition.owners.last().copied().or(partition.last_request).map(|act| act.run) else {
+            return facts;
+        };
+        if let Some(at) = self.journal.runs[run].last_fetch {
+            facts = format!("{facts} The last Fetch request of {} was at {}.", self.who(run), self.time(at));
+        }
+        facts + &self.last_error_line(run)
+    }
+}

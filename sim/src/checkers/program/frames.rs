@@ -1,0 +1,359 @@
+//! Reduces the requests and responses of a program, in any version, to the facts that the verdict needs.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client::WholeRecord;
+use codecs::StdCodecs;
+use wire::batch::{Batch, BatchHeader, Batches};
+use wire::frame::{RequestHeader, ResponseHeader};
+use wire::framing::decode_versioned_or_later;
+use wire::messages::{AnyRequest, AnyResponse, FetchResponse, OffsetFetchResponse, ProduceRequest};
+use wire::records::ConsumerProtocolAssignment;
+use wire::{ApiKey, ErrorCode, Reader, Rope, TopicPartition, Uuid};
+
+/// The limit for the decompressed size of a batch.
+const MAX_BATCH_BYTES: usize = 64 << 20;
+
+/// The fields of a request's header that its response is decoded with.
+#[derive(Clone, Copy, Debug)]
+pub struct Header {
+    pub api: ApiKey,
+    pub version: i16,
+    pub correlation_id: i32,
+}
+
+#[derive(Clone, Debug)]
+pub enum Request {
+    Produce {
+        acks: i16,
+        transactional_id: Option<String>,
+        batches: Vec<ProducedBatch>,
+    },
+    /// In a fetch session, `offsets` has only the partitions whose offset has changed.
+    Fetch {
+        read_committed: bool,
+        offsets: Vec<(TopicPartition, i64)>,
+    },
+    /// The timestamp for each partition.
+    ListOffsets(Vec<(TopicPartition, i64)>),
+    /// OffsetCommit, or TxnOffsetCommit if there is a transactional id.
+    Commit {
+        group: Arc<str>,
+        transactional_id: Option<String>,
+        offsets: Vec<(TopicPartition, i64)>,
+    },
+    InitTransactions {
+        transactional_id: String,
+        timeout_ms: i32,
+    },
+    EndTxn {
+        transactional_id: String,
+        commit: bool,
+    },
+    /// With KIP-848, the session timeout is the broker's.
+    Join {
+        session_timeout_ms: Option<i32>,
+        max_poll_interval_ms: i32,
+    },
+    Leave,
+    Other,
+}
+
+#[derive(Clone, Debug)]
+pub struct ProducedBatch {
+    pub partition: TopicPartition,
+    pub header: BatchHeader,
+    pub records: Vec<WholeRecord>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Response {
+    /// The error and the base offset for each partition.
+    Produce(Vec<(TopicPartition, ErrorCode, i64)>),
+    Fetch(Vec<FetchedPartition>),
+    /// The offsets that were found.
+    ListOffsets(Vec<(TopicPartition, i64)>),
+    Commit(Vec<(TopicPartition, ErrorCode)>),
+    /// The committed offsets that were found; -1 if there is none.
+    OffsetFetch(Vec<(TopicPartition, i64)>),
+    EndTxn(ErrorCode),
+    /// The member's whole assignment.
+    Assignment(Vec<TopicPartition>),
+    Other,
+}
+
+#[derive(Clone, Debug)]
+pub struct FetchedPartition {
+    pub partition: TopicPartition,
+    pub error: ErrorCode,
+    pub log_start: i64,
+    /// The first offset and the producer id of each aborted transaction, sorted.
+    pub aborted: Vec<(i64, i64)>,
+    pub batches: Rope,
+}
+
+/// Returns the records of a batch, up to the first malformed one.
+pub fn whole_records(batch: &Batch) -> Vec<WholeRecord> {
+    let Ok(records) = batch.records(&StdCodecs, MAX_BATCH_BYTES) else { return Vec::new() };
+    records.iter().map_while(Result::ok).map(|record| WholeRecord::from(&record)).collect()
+}
+
+/// Decodes frames. It learns the ids of topics from Metadata responses, as the program does.
+#[derive(Clone, Debug, Default)]
+pub struct Decoder {
+    topics: BTreeMap<Uuid, Arc<str>>,
+}
+
+impl Decoder {
+    /// Returns `None` for a malformed request.
+    pub fn request(&self, frame: &Rope) -> Option<(Header, Request)> {
+        use ApiKey::*;
+        let mut reader = Reader::new(frame);
+        let header = RequestHeader::decode(&mut reader).ok()?;
+        let header =
+            Header { api: header.key()?, version: header.api_version, correlation_id: header.correlation_id };
+        let request = match header.api {
+            LeaveGroup => Request::Leave,
+            Produce
+            | Fetch
+            | ListOffsets
+            | OffsetCommit
+            | TxnOffsetCommit
+            | InitProducerId
+            | EndTxn
+            | JoinGroup
+            | ConsumerGroupHeartbeat => {
+                self.reduce_request(AnyRequest::decode(header.api, header.version, &mut reader).ok()?)
+            }
+            _ => Request::Other,
+        };
+        Some((header, request))
+    }
+
+    fn reduce_request(&self, request: AnyRequest<'_>) -> Request {
+        let mut offsets = Vec::new();
+        let mut add = |name: &str, id: Uuid, index: i32, offset: i64| {
+            offsets.extend(self.partition(name, id, index).map(|partition| (partition, offset)));
+        };
+        match request {
+            AnyRequest::Produce(request) => self.produce(&request),
+            AnyRequest::Fetch(request) => {
+                for topic in &request.topics {
+                    topic
+                        .partitions
+                        .iter()
+                        .for_each(|p| add(&topic.topic, topic.topic_id, p.partition, p.fetch_offset));
+                }
+                Request::Fetch { read_committed: request.isolation_level == 1, offsets }
+            }
+            AnyRequest::ListOffsets(request) => {
+                for topic in &request.topics {
+                    topic
+                        .partitions
+                        .iter()
+                        .for_each(|p| add(&topic.name, Uuid::ZERO, p.partition_index, p.timestamp));
+                }
+                Request::ListOffsets(offsets)
+            }
+            AnyRequest::OffsetCommit(request) => {
+                for topic in &request.topics {
+                    topic.partitions.iter().for_each(|p| {
+                        add(&topic.name, topic.topic_id, p.partition_index, p.committed_offset)
+                    });
+                }
+                Request::Commit { group: (*request.group_id).into(), transactional_id: None, offsets }
+            }
+            AnyRequest::TxnOffsetCommit(request) => {
+                for topic in &request.topics {
+                    topic.partitions.iter().for_each(|p| {
+                        add(&topic.name, topic.topic_id, p.partition_index, p.committed_offset)
+                    });
+                }
+                let transactional_id = Some(request.transactional_id.to_string());
+                Request::Commit { group: (*request.group_id).into(), transactional_id, offsets }
+            }
+            AnyRequest::InitProducerId(request) => match &request.transactional_id {
+                Some(id) => Request::InitTransactions {
+                    transactional_id: id.to_string(),
+                    timeout_ms: request.transaction_timeout_ms,
+                },
+                None => Request::Other,
+            },
+            AnyRequest::EndTxn(request) => Request::EndTxn {
+                transactional_id: request.transactional_id.to_string(),
+                commit: request.committed,
+            },
+            AnyRequest::JoinGroup(request) => Request::Join {
+                session_timeout_ms: Some(request.session_timeout_ms),
+                max_poll_interval_ms: request.rebalance_timeout_ms,
+            },
+            AnyRequest::ConsumerGroupHeartbeat(request) => match request.member_epoch {
+                0 => Request::Join {
+                    session_timeout_ms: None,
+                    max_poll_interval_ms: request.rebalance_timeout_ms,
+                },
+                ..0 => Request::Leave,
+                _ => Request::Other,
+            },
+            _ => Request::Other,
+        }
+    }
+
+    fn produce(&self, request: &ProduceRequest<'_>) -> Request {
+        let mut batches = Vec::new();
+        for topic in &request.topic_data {
+            for data in &topic.partition_data {
+                // A broker accepts exactly one batch for a partition.
+                let batch = data.records.as_ref().and_then(|records| Batches::new(records).next()?.ok());
+                if let Some((partition, batch)) =
+                    self.partition(&topic.name, topic.topic_id, data.index).zip(batch)
+                {
+                    batches.push(ProducedBatch {
+                        partition,
+                        header: batch.header,
+                        records: whole_records(&batch),
+                    });
+                }
+            }
+        }
+        let transactional_id = request.transactional_id.as_ref().map(ToString::to_string);
+        Request::Produce { acks: request.acks, transactional_id, batches }
+    }
+
+    /// Decodes the response to the request with this header. Returns `None` if it is malformed.
+    pub fn response(&mut self, header: Header, frame: &Rope) -> Option<Response> {
+        let mut reader = Reader::new(frame);
+        ResponseHeader::decode(&mut reader, header.api, header.version).ok()?;
+        let response = AnyResponse::decode(header.api, header.version, &mut reader).ok()?;
+        if let AnyResponse::Metadata(metadata) = &response {
+            let known = metadata.topics.iter().filter(|topic| !topic.topic_id.is_zero());
+            let named = known.filter_map(|topic| Some((topic.topic_id, topic.name.as_deref()?)));
+            self.topics
+                .extend(named.filter(|(_, name)| !name.is_empty()).map(|(id, name)| (id, name.into())));
+        }
+        Some(self.reduce_response(response))
+    }
+
+    fn reduce_response(&self, response: AnyResponse<'_>) -> Response {
+        let mut answers = Vec::new();
+        let mut add = |name: &str, id: Uuid, index: i32, error: i16, offset: i64| {
+            answers.extend(self.partition(name, id, index).map(|at| (at, ErrorCode::from(error), offset)));
+        };
+        match response {
+            AnyResponse::Produce(response) => {
+                for topic in &response.responses {
+                    topic
+                        .partition_responses
+                        .iter()
+                        .for_each(|p| add(&topic.name, topic.topic_id, p.index, p.error_code, p.base_offset));
+                }
+                Response::Produce(answers)
+            }
+            AnyResponse::ListOffsets(response) => {
+                for topic in &response.topics {
+                    topic.partitions.iter().for_each(|p| {
+                        add(&topic.name, Uuid::ZERO, p.partition_index, p.error_code, p.offset)
+                    });
+                }
+                Response::ListOffsets(without_errors(answers))
+            }
+            AnyResponse::OffsetCommit(response) => {
+                for topic in &response.topics {
+                    topic
+                        .partitions
+                        .iter()
+                        .for_each(|p| add(&topic.name, topic.topic_id, p.partition_index, p.error_code, -1));
+                }
+                Response::Commit(answers.into_iter().map(|(at, error, _)| (at, error)).collect())
+            }
+            AnyResponse::TxnOffsetCommit(response) => {
+                for topic in &response.topics {
+                    topic
+                        .partitions
+                        .iter()
+                        .for_each(|p| add(&topic.name, topic.topic_id, p.partition_index, p.error_code, -1));
+                }
+                Response::Commit(answers.into_iter().map(|(at, error, _)| (at, error)).collect())
+            }
+            AnyResponse::Fetch(response) => Response::Fetch(self.fetched(&response)),
+            AnyResponse::OffsetFetch(response) => Response::OffsetFetch(self.committed_offsets(&response)),
+            AnyResponse::EndTxn(response) => Response::EndTxn(response.error_code.into()),
+            AnyResponse::SyncGroup(response) if response.error_code == 0 => {
+                let decoded = decode_versioned_or_later::<ConsumerProtocolAssignment>(&response.assignment);
+                for topic in decoded.iter().flat_map(|(assignment, _)| &assignment.assigned_partitions) {
+                    topic.partitions.iter().for_each(|index| add(&topic.topic, Uuid::ZERO, *index, 0, -1));
+                }
+                Response::Assignment(answers.into_iter().map(|(at, ..)| at).collect())
+            }
+            AnyResponse::ConsumerGroupHeartbeat(response) if response.error_code == 0 => {
+                let Some(assignment) = &response.assignment else { return Response::Other };
+                for topic in &assignment.topic_partitions {
+                    topic.partitions.iter().for_each(|index| add("", topic.topic_id, *index, 0, -1));
+                }
+                Response::Assignment(answers.into_iter().map(|(at, ..)| at).collect())
+            }
+            _ => Response::Other,
+        }
+    }
+
+    fn fetched(&self, response: &FetchResponse<'_>) -> Vec<FetchedPartition> {
+        let mut fetched = Vec::new();
+        for topic in &response.responses {
+            for data in &topic.partitions {
+                let Some(partition) = self.partition(&topic.topic, topic.topic_id, data.partition_index)
+                else {
+                    continue;
+                };
+                let aborted = data.aborted_transactions.iter().flatten();
+                let mut aborted: Vec<_> = aborted.map(|each| (each.first_offset, each.producer_id)).collect();
+                aborted.sort_unstable();
+                let (error, batches) = (data.error_code.into(), data.records.clone().unwrap_or_default());
+                fetched.push(FetchedPartition {
+                    partition,
+                    error,
+                    log_start: data.log_start_offset,
+                    aborted,
+                    batches,
+                });
+            }
+        }
+        fetched
+    }
+
+    /// Versions up to 7 have one group, and later ones a list.
+    fn committed_offsets(&self, response: &OffsetFetchResponse<'_>) -> Vec<(TopicPartition, i64)> {
+        let mut answers = Vec::new();
+        let mut add = |name: &str, id: Uuid, index: i32, error: i16, offset: i64| {
+            answers.extend(self.partition(name, id, index).map(|at| (at, ErrorCode::from(error), offset)));
+        };
+        for topic in response.topics.iter().filter(|_| response.error_code == 0) {
+            topic.partitions.iter().for_each(|p| {
+                add(&topic.name, Uuid::ZERO, p.partition_index, p.error_code, p.committed_offset)
+            });
+        }
+        for topic in
+            response.groups.iter().filter(|group| group.error_code == 0).flat_map(|group| &group.topics)
+        {
+            topic.partitions.iter().for_each(|p| {
+                add(&topic.name, topic.topic_id, p.partition_index, p.error_code, p.committed_offset)
+            });
+        }
+        without_errors(answers)
+    }
+
+    /// Returns `None` for a topic id that no Metadata response had.
+    fn partition(&self, name: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
+        let topic = if name.is_empty() { self.topics.get(&id)?.clone() } else { name.into() };
+        Some(TopicPartition { topic, partition })
+    }
+}
+
+/// Returns the correlation id of a response.
+pub fn correlation_id(response: &Rope) -> Option<i32> {
+    Reader::new(response).i32().ok()
+}
+
+fn without_errors(answers: Vec<(TopicPartition, ErrorCode, i64)>) -> Vec<(TopicPartition, i64)> {
+    answers.into_iter().filter(|(_, error, _)| error.is_none()).map(|(at, _, offset)| (at, offset)).collect()
+}

@@ -1,0 +1,409 @@
+//! The part of a journal about the input topic: fetches, commits, assignments and start positions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use wire::batch::Batches;
+use wire::{ErrorCode, TopicPartition};
+
+use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp};
+use crate::checkers::history::Message;
+use crate::checkers::program::frames::{FetchedPartition, whole_records};
+
+/// The timestamps with which ListOffsets asks for the end and the start of a log.
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+/// The number of other topics that are kept for the message about a wrong setup.
+const MAX_OTHER_TOPICS: usize = 8;
+
+#[derive(Clone, Debug)]
+pub struct Input {
+    pub topic: Option<Arc<str>>,
+    pub partitions: BTreeMap<i32, InputPartition>,
+    /// The records that Fetch responses had, by message, partition and offset. A client may have discarded one before
+    /// the application saw it. Aborted records that a `read_committed` client must skip are left out.
+    pub fetched: BTreeMap<(Message, i32, i64), Fetched>,
+    /// The other topics that were fetched.
+    pub other_topics: BTreeSet<Arc<str>>,
+    /// The first Fetch response that had transactional records, at the level `read_uncommitted`.
+    pub first_dirty_read: Option<Act>,
+    readers: BTreeMap<(RunId, i32), Reader>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Fetched {
+    /// The first and the latest fetches.
+    pub acts: Vec<Act>,
+    pub count: u64,
+    /// Whether the record is transactional and was fetched with `read_uncommitted`.
+    pub dirty: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct InputPartition {
+    /// In the order of their requests. The repetition of a commit is left out.
+    pub commits: Vec<Commit>,
+    pub groups: BTreeSet<Arc<str>>,
+    /// The assignments that had this partition.
+    pub owners: Vec<Act>,
+    pub jumps: Vec<Jump>,
+    /// The ranges of offsets that were fetched or deleted: disjoint, as ends by starts.
+    covered: BTreeMap<i64, i64>,
+    /// The last Fetch that named this partition.
+    pub last_request: Option<Act>,
+    /// The first range of offsets that was deleted before it was fetched.
+    pub deleted: Option<(i64, i64)>,
+}
+
+static UNTOUCHED: InputPartition = InputPartition::new();
+
+#[derive(Clone, Debug)]
+pub struct Commit {
+    pub act: Act,
+    pub group: Arc<str>,
+    pub offset: i64,
+    /// An index into the journal's transactions.
+    pub transaction: Option<usize>,
+    pub answer: Answer,
+    /// Whether an OffsetFetch response has shown this offset.
+    pub confirmed: bool,
+    /// The offset after the last one that the run had fetched, if the commit is beyond that.
+    pub beyond_fetched: Option<i64>,
+    /// The offset of the last record that the run had fetched.
+    pub last_fetched: Option<i64>,
+}
+
+/// A run looked up the end of the log, and began to fetch there.
+#[derive(Clone, Copy, Debug)]
+pub struct Jump {
+    pub act: Act,
+    pub to: i64,
+    pub reason: JumpReason,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum JumpReason {
+    NoCommittedOffset,
+    OutOfRange,
+    #[default]
+    Unknown,
+}
+
+/// The state of one run in one partition.
+#[derive(Clone, Debug, Default)]
+struct Reader {
+    /// The offset of the last Fetch to each broker, which a fetch session need not repeat.
+    sessions: BTreeMap<i32, i64>,
+    /// The highest offset that was asked for or that follows a fetched batch.
+    reach: Option<i64>,
+    last_record: Option<i64>,
+    /// The committed offset that the coordinator returned last.
+    committed: Option<i64>,
+    /// Set while the run needs a position, until its next Fetch.
+    lookup: Option<Lookup>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Lookup {
+    reason: JumpReason,
+    latest: Option<i64>,
+    earliest: Option<i64>,
+}
+
+/// A Fetch that waits for its response.
+#[derive(Clone, Debug)]
+pub struct OpenFetch {
+    broker: i32,
+    read_committed: bool,
+    offsets: Vec<(i32, i64)>,
+}
+
+impl InputPartition {
+    const fn new() -> InputPartition {
+        InputPartition {
+            commits: Vec::new(),
+            groups: BTreeSet::new(),
+            owners: Vec::new(),
+            jumps: Vec::new(),
+            covered: BTreeMap::new(),
+            last_request: None,
+            deleted: None,
+        }
+    }
+
+    /// Returns the lowest offset that was neither fetched nor deleted.
+    pub fn first_unfetched(&self) -> i64 {
+        self.covered.get(&0).copied().unwrap_or(0)
+    }
+
+    /// Returns the run that the partition was last assigned to before `at`.
+    pub fn owner_at(&self, at: Stamp) -> Option<Act> {
+        self.owners.iter().rfind(|owner| owner.at < at).copied()
+    }
+
+    fn cover(&mut self, mut start: i64, mut end: i64) {
+        while let Some((&from, &to)) = self.covered.range(..=end).next_back().filter(|(_, to)| **to >= start)
+        {
+            self.covered.remove(&from);
+            (start, end) = (start.min(from), end.max(to));
+        }
+        self.covered.insert(start, end);
+    }
+}
+
+impl Input {
+    pub(super) fn new(topic: Option<&str>) -> Input {
+        Input {
+            topic: topic.map(Arc::from),
+            partitions: BTreeMap::new(),
+            fetched: BTreeMap::new(),
+            other_topics: BTreeSet::new(),
+            first_dirty_read: None,
+            readers: BTreeMap::new(),
+        }
+    }
+
+    pub fn partition(&self, partition: i32) -> &InputPartition {
+        self.partitions.get(&partition).unwrap_or(&UNTOUCHED)
+    }
+
+    /// Returns the offset up to which a run has fetched a partition, or has skipped it.
+    pub fn reach(&self, run: RunId, partition: i32) -> Option<i64> {
+        self.readers.get(&(run, partition))?.reach
+    }
+
+    /// Returns the fetched records that are this message, with their partitions and offsets.
+    pub fn copies(&self, message: Message) -> impl Iterator<Item = (i32, i64, &Fetched)> + Clone {
+        let copies = self.fetched.range((message, i32::MIN, i64::MIN)..=(message, i32::MAX, i64::MAX));
+        copies.map(|((_, partition, offset), fetched)| (*partition, *offset, fetched))
+    }
+
+    /// Returns the index of a partition of the input topic.
+    pub(super) fn index_of(&self, partition: &TopicPartition) -> Option<i32> {
+        (self.topic.as_ref() == Some(&partition.topic)).then_some(partition.partition)
+    }
+
+    pub(super) fn commits_mut(&mut self, partition: i32) -> &mut Vec<Commit> {
+        &mut self.partition_mut(partition).commits
+    }
+
+    fn partition_mut(&mut self, partition: i32) -> &mut InputPartition {
+        self.partitions.entry(partition).or_insert_with(InputPartition::new)
+    }
+
+    fn reader(&mut self, run: RunId, partition: i32) -> &mut Reader {
+        let first = || Reader { lookup: Some(Lookup::default()), ..Reader::default() };
+        self.readers.entry((run, partition)).or_insert_with(first)
+    }
+
+    pub(super) fn on_fetch(
+        &mut self,
+        act: Act,
+        broker: i32,
+        read_committed: bool,
+        offsets: &[(TopicPartition, i64)],
+    ) -> OpenFetch {
+        let mut fetch = OpenFetch { broker, read_committed, offsets: Vec::new() };
+        for (partition, offset) in offsets {
+            let Some(index) = self.index_of(partition) else {
+                if self.other_topics.len() < MAX_OTHER_TOPICS {
+                    self.other_topics.insert(partition.topic.clone());
+                }
+                continue;
+            };
+            fetch.offsets.push((index, *offset));
+            let reader = self.reader(act.run, index);
+            reader.sessions.insert(broker, *offset);
+            reader.reach = reader.reach.max(Some(*offset));
+            // A client also looks up both ends of a log to compute its lag.
+            let is_jump = |lookup: &Lookup| {
+                lookup.latest == Some(*offset)
+                    && lookup.earliest != Some(*offset)
+                    && reader.committed != Some(*offset)
+            };
+            let jump =
+                reader.lookup.filter(is_jump).map(|lookup| Jump { act, to: *offset, reason: lookup.reason });
+            reader.lookup = None;
+            let partition = self.partition_mut(index);
+            partition.last_request = Some(act);
+            let last = partition.jumps.last().map(|last| last.to);
+            partition.jumps.extend(jump.filter(|jump| Some(jump.to) != last));
+        }
+        fetch
+    }
+
+    pub(super) fn on_fetched(
+        &mut self,
+        shared: &mut Shared,
+        act: Act,
+        fetch: &OpenFetch,
+        data: &FetchedPartition,
+    ) {
+        let Some(index) = self.index_of(&data.partition) else {
+            let headers = Batches::new(&data.batches).map_while(Result::ok).map(|batch| batch.header);
+            let counts = headers.filter(|header| !header.is_control()).map(|header| header.record_count);
+            shared.effects.received += counts.map(|count| u64::try_from(count).unwrap_or(0)).sum::<u64>();
+            return;
+        };
+        let reader = self.reader(act.run, index);
+        if data.error == ErrorCode::OFFSET_OUT_OF_RANGE {
+            reader.lookup = Some(Lookup { reason: JumpReason::OutOfRange, ..Lookup::default() });
+            (reader.committed, reader.reach) = (None, None);
+        }
+        if data.error.is_error() {
+            return;
+        }
+        let explicit =
+            fetch.offsets.iter().find(|(partition, _)| *partition == index).map(|(_, offset)| *offset);
+        let Some(from) = explicit.or_else(|| reader.sessions.get(&fetch.broker).copied()) else { return };
+        let end = self.record_batches(shared, act, (index, from), fetch.read_committed, data);
+        let reader = self.reader(act.run, index);
+        reader.reach = reader.reach.max(Some(end));
+        let partition = self.partition_mut(index);
+        if partition.first_unfetched() < data.log_start {
+            partition.deleted.get_or_insert((partition.first_unfetched(), data.log_start));
+            partition.cover(0, data.log_start);
+        }
+        if 0 <= from && from < end {
+            partition.cover(from, end);
+        }
+    }
+
+    /// Records the messages from the offset `from` on, and returns the offset after the last batch.
+    fn record_batches(
+        &mut self,
+        shared: &mut Shared,
+        act: Act,
+        (index, from): (i32, i64),
+        read_committed: bool,
+        data: &FetchedPartition,
+    ) -> i64 {
+        let (mut aborted, mut aborting, mut end) = (data.aborted.iter().peekable(), BTreeSet::new(), from);
+        for batch in Batches::new(&data.batches).map_while(Result::ok) {
+            let header = batch.header;
+            end = end.max(header.base_offset.saturating_add(i64::from(header.last_offset_delta) + 1));
+            while let Some((_, producer_id)) = aborted.next_if(|(first, _)| *first < end) {
+                aborting.insert(*producer_id);
+            }
+            if header.is_control() {
+                aborting.remove(&header.producer_id);
+                continue;
+            }
+            if read_committed && header.is_transactional() && aborting.contains(&header.producer_id) {
+                continue;
+            }
+            self.reader(act.run, index).last_record = Some(end - 1);
+            let dirty = header.is_transactional() && !read_committed;
+            if dirty {
+                self.first_dirty_read.get_or_insert(act);
+            }
+            for record in whole_records(&batch).iter().filter(|record| record.offset >= from) {
+                shared.effects.received += 1;
+                for message in shared.names.in_input(record) {
+                    let fetched = self.fetched.entry((message, index, record.offset)).or_default();
+                    if fetched.acts.len() == MAX_REPEATS {
+                        fetched.acts.remove(MAX_REPEATS / 2);
+                    }
+                    fetched.acts.push(act);
+                    fetched.count += 1;
+                    fetched.dirty |= dirty;
+                }
+            }
+        }
+        end
+    }
+
+    pub(super) fn on_listed(
+        &mut self,
+        act: Act,
+        timestamps: &[(TopicPartition, i64)],
+        offsets: &[(TopicPartition, i64)],
+    ) {
+        for (partition, offset) in offsets {
+            let Some(index) = self.index_of(partition) else { continue };
+            let Some(lookup) = &mut self.reader(act.run, index).lookup else { continue };
+            match timestamps.iter().find(|(asked, _)| asked == partition) {
+                Some((_, LATEST)) => lookup.latest = Some(*offset),
+                Some((_, EARLIEST)) => lookup.earliest = Some(*offset),
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn on_offset_found(&mut self, run: RunId, partition: i32, offset: i64) {
+        let reader = self.reader(run, partition);
+        reader.committed = Some(offset).filter(|offset| *offset >= 0);
+        if offset < 0 {
+            reader.lookup.get_or_insert_default().reason = JumpReason::NoCommittedOffset;
+        }
+    }
+
+    /// Returns the partition and the index of each commit that was added.
+    pub(super) fn on_commit(
+        &mut self,
+        act: Act,
+        group: &Arc<str>,
+        transaction: Option<usize>,
+        offsets: &[(TopicPartition, i64)],
+    ) -> Vec<(i32, usize)> {
+        let mut added = Vec::new();
+        for (partition, offset) in offsets.iter().filter(|(_, offset)| *offset >= 0) {
+            let Some(index) = self.index_of(partition) else { continue };
+            let reader = self.reader(act.run, index);
+            let beyond_fetched =
+                reader.reach.filter(|reach| offset > reach && reader.committed < Some(*offset));
+            let last_fetched = reader.last_record;
+            let partition = self.partition_mut(index);
+            partition.groups.insert(group.clone());
+            let is_same = |other: &&Commit| {
+                (other.act.run, other.offset, other.transaction, &other.group)
+                    == (act.run, *offset, transaction, group)
+            };
+            let repeats = partition.commits.iter().rev().take_while(is_same).count();
+            if repeats > 0 && partition.commits.last().is_some_and(|last| last.answer.is_acked()) {
+                continue;
+            }
+            if repeats < MAX_REPEATS {
+                partition.commits.push(Commit {
+                    act,
+                    group: group.clone(),
+                    offset: *offset,
+                    transaction,
+                    answer: Answer::None,
+                    confirmed: false,
+                    beyond_fetched,
+                    last_fetched,
+                });
+            } else if let Some(last) = partition.commits.last_mut() {
+                (last.act, last.answer) = (act, Answer::None);
+            }
+            added.push((index, partition.commits.len() - 1));
+        }
+        added
+    }
+
+    pub(super) fn on_committed(
+        &mut self,
+        act: Act,
+        commits: &[(i32, usize)],
+        errors: &[(TopicPartition, ErrorCode)],
+    ) {
+        for (partition, error) in errors {
+            let index = self.index_of(partition);
+            let Some(&(index, commit)) = commits.iter().find(|(sent, _)| Some(*sent) == index) else {
+                continue;
+            };
+            self.commits_mut(index)[commit].answer = match error.is_none() {
+                true => Answer::Acked { at: act.at, offset: -1 },
+                false => Answer::Error { at: act.at, error: *error },
+            };
+        }
+    }
+
+    pub(super) fn on_assignment(&mut self, act: Act, partitions: &[TopicPartition]) {
+        for partition in partitions {
+            let Some(index) = self.index_of(partition) else { continue };
+            self.partition_mut(index).owners.push(act);
+        }
+    }
+}

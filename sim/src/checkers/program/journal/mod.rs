@@ -1,0 +1,468 @@
+//! What the instances of one program did, as their frames, their output and their processes show it.
+//!
+//! A journal keeps a few facts for each message, commit and start. Repetitions, such as the retries of a batch or the
+//! fetches of a record, are kept only up to a fixed number.
+
+mod input;
+mod output;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use wire::sans_io::{ConnId, Nanos};
+use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
+
+use super::frames::{self, Decoder, Header, Request, Response};
+use super::names::MessageNames;
+use crate::checkers::history::Message;
+use crate::scenario::program::{Delivery, Guarantee, Sink};
+use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+pub use input::{Commit, Fetched, Input, Jump, JumpReason};
+pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
+
+/// The number of repetitions of one thing that are kept.
+const MAX_REPEATS: usize = 8;
+/// The number of requests of one process that may wait for a response. Older ones count as unanswered.
+const MAX_OPEN_REQUESTS: usize = 4096;
+/// The length of a quotation from a program's output, in characters.
+const MAX_QUOTED_CHARS: usize = 160;
+/// Kafka's default for `group.consumer.session.timeout.ms`.
+const CONSUMER_SESSION_TIMEOUT: Nanos = Nanos::from_millis(45_000);
+
+/// The time of an event. Unlike times, stamps also order simultaneous events.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Stamp {
+    order: u64,
+    pub time: SimTime,
+}
+
+/// An index into [`Journal::runs`].
+pub type RunId = usize;
+
+/// Something that one run did or received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Act {
+    pub run: RunId,
+    pub at: Stamp,
+}
+
+/// The answer to a request, for one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Answer {
+    None,
+    /// `offset` is the base offset of a batch, or -1.
+    Acked {
+        at: Stamp,
+        offset: i64,
+    },
+    /// After some errors, the request has taken effect all the same.
+    Error {
+        at: Stamp,
+        error: ErrorCode,
+    },
+}
+
+impl Answer {
+    pub fn is_acked(self) -> bool {
+        matches!(self, Answer::Acked { .. })
+    }
+}
+
+/// One incarnation of one instance.
+#[derive(Clone, Debug)]
+pub struct Run {
+    pub process: Arc<str>,
+    pub asked_to_stop: Option<Stamp>,
+    pub end: Option<End>,
+    pub last_fetch: Option<Stamp>,
+    /// The last line on standard error that is not blank.
+    pub last_error_line: Option<String>,
+    /// `None` unless the run has joined a group.
+    pub session_timeout: Option<Nanos>,
+    pub max_poll_interval: Option<Nanos>,
+    last_assignment: Option<Stamp>,
+    /// The time at which the run left its group at least `max_poll_interval` after an assignment, until it joins again.
+    left_late: Option<Stamp>,
+    open: BTreeMap<(ConnId, i32), OpenRequest>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct End {
+    pub at: Stamp,
+    /// `None` if the process was killed.
+    pub exit_code: Option<i32>,
+}
+
+/// A request that waits for its response.
+#[derive(Clone, Debug)]
+struct OpenRequest {
+    header: Header,
+    sent: SimTime,
+    awaits: Awaits,
+}
+
+#[derive(Clone, Debug)]
+enum Awaits {
+    /// Indexes of attempts.
+    Produce(Vec<usize>),
+    Fetch(input::OpenFetch),
+    ListOffsets(Vec<(TopicPartition, i64)>),
+    /// The index of the commit in each input partition.
+    Commit(Vec<(i32, usize)>),
+    EndTxn {
+        transaction: usize,
+        commit: bool,
+    },
+    Other,
+}
+
+/// What one event of a program means for its statistics and for the other checkers.
+#[derive(Clone, Debug, Default)]
+pub struct Effects {
+    pub sent: u64,
+    pub acked: u64,
+    pub received: u64,
+    pub committed: u64,
+    pub aborted: u64,
+    pub error: Option<ErrorCode>,
+    pub writes: Vec<Write>,
+}
+
+/// A batch that a program has sent.
+#[derive(Clone, Debug)]
+pub struct Write {
+    pub topic: Arc<str>,
+    pub is_transactional: bool,
+    /// The messages that its records name.
+    pub names: Vec<Message>,
+}
+
+/// The state that all journals share.
+#[derive(Clone, Debug)]
+pub struct Shared {
+    pub names: MessageNames,
+    decoder: Decoder,
+    /// The stamp of the current event.
+    now: Stamp,
+    effects: Effects,
+}
+
+impl Shared {
+    pub fn new(names: MessageNames) -> Shared {
+        Shared { names, decoder: Decoder::default(), now: Stamp::default(), effects: Effects::default() }
+    }
+
+    /// Begins the next event.
+    pub fn tick(&mut self, time: SimTime) -> Stamp {
+        self.now = Stamp { order: self.now.order + 1, time };
+        self.now
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Journal {
+    /// The client's name.
+    pub name: String,
+    pub delivery: Option<Delivery>,
+    pub runs: Vec<Run>,
+    /// The latest run of each instance.
+    pub latest: BTreeMap<Arc<str>, RunId>,
+    pub input: Input,
+    pub output: Output,
+    /// The number of times that an instance left its group after `max.poll.interval.ms` and joined again, and the
+    /// last of them.
+    pub poll_timeouts: Option<(u64, Act)>,
+    /// The last time at which an instance started, resumed, received an input or sent a result.
+    pub last_activity: SimTime,
+    /// The time at which the end of the run stopped the program.
+    pub stopped_at: Option<Stamp>,
+}
+
+impl Journal {
+    pub fn new(name: String, delivery: Option<Delivery>) -> Journal {
+        Journal {
+            name,
+            input: Input::new(delivery.as_ref().and_then(|delivery| delivery.from.as_deref())),
+            output: Output::new(delivery.as_ref()),
+            delivery,
+            runs: Vec::new(),
+            latest: BTreeMap::new(),
+            poll_timeouts: None,
+            last_activity: SimTime::ZERO,
+            stopped_at: None,
+        }
+    }
+
+    /// Returns the topic of the results, unless they are printed.
+    pub fn result_topic(&self) -> Option<&str> {
+        match &self.delivery.as_ref()?.to {
+            Sink::Topic(topic) => Some(topic),
+            Sink::Stdout => None,
+        }
+    }
+
+    pub fn forbids_loss(&self) -> bool {
+        self.delivery.as_ref().is_some_and(|delivery| delivery.guarantee != Guarantee::AtMostOnce)
+    }
+
+    pub fn forbids_duplicates(&self) -> bool {
+        self.delivery.as_ref().is_some_and(|delivery| delivery.guarantee != Guarantee::AtLeastOnce)
+    }
+
+    pub fn is_alive(&self, run: RunId) -> bool {
+        self.runs[run].end.is_none()
+    }
+
+    /// Returns the API and the time of each request that waits for its response.
+    pub fn open_requests(&self) -> impl Iterator<Item = (ApiKey, SimTime)> {
+        let open = self.latest.values().flat_map(|run| self.runs[*run].open.values());
+        open.map(|request| (request.header.api, request.sent))
+    }
+
+    /// Returns whether a commit has taken effect.
+    pub fn is_effective(&self, commit: &Commit) -> bool {
+        let committed = |transaction: usize| self.output.transactions[transaction].is_committed();
+        commit.confirmed || commit.answer.is_acked() && commit.transaction.is_none_or(committed)
+    }
+
+    /// Returns the commits in an input partition that have taken effect, in the order of their requests.
+    pub fn effective_commits(&self, partition: i32) -> impl DoubleEndedIterator<Item = &Commit> + Clone {
+        self.input.partition(partition).commits.iter().filter(|commit| self.is_effective(commit))
+    }
+
+    /// Returns the committed offset of an input partition. With several groups, it is the lowest.
+    pub fn committed(&self, partition: i32) -> Option<i64> {
+        let last_of =
+            |group: &Arc<str>| self.effective_commits(partition).rfind(|commit| commit.group == *group);
+        self.input.partition(partition).groups.iter().filter_map(last_of).map(|commit| commit.offset).min()
+    }
+
+    /// Returns the commits in all input partitions that have taken effect.
+    pub fn all_effective_commits(&self) -> impl Iterator<Item = (i32, &Commit)> + Clone {
+        let of = |partition: i32| self.effective_commits(partition).map(move |commit| (partition, commit));
+        self.input.partitions.keys().copied().flat_map(of)
+    }
+
+    /// Returns whether the program habitually commits the offset of its last record, and never that of the next.
+    pub fn commits_one_short(&self) -> bool {
+        let mut commits =
+            self.all_effective_commits().filter_map(|(_, c)| Some(c.offset.cmp(&c.last_fetched?)));
+        commits.clone().filter(|order| order.is_eq()).count() >= 3 && !commits.any(std::cmp::Ordering::is_gt)
+    }
+
+    /// Records an event of the instance `process`.
+    pub fn on_event(&mut self, shared: &mut Shared, process: &Arc<str>, event: &SimEventKind) -> Effects {
+        if let SimEventKind::Proc(ProcEvent::Started { .. }) = event {
+            self.start(process, shared.now);
+        }
+        let Some(&run) = self.latest.get(process) else { return Effects::default() };
+        let act = Act { run, at: shared.now };
+        match event {
+            SimEventKind::Proc(event) => self.on_process_event(act, event),
+            SimEventKind::Stdout(text) => {
+                for line in text.lines() {
+                    if self.output.on_line(shared, act, line) {
+                        self.last_activity = act.at.time;
+                    }
+                }
+            }
+            SimEventKind::Stderr(text) => {
+                if let Some(line) = text.lines().map(str::trim).rfind(|line| !line.is_empty()) {
+                    self.runs[run].last_error_line = Some(quotation(line.as_bytes()));
+                }
+            }
+            SimEventKind::Program(ProgramEvent::Request { conn, broker, frame }) => {
+                self.on_request(shared, act, (*conn, *broker), frame);
+            }
+            SimEventKind::Program(ProgramEvent::Response { conn, frame }) => {
+                self.on_response(shared, act, *conn, frame);
+            }
+            SimEventKind::Program(ProgramEvent::Closed { conn }) => {
+                self.runs[run].open.retain(|(other, _), _| other != conn);
+            }
+            _ => {}
+        }
+        std::mem::take(&mut shared.effects)
+    }
+
+    fn start(&mut self, process: &Arc<str>, now: Stamp) {
+        self.last_activity = now.time;
+        self.latest.insert(process.clone(), self.runs.len());
+        self.runs.push(Run {
+            process: process.clone(),
+            asked_to_stop: None,
+            end: None,
+            last_fetch: None,
+            last_error_line: None,
+            session_timeout: None,
+            max_poll_interval: None,
+            last_assignment: None,
+            left_late: None,
+            open: BTreeMap::new(),
+        });
+    }
+
+    fn on_process_event(&mut self, Act { run, at }: Act, event: &ProcEvent) {
+        let run = &mut self.runs[run];
+        match event {
+            ProcEvent::AskedToStop => _ = run.asked_to_stop.get_or_insert(at),
+            ProcEvent::Resumed => self.last_activity = at.time,
+            ProcEvent::Exited { code } => _ = run.end.get_or_insert(End { at, exit_code: Some(*code) }),
+            ProcEvent::Killed
+            | ProcEvent::PowerLost { .. }
+            | ProcEvent::Halted { .. }
+            | ProcEvent::OpenFailed { .. } => {
+                run.end.get_or_insert(End { at, exit_code: None });
+            }
+            _ => {}
+        }
+        if run.end.is_some() {
+            run.open.clear();
+        }
+    }
+
+    fn on_request(&mut self, shared: &mut Shared, act: Act, (conn, broker): (ConnId, i32), frame: &Rope) {
+        let Some((header, request)) = shared.decoder.request(frame) else { return };
+        let awaits = match request {
+            Request::Produce { acks, transactional_id, batches } => {
+                let request = output::Produce { act, broker, acks, transactional_id };
+                let attempts: Vec<usize> =
+                    batches.into_iter().map(|batch| self.output.on_batch(shared, &request, batch)).collect();
+                self.last_activity = act.at.time;
+                if acks == 0 {
+                    return;
+                }
+                Awaits::Produce(attempts)
+            }
+            Request::Fetch { read_committed, offsets } => {
+                self.runs[act.run].last_fetch = Some(act.at);
+                Awaits::Fetch(self.input.on_fetch(act, broker, read_committed, &offsets))
+            }
+            Request::ListOffsets(timestamps) => Awaits::ListOffsets(timestamps),
+            Request::Commit { group, transactional_id, offsets } => {
+                let transaction = transactional_id.map(|id| self.output.open_transaction(act, &id));
+                Awaits::Commit(self.input.on_commit(act, &group, transaction, &offsets))
+            }
+            Request::InitTransactions { transactional_id, timeout_ms } => {
+                self.output.on_init(act, transactional_id, millis(timeout_ms));
+                Awaits::Other
+            }
+            Request::EndTxn { transactional_id, commit } => {
+                let transaction = self.output.on_end_request(act, &transactional_id, commit);
+                Awaits::EndTxn { transaction, commit }
+            }
+            Request::Join { session_timeout_ms, max_poll_interval_ms } => {
+                self.on_join(act.run, session_timeout_ms.map(millis), millis(max_poll_interval_ms));
+                Awaits::Other
+            }
+            Request::Leave => {
+                self.on_leave(act);
+                Awaits::Other
+            }
+            Request::Other => Awaits::Other,
+        };
+        let open = &mut self.runs[act.run].open;
+        if open.len() >= MAX_OPEN_REQUESTS {
+            open.pop_first();
+        }
+        open.insert((conn, header.correlation_id), OpenRequest { header, sent: act.at.time, awaits });
+    }
+
+    fn on_join(&mut self, id: RunId, session_timeout: Option<Nanos>, max_poll_interval: Nanos) {
+        let run = &mut self.runs[id];
+        run.session_timeout = Some(session_timeout.unwrap_or(CONSUMER_SESSION_TIMEOUT));
+        run.max_poll_interval = Some(max_poll_interval).filter(|interval| interval.0 > 0);
+        if let Some(at) = run.left_late.take() {
+            self.poll_timeouts =
+                Some((self.poll_timeouts.map_or(0, |(count, _)| count) + 1, Act { run: id, at }));
+        }
+    }
+
+    fn on_leave(&mut self, act: Act) {
+        let run = &mut self.runs[act.run];
+        let is_late = |(assigned, interval): (Stamp, Nanos)| act.at.time >= assigned.time + interval;
+        if run.last_assignment.take().zip(run.max_poll_interval).is_some_and(is_late) {
+            run.left_late = Some(act.at);
+        }
+    }
+
+    fn on_response(&mut self, shared: &mut Shared, act: Act, conn: ConnId, frame: &Rope) {
+        let open = frames::correlation_id(frame).and_then(|id| self.runs[act.run].open.remove(&(conn, id)));
+        let Some(OpenRequest { header, awaits, .. }) = open else { return };
+        let Some(response) = shared.decoder.response(header, frame) else { return };
+        match (awaits, response) {
+            (Awaits::Produce(attempts), Response::Produce(answers)) => {
+                self.output.on_answers(shared, &attempts, &answers);
+            }
+            (Awaits::Fetch(fetch), Response::Fetch(partitions)) => {
+                for partition in &partitions {
+                    self.input.on_fetched(shared, act, &fetch, partition);
+                }
+                if shared.effects.received > 0 {
+                    self.last_activity = act.at.time;
+                }
+            }
+            (Awaits::ListOffsets(timestamps), Response::ListOffsets(offsets)) => {
+                self.input.on_listed(act, &timestamps, &offsets);
+            }
+            (Awaits::Commit(commits), Response::Commit(errors)) => {
+                self.input.on_committed(act, &commits, &errors)
+            }
+            (Awaits::EndTxn { transaction, commit }, Response::EndTxn(error)) => {
+                self.output.on_end_answer(shared, transaction, commit, error);
+            }
+            (_, Response::OffsetFetch(offsets)) => {
+                for (partition, offset) in &offsets {
+                    self.on_committed_offset(shared, act, partition, *offset);
+                }
+            }
+            (_, Response::Assignment(partitions)) => {
+                self.runs[act.run].last_assignment = Some(act.at);
+                self.input.on_assignment(act, &partitions);
+            }
+            _ => {}
+        }
+    }
+
+    /// Handles an offset from OffsetFetch. It proves that a commit has taken effect whose response nobody saw.
+    fn on_committed_offset(
+        &mut self,
+        shared: &mut Shared,
+        act: Act,
+        partition: &TopicPartition,
+        offset: i64,
+    ) {
+        let Some(index) = self.input.index_of(partition) else { return };
+        self.input.on_offset_found(act.run, index, offset);
+        if self.committed(index) == Some(offset) {
+            return;
+        }
+        let transactions = &self.output.transactions;
+        let may_be_it = |commit: &&mut Commit| {
+            commit.offset == offset && commit.transaction.is_none_or(|t| transactions[t].commit_requested)
+        };
+        let Some(commit) = self.input.commits_mut(index).iter_mut().rfind(may_be_it) else { return };
+        commit.confirmed = true;
+        if let Some(transaction) = commit.transaction {
+            self.output.decide(shared, transaction, true);
+        }
+    }
+}
+
+fn millis(millis: i32) -> Nanos {
+    Nanos::from_millis(u64::try_from(millis).unwrap_or(0))
+}
+
+/// Returns the beginning of a program's bytes as text for a message.
+pub fn quotation(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(4 * MAX_QUOTED_CHARS + 1)]);
+    let mut quoted = String::new();
+    for (index, c) in text.trim_end().chars().enumerate() {
+        match c {
+            _ if index == MAX_QUOTED_CHARS => return quoted + "…",
+            _ if c.is_control() => quoted.extend(c.escape_default()),
+            _ => quoted.push(c),
+        }
+    }
+    quoted
+}

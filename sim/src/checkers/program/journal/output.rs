@@ -1,0 +1,352 @@
+//! The part of a journal about results: batches, transactions and printed lines.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use client::WholeRecord;
+use wire::sans_io::Nanos;
+use wire::{ErrorCode, TopicPartition};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp, Write, quotation};
+use crate::checkers::history::Message;
+use crate::checkers::program::frames::ProducedBatch;
+use crate::checkers::program::names::fields;
+use crate::scenario::program::{Delivery, Sink};
+
+/// The beginning of a line with which a producer states that it considers a message sent.
+const STATEMENT: &str = "highwater: sent ";
+/// The length of a stated id, in bytes. A line with a longer one is malformed.
+const MAX_ID_BYTES: usize = 256;
+
+#[derive(Clone, Debug, Default)]
+pub struct Output {
+    /// The place of the results of a program that has inputs.
+    sink: Option<Sink>,
+    /// The topic of a program that has no inputs.
+    stated_topic: Option<String>,
+    pub attempts: Vec<Attempt>,
+    pub transactions: Vec<Transaction>,
+    /// The lines on standard output that name each message: their number, and the first ones.
+    pub printed: BTreeMap<Message, (u64, Vec<Act>)>,
+    /// The first statement of each id.
+    pub stated: BTreeMap<String, Act>,
+    /// The first line that begins like a statement and is none.
+    pub malformed_statement: Option<String>,
+    /// The records that were sent to `stated_topic`, by fingerprint. An id may be stated after its record was sent.
+    pub contents: BTreeMap<u64, WholeRecord>,
+    /// The messages that acknowledged and committed records name, by topic.
+    pub durable: BTreeMap<Arc<str>, BTreeSet<Message>>,
+    /// The beginning of the first result.
+    pub sample: Option<String>,
+    /// Whether a request had `acks` 0 or 1.
+    pub has_weak_acks: bool,
+    /// The number of attempts since the last acknowledged one, and the latest attempt, by run and content of the batch.
+    repeats: BTreeMap<(RunId, u64), (usize, usize)>,
+    /// The timeout and the latest transaction of each transactional id of each run.
+    producers: BTreeMap<(RunId, String), (Nanos, Option<usize>)>,
+}
+
+/// One batch in one Produce request.
+#[derive(Clone, Debug)]
+pub struct Attempt {
+    pub act: Act,
+    pub broker: i32,
+    pub partition: TopicPartition,
+    pub acks: i16,
+    /// The producer id, its epoch and the base sequence; `None` without idempotence.
+    pub sequence: Option<(i64, i16, i32)>,
+    /// An index into [`Output::transactions`].
+    pub transaction: Option<usize>,
+    pub records: Vec<SentRecord>,
+    pub answer: Answer,
+}
+
+#[derive(Clone, Debug)]
+pub struct SentRecord {
+    pub fingerprint: u64,
+    pub create_time: Option<i64>,
+    pub key: Option<u64>,
+    pub names: Vec<Message>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Transaction {
+    pub began: Act,
+    pub timeout: Nanos,
+    id: String,
+    /// The producer id and its epoch, if the transaction has a batch.
+    pub producer: Option<(i64, i16)>,
+    attempts: Vec<usize>,
+    /// False once its producer has tried to end it, or the transactional id was initialized again.
+    is_open: bool,
+    /// Whether the transactional id was initialized again, which ends the transaction.
+    superseded: bool,
+    pub commit_requested: bool,
+    pub abort_requested: Option<Stamp>,
+    /// The number of EndTxn requests that got no response.
+    pub unanswered_ends: u32,
+    /// `Some(true)` if it is known to be committed, and `Some(false)` if aborted.
+    pub outcome: Option<bool>,
+}
+
+impl Transaction {
+    pub fn is_committed(&self) -> bool {
+        self.outcome == Some(true)
+    }
+}
+
+/// The fields of a Produce request that its batches share.
+pub struct Produce {
+    pub act: Act,
+    pub broker: i32,
+    pub acks: i16,
+    pub transactional_id: Option<String>,
+}
+
+/// Returns a hash of a record's value, key and header values.
+pub fn fingerprint(record: &WholeRecord) -> u64 {
+    fields(record).fold(0, |hash, field| xxh3_64_with_seed(field, hash))
+}
+
+pub fn key_hash(record: &WholeRecord) -> Option<u64> {
+    (!record.key.is_empty()).then(|| xxh3_64(&record.key))
+}
+
+impl Output {
+    pub(super) fn new(delivery: Option<&Delivery>) -> Output {
+        match delivery {
+            Some(Delivery { from: Some(_), to, .. }) => {
+                Output { sink: Some(to.clone()), ..Output::default() }
+            }
+            Some(Delivery { to: Sink::Topic(topic), .. }) => {
+                Output { stated_topic: Some(topic.clone()), ..Output::default() }
+            }
+            _ => Output::default(),
+        }
+    }
+
+    /// Returns whether the program was told that an attempt's records are in the log for good. With `acks=0` it is
+    /// told so at once.
+    pub fn is_confirmed(&self, attempt: &Attempt) -> bool {
+        (attempt.answer.is_acked() || attempt.acks == 0)
+            && attempt.transaction.is_none_or(|transaction| self.transactions[transaction].is_committed())
+    }
+
+    /// Handles a line on standard output, and returns whether it is a result.
+    pub(super) fn on_line(&mut self, shared: &Shared, act: Act, line: &str) -> bool {
+        if let Some(id) = line.strip_prefix(STATEMENT).filter(|_| self.stated_topic.is_some()).map(str::trim)
+        {
+            if id.is_empty() || id.len() > MAX_ID_BYTES || id.contains(char::is_whitespace) {
+                self.malformed_statement.get_or_insert_with(|| quotation(line.as_bytes()));
+            } else {
+                self.stated.entry(id.to_owned()).or_insert(act);
+            }
+        }
+        if self.sink != Some(Sink::Stdout) || line.trim().is_empty() {
+            return false;
+        }
+        self.sample.get_or_insert_with(|| quotation(line.as_bytes()));
+        let names = shared.names.in_fields([line.as_bytes()]);
+        for message in &names {
+            let (count, acts) = self.printed.entry(*message).or_default();
+            *count += 1;
+            acts.extend((acts.len() < MAX_REPEATS).then_some(act));
+        }
+        !names.is_empty()
+    }
+
+    /// Records an attempt and returns its index.
+    pub(super) fn on_batch(&mut self, shared: &mut Shared, request: &Produce, batch: ProducedBatch) -> usize {
+        let ProducedBatch { partition, header, records } = batch;
+        let (act, count) = (request.act, records.len() as u64);
+        let records: Vec<SentRecord> =
+            records.into_iter().map(|record| self.on_record(shared, &partition, record)).collect();
+        let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
+        let transaction = id.map(|id| self.open_transaction(act, id));
+        let seed =
+            xxh3_64_with_seed(partition.topic.as_bytes(), u64::from(partition.partition.cast_unsigned()));
+        let content = records
+            .iter()
+            .fold(seed, |hash, record| xxh3_64_with_seed(&record.fingerprint.to_le_bytes(), hash));
+        let sequence = header.has_producer_id().then_some((
+            header.producer_id,
+            header.producer_epoch,
+            header.base_sequence,
+        ));
+        let names = records.iter().flat_map(|record| record.names.iter().copied()).collect();
+        let topic = partition.topic.clone();
+        shared.effects.writes.push(Write { topic, is_transactional: transaction.is_some(), names });
+        let (broker, acks) = (request.broker, request.acks);
+        let attempt =
+            Attempt { act, broker, partition, acks, sequence, transaction, records, answer: Answer::None };
+
+        let is_retry = |(_, last): &(usize, usize)| !self.attempts[*last].answer.is_acked() && acks != 0;
+        let (tries, last) = self.repeats.get(&(act.run, content)).copied().filter(is_retry).unwrap_or((0, 0));
+        shared.effects.sent += if tries == 0 { count } else { 0 };
+        // An attempt without an answer keeps its place, since the answer may still come.
+        let index = if tries >= MAX_REPEATS && self.attempts[last].answer != Answer::None {
+            self.attempts[last] = attempt;
+            last
+        } else {
+            self.attempts.push(attempt);
+            self.attempts.len() - 1
+        };
+        self.repeats.insert((act.run, content), (tries + 1, index));
+        if let Some(transaction) = transaction.map(|transaction| &mut self.transactions[transaction]) {
+            transaction.producer = Some((header.producer_id, header.producer_epoch));
+            transaction.attempts.extend((transaction.attempts.last() != Some(&index)).then_some(index));
+        }
+        self.has_weak_acks |= acks != -1;
+        self.confirm(shared, index);
+        index
+    }
+
+    fn on_record(&mut self, shared: &Shared, partition: &TopicPartition, record: WholeRecord) -> SentRecord {
+        let sent = SentRecord {
+            fingerprint: fingerprint(&record),
+            create_time: record.create_time,
+            key: key_hash(&record),
+            names: shared.names.in_result(&record),
+        };
+        let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
+        if is_stated || matches!(&self.sink, Some(Sink::Topic(topic)) if **topic == *partition.topic) {
+            self.sample.get_or_insert_with(|| quotation(&record.value));
+        }
+        if is_stated {
+            self.contents.entry(sent.fingerprint).or_insert(record);
+        }
+        sent
+    }
+
+    pub(super) fn on_answers(
+        &mut self,
+        shared: &mut Shared,
+        attempts: &[usize],
+        answers: &[(TopicPartition, ErrorCode, i64)],
+    ) {
+        for (partition, error, offset) in answers {
+            let Some(&index) = attempts.iter().find(|index| self.attempts[**index].partition == *partition)
+            else {
+                continue;
+            };
+            let (at, error) = (shared.now, *error);
+            // Clients take this error for an acknowledgement without an offset.
+            if error.is_error() && error != ErrorCode::DUPLICATE_SEQUENCE_NUMBER {
+                self.attempts[index].answer = Answer::Error { at, error };
+                shared.effects.error = Some(error);
+                continue;
+            }
+            self.attempts[index].answer =
+                Answer::Acked { at, offset: if error.is_none() { *offset } else { -1 } };
+            self.confirm(shared, index);
+        }
+    }
+
+    /// Effects the records of an attempt as durable, if they now are.
+    fn confirm(&mut self, shared: &mut Shared, index: usize) {
+        let attempt = &self.attempts[index];
+        if self.is_confirmed(attempt) {
+            shared.effects.acked += attempt.records.len() as u64;
+            let durable = self.durable.entry(attempt.partition.topic.clone()).or_default();
+            durable.extend(attempt.records.iter().flat_map(|record| &record.names));
+        }
+    }
+
+    pub(super) fn on_init(&mut self, act: Act, id: String, timeout: Nanos) {
+        let earlier = self.producers.iter().filter(|((_, other), _)| *other == id);
+        for transaction in earlier.filter_map(|(_, (_, latest))| *latest) {
+            self.transactions[transaction].superseded = true;
+        }
+        let latest = self.producers.get(&(act.run, id.clone())).and_then(|(_, latest)| *latest);
+        if let Some(transaction) = latest {
+            self.transactions[transaction].is_open = false;
+        }
+        self.producers.insert((act.run, id), (timeout, latest));
+    }
+
+    /// Returns the open transaction of a transactional id, and begins one if there is none.
+    pub(super) fn open_transaction(&mut self, act: Act, id: &str) -> usize {
+        let (timeout, latest) = self.producers.entry((act.run, id.to_owned())).or_insert((Nanos::ZERO, None));
+        if let Some(open) = latest.filter(|latest| self.transactions[*latest].is_open) {
+            return open;
+        }
+        *latest = Some(self.transactions.len());
+        self.transactions.push(Transaction {
+            began: act,
+            timeout: *timeout,
+            id: id.to_owned(),
+            producer: None,
+            attempts: Vec::new(),
+            is_open: true,
+            superseded: false,
+            commit_requested: false,
+            abort_requested: None,
+            unanswered_ends: 0,
+            outcome: None,
+        });
+        self.transactions.len() - 1
+    }
+
+    /// Returns the transaction that an EndTxn request is for. It is new if none of its records has left the client.
+    pub(super) fn on_end_request(&mut self, act: Act, id: &str, commit: bool) -> usize {
+        let latest = self.producers.get(&(act.run, id.to_owned())).and_then(|(_, latest)| *latest);
+        let is_retried = |latest: &usize| {
+            let latest = &self.transactions[*latest];
+            latest.outcome.is_none() && !latest.superseded
+        };
+        let index = latest.filter(is_retried).unwrap_or_else(|| self.open_transaction(act, id));
+        let transaction = &mut self.transactions[index];
+        transaction.is_open = false;
+        transaction.unanswered_ends = transaction.unanswered_ends.saturating_add(1);
+        match commit {
+            true => transaction.commit_requested = true,
+            false => _ = transaction.abort_requested.get_or_insert(act.at),
+        }
+        index
+    }
+
+    pub(super) fn on_end_answer(
+        &mut self,
+        shared: &mut Shared,
+        index: usize,
+        commit: bool,
+        error: ErrorCode,
+    ) {
+        let transaction = &mut self.transactions[index];
+        transaction.unanswered_ends = transaction.unanswered_ends.saturating_sub(1);
+        match error.is_none() {
+            true => self.decide(shared, index, commit),
+            false => shared.effects.error = Some(error),
+        }
+    }
+
+    /// Records the outcome of a transaction, unless it is known.
+    pub(super) fn decide(&mut self, shared: &mut Shared, index: usize, committed: bool) {
+        let transaction = &mut self.transactions[index];
+        if transaction.outcome.is_some() {
+            return;
+        }
+        transaction.outcome = Some(committed);
+        shared.effects.committed += u64::from(committed);
+        shared.effects.aborted += u64::from(!committed);
+        for attempt in std::mem::take(&mut transaction.attempts) {
+            self.confirm(shared, attempt);
+        }
+    }
+
+    /// Returns the transactions that may still be open at their coordinator.
+    pub fn undecided(&self) -> impl Iterator<Item = &Transaction> {
+        let latest =
+            self.producers.values().filter_map(|(_, latest)| *latest).map(|index| &self.transactions[index]);
+        latest.filter(|transaction| transaction.outcome.is_none() && !transaction.superseded)
+    }
+
+    /// Returns an earlier transaction with the same epoch whose EndTxn got no response. That request can arrive late
+    /// and end this transaction (KAFKA-17754).
+    pub fn unanswered_end_before(&self, index: usize) -> Option<&Transaction> {
+        let own = &self.transactions[index];
+        let shares_epoch = |other: &&Transaction| other.id == own.id && other.producer == own.producer;
+        self.transactions[..index].iter().filter(shares_epoch).rfind(|other| other.unanswered_ends > 0)
+    }
+}

@@ -1,0 +1,83 @@
+//! The mistakes that a program's frames can prove, and the way to avoid each.
+
+/// The cause of a finding about a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mistake {
+    CommitBeyondFetched,
+    StartedAtLatest,
+    AbortWithoutRewind,
+    OffsetsOutsideTransaction,
+    WeakAcks,
+    /// A record was refused or got no response, and was not sent again.
+    FailureIgnored,
+    ExitWithoutFlush,
+    CommitBeforeResult,
+    /// A producer stated that a message was sent before it was acknowledged.
+    StatedBeforeAck,
+    ReadUncommitted,
+    RetryWithoutIdempotence,
+    /// The application itself sent a record again whose outcome it did not know.
+    SentAgain,
+    CommitOneShort,
+    /// Work on a partition went on after the partition was revoked.
+    FormerOwner,
+    CommitWentBack,
+    /// An input was fetched again because its offset was not committed, and its result was repeated.
+    Redelivery,
+    CrashLoop,
+    Exited,
+    PollInterval,
+    /// The program was still working when the time was over.
+    Slow,
+    /// The cluster is the cause, and not the program.
+    Cluster,
+    /// The frames prove no cause.
+    Unknown,
+}
+
+impl Mistake {
+    /// Returns the sentence that follows the facts in a report.
+    pub fn advice(self) -> Option<&'static str> {
+        Some(match self {
+            Mistake::CommitBeyondFetched => {
+                "Commit the offset of the last processed record plus one, and no more."
+            }
+            Mistake::StartedAtLatest => "Set auto.offset.reset=earliest.",
+            Mistake::AbortWithoutRewind => "After an abort, seek back to the committed offsets.",
+            Mistake::OffsetsOutsideTransaction => {
+                "Commit the offsets in the transaction that has the results, with sendOffsetsToTransaction."
+            }
+            Mistake::WeakAcks => "Set acks=all.",
+            Mistake::FailureIgnored => {
+                "Check the outcome of every send; if one has failed, send it again or stop."
+            }
+            Mistake::ExitWithoutFlush => {
+                "Flush the producer and check the outcome of every send before the last commit and before exiting."
+            }
+            Mistake::CommitBeforeResult => {
+                "Commit or store an offset only after the results of all records before it are complete."
+            }
+            Mistake::StatedBeforeAck => "Consider a message sent only after its acknowledgement.",
+            Mistake::ReadUncommitted => "Set isolation.level=read_committed.",
+            Mistake::RetryWithoutIdempotence => "Set enable.idempotence=true.",
+            Mistake::SentAgain => {
+                "A send without an acknowledgement may have succeeded: leave retries to an idempotent producer."
+            }
+            Mistake::CommitOneShort => "Commit the offset of the last processed record plus one.",
+            Mistake::FormerOwner => {
+                "When partitions are revoked or lost, finish or drop their records; only a transaction with the consumer's group metadata fences an instance that has not noticed."
+            }
+            Mistake::CommitWentBack => {
+                "Commit only the partitions that the instance owns, and never an older offset."
+            }
+            Mistake::Redelivery => {
+                "Kafka delivers such records again: make the handler idempotent, or commit results and offsets in one transaction."
+            }
+            Mistake::CrashLoop => "Handle the error, or set aside a record that cannot be processed.",
+            Mistake::Exited => "Keep the program running, or give its client the key \"restart\".",
+            Mistake::PollInterval => "Process fewer records between polls, or raise max.poll.interval.ms.",
+            Mistake::Slow => "Raise finally.within if it needs more time.",
+            Mistake::Cluster | Mistake::Unknown => return None,
+        })
+    }
+}

@@ -1,0 +1,245 @@
+//! Finds the names of messages in a program's results, which may be text, JSON or binary.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::WholeRecord;
+use client::workload::MESSAGE_HEADER;
+
+use crate::checkers::history::Message;
+
+/// Finds names of the form `PRODUCER-N`, in upper or lower case.
+#[derive(Clone, Debug)]
+pub struct MessageNames {
+    producers: Vec<String>,
+}
+
+impl MessageNames {
+    /// `producers` is in the order of [`Message::client`].
+    pub fn new(producers: Vec<String>) -> MessageNames {
+        MessageNames { producers }
+    }
+
+    pub fn format(&self, message: Message) -> String {
+        let producer = self.producers.get(message.client as usize).map_or("?", String::as_str);
+        format!("{producer}-{}", message.number)
+    }
+
+    /// Returns the messages that a result names in its value, its key or the values of its headers.
+    pub fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
+        self.in_fields(fields(record))
+    }
+
+    /// Returns the messages that an input is. If it has a producer's header, other names in it are only content.
+    pub fn in_input(&self, record: &WholeRecord) -> Vec<Message> {
+        match record.headers.iter().find(|(key, _)| key == MESSAGE_HEADER) {
+            Some((_, value)) => self.in_fields([value.as_slice()]),
+            None => self.in_result(record),
+        }
+    }
+
+    /// Returns the messages that any of the fields names, sorted and each once.
+    pub fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<Message> {
+        let mut found = Vec::new();
+        for bytes in fields {
+            let field = Field::new(bytes);
+            let is_dash =
+                |at: &usize| bytes[*at] == b'-' && bytes.get(at + 1).is_some_and(u8::is_ascii_digit);
+            found.extend((0..bytes.len()).filter(is_dash).filter_map(|dash| self.around(&field, dash)));
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+
+    /// Parses the name whose number begins after `dash`. Of the producers `shop` and `web-shop`, the longer one wins.
+    fn around(&self, field: &Field<'_>, dash: usize) -> Option<Message> {
+        let digits = field.bytes[dash + 1..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let candidates = (0u32..).zip(&self.producers).filter_map(|(client, producer)| {
+            let start = dash.checked_sub(producer.len())?;
+            let name = &field.bytes[start..dash];
+            if !name.eq_ignore_ascii_case(producer.as_bytes()) {
+                return None;
+            }
+            let mut ends = (dash + 2..=dash + 1 + digits).rev().take(MAX_DIGITS);
+            let end = (ends.find(|end| field.has_length_prefix(start, *end)))
+                .or_else(|| field.begins_word(start).then_some(dash + 1 + digits))?;
+            let number = parse_number(&field.bytes[dash + 1..end])?;
+            Some(((producer.len(), name == producer.as_bytes()), Message { client, number }))
+        });
+        candidates.max().map(|(_, message)| message)
+    }
+}
+
+/// The number of digits that binary data after a name can add by chance is far below this.
+const MAX_DIGITS: usize = 16;
+
+fn parse_number(digits: &[u8]) -> Option<u32> {
+    let has_leading_zero = digits.len() > 1 && digits[0] == b'0';
+    std::str::from_utf8(digits).ok().filter(|_| !has_leading_zero)?.parse().ok()
+}
+
+/// Returns the parts of a record in which names are looked for.
+pub fn fields(record: &WholeRecord) -> impl Iterator<Item = &[u8]> {
+    let headers = record.headers.iter().map(|(_, value)| value.as_slice());
+    [record.value.as_slice(), record.key.as_slice()].into_iter().chain(headers)
+}
+
+/// Finds the ids that a program has stated, as whole words.
+pub struct StatedIds<'a> {
+    ids: BTreeMap<&'a [u8], usize>,
+    lengths: BTreeSet<usize>,
+}
+
+impl<'a> StatedIds<'a> {
+    pub fn new(ids: impl IntoIterator<Item = &'a str>) -> StatedIds<'a> {
+        let ids: BTreeMap<&[u8], usize> = ids.into_iter().map(str::as_bytes).zip(0..).collect();
+        StatedIds { lengths: ids.keys().map(|id| id.len()).collect(), ids }
+    }
+
+    /// Returns the indexes of the ids in a record, sorted and each once.
+    pub fn in_record(&self, record: &WholeRecord) -> Vec<usize> {
+        let mut found = Vec::new();
+        for bytes in fields(record) {
+            let (field, mut start) = (Field::new(bytes), 0);
+            while start < bytes.len() {
+                let longest = self.longest_at(&field, start);
+                found.extend(longest.map(|(index, _)| index));
+                start = longest.map_or(start + 1, |(_, end)| end);
+            }
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+
+    /// Returns the index and the end of the longest id that begins at `start`.
+    fn longest_at(&self, field: &Field<'_>, start: usize) -> Option<(usize, usize)> {
+        if field.bytes[start].is_ascii_whitespace() || !(field.is_binary || field.begins_word(start)) {
+            return None;
+        }
+        let matches = self.lengths.iter().rev().filter_map(|length| {
+            let end = start + length;
+            Some((*self.ids.get(field.bytes.get(start..end)?)?, end))
+        });
+        let is_word = |end: usize| {
+            field.begins_word(start) && !field.bytes.get(end).is_some_and(u8::is_ascii_alphanumeric)
+        };
+        (matches.clone().find(|(_, end)| field.has_length_prefix(start, *end)))
+            .or_else(|| matches.clone().find(|(_, end)| is_word(*end)))
+    }
+}
+
+/// A key, a value, a header's value or a printed line.
+struct Field<'a> {
+    bytes: &'a [u8],
+    is_binary: bool,
+}
+
+impl<'a> Field<'a> {
+    fn new(bytes: &'a [u8]) -> Field<'a> {
+        // ESC begins the colours of a log line.
+        let is_control = |byte: &u8| *byte < b' ' && !b"\t\n\r\x1b".contains(byte);
+        Field { bytes, is_binary: bytes.iter().any(is_control) || std::str::from_utf8(bytes).is_err() }
+    }
+
+    /// Returns whether no letter or digit precedes `start`, other than the end of an escape such as `\n` or `ESC[1m`.
+    fn begins_word(&self, start: usize) -> bool {
+        match &self.bytes[..start] {
+            [.., b'\\', b'n' | b't' | b'r'] | [.., b'\\', b'u', _, _, _, _] => true,
+            [before @ .., b'm'] => {
+                let parameters =
+                    before.iter().rev().take_while(|b| b.is_ascii_digit() || **b == b';').count();
+                before[..before.len() - parameters].ends_with(b"\x1b[")
+            }
+            before => !before.last().is_some_and(u8::is_ascii_alphanumeric),
+        }
+    }
+
+    /// Returns whether binary data announces a string from `start` to `end`.
+    ///
+    /// The byte after such a string is arbitrary, and may look like one more digit: in Protocol Buffers, `shop-21`
+    /// followed by field 6 reads `shop-212`.
+    fn has_length_prefix(&self, start: usize, end: usize) -> bool {
+        // A little-endian length ends with zeros.
+        let prefix = self.bytes[..start].iter().rev().take(8).find(|byte| **byte != 0);
+        let Some(prefix) = prefix.filter(|_| self.is_binary).map(|byte| usize::from(*byte)) else {
+            return false;
+        };
+        let length = end - start;
+        let is_text = |bytes: &[u8]| bytes.iter().all(|byte| (b' '..=b'~').contains(byte));
+        // Avro doubles the length. If the prefix also fits a longer text as it stands, that is the likelier reading.
+        let avro = prefix == 2 * length && !self.bytes.get(start..start + prefix).is_some_and(is_text);
+        let (message_pack, cbor) = (prefix == 0xa0 + length, prefix == 0x60 + length);
+        length < 32 && (prefix < 32 && (prefix == length || avro) || message_pack || cbor)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn found(field: &[u8]) -> Vec<String> {
+        let names = MessageNames::new(["shop", "web-shop", "till.1"].map(str::to_owned).to_vec());
+        names.in_fields([field]).into_iter().map(|message| names.format(message)).collect()
+    }
+
+    #[test]
+    fn names_are_found_in_text_and_binary() {
+        let cases: &[(&[u8], &[&str])] = &[
+            (b"shop-212", &["shop-212"]),
+            (br#"{"id":"shop-21","ref":"invoice_shop-3"}"#, &["shop-3", "shop-21"]),
+            (b"SHOP-7 shop-7", &["shop-7"]),
+            (b"web-shop-4 till.1-9", &["web-shop-4", "till.1-9"]),
+            (br"a\nshop-5", &["shop-5"]),
+            (b"\x1b[1;32mshop-5\x1b[0m", &["shop-5"]),
+            (b"done\tshop-12345", &["shop-12345"]),
+            (b"workshop-5 shop- shop-x shop-007 shop-4294967296", &[]),
+            // Protocol Buffers, Avro, MessagePack, CBOR and bincode, each followed by a byte that is a digit.
+            (b"\x0a\x07shop-212\x01x", &["shop-21"]),
+            (b"\x0eshop-212\x00", &["shop-21"]),
+            (b"\x92\xa7shop-212", &["shop-21"]),
+            (b"\x82\x67shop-212", &["shop-21"]),
+            (b"\x07\0\0\0\0\0\0\0shop-212", &["shop-21"]),
+            (b"\x0a\x08shop-212\x10\x01", &["shop-212"]),
+            (b"\x0a\x0eshop-212:total", &["shop-212"]),
+            (b"\0\0\0\0\x01{\"id\":\"shop-212\"}", &["shop-212"]),
+        ];
+        for (field, expected) in cases {
+            assert_eq!(found(field), *expected, "{}", field.escape_ascii());
+        }
+    }
+
+    fn record(value: &[u8]) -> WholeRecord {
+        WholeRecord {
+            offset: 0,
+            create_time: None,
+            key: Vec::new(),
+            value: value.to_vec(),
+            headers: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn stated_ids_are_whole_words() {
+        let ids = StatedIds::new(["a-1", "a-12", "a-1-2", "1"]);
+        let cases: &[(&[u8], &[usize])] =
+            &[(b"a-12", &[1]), (b"[a-1,a-1-2]", &[0, 2]), (b"ba-12 a-123", &[]), (b"\x03a-12\x01", &[0])];
+        for (value, expected) in cases {
+            assert_eq!(ids.in_record(&record(value)), *expected, "{}", value.escape_ascii());
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+        #[test]
+        fn a_quoted_name_is_found_among_arbitrary_bytes(before: Vec<u8>, number: u32, after: Vec<u8>) {
+            let name = format!("shop-{number}");
+            let field = [&before[..], b"\"", name.as_bytes(), b"\"", &after[..]].concat();
+            prop_assert!(found(&field).contains(&name));
+            prop_assert_eq!(StatedIds::new([name.as_str()]).in_record(&record(&field)), [0]);
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Habits of a program that its frames show, and that can break its guarantee under another fault.
+//!
+//! Automatic commits are no such habit: a consumer that finishes its work between polls commits only finished work.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use reports::ProgramWarning;
+
+use super::STOP_GRACE;
+use super::case::{Case, times};
+use super::journal::{Answer, Commit, JumpReason, Stamp};
+use super::log::Fate;
+use crate::checkers::history::Message;
+
+impl Case<'_> {
+    pub fn warnings(&self, abandoned: u64) -> Vec<ProgramWarning> {
+        let journal = self.journal;
+        let may_lose = journal.delivery.is_none() || journal.forbids_loss();
+        let is_ordered = journal.delivery.as_ref().is_none_or(|delivery| delivery.ordered);
+        let not_running = || {
+            format!("No instance of {} ran at the end, so {abandoned} inputs were not checked.", journal.name)
+        };
+        let all = [
+            ("commit-before-result", self.commit_before_result().filter(|_| may_lose)),
+            ("commit-beyond-fetched", self.commit_beyond_fetched()),
+            ("commit-one-short", self.commit_one_short()),
+            ("commit-went-back", self.commit_went_back()),
+            (
+                "offsets-outside-transaction",
+                self.offsets_outside_transaction().filter(|_| journal.forbids_duplicates()),
+            ),
+            ("starts-at-latest", self.starts_at_latest().filter(|_| may_lose)),
+            ("read-uncommitted", self.read_uncommitted()),
+            ("weak-acks", self.weak_acks().filter(|_| may_lose)),
+            ("no-idempotence", self.no_idempotence().filter(|_| is_ordered || journal.forbids_duplicates())),
+            ("not-sent-again", self.not_sent_again().filter(|_| may_lose && journal.input.topic.is_none())),
+            ("poll-interval", self.poll_interval()),
+            ("ignores-sigterm", self.ignores_sigterm()),
+            ("not-running", (abandoned > 0).then(not_running)),
+        ];
+        all.into_iter().filter_map(|(name, text)| Some(ProgramWarning { name, text: text? })).collect()
+    }
+
+    /// Returns a clause such as "billing committed offset 213 of orders-0 at 6.114 s".
+    fn commit_clause(&self, partition: i32, commit: &Commit) -> String {
+        let topic = self.journal.input.topic.as_deref().unwrap_or_default();
+        let (who, at) = (self.who(commit.act.run), self.time(commit.act.at));
+        format!("{who} committed offset {} of {topic}-{partition} at {at}", commit.offset)
+    }
+
+    fn commit_before_result(&self) -> Option<String> {
+        let printed = self.journal.output.printed.iter();
+        let mut complete: BTreeMap<Message, Stamp> =
+            printed.map(|(message, (_, acts))| (*message, acts[0].at)).collect();
+        for (_, attempt, record) in self
+            .sends()
+            .filter(|(_, attempt, _)| Some(&*attempt.partition.topic) == self.journal.result_topic())
+        {
+            let at = match attempt.answer {
+                Answer::Acked { at, .. } => at,
+                _ if attempt.acks == 0 => attempt.act.at,
+                _ => continue,
+            };
+            for message in &record.names {
+                complete.entry(*message).and_modify(|first| *first = at.min(*first)).or_insert(at);
+            }
+        }
+        // For each partition: the commits that raised its offset.
+        let mut raises: BTreeMap<i32, Vec<&Commit>> = BTreeMap::new();
+        for (partition, commit) in self.journal.all_effective_commits() {
+            let known = raises.entry(partition).or_default();
+            known.extend(known.last().is_none_or(|last| commit.offset > last.offset).then_some(commit));
+        }
+        self.journal.input.fetched.keys().find_map(|(message, partition, offset)| {
+            let (raises, complete) = (raises.get(partition)?, *complete.get(message)?);
+            let commit = raises.get(raises.partition_point(|commit| commit.offset <= *offset))?;
+            let verb = if self.journal.result_topic().is_some() { "acknowledged" } else { "printed" };
+            (commit.transaction.is_none() && commit.act.at < complete).then(|| {
+                format!(
+                    "{}, and the result for {}, at offset {offset}, was {verb} only at {}. A crash in between can lose it.",
+                    self.commit_clause(*partition, commit),
+                    self.names.format(*message),
+                    self.time(complete)
+                )
+            })
+        })
+    }
+
+    fn commit_beyond_fetched(&self) -> Option<String> {
+        self.journal.all_effective_commits().find_map(|(partition, commit)| {
+            let (reach, clause) = (commit.beyond_fetched?, self.commit_clause(partition, commit));
+            Some(format!(
+                "{clause}, when it had fetched only the offsets below {reach}. A restart then skips records."
+            ))
+        })
+    }
+
+    fn commit_one_short(&self) -> Option<String> {
+        let is_last_record = |(_, commit): &(i32, &Commit)| commit.last_fetched == Some(commit.offset);
+        let (partition, commit) = self
+            .journal
+            .all_effective_commits()
+            .find(is_last_record)
+            .filter(|_| self.journal.commits_one_short())?;
+        Some(format!(
+            "{}, the offset of the last record that it had fetched, and never one beyond its last record. Each restart then repeats a record, and the lag never reaches 0.",
+            self.commit_clause(partition, commit)
+        ))
+    }
+
+    fn commit_went_back(&self) -> Option<String> {
+        let commits = self.journal.all_effective_commits();
+        commits.clone().zip(commits.skip(1)).find_map(|((index, one), (partition, next))| {
+            // Requests on different connections can arrive in another order than that in which they were sent.
+            let is_later = matches!(one.answer, Answer::Acked { at, .. } if at < next.act.at);
+            (index == partition && one.group == next.group && next.offset < one.offset && is_later).then(
+                || {
+                    let clause = self.commit_clause(partition, next);
+                    format!(
+                        "{clause}, although offset {} was committed already. A restart then repeats records.",
+                        one.offset
+                    )
+                },
+            )
+        })
+    }
+
+    fn offsets_outside_transaction(&self) -> Option<String> {
+        let mut commits = self.journal.all_effective_commits();
+        let mut results = self
+            .sends()
+            .filter(|(_, attempt, _)| Some(&*attempt.partition.topic) == self.journal.result_topic());
+        let is_transactional = results.any(|(_, attempt, _)| attempt.transaction.is_some());
+        let has_own_offsets = commits.clone().any(|(_, commit)| commit.transaction.is_some());
+        let (partition, commit) = commits.next().filter(|_| is_transactional && !has_own_offsets)?;
+        Some(format!(
+            "{}, outside the transactions that have its results. A crash between the two repeats or loses results.",
+            self.commit_clause(partition, commit)
+        ))
+    }
+
+    fn starts_at_latest(&self) -> Option<String> {
+        let topic = self.journal.input.topic.as_ref()?;
+        self.journal.input.partitions.iter().find_map(|(index, partition)| {
+            let jump = partition.jumps.iter().find(|jump| jump.reason != JumpReason::Unknown)?;
+            Some(format!(
+                "{} had no valid offset for {topic}-{index} at {}, and began at the end of the partition. That skips all records that are there already; auto.offset.reset=earliest does not.",
+                self.who(jump.act.run),
+                self.time(jump.act.at)
+            ))
+        })
+    }
+
+    fn read_uncommitted(&self) -> Option<String> {
+        let (topic, act) = (self.journal.input.topic.as_ref()?, self.journal.input.first_dirty_read?);
+        Some(format!(
+            "{} fetched transactional records of {topic} with isolation.level=read_uncommitted, so it also receives aborted ones.",
+            self.who(act.run)
+        ))
+    }
+
+    fn weak_acks(&self) -> Option<String> {
+        let attempt = self
+            .journal
+            .output
+            .attempts
+            .iter()
+            .find(|attempt| attempt.acks != -1 && self.matters(&attempt.partition.topic))?;
+        Some(format!(
+            "{} writes to {} with acks={}, so the failure of one broker can lose records.",
+            self.who(attempt.act.run),
+            attempt.partition.topic,
+            attempt.acks
+        ))
+    }
+
+    fn no_idempotence(&self) -> Option<String> {
+        let mut attempts =
+            self.journal.output.attempts.iter().filter(|attempt| self.matters(&attempt.partition.topic));
+        let attempt = attempts.find(|attempt| attempt.sequence.is_none() && attempt.acks != 0)?;
+        Some(format!(
+            "{} writes to {} without idempotence, so a retry can repeat or reorder records.",
+            self.who(attempt.act.run),
+            attempt.partition.topic
+        ))
+    }
+
+    /// Returns whether the records of a topic are the program's results. Without a guarantee, all of them may be.
+    fn matters(&self, topic: &str) -> bool {
+        self.journal.delivery.is_none() || self.journal.result_topic() == Some(topic)
+    }
+
+    /// Finds records that failed for good, unless the program was killed or has stated what it considers sent.
+    fn not_sent_again(&self) -> Option<String> {
+        let sends = self.sends().filter(|(_, attempt, _)| {
+            self.matters(&attempt.partition.topic) && attempt.transaction.is_none()
+        });
+        let written = sends.clone().filter(|(id, attempt, _)| {
+            self.placement.fate(*id) != Fate::Absent || self.journal.output.is_confirmed(attempt)
+        });
+        let written: BTreeSet<u64> = written.map(|(.., record)| record.fingerprint).collect();
+        let is_killed = |run: usize| self.journal.runs[run].end.is_some_and(|end| end.exit_code.is_none());
+        let failed = sends.filter(|(_, attempt, record)| {
+            !written.contains(&record.fingerprint) && !is_killed(attempt.act.run)
+        });
+        let (_, attempt, _) = failed.last().filter(|_| self.journal.output.stated.is_empty())?;
+        let outcome = match attempt.answer {
+            Answer::Error { error, .. } => format!("received {}", error.name()),
+            _ => "received no response".to_owned(),
+        };
+        Some(format!(
+            "{} sent a record to {} at {}, {outcome}, and did not send it again. It is not in the log.",
+            self.who(attempt.act.run),
+            attempt.partition,
+            self.time(attempt.act.at)
+        ))
+    }
+
+    fn poll_interval(&self) -> Option<String> {
+        let (count, last) = self.journal.poll_timeouts?;
+        Some(format!(
+            "{} left its group and joined again {}, last at {}, when max.poll.interval.ms had passed since an assignment.",
+            self.journal.name,
+            times(count),
+            self.time(last.at)
+        ))
+    }
+
+    fn ignores_sigterm(&self) -> Option<String> {
+        self.journal.runs.iter().find_map(|run| {
+            let (asked, end) = (run.asked_to_stop?, run.end?);
+            (end.exit_code.is_none() && end.at.time >= asked.time + STOP_GRACE).then(|| {
+                format!(
+                    "{} received SIGTERM at {}, did not exit, and {}.",
+                    run.process,
+                    self.time(asked),
+                    self.ended(end)
+                )
+            })
+        })
+    }
+}

@@ -1,0 +1,202 @@
+//! The anomalies of the client history that a program's Produce requests prove by themselves: an acknowledged record is
+//! gone, or a retry wrote a record twice or behind a later one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::case::{Case, Explanation, ProgramFinding};
+use super::journal::{Answer, Attempt, Stamp};
+use super::log::{Fate, SendId, acked_offset};
+use super::mistake::Mistake;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::{Checker, ExemptionKind, Subject};
+
+#[derive(Clone, Copy, Debug)]
+pub enum Anomaly {
+    Gone(SendId),
+    /// Both sends are in the log, at these offsets.
+    Repeated([(SendId, i64); 2]),
+    /// `older` was first sent before `newer`, and is behind it in the log.
+    Overtaken {
+        older: (SendId, i64),
+        newer: (SendId, i64),
+    },
+}
+
+impl Anomaly {
+    pub fn send(self) -> SendId {
+        match self {
+            Anomaly::Gone(id)
+            | Anomaly::Repeated([(id, _), _])
+            | Anomaly::Overtaken { older: (id, _), .. } => id,
+        }
+    }
+}
+
+/// Identifies a record across the retries of its batch: by run, partition, fingerprint and timestamp.
+type Identity<'a> = (usize, &'a wire::TopicPartition, u64, Option<i64>);
+
+impl<'a> Case<'a> {
+    fn identity(&self, id: SendId) -> Identity<'a> {
+        let (attempt, record) = (self.attempt(id), self.record(id));
+        (attempt.act.run, &attempt.partition, record.fingerprint, record.create_time)
+    }
+
+    /// Returns the anomalies of the program's records. With `by_key`, only records with the same key are in an order.
+    pub fn write_anomalies(&self, by_key: bool) -> Vec<Anomaly> {
+        let mut copies: BTreeMap<Identity<'_>, Vec<SendId>> = BTreeMap::new();
+        self.sends().for_each(|(id, ..)| copies.entry(self.identity(id)).or_default().push(id));
+        let (mut anomalies, mut written) = (Vec::new(), Vec::new());
+        for sends in copies.values() {
+            let found = sends.iter().filter_map(|id| match self.placement.fate(*id) {
+                Fate::Found(offset) => Some((*id, offset)),
+                _ => None,
+            });
+            let found: Vec<(SendId, i64)> = found.collect();
+            let retried = found.windows(2).filter(|pair| self.is_retry(pair[0].0, pair[1].0));
+            anomalies.extend(retried.map(|pair| Anomaly::Repeated([pair[0], pair[1]])));
+            match found.iter().min_by_key(|(_, offset)| *offset) {
+                Some(first) => written.push((sends[0], *first)),
+                None => anomalies.extend(self.gone(sends).map(Anomaly::Gone)),
+            }
+        }
+        written.sort_unstable();
+        // For each run, partition and key: the highest offset among the records that were first sent earlier.
+        let (mut highest, mut reported) = (BTreeMap::new(), BTreeSet::new());
+        for (first_try, newer) in written {
+            let (attempt, key) = (self.attempt(first_try), self.record(first_try).key.filter(|_| by_key));
+            let (older_try, older) =
+                *highest.entry((attempt.act.run, &attempt.partition, key)).or_insert((first_try, newer));
+            if newer.1 >= older.1 {
+                highest.insert((attempt.act.run, &attempt.partition, key), (first_try, newer));
+            } else if older_try != older.0 && self.is_retry(older_try, older.0) && reported.insert(older) {
+                anomalies.push(Anomaly::Overtaken { older, newer });
+            }
+        }
+        anomalies.sort_by_key(|anomaly| anomaly.send());
+        anomalies
+    }
+
+    /// Returns whether `again` follows a failure of `first`, without idempotence. The record must be the same.
+    fn is_retry(&self, first: SendId, again: SendId) -> bool {
+        let (one, other) = (self.attempt(first), self.attempt(again));
+        first.attempt != again.attempt && has_failed(one, other.act.at) && one.sequence.is_none()
+    }
+
+    /// Returns the last of these sends that was confirmed, if none of them can be in the log.
+    pub fn gone(&self, sends: &[SendId]) -> Option<SendId> {
+        let is_confirmed = |id: &&SendId| {
+            let attempt = self.attempt(**id);
+            self.journal.output.is_confirmed(attempt)
+                && (attempt.acks == 0 || acked_offset(**id, attempt).is_some())
+        };
+        let all_absent = sends.iter().all(|id| self.placement.fate(*id) == Fate::Absent);
+        sends.iter().rfind(is_confirmed).copied().filter(|_| all_absent)
+    }
+
+    /// Returns the name of a record for the beginning of a sentence.
+    pub fn label(&self, id: SendId) -> String {
+        match self.record(id).names.first() {
+            Some(message) => {
+                format!("The record of {} for {}", self.journal.name, self.names.format(*message))
+            }
+            None => format!("A record of {}", self.journal.name),
+        }
+    }
+
+    /// Returns the first sentence and the explanation of an anomaly.
+    pub fn explain_write(&self, anomaly: Anomaly) -> (String, Explanation) {
+        let (label, partition) = (self.label(anomaly.send()), &self.attempt(anomaly.send()).partition);
+        match anomaly {
+            Anomaly::Gone(id) => (format!("{label} is lost."), self.explain_gone(id, "it")),
+            Anomaly::Repeated([(first, one), (again, other)]) => {
+                let headline = format!("{label} is in {partition} twice, at offsets {one} and {other}.");
+                (headline, Mistake::RetryWithoutIdempotence.because(self.retry_facts(first, again, "it")))
+            }
+            Anomaly::Overtaken { older: (older, offset), newer: (_, newer_offset) } => {
+                let headline = format!(
+                    "{label} is at offset {offset} of {partition}, behind a record that was sent later and is at offset {newer_offset}."
+                );
+                let first =
+                    self.sends().map(|(id, ..)| id).find(|id| self.identity(*id) == self.identity(older));
+                (
+                    headline,
+                    Mistake::RetryWithoutIdempotence.because(self.retry_facts(
+                        first.unwrap_or(older),
+                        older,
+                        "it",
+                    )),
+                )
+            }
+        }
+    }
+
+    /// Returns the finding of the client history, which is exempt if the program's own settings allow it.
+    pub fn history_finding(&self, anomaly: Anomaly) -> ProgramFinding {
+        let (headline, explanation) = self.explain_write(anomaly);
+        let attempt = self.attempt(anomaly.send());
+        let who = self.who(attempt.act.run);
+        let retried =
+            || Some(ExemptionKind::NotIdempotent.because(format!("{who} retried it without idempotence.")));
+        let (checker, exemption) = match anomaly {
+            Anomaly::Gone(_) if explanation.mistake == Mistake::WeakAcks => {
+                let kind = if attempt.acks == 0 { ExemptionKind::AcksZero } else { ExemptionKind::AcksOne };
+                (Checker::LostWrite, Some(kind.because(format!("{who} sent it with {kind}."))))
+            }
+            Anomaly::Gone(_) => (Checker::LostWrite, explanation.exemption.clone()),
+            Anomaly::Repeated(_) => (Checker::Duplicate, retried()),
+            Anomaly::Overtaken { .. } => (Checker::NonmonotonicSend, retried()),
+        };
+        let subject = Subject::Partition(attempt.partition.topic.to_string(), attempt.partition.partition);
+        explanation.allowed_by(exemption).finding(checker, subject, &headline)
+    }
+
+    /// Explains a confirmed record that is not in the log. `noun` stands for the record.
+    pub fn explain_gone(&self, id: SendId, noun: &str) -> Explanation {
+        let attempt = self.attempt(id);
+        let Attempt { act, broker, partition, acks, .. } = attempt;
+        let who = self.who(act.run);
+        let (Answer::Acked { at, .. }, Some(offset)) = (attempt.answer, acked_offset(id, attempt)) else {
+            let at = self.time(act.at);
+            return Mistake::WeakAcks.because(format!(
+                "{who} sent {noun} to broker-{broker} at {at} with acks=0, and {partition} does not have it."
+            ));
+        };
+        let acks_text = if *acks == 1 { "acks=1" } else { "acks=all" };
+        let facts = format!(
+            "{who} sent {noun} with {acks_text}. broker-{broker} acknowledged it as offset {offset} of {partition} at {}, and it is no longer there.",
+            self.time(at)
+        );
+        let exemption =
+            self.cluster.loss(partition, offset, act.at.time).or_else(|| self.ended_by_late_request(attempt));
+        if *acks == 1 && exemption.is_none() {
+            return Mistake::WeakAcks.because(facts);
+        }
+        Mistake::Cluster.because(format!("{facts} The cluster has lost it, not {who}.")).allowed_by(exemption)
+    }
+
+    /// Returns the exemption for a record whose transaction an earlier transaction's EndTxn may have ended.
+    pub fn ended_by_late_request(&self, attempt: &Attempt) -> Option<Exemption> {
+        let earlier = self.journal.output.unanswered_end_before(attempt.transaction?)?;
+        Some(ExemptionKind::SharedTransactionEpoch.because(format!(
+            "An EndTxn request for the transaction that began at {} got no response. The record's transaction has the same epoch, so that request can end it.",
+            self.time(earlier.began.at)
+        )))
+    }
+
+    /// States that a record was sent again after a failure.
+    pub fn retry_facts(&self, first: SendId, again: SendId, noun: &str) -> String {
+        let (first, again) = (self.attempt(first), self.attempt(again));
+        let outcome = match first.answer {
+            Answer::Error { at, error } if at < again.act.at => format!("received {}", error.name()),
+            _ => "received no response".to_owned(),
+        };
+        let manner = if again.sequence.is_none() { "without idempotence" } else { "as a new record" };
+        let (who, sent, resent) = (self.who(first.act.run), self.time(first.act.at), self.time(again.act.at));
+        format!("{who} sent {noun} at {sent}, {outcome}, and sent it again at {resent}, {manner}.")
+    }
+}
+
+/// Returns whether an attempt that expects an acknowledgement had none at the time `by`.
+pub fn has_failed(attempt: &Attempt, by: Stamp) -> bool {
+    attempt.acks != 0 && attempt.act.at < by && !attempt.answer.is_acked()
+}

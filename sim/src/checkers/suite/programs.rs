@@ -1,0 +1,103 @@
+//! Connects the verdict on programs with the other checkers: it uses their evidence, and they must not take the records
+//! of programs for those of simulated producers.
+
+use std::collections::BTreeSet;
+
+use wire::TopicPartition;
+
+use super::{Checkers, Finding};
+use crate::checkers::evidence::Exemption;
+use crate::checkers::history::{FinalRead, Message};
+use crate::checkers::program::{ClusterEvidence, ProgramFinding, Write};
+use crate::checkers::{Detail, ExemptionKind, Subject};
+use crate::scenario::{ClientKind, Scenario};
+use crate::world::SimTime;
+
+impl Checkers {
+    /// Records a batch that a program has sent.
+    pub fn on_program_write(&mut self, write: Write) {
+        if write.is_transactional {
+            self.transactions.add_topic(&write.topic);
+        }
+        self.program_writes.entry(write.topic).or_default().extend(write.names);
+    }
+
+    /// Returns whether programs write to a topic, and no simulated client does. A message in it is then a program's
+    /// result, which only that program's guarantee limits.
+    pub(super) fn has_only_results(&self, topic: &str) -> bool {
+        self.program_writes.contains_key(topic) && !self.has_simulated_writer(topic)
+    }
+
+    fn has_simulated_writer(&self, topic: &str) -> bool {
+        self.settings.producers.iter().any(|producer| producer.topic == topic)
+            || self.topology.copies_into(topic).next().is_some()
+    }
+
+    /// Returns the exemption for a duplicate of a message that a program has sent to a topic.
+    pub(super) fn sent_by_program(&self, topic: &str, message: Message) -> Option<Exemption> {
+        let is_sent = self.program_writes.get(topic)?.contains(&message);
+        is_sent.then(|| {
+            ExemptionKind::SentByProgram.because(format!("A program sent a record with its name to {topic}."))
+        })
+    }
+
+    pub fn add_program_findings(&mut self, at: SimTime, findings: Vec<ProgramFinding>) {
+        for ProgramFinding { violation, exemption, count } in findings {
+            let (exemption_kind, evidence) =
+                exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
+            self.findings.push(Finding { violation, exemption_kind, evidence, at, count });
+        }
+    }
+}
+
+/// The checkers' knowledge of the cluster at the end of a run.
+pub struct FinalEvidence<'a> {
+    pub checkers: &'a Checkers,
+    pub scenario: &'a Scenario,
+    /// All partitions that exist.
+    pub partitions: BTreeSet<TopicPartition>,
+}
+
+impl ClusterEvidence for FinalEvidence<'_> {
+    fn format_time(&self, time: SimTime) -> String {
+        self.checkers.replicas.clock.format(time)
+    }
+
+    fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
+        let unread = || self.partitions.contains(partition).then_some(super::clients::NOT_READ);
+        self.checkers.final_read_progress(&partition.topic, partition.partition).or_else(unread)
+    }
+
+    fn unread_partition(&self, topic: &str) -> Option<TopicPartition> {
+        let mut partitions = self.partitions.iter().filter(|partition| *partition.topic == *topic);
+        partitions.find(|partition| !self.final_read(partition).is_some_and(|read| read.complete)).cloned()
+    }
+
+    /// On real nodes, the settings of a topic that a program has created are unknown.
+    fn may_compact(&self, topic: &str) -> bool {
+        let is_declared = self.scenario.topics.iter().any(|declared| declared.name == topic);
+        self.checkers.settings.may_compact(topic) || !is_declared && self.checkers.real_nodes.is_some()
+    }
+
+    fn has_simulated_writer(&self, topic: &str) -> bool {
+        let is_hostile = |client: &crate::scenario::Client| matches!(client.kind, ClientKind::Hostile { .. });
+        self.checkers.has_simulated_writer(topic) || self.scenario.clients.iter().any(is_hostile)
+    }
+
+    fn loss(&self, partition: &TopicPartition, offset: i64, since: SimTime) -> Option<Exemption> {
+        self.checkers.view(&partition.topic, partition.partition).committed_record_gone(offset, since)
+    }
+
+    fn offsets_loss(&self, group: &str, since: SimTime) -> Option<Exemption> {
+        self.checkers.offsets_lost_since(group, since)
+    }
+
+    fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption> {
+        let subject = Subject::Partition(partition.topic.to_string(), partition.partition);
+        self.checkers.findings.iter().find_map(|finding| {
+            let is_producer = matches!(finding.violation.detail, Detail::Batch { producer_id: id, .. } if id == producer_id);
+            let kind = finding.exemption_kind.filter(|_| is_producer && finding.violation.subject == subject)?;
+            Some(kind.because(finding.evidence.clone()?))
+        })
+    }
+}

@@ -1,0 +1,197 @@
+//! The end of a run for users' programs: they catch up, are stopped, and their transactions end.
+
+use reports::Tone;
+use wire::sans_io::Nanos;
+
+use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
+use super::evaluate::View;
+use super::finish::{control, resume_if_paused};
+use super::{RunFailure, ScenarioRunner};
+use crate::checkers::program::{Ending, STOP_GRACE, Situation, Wait};
+use crate::scenario::Client;
+use crate::scenario::program::Program;
+use crate::world::{ProcId, SimTime};
+
+/// The interval at which the progress of programs is examined.
+const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
+
+/// The order in which programs are stopped: each may still need those of the later stages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// Programs with a guarantee and without inputs.
+    Producers,
+    Consumers,
+    /// Programs without a guarantee, such as a database.
+    Others,
+}
+
+impl Stage {
+    fn of(program: &Program) -> Stage {
+        match &program.delivery {
+            Some(delivery) if delivery.from.is_none() => Stage::Producers,
+            Some(_) => Stage::Consumers,
+            None => Stage::Others,
+        }
+    }
+}
+
+/// A program that is being waited for.
+struct Awaited<'a> {
+    /// Its index in `Scenario::programs`.
+    index: usize,
+    client: &'a Client,
+    from: Option<&'a str>,
+    wait: Wait,
+    last: Option<(Ending, Situation)>,
+}
+
+impl ScenarioRunner {
+    /// Lets the programs with a guarantee catch up, stops all programs, and waits for their transactions to end.
+    pub(super) async fn finish_programs<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        if self.observer.verdicts.is_none() {
+            return Ok(());
+        }
+        let scenario = self.scenario.clone();
+        for proc in processes(env.probe(), scenario.programs().map(|(client, _)| client)) {
+            resume_if_paused(env, proc).await?;
+        }
+        for stage in [Stage::Producers, Stage::Consumers, Stage::Others] {
+            let programs =
+                scenario.programs().enumerate().filter(|(_, (_, program))| Stage::of(program) == stage);
+            let programs: Vec<(usize, (&Client, &Program))> = programs.collect();
+            let awaited = programs.iter().filter_map(|&(index, (client, program))| {
+                let (from, wait) = (
+                    program.delivery.as_ref()?.from.as_deref(),
+                    Wait::new(env.now(), Nanos(scenario.finally.within.0)),
+                );
+                Some(Awaited { index, client, from, wait, last: None })
+            });
+            let awaited = awaited.collect();
+            self.await_programs(env, awaited)?;
+            let clients: Vec<&Client> = programs.iter().map(|(_, (client, _))| *client).collect();
+            self.stop_programs(env, &clients).await?;
+        }
+        self.await_transactions(env)
+    }
+
+    /// Waits until all of these programs are done at the same time, since one may read the results of another.
+    fn await_programs<E: Environment>(
+        &mut self,
+        env: &mut E,
+        mut awaited: Vec<Awaited<'_>>,
+    ) -> Result<(), RunFailure> {
+        if awaited.is_empty() {
+            return Ok(());
+        }
+        let inputs = ConditionInputs { offsets: true, ..ConditionInputs::metadata() };
+        env.refresh(self, &inputs);
+        let mut next = SimTime::ZERO;
+        // Each wait ends by itself, so the deadline only divides the time.
+        while !self.advance(env, env.now() + STOP_GRACE, &inputs, |runner, probe| {
+            if probe.now() < next {
+                return false;
+            }
+            next = probe.now() + POLL_INTERVAL;
+            awaited.iter_mut().for_each(|program| runner.poll_program(probe, program));
+            awaited.iter().all(|program| program.last.is_some())
+        })? {}
+        for Awaited { index, client, last, .. } in awaited {
+            let Some((verdicts, (ending, situation))) = self.observer.verdicts.as_mut().zip(last) else {
+                continue;
+            };
+            verdicts.programs.stop_waiting(index, ending, situation);
+            if matches!(ending, Ending::TimedOut { .. }) {
+                self.observer.add_entry(
+                    env.now(),
+                    &client.name,
+                    "its time to catch up is over".to_owned(),
+                    Tone::Plain,
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn poll_program(&self, probe: &impl ClusterProbe, program: &mut Awaited<'_>) {
+        let Some(verdicts) = &self.observer.verdicts else { return };
+        let view = probe.view(self);
+        let inputs = program
+            .from
+            .into_iter()
+            .flat_map(|from| view.partitions(from).into_iter().map(move |index| (from, index)));
+        let inputs: Vec<(&str, i32)> = inputs.collect();
+        let ends = inputs.iter().filter_map(|(from, index)| Some((*index, view.leader_log(from, *index)?.0)));
+        let runs = |name: &String| {
+            self.observer.restarts.is_pending(name)
+                || probe.process(name).is_some_and(|proc| probe.is_alive(proc))
+        };
+        let is_available = || {
+            let mut partitions = self.observer.cluster.partitions.iter();
+            partitions.all(|((topic, index), state)| {
+                state.isr.len() == state.replicas.len() && probe.has_running_leader(self, topic, *index)
+            }) && !inputs.iter().any(|(from, index)| probe.has_open_transaction(self, from, *index))
+        };
+        let mut situation = Situation {
+            now: probe.now(),
+            ends: ends.collect(),
+            has_all_ends: false,
+            is_available: program.wait.has_seen_cluster_available() || is_available(),
+            is_running: program.client.processes().iter().any(runs),
+        };
+        situation.has_all_ends = situation.ends.len() == inputs.len();
+        let ending = verdicts.programs.poll(program.index, &mut program.wait, &situation);
+        program.last = ending.map(|ending| (ending, situation));
+    }
+
+    /// Sends SIGTERM, and SIGKILL to the processes that are left after the grace period.
+    async fn stop_programs<E: Environment>(
+        &mut self,
+        env: &mut E,
+        clients: &[&Client],
+    ) -> Result<(), RunFailure> {
+        env.deliver_events(self);
+        clients.iter().for_each(|client| self.cancel_restarts(client));
+        let procs = processes(env.probe(), clients.iter().copied());
+        for action in [ProcessAction::Stop, ProcessAction::Kill] {
+            for proc in &procs {
+                if env.probe().is_alive(*proc) {
+                    control(env, *proc, action).await?;
+                }
+            }
+            self.run_until(env, STOP_GRACE.0, |_, probe| !procs.iter().any(|proc| probe.is_alive(*proc)))?;
+            // A real process can crash just before it is asked to stop.
+            clients.iter().for_each(|client| self.cancel_restarts(client));
+        }
+        Ok(())
+    }
+
+    /// Waits until no transaction of a program keeps the final reader from later records.
+    fn await_transactions<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        let Some(deadline) =
+            self.observer.verdicts.as_ref().and_then(|verdicts| verdicts.programs.transactions_end())
+        else {
+            return Ok(());
+        };
+        let (topics, mut next) = (self.program_topics(), SimTime::ZERO);
+        self.advance(env, deadline.max(env.now()), &ConditionInputs::metadata(), |runner, probe| {
+            if probe.now() < next {
+                return false;
+            }
+            next = probe.now() + POLL_INTERVAL;
+            let mut partitions =
+                runner.observer.cluster.partitions.keys().filter(|(topic, _)| topics.contains(topic));
+            !partitions.any(|(topic, index)| probe.has_open_transaction(runner, topic, *index))
+        })?;
+        Ok(())
+    }
+
+    /// Returns the topics of guarantees, and those that programs have written to.
+    pub(super) fn program_topics(&self) -> Vec<String> {
+        let topics = self.observer.verdicts.iter().flat_map(|verdicts| verdicts.programs.topics());
+        topics.map(str::to_owned).collect()
+    }
+}
+
+fn processes<'a>(probe: &impl ClusterProbe, clients: impl Iterator<Item = &'a Client>) -> Vec<ProcId> {
+    clients.flat_map(Client::processes).filter_map(|name| probe.process(&name)).collect()
+}

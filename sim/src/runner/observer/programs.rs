@@ -1,0 +1,103 @@
+//! Passes the events of users' programs to their journals, and the verdict on them to the findings.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client::ClientEvent;
+use reports::ProgramReport;
+use wire::TopicPartition;
+
+use super::subscriber::{Observed, Subscriber};
+use super::{Clients, Observer, Role};
+use crate::checkers::program::Programs;
+use crate::checkers::suite::{Checkers, FinalEvidence};
+use crate::scenario::Scenario;
+use crate::world::{SimEventKind, SimTime};
+
+/// The state of the verdict on programs. A scenario without programs has none.
+#[derive(Clone)]
+pub struct ProgramVerdicts {
+    pub programs: Programs,
+    /// The index of each process's program, in the order of [`Scenario::programs`].
+    indexes: BTreeMap<Arc<str>, usize>,
+    /// Empty until the end of the run.
+    pub reports: BTreeMap<String, ProgramReport>,
+}
+
+impl ProgramVerdicts {
+    pub(super) fn new(scenario: &Scenario) -> Option<Box<ProgramVerdicts>> {
+        scenario.programs().next()?;
+        let (mut programs, mut indexes) = (Vec::new(), BTreeMap::new());
+        for (index, (client, program)) in scenario.programs().enumerate() {
+            programs.push((client.name.clone(), program.delivery.clone()));
+            indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));
+        }
+        let programs = Programs::new(scenario.producer_names(), programs);
+        Some(Box::new(ProgramVerdicts { programs, indexes, reports: BTreeMap::new() }))
+    }
+}
+
+/// Updates [`ProgramVerdicts`], and with them the statistics of programs and the evidence of the checkers.
+pub(super) struct ProgramWatcher<'a> {
+    pub verdicts: &'a mut Option<Box<ProgramVerdicts>>,
+    pub clients: &'a mut Clients,
+    pub checkers: &'a mut Checkers,
+}
+
+impl Subscriber for ProgramWatcher<'_> {
+    #[inline(always)]
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let Some(verdicts) = self.verdicts {
+            watch(verdicts, self.clients, self.checkers, event);
+        }
+    }
+}
+
+#[inline(never)]
+fn watch(
+    verdicts: &mut ProgramVerdicts,
+    clients: &mut Clients,
+    checkers: &mut Checkers,
+    event: &Observed<'_>,
+) {
+    let (at, process) = (event.sim_event.at, &event.process.name);
+    match (&event.sim_event.kind, event.process.role) {
+        (SimEventKind::Client(ClientEvent::RecordRead { partition, record }), Role::Reader) => {
+            verdicts.programs.on_final_record(partition, record);
+        }
+        (kind, Role::Client(role)) => {
+            let Some(index) = verdicts.indexes.get(process) else { return };
+            let effects = verdicts.programs.on_event(*index, process, at, kind);
+            clients.update_stats(role, |stats| {
+                stats.sent += effects.sent;
+                stats.committed += effects.committed;
+                stats.aborted += effects.aborted;
+                stats.last_error = effects.error.map(wire::ErrorCode::name).or(stats.last_error);
+                if effects.acked > 0 {
+                    stats.ack(at.0, effects.acked);
+                }
+                if effects.received > 0 {
+                    stats.read(at.0, effects.received);
+                }
+            });
+            effects.writes.into_iter().for_each(|write| checkers.on_program_write(write));
+        }
+        _ => {}
+    }
+}
+
+impl Observer {
+    /// Judges the programs after the final read. Returns the reasons why guarantees could not be checked.
+    pub fn check_programs(&mut self, scenario: &Scenario, at: SimTime) -> Vec<String> {
+        let Some(verdicts) = &mut self.verdicts else { return Vec::new() };
+        let partitions =
+            self.cluster.partitions.keys().map(|(topic, index)| TopicPartition::new(topic.as_str(), *index));
+        let evidence = FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() };
+        let verdict = verdicts.programs.judge(&evidence);
+        verdicts.reports = verdict.reports;
+        let first_new = self.checkers.findings.len();
+        self.checkers.add_program_findings(at, verdict.findings);
+        self.add_finding_entries(at, first_new);
+        verdict.problems
+    }
+}
