@@ -64,18 +64,20 @@ impl Clock {
     }
 }
 
-/// Builds a shared object of one page. It has no symbol versions, which every loader takes as a match.
+/// Builds a shared object of one page.
 fn image() -> Vec<u8> {
     const DYNAMIC: u64 = 0x100;
-    const HASH: u64 = 0x180;
+    const HASH: u64 = 0x1c0;
     const SYMBOLS: u64 = 0x200;
+    const SYMBOL_VERSIONS: u64 = 0x280;
+    const VERSIONS: u64 = 0x2a0;
     const STRINGS: u64 = 0x300;
     let words = |words: &[u64]| -> Vec<u8> { words.iter().flat_map(|word| word.to_le_bytes()).collect() };
     let halves = |halves: &[u32]| -> Vec<u8> { halves.iter().flat_map(|half| half.to_le_bytes()).collect() };
     let shorts =
         |shorts: &[u16]| -> Vec<u8> { shorts.iter().flat_map(|short| short.to_le_bytes()).collect() };
 
-    let mut strings = b"\0linux-vdso.so.1\0".to_vec();
+    let mut strings = b"\0linux-vdso.so.1\0LINUX_2.6\0".to_vec();
     let mut symbols = vec![0; 24];
     for (name, offset) in vdso_code::FUNCTIONS {
         // A global function in section 1.
@@ -84,8 +86,17 @@ fn image() -> Vec<u8> {
         );
         strings.extend(name.bytes().chain([0]));
     }
-    // DT_HASH, DT_STRTAB, DT_SYMTAB, DT_STRSZ, DT_SYMENT, DT_SONAME and DT_NULL.
-    let dynamic = words(&[4, HASH, 5, STRINGS, 6, SYMBOLS, 10, strings.len() as u64, 11, 24, 14, 1, 0, 0]);
+    // Each version has an index, the ELF hash of its name, and the offset of that name. The first names the file.
+    let version = |flags, index, hash, name, next| {
+        [shorts(&[1, flags, index, 1]), halves(&[hash, 20, next, name, 0])].concat()
+    };
+    let versions = [version(1, 1, 0x0dee_bfa1, 1, 28), version(0, 2, 0x03ae_75f6, 17, 0)].concat();
+    // DT_HASH, DT_STRTAB, DT_SYMTAB, DT_STRSZ, DT_SYMENT and DT_SONAME; DT_VERSYM, DT_VERDEF, DT_VERDEFNUM and DT_NULL.
+    let dynamic = [
+        words(&[4, HASH, 5, STRINGS, 6, SYMBOLS, 10, strings.len() as u64, 11, 24, 14, 1]),
+        words(&[0x6fff_fff0, SYMBOL_VERSIONS, 0x6fff_fffc, VERSIONS, 0x6fff_fffd, 2, 0, 0]),
+    ]
+    .concat();
     // One bucket, whose chain links the four symbols.
     let hash = halves(&[1, 5, 1, 0, 2, 3, 4, 0]);
     let headers = [
@@ -103,10 +114,16 @@ fn image() -> Vec<u8> {
     ];
 
     let mut image = headers.concat();
-    let code = vdso_code::CODE.to_vec();
-    for (offset, part) in
-        [(DYNAMIC, dynamic), (HASH, hash), (SYMBOLS, symbols), (STRINGS, strings), (CODE_OFFSET, code)]
-    {
+    let parts = [
+        (DYNAMIC, dynamic),
+        (HASH, hash),
+        (SYMBOLS, symbols),
+        (SYMBOL_VERSIONS, shorts(&[0, 2, 2, 2, 2])),
+        (VERSIONS, versions),
+        (STRINGS, strings),
+        (CODE_OFFSET, vdso_code::CODE.to_vec()),
+    ];
+    for (offset, part) in parts {
         assert!(image.len() as u64 <= offset, "the parts of the vDSO overlap");
         image.resize(offset as usize, 0);
         image.extend(part);

@@ -3,7 +3,6 @@
 //! In the host's kernel, every process is a child of the supervisor. So no real SIGCHLD or zombie reaches the program.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use libc::{CLONE_FILES, CLONE_PARENT, CLONE_THREAD, CLONE_VFORK, ECHILD, EINVAL, EPERM, ESRCH, SIGCHLD};
 use rand_core::Rng;
@@ -144,13 +143,14 @@ impl Kernel {
         let real = self.process(id).real;
         self.threads.retain(|_, thread| thread.process != id);
         self.threads.insert(id, Thread::new(real, id, ptrace::registers(real)?));
-        let is_closed = |fd: &i32| !Path::new(&format!("/proc/{}/fd/{fd}", real.0)).is_symlink();
+        let is_closed = |fd: &i32| !self.is_open(id, *fd);
         for fd in self.processes[&id].descriptors.keys().copied().filter(is_closed).collect::<Vec<_>>() {
             self.uninstall(id, fd);
         }
         let mut random = [0; 16];
         self.entropy.fill_bytes(&mut random);
         self.process(id).auxv = layout::prepare(&mut self.tracer, real, &self.clock, random)?;
+        self.thread(id).registers = ptrace::registers(real)?;
         self.process(id).heap_end = HEAP.start;
         self.clock.reset_readings();
         self.release_vfork_parent(id);

@@ -1,7 +1,7 @@
 //! Runs a thread up to its next shared call, and deals with threads that never get there.
 //!
 //! A thread may spin without a call until another one, which is stopped, changes a variable; Go's collector does. The
-//! watchdog single-steps such a thread. If its state is periodic, the thread is parked at the state with the least hash,
+//! watchdog single-steps such a thread. If its state is periodic, the thread is parked at the least state,
 //! so the real moment of the interruption leaves no trace. Any other long computation is preempted with a notice.
 
 use xxhash_rust::xxh3::Xxh3;
@@ -50,16 +50,25 @@ impl Watchdog {
     }
 }
 
+/// The state of a thread. The hash is compared last, so that leftovers on the stack do not change the order of states.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct State {
+    instruction: u64,
+    registers: [u64; 16],
+    /// Covers the flags, the vector registers and the top of the stack.
+    hash: u64,
+}
+
 /// A loop in which a thread is parked.
 #[derive(Clone, Copy)]
 pub struct Spin {
-    state: u64,
+    state: State,
     period: usize,
     since: u64,
 }
 
 enum Step {
-    State(u64),
+    State(State),
     /// The thread has stopped for another reason than the step.
     Stopped(Stop),
 }
@@ -211,17 +220,15 @@ impl Kernel {
         }
         let r = ptrace::registers(thread)?;
         let mut hash = Xxh3::new();
-        let general = [
+        let registers = [
             r.rax, r.rbx, r.rcx, r.rdx, r.rsi, r.rdi, r.rbp, r.rsp, r.r8, r.r9, r.r10, r.r11, r.r12, r.r13,
             r.r14, r.r15,
         ];
-        for register in general.into_iter().chain([r.rip, r.eflags & ARITHMETIC_FLAGS]) {
-            hash.update(&register.to_le_bytes());
-        }
+        hash.update(&(r.eflags & ARITHMETIC_FLAGS).to_le_bytes());
         // These bytes are xmm0 to xmm15.
         hash.update(&ptrace::float_registers(thread)?[160..416]);
         // Leaf functions keep their variables in the 128 bytes below the stack pointer.
         hash.update(&Memory(thread).read(r.rsp.wrapping_sub(128), 128 + STACK_BYTES).unwrap_or_default());
-        Ok(Step::State(hash.digest()))
+        Ok(Step::State(State { instruction: r.rip, registers, hash: hash.digest() }))
     }
 }
