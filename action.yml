@@ -1,19 +1,22 @@
 name: Highwater
-description: Run scenarios of a simulated Kafka cluster over many seeds
+description: Test a Kafka program, or run scenarios, on a simulated cluster over many seeds
 branding: { icon: activity, color: blue }
 
 inputs:
   scenario:
     description: Scenario file, relative to the repository's root. For several, put one on each line.
-    required: true
+    default: ""
+  command:
+    description: A program to test with `highwater test`, in place of a scenario. No shell interprets it.
+    default: ""
   seeds:
-    description: First and last seed
-    default: 1..200
+    description: First and last seed. The default is 1..200 for a scenario, and 1..50 for a command.
+    default: ""
   budget:
     description: Time limit for starting runs of each scenario (30s, 10m, 2h). The step fails if seeds remain.
     default: 5m
   args:
-    description: Additional options for `highwater sweep`
+    description: Additional options for `highwater sweep` or `highwater test`
     default: ""
   wheel:
     description: Path or URL of a wheel of Highwater. Without it, Highwater is built with cargo and cached.
@@ -69,6 +72,7 @@ runs:
       shell: bash
       env:
         SCENARIO: ${{ inputs.scenario }}
+        COMMAND: ${{ inputs.command }}
         SEEDS: ${{ inputs.seeds }}
         BUDGET: ${{ inputs.budget }}
         ARGS: ${{ inputs.args }}

@@ -3,7 +3,7 @@
 #
 #   tools/package/action.sh prepare    print the binary's path and its cache key
 #   tools/package/action.sh install    install the binary from WHEEL, or build it from this checkout
-#   tools/package/action.sh sweep      run each SCENARIO; the exit code is that of the first failure
+#   tools/package/action.sh sweep      test COMMAND, or run each SCENARIO; the exit code is that of the first failure
 set -euo pipefail
 here=$(cd "$(dirname "$0")/../.." && pwd)
 folder=${RUNNER_TEMP:-/tmp}/highwater
@@ -42,18 +42,33 @@ install() {
   "$program" --version
 }
 
+# Prints the words of a text, one on each line. It splits at whitespace and honours quotes, without evaluating anything.
+split_words() { xargs -rn 1 printf '%s\n' <<<"$1"; }
+
 sweep() {
-  local words scenario code=0 this count=0 reports pages names="/" args=() scenarios=()
-  # Split at whitespace, honouring quotes, without evaluating anything.
-  words=$(xargs -rn 1 printf '%s\n' <<<"${ARGS:-}") || fail "a quotation mark in args is not closed"
+  local words scenario code=0 this count=0 reports pages names="/" args=() scenarios=() command=()
+  words=$(split_words "${ARGS:-}") || fail "a quotation mark in args is not closed"
   [ -z "$words" ] || mapfile -t args <<<"$words"
+  # shellcheck disable=SC2153 # COMMAND is an input.
+  words=$(split_words "${COMMAND:-}") || fail "a quotation mark in command is not closed"
+  [ -z "$words" ] || mapfile -t command <<<"$words"
   # shellcheck disable=SC2153 # SCENARIO is an input.
   while read -r scenario; do
     [ -z "$scenario" ] || scenarios+=("$scenario")
   done <<<"${SCENARIO//$'\r'/}"
-  [ ${#scenarios[@]} -gt 0 ] || fail "the input scenario is missing"
+  [ ${#scenarios[@]} -gt 0 ] || [ ${#command[@]} -gt 0 ] || fail "the input scenario or command is missing"
+  [ ${#scenarios[@]} = 0 ] || [ ${#command[@]} = 0 ] || fail "give the input scenario or command, not both"
 
   reports=$(mktemp -d)
+  if [ ${#command[@]} -gt 0 ]; then
+    # A run on real nodes has no page.
+    # shellcheck disable=SC2153 # PAGES is an input.
+    [[ " ${args[*]} " == *" --live "* ]] || args+=(--html "$PAGES")
+    [ -z "${SEEDS:-}" ] || args+=(--seeds "$SEEDS")
+    "$program" test --budget "$BUDGET" --github --sarif "$reports/1.sarif" --junit "$reports/1.xml" \
+      --jsonl "$reports/runs" "${args[@]}" -- "${command[@]}" || code=$?
+    keep_failed_scenario "$reports/runs"
+  fi
   for scenario in "${scenarios[@]}"; do
     count=$((count + 1))
     echo "== $scenario"
@@ -63,7 +78,7 @@ sweep() {
     pages=$PAGES
     [[ "$names" != *"/$(basename "$scenario")/"* ]] || pages=$PAGES/$count
     names+="$(basename "$scenario")/"
-    "$program" sweep --seeds "$SEEDS" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
+    "$program" sweep --seeds "${SEEDS:-1..200}" --budget "$BUDGET" --github --sarif "$reports/$count.sarif" \
       --junit "$reports/$count.xml" --html "$pages" "${args[@]}" -- "$scenario" || this=$?
     # Any other failure takes precedence over an incomplete sweep (7).
     if [ "$code" = 0 ] || { [ "$code" = 7 ] && [ "$this" != 0 ]; }; then code=$this; fi
@@ -78,6 +93,13 @@ sweep() {
   find "$PAGES" -type d -empty -delete 2>/dev/null || true
   [ ! -d "$PAGES" ] || output pages "$PAGES"
   return "$code"
+}
+
+# Copies the scenario that `highwater test` wrote for a failed run to the pages, which are uploaded.
+keep_failed_scenario() {
+  local file
+  file=$(sed -n 's/.*"reproduce":"highwater run \([A-Za-z0-9_-]*\.json\) .*/\1/p' "$1" 2>/dev/null || true)
+  if [ -f "$file" ]; then mkdir -p "$PAGES" && cp "$file" "$PAGES/"; fi
 }
 
 # Copies or merges reports into the requested file. An invalid scenario may have no report.

@@ -31,6 +31,7 @@ mod run;
 mod shell;
 mod shrink;
 mod sweep;
+mod test;
 mod up;
 mod wait;
 
@@ -63,6 +64,8 @@ struct Cli {
 enum Command {
     /// Run a scenario once and show what happened
     Run(run::RunArgs),
+    /// Test your own Kafka program under faults, without a scenario file
+    Test(test::TestArgs),
     /// Replay a recorded run and compare it with the record
     Replay(replay::ReplayArgs),
     /// Run a scenario and all its variants over many seeds
@@ -144,6 +147,7 @@ Then:
   highwater run kill-broker-1 --seed 7             the same run every time
   highwater sweep kill-broker-1 --seeds 1..100     the same lab a hundred times
   highwater run my-own.json                        run your own scenario
+  highwater test --from a --to b -- ./my-service   test your own program
   highwater up                                     a real Kafka cluster
   highwater --help                                 all commands
 ";
@@ -168,6 +172,7 @@ pub fn main() -> ExitCode {
     let code = match cli.command {
         None => print(GUIDE),
         Some(Command::Run(args)) => run::run(&args),
+        Some(Command::Test(args)) => test::test(&args),
         Some(Command::Replay(args)) => replay::replay(&args),
         Some(Command::Sweep(args)) => sweep::sweep(&args),
         Some(Command::Matrix(args)) => matrix::matrix(&args),

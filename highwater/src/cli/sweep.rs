@@ -168,11 +168,11 @@ fn build_plan(args: &SweepArgs, scenario_file: &ScenarioFile) -> Result<Plan, Er
 }
 
 fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: String) -> u8 {
-    let mut lines = match RunWriter::open(args, plan) {
+    let mut lines = match RunWriter::open(args.jsonl.as_deref(), args.json, plan) {
         Ok(lines) => lines,
         Err(why) => return usage_error(&why),
     };
-    let (bar, elapsed) = (bar(args, plan.len()), runner::stopwatch());
+    let (bar, elapsed) = (progress_bar(args.json, plan.len()), runner::stopwatch());
     let (mut totals, mut failed) = (SweepTotals::default(), None);
     let work = plan.clone();
     let ended = pool::run(
@@ -209,11 +209,15 @@ fn run(args: &SweepArgs, scenario_file: &ScenarioFile, plan: &Arc<Plan>, file: S
     if let Err(error) = report(args, plan, &totals, &info, &pages, file) {
         return usage_error(&error);
     }
-    match failed {
-        Some(error) => usage_error(&error),
-        None if ended == StopReason::Interrupted => INTERRUPTED,
-        None if totals.worst() == Verdict::Pass && info.lacks_runs(&totals) => UNFINISHED,
-        None => totals.worst().exit_code(),
+    failed.map_or_else(|| exit_code(&totals, &info), |error| usage_error(&error))
+}
+
+/// Returns the exit code of a sweep that has ended.
+pub(super) fn exit_code(totals: &SweepTotals, info: &SweepInfo) -> u8 {
+    match totals.worst() {
+        _ if info.ended == StopReason::Interrupted => INTERRUPTED,
+        Verdict::Pass if info.lacks_runs(totals) => UNFINISHED,
+        worst => worst.exit_code(),
     }
 }
 
@@ -290,8 +294,9 @@ fn tail(
     tail
 }
 
-fn bar(args: &SweepArgs, len: u64) -> ProgressBar {
-    let bar = if std::io::stderr().is_terminal() && !args.json {
+/// Returns a bar for `len` runs, which is hidden unless a person can see it.
+pub(super) fn progress_bar(json: bool, len: u64) -> ProgressBar {
+    let bar = if std::io::stderr().is_terminal() && !json {
         ProgressBar::new(len)
     } else {
         ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden())
@@ -342,7 +347,7 @@ fn head(plan: &Plan, info: &SweepInfo) -> serde_json::Map<String, Value> {
 
 /// Streams the result of each run to the `--jsonl` file or standard output, and to the `runs` array of the
 /// JSON document.
-struct RunWriter {
+pub(super) struct RunWriter {
     file: Option<(PathBuf, BufWriter<std::fs::File>)>,
     to_stdout: bool,
     document: bool,
@@ -350,31 +355,31 @@ struct RunWriter {
 }
 
 impl RunWriter {
-    fn open(args: &SweepArgs, plan: &Plan) -> Result<RunWriter, String> {
-        let to_stdout = args.jsonl.as_deref() == Some(Path::new("-"));
-        if to_stdout && args.json {
+    pub(super) fn open(jsonl: Option<&Path>, json: bool, plan: &Plan) -> Result<RunWriter, String> {
+        let to_stdout = jsonl == Some(Path::new("-"));
+        if to_stdout && json {
             return Err(
                 "error: --json and --jsonl - both write to standard output\n  = help: pass a file name to --jsonl"
                     .to_owned(),
             );
         }
-        let file = match &args.jsonl {
+        let file = match jsonl {
             Some(path) if !to_stdout => {
                 let file = std::fs::File::create(path).map_err(|e| cannot_write(path, &e))?;
-                Some((path.clone(), BufWriter::new(file)))
+                Some((path.to_owned(), BufWriter::new(file)))
             }
             _ => None,
         };
-        if args.json {
+        if json {
             let info =
                 SweepInfo { planned: plan.len(), ended: StopReason::Done, search: false, wall_seconds: 0.0 };
             let head = Value::Object(head(plan, &info)).to_string();
             out::json(&format!("{},\"runs\":[", head.trim_end_matches('}')));
         }
-        Ok(RunWriter { file, to_stdout, document: args.json, has_runs: false })
+        Ok(RunWriter { file, to_stdout, document: json, has_runs: false })
     }
 
-    fn write(&mut self, plan: &Plan, line: &RunSummary) -> Result<(), String> {
+    pub(super) fn write(&mut self, plan: &Plan, line: &RunSummary) -> Result<(), String> {
         if self.file.is_none() && !self.to_stdout && !self.document {
             return Ok(());
         }
@@ -396,7 +401,7 @@ impl RunWriter {
         Ok(())
     }
 
-    fn end(&mut self, tail: serde_json::Map<String, Value>) {
+    pub(super) fn end(&mut self, tail: serde_json::Map<String, Value>) {
         if self.document {
             let tail = Value::Object(tail).to_string();
             out::json(&format!("],{}\n", tail.trim_start_matches('{')));

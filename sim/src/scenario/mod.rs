@@ -34,7 +34,7 @@ pub use end::{ExpectedViolation, ExpectedViolations, Finally};
 pub use file::{LoadError, ScenarioFile, load, parse};
 pub(crate) use model::same_dir;
 pub use model::*;
-pub use names::{LAB, Target};
+pub use names::{LAB, RESERVED, Target};
 pub use properties::{BROKER_PORT, CONTROLLER_PORT, node_config};
 pub use step::{Step, parse_step};
 pub use swarm::Swarm;

@@ -75,7 +75,7 @@ pub(super) const TARGETS: Schema = Schema::Either(
 pub(super) const SIDE: Schema = TARGETS;
 
 /// Names that a process of the scenario cannot have.
-pub(super) const RESERVED: [&str; 9] =
+pub const RESERVED: [&str; 9] =
     ["brokers", "controllers", LAB, "rest", "all", "everything", "none", "topic-maker", "final-reader"];
 
 /// The names in scope while the steps are parsed.

@@ -1,0 +1,99 @@
+//! The options of `highwater test`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::faults::FaultKind;
+use crate::cli::ci::CiArgs;
+use crate::cli::sweep::{Seeds, parse_budget, parse_seeds};
+
+/// Options of `highwater test`.
+#[derive(Args, Debug)]
+pub struct TestArgs {
+    /// The topic that the program reads; Highwater writes its input
+    #[arg(long, value_name = "TOPIC")]
+    pub from: Option<String>,
+    /// The topic that the program writes, or `stdout` if it prints its results [default with --from: stdout]
+    #[arg(long, value_name = "TOPIC")]
+    pub to: Option<String>,
+    /// What the program promises for each input [default: at_least_once]
+    #[arg(long, value_parser = ["at_most_once", "at_least_once", "exactly_once"])]
+    pub guarantee: Option<String>,
+    /// Also require that the results for each key are in the order of their inputs
+    #[arg(long, requires = "from")]
+    pub ordered: bool,
+    /// Number of processes of the program
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10))]
+    pub instances: u32,
+    /// Range of seeds, inclusive [default: 1..50; with --live, one seed for each kind of fault]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    pub seeds: Option<Seeds>,
+    /// The text of each input; {message} is its name, {number} its number and {key} its key
+    /// [default: {"id":"{message}","key":"{key}","amount":{number}}]
+    #[arg(long, value_name = "TEMPLATE", requires = "from")]
+    pub value: Option<String>,
+    /// A file with one template for the input on each line, used in turn
+    #[arg(long, value_name = "FILE", requires = "from", conflicts_with = "value")]
+    pub values: Option<PathBuf>,
+    /// Inputs per second [default: 20]
+    #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub rate: Option<u32>,
+    /// Set an environment variable of the program; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
+    pub env: Vec<(String, String)>,
+    /// Inject only these kinds of faults [default: all that apply]
+    #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
+    pub faults: Vec<FaultKind>,
+    /// Do not inject these kinds of faults
+    #[arg(
+        long,
+        value_name = "KIND,…",
+        value_delimiter = ',',
+        conflicts_with = "faults",
+        hide_possible_values = true
+    )]
+    pub without: Vec<FaultKind>,
+    /// Run nothing; print the scenario of this seed
+    #[arg(
+        long,
+        value_name = "SEED",
+        conflicts_with_all = ["seeds", "jobs", "budget", "live", "html", "json", "jsonl", "junit", "sarif", "github"]
+    )]
+    pub print: Option<u64>,
+    /// Run on real nodes on this machine, in real time
+    #[arg(long, conflicts_with = "html")]
+    pub live: bool,
+    /// Number of parallel runs [default: the number of cores; with --live, 1]
+    #[arg(long)]
+    pub jobs: Option<usize>,
+    /// Start no new run after this much real time, such as 30s, 10m or 2h (exits with 7 if runs remain)
+    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
+    pub budget: Option<f64>,
+    /// Write an HTML page of the failed run to this directory
+    #[arg(long, value_name = "DIR")]
+    pub html: Option<PathBuf>,
+    /// Write one line of JSON per run to this file, in seed order; `-` is standard output
+    #[arg(long, value_name = "FILE")]
+    pub jsonl: Option<PathBuf>,
+    /// Print only a JSON document
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub ci: CiArgs,
+    /// The program and its arguments. It runs with your rights and without a sandbox
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    pub command: Vec<String>,
+}
+
+impl TestArgs {
+    /// Returns true if standard output is reserved for JSON.
+    pub fn json_on_stdout(&self) -> bool {
+        self.json || self.jsonl.as_ref().is_some_and(|path| path.as_os_str() == "-")
+    }
+}
+
+fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected a name and a value, such as MODE=fast")?;
+    Ok((name.to_owned(), value.to_owned()))
+}

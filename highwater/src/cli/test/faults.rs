@@ -1,0 +1,405 @@
+//! The faults of `highwater test`, each a few ordinary steps of a scenario.
+//!
+//! Faults are fair: a correct program passes whatever its library, group, start-up time and commit interval.
+//!
+//! - Nothing depends on a group id or on timing. A fault waits for a request of the program, and the run goes on
+//!   if that request never comes.
+//! - No fault destroys what the cluster has committed, and each one ends.
+//! - Errors are those that a broker can return at any time, and never blame a record.
+
+use clap::ValueEnum;
+use serde_json::{Value, json};
+use sim::world::rng::SimRng;
+
+use super::setup::{BACKLOG, BROKERS, Setup};
+
+/// A kind of fault. Seeds take the kinds in this order, so those that find the most bugs come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum FaultKind {
+    /// Writes fail for 7 s, and then the program is killed
+    KillInOutage,
+    /// One write fails with an error that is not retriable
+    RejectedWrite,
+    /// The program is killed after the broker has applied a commit
+    KillAfterCommit,
+    /// The program is killed, and its commit is lost
+    KillBeforeCommit,
+    /// The program gets SIGTERM while writes fail
+    StopInOutage,
+    /// A leader takes writes that its followers do not get, and is killed
+    LeaderLoss,
+    /// The broker applies a write, and its response is lost
+    LostAck,
+    /// On a slow network, a write fails while later ones are in flight
+    SlowRetry,
+    /// The group rebalances; with several instances, one leaves and joins again
+    Rebalance,
+    /// A commit fails, or its response is lost
+    FailedCommit,
+    /// The program gets SIGTERM, and is started again
+    Restart,
+    /// The program is paused for 50 s, longer than its session
+    Pause,
+    /// The program is killed before its first commit
+    KillAtStart,
+    /// The input is written in transactions, of which some abort
+    AbortedInput,
+    /// 600 inputs arrive at once
+    Backlog,
+    /// The program reaches no broker for 35 s
+    Disconnect,
+    /// A broker is killed
+    BrokerKill,
+    /// All brokers are restarted, one after the other
+    RollingRestart,
+}
+
+/// A fault of one run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Fault {
+    pub kind: FaultKind,
+    pub steps: Vec<Value>,
+}
+
+/// The longest wait for a commit. Kafka Streams commits every 30 s.
+const COMMIT_WAIT: &str = "35s";
+/// The longest wait for the program to read. A restarted member waits until the session of its predecessor, 45 s by
+/// default, and its transaction, 60 s by default, have timed out.
+const START_WAIT: &str = "90s";
+/// The longest wait for a request that a working program sends all the time.
+const REQUEST_WAIT: &str = "10s";
+/// The time for which a killed broker stays down: longer than its session, so that its partitions get new leaders.
+const FAILOVER: &str = "7s";
+/// The time from SIGTERM to SIGKILL, as in `docker stop`.
+const GRACE: &str = "10s";
+
+impl FaultKind {
+    pub fn name(self) -> String {
+        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    }
+
+    /// Returns the option without which this kind cannot be injected.
+    pub fn missing_option(self, setup: &Setup) -> Option<&'static str> {
+        use FaultKind::*;
+        let needs_input = matches!(
+            self,
+            KillInOutage
+                | KillAfterCommit
+                | KillBeforeCommit
+                | Rebalance
+                | FailedCommit
+                | Restart
+                | Pause
+                | KillAtStart
+                | AbortedInput
+                | Backlog
+        );
+        let needs_writes =
+            matches!(self, KillInOutage | RejectedWrite | StopInOutage | LeaderLoss | LostAck | SlowRetry);
+        if needs_input && setup.from.is_none() {
+            Some("--from TOPIC")
+        } else if needs_writes && setup.from.is_some() && setup.to.is_none() {
+            Some("--to TOPIC")
+        } else {
+            None
+        }
+    }
+
+    /// Returns true if this kind is injected unless the user chooses the kinds.
+    pub fn is_default(self, setup: &Setup) -> bool {
+        match self {
+            // A write that fails for good leaves a gap, which only a program with one record in flight can avoid.
+            FaultKind::RejectedWrite if setup.ordered && !setup.is_exactly_once() => false,
+            // Most libraries read aborted records by default, which is correct where nobody writes transactions.
+            FaultKind::AbortedInput if !setup.is_exactly_once() || setup.to.is_none() => false,
+            _ => self.missing_option(setup).is_none(),
+        }
+    }
+}
+
+/// Writes the steps of one fault.
+pub struct FaultWriter<'a> {
+    setup: &'a Setup,
+    rng: SimRng,
+    /// Selects among the forms of a fault, so that consecutive uses of a kind cover all of them.
+    form: u64,
+    steps: Vec<Value>,
+}
+
+impl<'a> FaultWriter<'a> {
+    pub fn new(setup: &'a Setup, rng: SimRng, form: u64) -> FaultWriter<'a> {
+        FaultWriter { setup, rng, form, steps: Vec::new() }
+    }
+
+    pub fn write(mut self, kind: FaultKind) -> Fault {
+        // A program without input may do all its work at once, so its fault must be ready when it starts.
+        if self.setup.from.is_some() && !matches!(kind, FaultKind::KillAtStart | FaultKind::AbortedInput) {
+            self.await_reading();
+        }
+        match kind {
+            FaultKind::KillInOutage => self.kill_in_outage(),
+            FaultKind::RejectedWrite => self.fail_write(json!({ "error": "UNKNOWN_SERVER_ERROR" }), 1),
+            FaultKind::KillAfterCommit => {
+                let apis = self
+                    .choose([json!(["OffsetCommit", "EndTxn"]), json!(["OffsetCommit", "TxnOffsetCommit"])]);
+                self.once("commit", apis, json!({ "kill": "sender", "when": "after" }), COMMIT_WAIT);
+            }
+            FaultKind::KillBeforeCommit => {
+                let apis = self
+                    .choose([json!(["OffsetCommit", "TxnOffsetCommit"]), json!(["OffsetCommit", "EndTxn"])]);
+                self.once("commit", apis, json!({ "kill": "sender" }), COMMIT_WAIT);
+            }
+            FaultKind::StopInOutage => self.stop_in_outage(),
+            FaultKind::LeaderLoss => self.leader_loss(),
+            FaultKind::LostAck => self.fail_write(json!("drop_response"), 1 + self.form % 2),
+            FaultKind::SlowRetry => self.slow_retry(),
+            FaultKind::Rebalance => self.rebalance(),
+            FaultKind::FailedCommit => self.failed_commit(),
+            FaultKind::Restart => self.restart(),
+            FaultKind::Pause => self.pause(),
+            FaultKind::KillAtStart => {
+                self.once(
+                    "commit",
+                    json!(["OffsetCommit", "EndTxn"]),
+                    json!({ "kill": "sender" }),
+                    COMMIT_WAIT,
+                );
+            }
+            // The setup adds a transactional client for this kind.
+            FaultKind::AbortedInput => self.await_reading(),
+            FaultKind::Backlog => self.steps.push(json!({ "start": BACKLOG })),
+            FaultKind::Disconnect => self.disconnect(),
+            FaultKind::BrokerKill => self.broker_kill(),
+            FaultKind::RollingRestart => self.rolling_restart(),
+        }
+        let about = kind.to_possible_value().and_then(|value| value.get_help().map(ToString::to_string));
+        self.steps[0]["section"] = format!("{}: {}", kind.name(), about.unwrap_or_default()).into();
+        Fault { kind, steps: self.steps }
+    }
+
+    // --- faults
+
+    /// Outlasts an automatic commit, which comes every 5 s by default.
+    fn kill_in_outage(&mut self) {
+        self.refuse_writes();
+        self.wait("7s");
+        let instance = self.instance();
+        self.steps.push(json!({ "kill": instance }));
+        self.release("outage");
+    }
+
+    fn stop_in_outage(&mut self) {
+        self.refuse_writes();
+        self.wait_between(200, 1500);
+        let instance = self.instance();
+        self.steps.push(json!({ "stop": instance, "wait": false }));
+        self.wait("2s");
+        self.release("outage");
+        // A program without input would send everything again.
+        if self.setup.from.is_some() {
+            self.start_after_grace(&instance);
+        }
+    }
+
+    /// Holds writes until the cut, because the cut also stalls the input.
+    fn leader_loss(&mut self) {
+        let leader = self.broker();
+        let followers: Vec<&str> = BROKERS.into_iter().filter(|broker| *broker != leader).collect();
+        self.intercept("writes", self.writes(json!({ "to": leader, "times": "always", "do": "hold" })));
+        self.await_hit("writes", self.write_wait());
+        self.steps.push(json!({ "cut": { "between": [leader, followers] } }));
+        self.release("writes");
+        self.wait_between(500, 2000);
+        self.steps.extend([json!({ "kill": leader }), json!({ "heal": "all" })]);
+        self.wait(FAILOVER);
+        self.start_broker(leader);
+    }
+
+    fn slow_retry(&mut self) {
+        let name = &self.setup.name;
+        self.steps.push(json!({ "link": { "from": name, "to": "brokers", "latency": "400ms" } }));
+        self.fail_write(json!({ "error": "NOT_LEADER_OR_FOLLOWER" }), 1 + self.form % 3);
+        self.wait("2s");
+        self.steps.push(json!({ "link": { "from": name, "to": "brokers", "default": true } }));
+    }
+
+    /// A member cannot tell the error from that of another member that joins and leaves at once.
+    fn rebalance(&mut self) {
+        if self.setup.instances > 1 && self.form.is_multiple_of(2) {
+            self.restart();
+            return self.wait("5s");
+        }
+        let fenced = json!({ "api": "ConsumerGroupHeartbeat", "do": { "error": "FENCED_MEMBER_EPOCH" } });
+        self.intercept("member", fenced);
+        self.once("heartbeat", json!("Heartbeat"), json!({ "error": "REBALANCE_IN_PROGRESS" }), REQUEST_WAIT);
+        self.release("member");
+        self.wait("3s");
+    }
+
+    fn failed_commit(&mut self) {
+        let (apis, action) = self.choose([
+            (json!(["OffsetCommit", "EndTxn"]), json!("drop_response")),
+            (json!(["OffsetCommit", "TxnOffsetCommit"]), json!({ "error": "ILLEGAL_GENERATION" })),
+            (json!(["OffsetCommit", "TxnOffsetCommit", "EndTxn"]), json!({ "error": "NOT_COORDINATOR" })),
+        ]);
+        self.once("commit", apis, action, COMMIT_WAIT);
+    }
+
+    fn restart(&mut self) {
+        let instance = self.instance();
+        self.steps.push(json!({ "stop": instance, "wait": false }));
+        self.start_after_grace(&instance);
+    }
+
+    fn pause(&mut self) {
+        let apis = self.choose([
+            json!(["Produce", "Heartbeat", "ConsumerGroupHeartbeat"]),
+            json!(["OffsetCommit", "TxnOffsetCommit"]),
+        ]);
+        self.intercept("pause", json!({ "api": apis, "do": { "pause": "sender", "for": "50s" } }));
+        self.await_hit("pause", COMMIT_WAIT);
+        self.wait("50s");
+        self.release("pause");
+    }
+
+    fn disconnect(&mut self) {
+        self.await_first_write();
+        self.steps.push(json!({ "cut": { "between": [self.setup.name, "brokers"] } }));
+        self.wait("35s");
+        self.steps.push(json!({ "heal": "all" }));
+    }
+
+    fn broker_kill(&mut self) {
+        self.await_first_write();
+        let broker = self.broker();
+        self.steps.push(json!({ "kill": broker }));
+        self.wait(FAILOVER);
+        self.start_broker(broker);
+    }
+
+    fn rolling_restart(&mut self) {
+        self.await_first_write();
+        for broker in BROKERS {
+            self.steps.push(json!({ "stop": broker }));
+            self.start_broker(broker);
+        }
+    }
+
+    // --- parts of faults
+
+    /// Waits until the program fetches, and then for a random time.
+    fn await_reading(&mut self) {
+        self.intercept("reading", json!({ "api": "Fetch", "do": { "delay": "1ms" } }));
+        self.await_hit("reading", START_WAIT);
+        self.wait_between(500, 3000);
+    }
+
+    /// Waits until a program without input has begun its work.
+    fn await_first_write(&mut self) {
+        if self.setup.from.is_none() {
+            self.intercept("working", json!({ "api": ["Produce", "Fetch"], "do": { "delay": "1ms" } }));
+            self.await_hit("working", COMMIT_WAIT);
+        }
+    }
+
+    /// Fails all writes with a retriable error, so that records stay in the producer's queue.
+    fn refuse_writes(&mut self) {
+        let refusal = json!({ "times": "always", "do": { "error": "NOT_ENOUGH_REPLICAS" } });
+        self.intercept("outage", self.writes(refusal));
+        self.await_hit("outage", self.write_wait());
+    }
+
+    fn fail_write(&mut self, action: Value, times: u64) {
+        self.intercept("write", self.writes(json!({ "times": times, "do": action })));
+        let hits = json!({ "intercept": "write", "hits": { "at_least": times } });
+        self.steps.push(json!({ "expect": hits, "within": self.write_wait(), "optional": true }));
+        self.release("write");
+    }
+
+    /// Applies an action to the next request of these APIs, if one comes in time.
+    fn once(&mut self, name: &str, apis: Value, action: Value, within: &str) {
+        self.intercept(name, json!({ "api": apis, "do": action }));
+        self.await_hit(name, within);
+        self.release(name);
+    }
+
+    fn start_after_grace(&mut self, instance: &str) {
+        self.wait(GRACE);
+        self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
+    }
+
+    /// Starts a broker and waits until it is in sync, so that no two brokers are missing at once.
+    fn start_broker(&mut self, broker: &str) {
+        self.steps.push(json!({ "start": broker }));
+        match self.setup.to.as_ref().or(self.setup.from.as_ref()) {
+            Some(topic) => {
+                let in_sync = json!({ "topic": topic, "isr_size": BROKERS.len() });
+                self.steps.push(json!({ "expect": in_sync, "within": "30s", "optional": true }));
+            }
+            None => self.wait("3s"),
+        }
+    }
+
+    // --- steps
+
+    /// Restricts an intercept to the writes of results.
+    fn writes(&self, rest: Value) -> Value {
+        let mut intercept = json!({ "api": "Produce" });
+        if let Some(topic) = &self.setup.to {
+            intercept["topic"] = topic.as_str().into();
+        }
+        extend(&mut intercept, rest);
+        intercept
+    }
+
+    /// Returns the longest wait for a write, which for a program without input includes its start.
+    fn write_wait(&self) -> &'static str {
+        if self.setup.from.is_some() { REQUEST_WAIT } else { COMMIT_WAIT }
+    }
+
+    fn intercept(&mut self, name: &str, mut intercept: Value) {
+        extend(&mut intercept, json!({ "from": self.setup.name, "optional": true }));
+        self.steps.push(json!({ "intercept": intercept, "as": name }));
+    }
+
+    fn await_hit(&mut self, name: &str, within: &str) {
+        let hit = json!({ "intercept": name, "hits": { "at_least": 1 } });
+        self.steps.push(json!({ "expect": hit, "within": within, "optional": true }));
+    }
+
+    fn release(&mut self, name: &str) {
+        self.steps.push(json!({ "release": name }));
+    }
+
+    fn wait(&mut self, time: &str) {
+        self.steps.push(json!({ "wait": time }));
+    }
+
+    fn wait_between(&mut self, low_ms: u64, high_ms: u64) {
+        let ms = low_ms + self.rng.below(high_ms - low_ms + 1);
+        self.wait(&format!("{ms}ms"));
+    }
+
+    // --- choices
+
+    fn choose<T: Clone, const N: usize>(&self, forms: [T; N]) -> T {
+        forms[(self.form % N as u64) as usize].clone()
+    }
+
+    fn broker(&mut self) -> &'static str {
+        BROKERS[self.rng.below(BROKERS.len() as u64) as usize]
+    }
+
+    fn instance(&mut self) -> String {
+        match self.setup.instances {
+            1 => self.setup.name.clone(),
+            count => format!("{}.{}", self.setup.name, 1 + self.rng.below(count.into())),
+        }
+    }
+}
+
+fn extend(object: &mut Value, more: Value) {
+    if let (Value::Object(object), Value::Object(more)) = (object, more) {
+        object.extend(more);
+    }
+}

@@ -1,0 +1,119 @@
+//! What `highwater test` prints: the failure or the pass, and the warnings of all runs.
+
+use std::fmt::Write;
+
+use reports::{RunReport, Verdict};
+use serde_json::{Value, json};
+use sim::sweep::pool::StopReason;
+use sim::sweep::show::SweepInfo;
+use sim::sweep::summary::failure_reason;
+use sim::sweep::totals::SweepTotals;
+
+use super::runs::Run;
+use super::setup::Setup;
+use crate::cli::out;
+
+/// The number of different warnings that are kept.
+const MAX_WARNINGS: usize = 20;
+
+/// What the reports of all runs say about the program.
+#[derive(Debug, Default)]
+pub struct Observations {
+    /// The name and text of each kind of warning, and the first seed that had it.
+    warnings: Vec<(String, String, u64)>,
+    inputs: u64,
+    missing: u64,
+    duplicates: u64,
+}
+
+impl Observations {
+    pub fn add(&mut self, report: &RunReport) {
+        // A warning about the run itself has no name.
+        let mut warnings: Vec<(&str, &str)> =
+            report.warnings.iter().map(|text| ("run", text.as_str())).collect();
+        for program in report.programs.values() {
+            if let Some(delivery) = &program.delivery {
+                self.inputs += delivery.inputs;
+                self.missing += delivery.missing();
+                self.duplicates += delivery.duplicates;
+            }
+            warnings.extend(program.warnings.iter().map(|warning| (warning.name, &*warning.text)));
+        }
+        for (name, text) in warnings {
+            if self.warnings.len() < MAX_WARNINGS && !self.warnings.iter().any(|(known, ..)| known == name) {
+                self.warnings.push((name.to_owned(), text.to_owned(), report.seed));
+            }
+        }
+    }
+
+    pub fn warnings_json(&self) -> Value {
+        self.warnings
+            .iter()
+            .map(|(name, text, seed)| json!({ "name": name, "text": text, "seed": seed }))
+            .collect()
+    }
+
+    /// Renders the warnings, each followed by an empty line.
+    pub fn warnings_text(&self) -> String {
+        let paragraph =
+            |(_, text, seed): &(String, String, u64)| hanging("warning: ", &format!("{text} (seed {seed})"));
+        self.warnings.iter().map(|warning| paragraph(warning) + "\n").collect()
+    }
+}
+
+/// Renders a failed run with the command that repeats it, followed by an empty line.
+pub fn failure(run: &Run, reproduce: Option<&str>) -> String {
+    let report = &run.result.report;
+    let deciding = report.violations.iter().find(|violation| violation.guaranteed);
+    let about_program = deciding.filter(|violation| report.programs.contains_key(&violation.subject));
+    let reason = match about_program.filter(|_| report.verdict != Verdict::Expectation) {
+        Some(violation) => violation.explanation.clone(),
+        None => failure_reason(report),
+    };
+    let mut text = hanging(&format!("seed {}: ", report.seed), &reason);
+    let kinds: Vec<String> = run.faults.iter().map(|fault| fault.kind.name()).collect();
+    let _ =
+        writeln!(text, "  faults: {}", if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") });
+    if let Some(reproduce) = reproduce {
+        let _ = writeln!(text, "  {reproduce}");
+    }
+    text + "\n"
+}
+
+/// Renders the last lines.
+pub fn footer(setup: &Setup, seen: &Observations, totals: &SweepTotals, info: &SweepInfo) -> String {
+    let (word, note) = match info.ended {
+        _ if totals.worst() != Verdict::Pass => ("FAIL", ""),
+        StopReason::Interrupted => ("INTERRUPTED", ""),
+        StopReason::OutOfTime => ("UNFINISHED", "The time budget (--budget) ran out.\n"),
+        _ if totals.runs < info.planned => ("UNFINISHED", ""),
+        _ if !setup.has_delivery() => {
+            ("PASS", "No results were checked: name the topics with --from and --to.\n")
+        }
+        _ => ("PASS", ""),
+    };
+    let seeds = match totals.runs {
+        runs if runs < info.planned => format!("{runs} of {} seeds", info.planned),
+        1 => "1 seed".to_owned(),
+        runs => format!("{runs} seeds"),
+    };
+    let counts = match seen.inputs {
+        0 => String::new(),
+        inputs => format!("{inputs} messages, {} missing, {} repeated\n", seen.missing, seen.duplicates),
+    };
+    let (name, promise, seconds) = (&setup.name, setup.promise(), totals.virtual_ms / 1000);
+    format!(
+        "{word}  {name}: {promise}\n{counts}{seeds}, {seconds} s of cluster time in {:.1} s\n{note}",
+        info.wall_seconds
+    )
+}
+
+/// Wraps a text behind a label, and indents its other lines to the label's width.
+fn hanging(label: &str, text: &str) -> String {
+    let indent = " ".repeat(label.len());
+    let options = textwrap::Options::new(out::width())
+        .initial_indent(label)
+        .subsequent_indent(&indent)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(text, options) + "\n"
+}
