@@ -16,6 +16,8 @@ mod kills;
 mod library;
 mod live;
 mod matrix;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod programs;
 mod shell;
 mod shrink;
 mod up;

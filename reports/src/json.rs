@@ -50,6 +50,8 @@ pub struct Document<'a> {
     reproduce: &'a str,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     schedule: Vec<ScheduledStep<'a>>,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    warnings: &'a [String],
 }
 
 /// A list that is written as an object, in its own order.
@@ -231,6 +233,7 @@ impl<'a> Document<'a> {
             },
             options: &report.options,
             reproduce: &report.reproduce,
+            warnings: &report.warnings,
             schedule: report.schedule.iter().map(scheduled).collect(),
         }
     }

@@ -16,6 +16,7 @@ mod mutants;
 mod nodes;
 mod pinned_digest;
 mod quotas;
+mod restart;
 mod runtimes;
 mod scenario_files;
 mod single_faults;

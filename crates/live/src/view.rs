@@ -78,8 +78,7 @@ impl View for LiveView<'_> {
 
     fn printed(&self, name: &str) -> Option<String> {
         let names = self.runner.resolve(self.env, &Target::Name(name.to_owned())).ok()?;
-        let console = self.runner.observer.consoles.get(&self.env.process(names.last()?)?);
-        Some(console.map_or_else(String::new, |console| console.stdout.clone() + &console.stderr))
+        self.runner.observer.printed(names.iter().map(|name| self.env.process(name)))
     }
 
     fn node_state(&self, name: &str) -> String {

@@ -165,6 +165,11 @@ impl ProgramHealth {
     }
 }
 
+/// Returns true if a call has failed that would succeed outside the simulator, so the program has behaved differently.
+fn is_unsupported(notice: &Notice) -> bool {
+    matches!(notice, Notice::UnsupportedCall { .. })
+}
+
 impl Stderr {
     fn push(&mut self, line: &str) {
         if self.0.len() == STDERR_LINES {
@@ -247,9 +252,7 @@ impl Health {
         self.started_at?;
         let (name, stderr) = (name.to_owned(), self.crash_stderr.clone());
         let is_server = !self.has_delivery && !self.sent_request && (self.listens || hidden_servers);
-        if let Some(notice) =
-            self.notices.iter().find(|notice| matches!(notice, Notice::UnsupportedCall { .. }))
-        {
+        if let Some(notice) = self.notices.iter().find(|notice| is_unsupported(notice)) {
             return Some(ProgramProblem::Unsupported { name, notice: notice.clone() });
         }
         match self.crash_code {

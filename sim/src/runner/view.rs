@@ -128,9 +128,7 @@ impl View for SimView<'_> {
 
     fn printed(&self, name: &str) -> Option<String> {
         let names = self.runner.resolve(self.world, &Target::Name(name.to_owned())).ok()?;
-        let proc = self.world.proc(names.last()?)?;
-        let console = self.runner.observer.consoles.get(&proc);
-        Some(console.map_or_else(String::new, |console| console.stdout.clone() + &console.stderr))
+        self.runner.observer.printed(names.iter().map(|name| self.world.proc(name)))
     }
 
     fn node_state(&self, name: &str) -> String {

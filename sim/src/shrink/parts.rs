@@ -9,6 +9,9 @@ use serde_json::{Map, Value, json};
 /// not happen, since a shorter deadline would reproduce those trivially.
 pub fn candidates(file: &Value, keep_deadline: bool) -> Vec<Value> {
     let mut all = Vec::new();
+    if keys(&file["clients"]).iter().any(|name| is_program(file, name)) {
+        return candidates_with_programs(file);
+    }
     if !keep_deadline {
         shorter_deadlines(file, &mut all);
     }
@@ -18,6 +21,29 @@ pub fn candidates(file: &Value, keep_deadline: bool) -> Vec<Value> {
     workloads(file, &mut all);
     settings(file, &mut all);
     all
+}
+
+/// Returns the candidates that reduce only the load. With fewer replicas, weaker settings, a shorter deadline or without
+/// its Redis, a correct program would fail too.
+fn candidates_with_programs(file: &Value) -> Vec<Value> {
+    let mut all = Vec::new();
+    clients(file, &mut all);
+    let programs: Vec<String> =
+        keys(&file["clients"]).into_iter().filter(|name| is_program(file, name)).collect();
+    all.retain(|less| programs.iter().all(|name| is_program(less, name)));
+    for (index, topic) in file["topics"].as_array().into_iter().flatten().enumerate() {
+        for less in smaller(topic["partitions"].as_u64().unwrap_or(1)) {
+            all.push(changed(file, |map| map["topics"][index]["partitions"] = json!(less)));
+        }
+    }
+    workloads(file, &mut all);
+    let has_keys = |file: &Value, name: &str| file["clients"][name]["producer"].get("keys").is_some();
+    all.retain(|less| keys(&less["clients"]).iter().all(|name| has_keys(less, name) == has_keys(file, name)));
+    all
+}
+
+fn is_program(file: &Value, client: &str) -> bool {
+    file["clients"][client].get("program").is_some()
 }
 
 fn changed(file: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value {

@@ -194,6 +194,17 @@ impl Observer {
         self.clients.get(name).map(|client| &client.stats)
     }
 
+    /// Returns all output of these processes, or `None` if one of them does not exist.
+    pub fn printed(&self, procs: impl Iterator<Item = Option<ProcId>>) -> Option<String> {
+        let mut text = String::new();
+        for proc in procs {
+            if let Some(console) = self.consoles.get(&proc?) {
+                text.extend([console.stdout.as_str(), &console.stderr]);
+            }
+        }
+        Some(text)
+    }
+
     /// Returns the number of messages that a producer process has created.
     pub fn messages_created(&self, process: &str) -> u64 {
         self.clients.get(process).map_or(0, |client| client.made)

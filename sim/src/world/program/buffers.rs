@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 /// The length in bytes at which a line is split.
-pub const MAX_LINE_BYTES: usize = 64 * 1024;
+const MAX_LINE_BYTES: usize = 64 * 1024;
 
 /// Collects the bytes of standard output or standard error, and returns them as lines.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl LineBuffer {
 
 /// Collects the bytes that a program writes to a node, and returns them as frames.
 #[derive(Debug)]
-pub(super) struct FrameBuffer {
+pub struct FrameBuffer {
     pending: BytesMut,
     /// The receiver's maximum frame size, which bounds `pending`.
     limit: i32,
@@ -48,7 +48,7 @@ pub(super) struct FrameBuffer {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Chunk {
+pub enum Chunk {
     /// A whole frame, with its size prefix.
     Frame(Bytes),
     /// A size prefix that is negative or above the limit, as the beginning of a TLS handshake is.

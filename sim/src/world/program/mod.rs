@@ -19,7 +19,7 @@ use supervisor::protocol::{self, ExitStatus, Input, Launch, Output, Resume};
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
 
-pub use buffers::{LineBuffer, MAX_LINE_BYTES};
+pub use buffers::{Chunk, FrameBuffer, LineBuffer};
 pub use state_dir::StateDir;
 
 use super::digest::ItemKind;
@@ -67,11 +67,16 @@ pub enum ProgramError {
     #[error("cannot create HIGHWATER_DIR in the directory for temporary files: {0}")]
     StateDir(String),
     #[error(
-        "it ran for {} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls",
+        "has run for {} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls",
         MAX_BUSY_TIME.0 / 1_000_000_000
     )]
     NeverWaits,
-    #[error("it wrote more than {} MiB to a connection whose peer does not read", sockets::MAX_BACKLOG_BYTES >> 20)]
+    #[error(
+        "has tried to connect {} times in one second, last to {address}:{port}; make it wait between attempts",
+        sockets::MAX_CONNECTS_PER_SECOND
+    )]
+    ConnectLoop { address: Ipv4Addr, port: u16 },
+    #[error("has written more than {} MiB to a connection whose peer does not read", sockets::MAX_BACKLOG_BYTES >> 20)]
     Backlog,
 }
 

@@ -23,6 +23,10 @@ use crate::world::{ProgramEvent, World};
 /// The most bytes that may wait at the sender of one connection. A program's writes never block.
 pub(super) const MAX_BACKLOG_BYTES: usize = 256 << 20;
 
+/// The most connections that a program may open in one virtual second. On its own host a refusal takes microseconds, so
+/// a loop without a backoff would keep time from passing.
+pub(super) const MAX_CONNECTS_PER_SECOND: u32 = 5_000;
+
 /// The largest frame that a program may send to one of Highwater's clients: Kafka's default for requests.
 const MAX_RESPONSE_BYTES: i32 = 100 << 20;
 
@@ -32,6 +36,8 @@ pub(super) struct Sockets {
     by_conn: BTreeMap<ConnId, Socket>,
     conns: BTreeMap<SocketId, ConnId>,
     accepted: u64,
+    /// A second of virtual time, and the number of connections that were opened in it.
+    connects: (u64, u32),
 }
 
 struct Socket {
@@ -67,6 +73,12 @@ impl Sockets {
 
 impl World {
     pub(super) fn program_connect(&mut self, p: u32, socket: SocketId, address: Ipv4Addr, port: u16) {
+        let second = self.now.0 / 1_000_000_000;
+        let connects = &mut self.sockets(p).connects;
+        *connects = (second, if connects.0 == second { connects.1 + 1 } else { 1 });
+        if connects.1 > MAX_CONNECTS_PER_SECOND {
+            return self.fail_program(p, ProgramError::ConnectLoop { address, port });
+        }
         let target = self.route(p, address, port);
         let node = self.procs.iter().find_map(|proc| match &proc.spec.factory {
             ProcessFactory::Node(setup) if target.is_some_and(|(host, _)| host == proc.host) => {

@@ -212,7 +212,11 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
             "Time from send to acknowledgement.",
         ),
         opt("last_error", WORD, "Kafka's name for the error of the last failed attempt, or \"none\"."),
-        opt("printed", WORD, "A string that a background command has printed."),
+        opt(
+            "printed",
+            WORD,
+            "A string that a background command, or any instance of a program, has printed.",
+        ),
         opt("state", WORD, "The state of a node or a group."),
         opt("members", NUMBER, "The number of members of a group."),
         opt(

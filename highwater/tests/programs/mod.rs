@@ -1,0 +1,194 @@
+//! End-to-end tests of the client kind `program` in the simulator, with the small client `probe.c`.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::sync::LazyLock;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+static PROBE: LazyLock<PathBuf> = LazyLock::new(|| {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("program-probe");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/probe.c");
+    assert!(
+        Command::new("cc").args(["-Wall", "-Wextra", source, "-o"]).arg(&path).status().unwrap().success()
+    );
+    path
+});
+
+/// A working directory with the scenario `service/s.json`, the executable `service/probe`, and `tmp` for temporary files.
+struct Project(TempDir);
+
+impl Project {
+    fn new(clients: Value, steps: Value) -> Project {
+        let project = Project(TempDir::new().unwrap());
+        std::fs::create_dir(project.path("service")).unwrap();
+        std::fs::create_dir(project.path("tmp")).unwrap();
+        std::os::unix::fs::symlink(&*PROBE, project.path("service/probe")).unwrap();
+        let scenario =
+            json!({ "title": "t", "cluster": { "brokers": 2 }, "clients": clients, "steps": steps });
+        std::fs::write(project.path("service/s.json"), scenario.to_string()).unwrap();
+        project
+    }
+
+    /// Returns a project whose only client is the program `app`, which runs for ten seconds.
+    fn of(program: Value) -> Project {
+        Project::new(json!({ "app": { "program": program } }), json!([{ "wait": "10s" }]))
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn highwater(&self, arguments: &str) -> Output {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+        command.args(arguments.split(' ')).current_dir(self.0.path());
+        command.env("NO_COLOR", "1").env("SECRET", "1").env("TMPDIR", self.path("tmp")).output().unwrap()
+    }
+
+    /// Runs the scenario with seed 1, requires an exit code, and returns the report.
+    #[track_caller]
+    fn run(&self, options: &str, code: i32) -> Value {
+        let output = self.highwater(&format!("run service/s.json --seed 1 --allow-programs --json{options}"));
+        assert_eq!(output.status.code(), Some(code), "{}", text(&output));
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+}
+
+fn text(output: &Output) -> String {
+    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
+}
+
+fn printed(process: &str, line: &str) -> Value {
+    json!({ "expect": { "client": process, "printed": line }, "within": "5s" })
+}
+
+#[test]
+fn no_command_executes_a_program_without_the_flag() {
+    let project = Project::of(json!({ "command": ["./probe", "leftover"], "env": { "MODE": "a\u{1b}b" } }));
+    project.run(" --record r.rec", 0);
+    std::fs::remove_file(project.path("service/leftover")).unwrap();
+    for arguments in [
+        "run service/s.json",
+        "run service/s.json --live",
+        "sweep service/s.json --seeds 1..2",
+        "shrink service/s.json --seed 1",
+        "shrink r.rec",
+        "replay r.rec",
+        "page service/s.json",
+        "shell service/s.json",
+        "matrix service/s.json --seeds 1..1",
+        "grade exercise-1 service/s.json",
+    ] {
+        let output = project.highwater(arguments);
+        let text = text(&output);
+        assert_eq!(output.status.code(), Some(2), "{arguments}: {text}");
+        assert!(
+            text.contains("./probe leftover") && text.contains("--allow-programs"),
+            "{arguments}: {text}"
+        );
+        assert!(!text.contains('\u{1b}'), "{arguments}: {text}");
+    }
+    let scenario = highwater::Scenario::from_file(project.path("service/s.json")).unwrap().seed(1);
+    assert!(scenario.run().unwrap_err().to_string().contains("allow_programs"));
+    assert!(!project.path("service/leftover").exists());
+
+    let report = scenario.allow_programs(env!("CARGO_BIN_EXE_highwater")).run().unwrap();
+    report.assert_passed();
+    assert!(report.command().ends_with(" --allow-programs"));
+}
+
+#[test]
+fn a_program_takes_faults_and_its_run_repeats() {
+    let app =
+        json!({ "command": ["./probe", "client", "broker-2", "9092"], "instances": 2, "restart": "1s" });
+    let steps = json!([
+        printed("app.1", "response on day 1"),
+        { "kill": "app.2" },
+        printed("app.2", "start 2 of instance 2"),
+        { "clock": { "node": "app.1", "step": "48h" } },
+        printed("app.1", "response on day 3"),
+        { "pause": "app.2" },
+        { "names": { "fault": "unknown", "at": ["app.1"], "of": ["broker-2"] } },
+        printed("app.1", "broker-2 does not resolve"),
+        { "resume": "app.2" },
+        { "heal": "everything" },
+        { "chaos": { "for": "20s", "faults": { "client_kill": 1, "client_stop": 1, "pause": 1, "cut": 1 } } },
+    ]);
+    let project = Project::new(json!({ "app": { "program": app } }), steps);
+    let report = project.run(" --check-determinism --record r.rec --film r.json --pcap r.pcapng", 0);
+    assert!(report["reproduce"].as_str().unwrap().contains(" --allow-programs"));
+    assert!(std::fs::read_to_string(project.path("r.json")).unwrap().contains("start 2 of instance 2"));
+    assert!(
+        text(&project.highwater("replay r.rec --allow-programs")).contains("the digest matches the record")
+    );
+    assert_eq!(std::fs::read_dir(project.path("tmp")).unwrap().count(), 0, "HIGHWATER_DIR is removed");
+}
+
+#[test]
+fn programs_exchange_raw_bytes_and_a_broker_closes_on_them() {
+    let command = ["./probe", "text", "cache", "6379", "localhost", "6379", "127.0.0.1", "9093"];
+    let clients = json!({
+        "app": { "program": { "command": command } },
+        "cache": { "program": { "command": ["./probe", "server"] } },
+    });
+    let steps =
+        json!([printed("app", "cache: hello\nlocalhost: hello\n127.0.0.1: closed\n"), { "wait": "1s" }]);
+    Project::new(clients, steps).run(" --film f.json --pcap f.pcapng", 0);
+}
+
+#[test]
+fn a_program_gets_only_the_variables_that_it_needs() {
+    let app = json!({ "command": ["./probe", "environment"], "env": { "MODE": "fast" } });
+    Project::new(json!({ "app": { "program": app } }), json!([printed("app", "fast clean")])).run("", 0);
+}
+
+#[test]
+fn a_program_that_does_not_work_never_passes() {
+    for (mode, restart, expected) in [
+        ("crash", None, &["exited with 3 before it had connected", "no such module"][..]),
+        ("crash", Some("1s"), &["failed 5 times in a row", "no such module"]),
+        ("crash-later", None, &["exited with 134 and was not started again", "bad record"]),
+        ("crash-later", Some("3s"), &["crashes in a loop", "bad record"]),
+        ("lost", None, &["never connected", "127.0.0.1:5432"]),
+        ("reconnect", None, &["times in one second", "127.0.0.1:5432"]),
+        ("flood", None, &["printed more than"]),
+        ("unknown-call", None, &["kcmp"]),
+    ] {
+        let mut program = json!({ "command": ["./probe", mode] });
+        if let Some(delay) = restart {
+            program["restart"] = json!(delay);
+        }
+        let report = Project::of(program).run("", 1);
+        let reason = report["why"].as_str().unwrap();
+        assert!(
+            expected.iter().all(|part| reason.contains(part)) && !reason.contains('\u{1b}'),
+            "{mode}: {reason}"
+        );
+    }
+    let missing =
+        Project::of(json!({ "command": ["./absent"] })).highwater("run service/s.json --allow-programs");
+    assert_eq!(missing.status.code(), Some(2));
+    assert!(text(&missing).contains("app: cannot run \"./absent\""), "{}", text(&missing));
+}
+
+#[test]
+fn a_run_that_does_not_repeat_names_the_first_system_call_that_differs() {
+    let report = Project::of(json!({ "command": ["./probe", "leftover"] })).run(" --check-determinism", 5);
+    assert!(report["why"].as_str().unwrap().contains("The first system call that differs"), "{report}");
+}
+
+#[test]
+fn a_shrunk_scenario_finds_its_program_from_another_folder() {
+    let app = json!({ "program": { "command": ["./probe", "client", "localhost", "9092"] } });
+    let steps = json!([{ "wait": "1s" }, { "kill": "app" }, { "wait": "1s" }, printed("app", "start 2")]);
+    let project = Project::new(json!({ "app": app }), steps);
+    let shrunk = text(&project.highwater("shrink service/s.json --seed 1 --allow-programs --out small.json"));
+    assert!(shrunk.contains("highwater run small.json --seed 1 --allow-programs"), "{shrunk}");
+    let again = project.highwater("run small.json --seed 1 --allow-programs");
+    assert!(
+        again.status.code() == Some(1) && text(&again).contains("start 1 of instance 1"),
+        "{}",
+        text(&again)
+    );
+}

@@ -1,0 +1,62 @@
+//! The key `restart` of simulated clients.
+
+use reports::{RunReport, Verdict};
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+use sim::scenario;
+use sim::world::Runtime;
+
+/// Runs the steps with a producer that restarts after two seconds, in both runtimes.
+fn run(steps: Value) -> RunReport {
+    let document = json!({
+        "title": "t",
+        "cluster": { "brokers": 1 },
+        "topics": [{ "name": "orders" }],
+        "clients": { "shop": { "producer": { "topic": "orders", "restart": "2s" } } },
+        "steps": steps,
+    });
+    let scenario = scenario::parse("t.json".as_ref(), document.to_string()).unwrap().variant(None).unwrap();
+    let [report, plain] = [Runtime::default(), Runtime::Plain].map(|runtime| {
+        runner::run(&scenario, &RunOptions { runtime, ..RunOptions::of_seed(1) }).unwrap().report
+    });
+    assert_eq!(report.digest, plain.digest);
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reason);
+    report
+}
+
+/// Returns the times at which the producer began to run, in seconds.
+fn starts(report: &RunReport) -> Vec<f64> {
+    let running = report.timeline.iter().filter(|entry| entry.actor == "shop" && entry.text == "running");
+    running.map(|entry| entry.at_seconds).collect()
+}
+
+#[test]
+fn a_killed_client_starts_again_after_the_delay() {
+    let report = run(json!([
+        { "wait": "1s" }, { "kill": "shop" },
+        { "wait": "3s" }, { "kill": "shop" },
+        { "expect": { "client": "shop", "acked": { "at_least": 30 } }, "within": "10s" },
+    ]));
+    assert_eq!(starts(&report), [0.0, 3.0, 6.0]);
+}
+
+#[test]
+fn stop_and_the_end_of_the_run_leave_a_client_down() {
+    for steps in [
+        json!([{ "wait": "1s" }, { "stop": "shop" }, { "wait": "5s" }]),
+        json!([{ "wait": "1s" }, { "kill": "shop" }, { "stop": "shop" }, { "wait": "5s" }]),
+        json!([{ "wait": "1s" }, { "kill": "shop" }]),
+    ] {
+        assert_eq!(starts(&run(steps)), [0.0]);
+    }
+}
+
+#[test]
+fn an_explicit_start_replaces_the_restart() {
+    let report = run(json!([
+        { "wait": "1s" }, { "kill": "shop" }, { "kill": "shop" },
+        { "wait": "1s" }, { "start": "shop" },
+        { "wait": "5s" }, { "start": "shop" },
+    ]));
+    assert_eq!(starts(&report), [0.0, 2.0]);
+}
