@@ -39,6 +39,8 @@ pub struct ProgramHealth {
 
 #[derive(Clone, Debug, Default)]
 struct Health {
+    /// The name of the client of which the process is an instance.
+    client: String,
     restarts: bool,
     has_delivery: bool,
     /// The start of the current or last incarnation.
@@ -51,6 +53,7 @@ struct Health {
     refused: SortedSet<String>,
     /// The exit code of the last incarnation, if that failed without being asked to stop.
     crash_code: Option<i32>,
+    total_crashes: u32,
     /// The length of the current series of crashes, and the longest life of its incarnations.
     crashes: u32,
     longest_life: Nanos,
@@ -107,7 +110,7 @@ impl ProgramHealth {
         let mut health = ProgramHealth::default();
         for (client, program) in scenario.programs() {
             let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
-            let initial = Health { restarts, has_delivery, ..Health::default() };
+            let initial = Health { client: client.name.clone(), restarts, has_delivery, ..Health::default() };
             health.processes.extend(client.processes().into_iter().map(|name| (name, initial.clone())));
         }
         health
@@ -143,15 +146,20 @@ impl ProgramHealth {
     /// cannot be observed. There, any program without `delivery` may be a server for one that has connected.
     pub(super) fn final_problem(&self, sees_listeners: bool) -> Option<ProgramProblem> {
         let hidden_servers = !sees_listeners && self.processes.values().any(|health| health.connected);
-        let problem = |(name, health): (&String, &Health)| health.final_problem(name, hidden_servers);
+        let problem = |(name, health): (&String, &Health)| {
+            // An instance may be a standby, or may have been killed before it could connect.
+            let client_works = self
+                .processes
+                .values()
+                .any(|other| other.client == health.client && other.works(hidden_servers));
+            health.final_problem(name, client_works)
+        };
         self.fatal.clone().or_else(|| self.processes.iter().find_map(problem))
     }
 
-    /// Returns a line for each limit of the supervisor that a program has met.
+    /// Describes each limit of the supervisor that a program has met, and its crashes.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        let processes = self.processes.iter();
-        processes
-            .flat_map(|(name, health)| health.notices.iter().map(move |notice| format!("{name} {notice}")))
+        self.processes.iter().flat_map(|(name, health)| health.warnings(name))
     }
 
     /// Returns the end of a process's standard error, as a sentence to append to a message.
@@ -238,6 +246,7 @@ impl Health {
             (self.crashes, self.longest_life) = (0, Nanos::ZERO);
         }
         self.crashes += 1;
+        self.total_crashes += 1;
         self.longest_life = self.longest_life.max(life);
         (self.crash_code, self.crash_stderr) = (Some(code), self.stderr.clone());
         let (name, crashes, stderr) = (name.to_owned(), self.crashes, self.stderr.clone());
@@ -248,20 +257,36 @@ impl Health {
         (crashes >= limit).then_some(ProgramProblem::CrashLoop { name, crashes, stderr })
     }
 
-    fn final_problem(&self, name: &str, hidden_servers: bool) -> Option<ProgramProblem> {
+    /// Returns whether the process has connected, or is a server for other programs.
+    fn works(&self, hidden_servers: bool) -> bool {
+        self.connected || (!self.has_delivery && !self.sent_request && (self.listens || hidden_servers))
+    }
+
+    fn warnings(&self, name: &str) -> Vec<String> {
+        let mut warnings: Vec<String> =
+            self.notices.iter().map(|notice| format!("{name} {notice}")).collect();
+        match self.total_crashes {
+            0 => {}
+            1 => warnings.push(format!("{name} crashed once{}", self.crash_stderr)),
+            count => warnings.push(format!("{name} crashed {count} times{}", self.crash_stderr)),
+        }
+        warnings
+    }
+
+    fn final_problem(&self, name: &str, client_works: bool) -> Option<ProgramProblem> {
         self.started_at?;
         let (name, stderr) = (name.to_owned(), self.crash_stderr.clone());
-        let is_server = !self.has_delivery && !self.sent_request && (self.listens || hidden_servers);
+        // A program with `delivery` has had to catch up, so crashes during an earlier outage do not count against it.
+        let is_looping = self.crashes >= CRASH_LOOP
+            && (self.crash_code.is_some() || !self.has_delivery || !self.connected);
         if let Some(notice) = self.notices.iter().find(|notice| is_unsupported(notice)) {
             return Some(ProgramProblem::Unsupported { name, notice: notice.clone() });
         }
         match self.crash_code {
-            _ if self.crashes >= CRASH_LOOP => {
-                Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, stderr })
-            }
+            _ if is_looping => Some(ProgramProblem::CrashLoop { name, crashes: self.crashes, stderr }),
             Some(code) if !self.connected => Some(ProgramProblem::CrashedAtOnce { name, code, stderr }),
             Some(code) if !self.restarts => Some(ProgramProblem::Crashed { name, code, stderr }),
-            _ if self.connected || is_server => None,
+            _ if client_works => None,
             _ => {
                 let refused = self.refused.iter().cloned().collect();
                 Some(ProgramProblem::NeverConnected { name, refused, stderr: self.stderr.clone() })
