@@ -1,0 +1,94 @@
+use std::fs::{self, File};
+use std::io::Read;
+use std::process::Command;
+
+use supervisor::protocol::{Error, ExitStatus, Notice};
+
+use crate::world::{SECOND, World, case, shell};
+
+fn run(name: &str) -> (Result<Option<ExitStatus>, Error>, Vec<Notice>) {
+    let mut world = World::start(case(name), 1).unwrap();
+    (world.run(60 * SECOND), world.notices())
+}
+
+#[test]
+fn a_command_that_cannot_run_is_named() {
+    let message = |command: &str| World::start(vec![command.to_owned()], 1).err().unwrap().to_string();
+    assert!(
+        message("no-such-command")
+            .starts_with("cannot run \"no-such-command\": it is in no directory of PATH")
+    );
+    assert!(message("/no/such/file").contains("No such file"));
+    assert!(message("/etc").contains("Permission denied"));
+    assert!(message("/bin/a\0b").contains("NUL"));
+}
+
+#[test]
+fn a_crash_of_one_thread_ends_the_program() {
+    assert_eq!(run("crash"), (Ok(Some(ExitStatus::Signal(libc::SIGSEGV))), vec![]));
+}
+
+#[test]
+fn an_unknown_call_fails_and_is_reported_once() {
+    let notice = Notice::UnsupportedCall { name: "msgget".to_owned() };
+    assert_eq!(run("unknown_call"), (Ok(Some(ExitStatus::Code(0))), vec![notice]));
+}
+
+#[test]
+fn bad_arguments_fail_as_on_linux() {
+    World::succeed(case("bad_arguments"), 1);
+}
+
+#[test]
+fn a_deadlock_is_reported() {
+    assert_eq!(run("deadlock"), (Ok(None), vec![Notice::Deadlock]));
+}
+
+#[test]
+fn threads_and_processes_are_limited() {
+    assert_eq!(run("many_threads").0, Err(Error::TooManyTasks { limit: 500 }));
+    assert_eq!(run("many_processes").0, Err(Error::TooManyTasks { limit: 500 }));
+}
+
+#[test]
+fn an_endless_loop_is_an_error() {
+    assert_eq!(run("spin_alone").0, Err(Error::EndlessLoop));
+}
+
+#[test]
+fn a_spin_beside_a_living_thread_lets_time_pass() {
+    assert_eq!(run("spin_beside_sleeper"), (Ok(None), vec![Notice::Spinning]));
+}
+
+#[test]
+fn a_loop_that_counts_is_preempted_with_a_notice() {
+    assert_eq!(run("count_until_flag"), (Ok(Some(ExitStatus::Code(0))), vec![Notice::Preempted]));
+}
+
+/// Starts a program whose two processes hold a named pipe open. Its reader sees the end when both are gone.
+fn start_with_children() -> (World, File) {
+    let mut world = World::start(shell("exec 3<>$HIGHWATER_DIR/pipe; sleep 100 & sleep 100"), 1).unwrap();
+    let pipe = world.state_dir.path().join("pipe");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert_eq!(world.run(SECOND), Ok(None));
+    (world, File::open(pipe).unwrap())
+}
+
+#[test]
+fn dropping_the_supervisor_kills_all_processes() {
+    let (world, mut pipe) = start_with_children();
+    drop(world);
+    assert_eq!(pipe.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+fn no_process_outlives_a_killed_supervisor() {
+    let (mut world, mut pipe) = start_with_children();
+    // The supervisor is the only child of this thread.
+    let Ok(supervisor) = fs::read_to_string("/proc/thread-self/children") else {
+        return eprintln!("skipped: this kernel does not list the children of a thread");
+    };
+    assert!(Command::new("sh").args(["-c", &format!("kill -9 {supervisor}")]).status().unwrap().success());
+    assert_eq!(pipe.read(&mut [0]).unwrap(), 0);
+    assert!(matches!(world.run(2 * SECOND), Err(Error::Internal { .. })));
+}

@@ -1,0 +1,101 @@
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use supervisor::protocol::{ExitStatus, Input, Output, SocketId};
+
+use crate::world::{SECOND, World, case, shell};
+
+/// Runs a command twice, and returns what it has printed.
+fn repeats(command: &[String], seed: u8) -> String {
+    let [first, second] = [0; 2].map(|_| World::succeed(command.to_vec(), seed));
+    assert_eq!(first.printed, second.printed);
+    assert_eq!(first.trace, second.trace);
+    first.printed
+}
+
+#[test]
+fn the_seed_decides_addresses_ids_and_random_bytes() {
+    let [first, second] = [1, 2].map(|seed| repeats(&case("identity"), seed));
+    let differing: Vec<_> =
+        first.lines().zip(second.lines()).filter(|(a, b)| a != b).map(|(a, _)| &a[..6]).collect();
+    assert_eq!(differing, ["random"; 3]);
+}
+
+#[test]
+fn the_seed_decides_the_order_of_threads() {
+    let orders: BTreeSet<String> = (1..=4).map(|seed| repeats(&case("threads"), seed)).collect();
+    assert_eq!(orders.len(), 4);
+}
+
+#[test]
+fn sleeps_and_timers_take_virtual_time() {
+    repeats(&case("timers"), 1);
+}
+
+#[test]
+fn signals_interrupt_and_restart_calls() {
+    repeats(&case("signals"), 1);
+}
+
+#[test]
+fn processes_share_pipes_locks_and_futexes() {
+    for seed in 1..=3 {
+        repeats(&case("processes"), seed);
+    }
+}
+
+#[test]
+fn epoll_reports_levels_and_edges() {
+    repeats(&case("readiness"), 1);
+}
+
+#[test]
+fn connections_carry_large_transfers_and_report_errors() {
+    repeats(&case("connections"), 1);
+}
+
+#[test]
+fn a_thread_that_spins_for_another_repeats() {
+    repeats(&case("spin_for_flag"), 1);
+}
+
+#[test]
+fn a_program_accepts_connections_of_the_world() {
+    let mut world = World::start(case("server"), 1).unwrap();
+    assert_eq!(world.run(SECOND), Ok(None));
+    let (socket, peer) = (SocketId::FIRST_ACCEPTED, Ipv4Addr::new(10, 0, 0, 3));
+    world.inputs =
+        vec![Input::Accepted { socket, port: 80, peer }, Input::Received { socket, bytes: b"ping".into() }];
+    assert_eq!(world.run(SECOND), Ok(Some(ExitStatus::Code(0))));
+    assert_eq!(world.printed, "ping from 10.0.0.3\n");
+    let (listen, stop) = (Output::Listen { port: 80 }, Output::StopListening { port: 80 });
+    assert_eq!(
+        world.outputs,
+        [listen, Output::Send { socket, bytes: b"pong".into() }, Output::Close { socket }, stop]
+    );
+}
+
+#[test]
+fn a_printed_line_is_an_output_at_once_and_sigterm_ends_a_wait() {
+    let mut world = World::start(case("print_and_pause"), 1).unwrap();
+    assert_eq!(world.run(SECOND), Ok(None));
+    assert_eq!(world.printed, "ready\n");
+    world.inputs.push(Input::Terminate);
+    assert_eq!(world.run(SECOND), Ok(Some(ExitStatus::Signal(libc::SIGTERM))));
+}
+
+#[test]
+fn a_shell_runs_pipelines_and_background_jobs() {
+    let script = "sleep 600 & job=$!; cat; echo one | tr a-z A-Z >/dev/stdout; sleep 60; kill $job; wait $job 2>/dev/null
+                  echo $?; date -u +%s";
+    assert_eq!(repeats(&shell(script), 1), "ONE\n143\n1700000060\n");
+}
+
+#[test]
+fn the_state_directory_has_a_fixed_name_and_new_temporary_files_are_private() {
+    let script = "cd $HIGHWATER_DIR; echo kept >file; pwd -P; mkdir /tmp/highwater-private; cd /tmp/highwater-private; pwd -P";
+    let world = World::succeed(shell(script), 1);
+    assert_eq!(world.printed, "/highwater-dir\n/tmp/highwater-private\n");
+    assert_eq!(std::fs::read_to_string(world.state_dir.path().join("file")).unwrap(), "kept\n");
+    assert!(!std::path::Path::new("/tmp/highwater-private").exists());
+}

@@ -1,0 +1,129 @@
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+
+use supervisor::Supervisor;
+use supervisor::protocol::*;
+use tempfile::TempDir;
+
+pub const SECOND: u64 = 1_000_000_000;
+const WALL_AT_START: i64 = 1_700_000_000 * SECOND as i64;
+const SERVER: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
+/// The host `server` echoes at this port, resets a connection to the next at its first byte, and refuses all others.
+const ECHO_PORT: u16 = 7;
+const RESET_PORT: u16 = 8;
+
+/// Returns the command that runs one function of the C program.
+pub fn case(name: &str) -> Vec<String> {
+    static EXECUTABLE: LazyLock<PathBuf> = LazyLock::new(|| {
+        let executable = Path::new(env!("CARGO_TARGET_TMPDIR")).join("supervisor-cases");
+        let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/programs/c");
+        let mut compiler = Command::new("cc");
+        compiler.current_dir(sources).args(["-pthread", "main.c", "-o"]).arg(&executable);
+        assert!(compiler.status().expect("a C compiler is installed").success());
+        executable
+    });
+    vec![EXECUTABLE.to_str().unwrap().to_owned(), name.to_owned()]
+}
+
+pub fn shell(script: &str) -> Vec<String> {
+    ["sh", "-c", script].map(str::to_owned).into()
+}
+
+pub struct World {
+    supervisor: Supervisor,
+    pub state_dir: TempDir,
+    pub now: u64,
+    pub inputs: Vec<Input>,
+    /// Standard output and standard error.
+    pub printed: String,
+    /// All other outputs, except the bytes sent to `server`.
+    pub outputs: Vec<Output>,
+    pub trace: Vec<String>,
+    connections: Vec<(SocketId, u16)>,
+}
+
+impl World {
+    pub fn start(command: Vec<String>, seed: u8) -> Result<World, Error> {
+        let state_dir = tempfile::tempdir().unwrap();
+        let launch = Launch {
+            command,
+            env: Vec::new(),
+            working_dir: "/".into(),
+            state_dir: state_dir.path().into(),
+            host_name: "program".to_owned(),
+            address: Ipv4Addr::new(10, 0, 0, 2),
+            seed: [seed; 32],
+            trace: true,
+        };
+        let executable = env!("CARGO_BIN_EXE_highwater-supervisor").into();
+        Ok(World {
+            supervisor: Supervisor::start(&SupervisorCommand { executable, args: Vec::new() }, &launch)?,
+            state_dir,
+            now: 0,
+            inputs: vec![Input::Hosts(vec![("server".to_owned(), SERVER)])],
+            printed: String::new(),
+            outputs: Vec::new(),
+            trace: Vec::new(),
+            connections: Vec::new(),
+        })
+    }
+
+    /// Runs a command that must exit with 0 and cause no notice.
+    pub fn succeed(command: Vec<String>, seed: u8) -> World {
+        let mut world = World::start(command, seed).unwrap();
+        assert_eq!(world.run(3600 * SECOND), Ok(Some(ExitStatus::Code(0))), "{}", world.printed);
+        assert_eq!(world.notices(), []);
+        world
+    }
+
+    /// Runs until the program exits, waits without a deadline, or reaches the given time.
+    pub fn run(&mut self, until: u64) -> Result<Option<ExitStatus>, Error> {
+        while self.now < until {
+            let (wall, inputs) = (WALL_AT_START + self.now as i64, std::mem::take(&mut self.inputs));
+            let slice = self.supervisor.resume(&Resume { monotonic: self.now, wall, inputs })?;
+            self.now = slice.end;
+            self.trace.extend(slice.trace);
+            for output in slice.outputs {
+                if let Output::Exit(status) = output {
+                    return Ok(Some(status));
+                }
+                self.apply(output);
+            }
+            match slice.deadline {
+                _ if !self.inputs.is_empty() => {}
+                Some(deadline) => self.now = deadline.min(until).max(self.now),
+                None => break,
+            }
+        }
+        Ok(None)
+    }
+
+    fn apply(&mut self, output: Output) {
+        let port_of = |socket| self.connections.iter().find(|it| it.0 == socket).map(|it| it.1);
+        match output {
+            Output::Stdout(bytes) | Output::Stderr(bytes) => self.printed += &String::from_utf8_lossy(&bytes),
+            Output::Connect { socket, address: SERVER, port: port @ (ECHO_PORT | RESET_PORT) } => {
+                self.connections.push((socket, port));
+                self.inputs.push(Input::Connected { socket });
+            }
+            Output::Connect { socket, .. } => {
+                self.inputs.push(Input::ConnectFailed { socket, error: SocketError::Refused })
+            }
+            Output::Send { socket, bytes } if port_of(socket) == Some(ECHO_PORT) => {
+                self.inputs.push(Input::Received { socket, bytes });
+            }
+            Output::Send { socket, .. } if port_of(socket) == Some(RESET_PORT) => {
+                self.inputs.push(Input::Closed { socket, error: Some(SocketError::Reset) });
+            }
+            other => self.outputs.push(other),
+        }
+    }
+
+    pub fn notices(&self) -> Vec<Notice> {
+        let notice =
+            |output: &Output| if let Output::Notice(notice) = output { Some(notice.clone()) } else { None };
+        self.outputs.iter().filter_map(notice).collect()
+    }
+}
