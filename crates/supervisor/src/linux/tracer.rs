@@ -63,7 +63,7 @@ pub struct Tracer {
 impl Tracer {
     /// Waits for the running thread's next stop. Returns `None` at a tick.
     ///
-    /// It reaps all threads that end meanwhile, because the kernel reports the end of a process's first thread last.
+    /// Reaps all threads that end meanwhile, because the kernel reports the end of a process's first thread last.
     pub fn wait_or_tick(&mut self, thread: Pid) -> Result<Option<Stop>> {
         loop {
             match ptrace::wait(None) {

@@ -55,6 +55,11 @@ fn connections_carry_large_transfers_and_report_errors() {
 }
 
 #[test]
+fn the_network_interfaces_are_those_of_the_world() {
+    assert_eq!(repeats(&case("interfaces"), 1), "1 lo 127.0.0.1\n2 eth0 10.0.0.2\n");
+}
+
+#[test]
 fn a_thread_that_spins_for_another_repeats() {
     repeats(&case("spin_for_flag"), 1);
 }

@@ -22,7 +22,7 @@ const FIONREAD: u32 = 0x541b;
 const FIONBIO: u32 = 0x5421;
 const FIONCLEX: u32 = 0x5450;
 const FIOCLEX: u32 = 0x5451;
-const SIOCGIFCONF: u32 = 0x8912;
+
 const TCGETS2: u32 = 0x802c_542a;
 const TIOCGPTN: u32 = 0x8004_5430;
 
@@ -172,8 +172,7 @@ impl Kernel {
             FIOCLEX | FIONCLEX => return Ok(Outcome::Pass),
             FIONBIO => self.files[id].nonblocking = call.memory.read_i32(argument)? != 0,
             FIONREAD => call.memory.write_i32(argument, self.files.unread(id) as i32)?,
-            // Nothing waits to be sent, and the list of network interfaces is empty.
-            TIOCOUTQ | SIOCGIFCONF => call.memory.write_i32(argument, 0)?,
+            TIOCOUTQ => call.memory.write_i32(argument, 0)?,
             TCGETS if is_terminal => call.memory.write(argument, &[0; 36])?,
             TCGETS2 if is_terminal => call.memory.write(argument, &[0; 44])?,
             TCSETS..=TCSETSF if is_terminal => {}
@@ -181,6 +180,7 @@ impl Kernel {
             TIOCGWINSZ if is_terminal => call.memory.write_words(argument, &[200 << 16 | 50])?,
             // This marks the master side of a pseudoterminal, which libuv does not try to reopen by its name.
             TIOCGPTN if is_terminal => call.memory.write_i32(argument, 0)?,
+            _ if self.files[id].socket.is_some() => return self.interface_ioctl(call),
             _ => return errno(ENOTTY),
         }
         SUCCESS

@@ -75,6 +75,8 @@ pub enum Transport {
     PipeWriter,
     Unix,
     Tcp,
+    /// Its peer is the supervisor, which responds at once.
+    Netlink,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -342,7 +344,7 @@ impl Files {
         match stream.transport {
             Transport::PipeReader => when(has_data, READABLE) | when(stream.read_closed, HANGUP),
             Transport::PipeWriter => when(has_room, WRITABLE) | when(stream.write_closed, ERROR),
-            Transport::Unix | Transport::Tcp => {
+            Transport::Unix | Transport::Tcp | Transport::Netlink => {
                 when(has_data, READABLE)
                     | when(has_room, WRITABLE)
                     | when(stream.read_closed, READABLE | READ_HANGUP)

@@ -19,7 +19,7 @@ impl Kernel {
         let operation = flags & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME);
         let has_bits = matches!(operation, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET);
         let bits = if has_bits { call.args[5] as u32 } else { ALL_BITS };
-        if address % 4 != 0 || bits == 0 {
+        if !address.is_multiple_of(4) || bits == 0 {
             return errno(EINVAL);
         }
         match operation {

@@ -189,7 +189,8 @@ impl Kernel {
             ["proc", "meminfo"] => {
                 let (total, free) = (MEMORY_BYTES / 1024, MEMORY_BYTES / 2048);
                 format!(
-                    "MemTotal: {total} kB\nMemFree: {free} kB\nMemAvailable: {free} kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n"
+                    "MemTotal: {total} kB\nMemFree: {free} kB\nMemAvailable: {free} kB\n\
+                     SwapTotal: 0 kB\nSwapFree: 0 kB\n"
                 )
             }
             ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1\n".into(),
@@ -207,14 +208,16 @@ impl Kernel {
         let threads = self.threads.values().filter(|thread| thread.process == id).count();
         Some(match name {
             "stat" => format!(
-                "{id} (program) R {parent} {group} {group} 0 -1 0 0 0 0 0 {} 0 0 0 20 0 {threads} 0 0 {RESIDENT_BYTES} {pages} 0 0 0 {}{}\n",
+                "{id} (program) R {parent} {group} {group} 0 -1 0 0 0 0 0 {} 0 0 0 20 0 \
+                 {threads} 0 0 {RESIDENT_BYTES} {pages} 0 0 0 {}{}\n",
                 self.busy_nanos / NANOS_PER_TICK,
                 STACK.end - PAGE_BYTES,
                 " 0".repeat(24)
             ),
             "statm" => format!("{pages} {pages} 0 0 0 0 0\n"),
             "status" => format!(
-                "Name:\tprogram\nPid:\t{id}\nPPid:\t{parent}\nVmSize:\t{kilobytes} kB\nVmRSS:\t{kilobytes} kB\nThreads:\t{threads}\n"
+                "Name:\tprogram\nPid:\t{id}\nPPid:\t{parent}\n\
+                 VmSize:\t{kilobytes} kB\nVmRSS:\t{kilobytes} kB\nThreads:\t{threads}\n"
             ),
             _ => return None,
         })

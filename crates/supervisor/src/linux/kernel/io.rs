@@ -4,7 +4,9 @@ use libc::{EAGAIN, EBADF, EINVAL, ENOTCONN, EPIPE, MSG_DONTWAIT, SOL_SOCKET};
 use rand_core::Rng;
 
 use super::files::{ALWAYS, BUFFER_BYTES, FileId, Kind, Peer, READABLE, Transport, WRITABLE};
+use super::interfaces::NETLINK_HEADER_BYTES;
 use super::signal::Signal;
+use super::socket::write_truncated;
 use super::time::{MICROSECOND, SECOND};
 use super::wait::{Condition, Timeout, Wait};
 use super::{Call, Kernel, Outcome};
@@ -120,15 +122,7 @@ impl Kernel {
     pub(super) fn read(&mut self, call: &Call) -> Result<Outcome> {
         let transfer = self.transfer(call)?;
         let (id, length) = (transfer.file, transfer.len());
-        match call.number {
-            // A stream has neither a sender's address nor control data.
-            libc::SYS_recvfrom if call.args[4] != 0 => call.memory.write_i32(call.args[5], 0)?,
-            libc::SYS_recvmsg => {
-                call.memory.write_i32(call.args[1] + 8, 0)?;
-                call.memory.write(call.args[1] + 40, &[0; 12])?;
-            }
-            _ => {}
-        }
+        self.write_sender(call, id)?;
         let bytes = match &mut self.files[id].kind {
             Kind::Stream(_) => return self.read_stream(call, &transfer),
             Kind::Stdout | Kind::Stderr => Some(Vec::new()),
@@ -159,6 +153,28 @@ impl Kernel {
         }
     }
 
+    /// Fills in the sender's address, which only netlink has, and the empty control data.
+    fn write_sender(&self, call: &Call, id: FileId) -> Result<()> {
+        let (address, length_address) = match call.number {
+            libc::SYS_recvfrom => (call.args[4], call.args[5]),
+            libc::SYS_recvmsg => {
+                call.memory.write(call.args[1] + 40, &[0; 12])?;
+                let [address] = call.memory.read_words(call.args[1])?;
+                (address, call.args[1] + 8)
+            }
+            _ => return Ok(()),
+        };
+        if address != 0 {
+            let is_netlink =
+                self.files[id].socket.as_ref().is_some_and(|socket| socket.family == libc::AF_NETLINK);
+            let sender =
+                if is_netlink { [libc::AF_NETLINK, 0, 0].map(i32::to_le_bytes).concat() } else { Vec::new() };
+            write_truncated(call.memory, address, length_address, &sender)?;
+            call.memory.write_i32(length_address, sender.len() as i32)?;
+        }
+        Ok(())
+    }
+
     fn read_stream(&mut self, call: &Call, transfer: &Transfer) -> Result<Outcome> {
         let (id, length, progress) = (transfer.file, transfer.len(), self.attempt(call).progress);
         let stream = self.files.stream(id);
@@ -176,7 +192,9 @@ impl Kernel {
             };
         }
         let count = available.min(length);
-        transfer.scatter(&stream.inbox.make_contiguous()[..count])?;
+        let (front, back) = stream.inbox.as_slices();
+        let in_front = count.min(front.len());
+        transfer.scatter(&[&front[..in_front], &back[..count - in_front]].concat())?;
         if transfer.flags & libc::MSG_PEEK != 0 {
             return Ok(Outcome::Return(count as u64));
         }
@@ -198,6 +216,9 @@ impl Kernel {
         let transfer = self.transfer(call)?;
         let (id, length) = (transfer.file, transfer.len());
         let count = match &mut self.files[id].kind {
+            Kind::Stream(stream) if stream.transport == Transport::Netlink => {
+                self.write_netlink(&transfer)?
+            }
             Kind::Stream(_) => self.write_stream(call, &transfer)?,
             Kind::Stdout => self.print(&transfer, Output::Stdout)?,
             Kind::Stderr => self.print(&transfer, Output::Stderr)?,
@@ -244,6 +265,20 @@ impl Kernel {
             self.slice.outputs.push(output(bytes));
         }
         Ok(count)
+    }
+
+    fn write_netlink(&mut self, transfer: &Transfer) -> Result<usize> {
+        let Ok(header) = transfer.gather(NETLINK_HEADER_BYTES)?.try_into() else { return errno(EINVAL) };
+        let Some(response) = self.netlink_response(header) else {
+            return self.unsupported("netlink for more than a list of interfaces", libc::EOPNOTSUPP);
+        };
+        let stream = self.files.changed_stream(transfer.file);
+        if stream.inbox.len() > BUFFER_BYTES {
+            return errno(libc::ENOBUFS);
+        }
+        stream.packets.get_or_insert_default().push_back(response.len());
+        stream.inbox.extend(response);
+        Ok(transfer.len())
     }
 
     /// Returns the number of bytes that the stream has taken.

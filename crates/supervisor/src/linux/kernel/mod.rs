@@ -9,6 +9,7 @@ mod dispatch;
 mod files;
 mod futex;
 mod host;
+mod interfaces;
 mod io;
 mod paths;
 mod poll;
@@ -162,7 +163,9 @@ impl Kernel {
             let Some(thread) = self.choose_thread() else { break };
             let (process, before) = (self.threads[&thread].process, self.clock.now());
             match self.step(thread) {
-                Err(Failure::Died(status)) => self.end_process(process, status),
+                Err(Failure::Died(status)) if self.processes.contains_key(&process) => {
+                    self.end_process(process, status)
+                }
                 result => result,
             }
             .map_err(into_error)?;

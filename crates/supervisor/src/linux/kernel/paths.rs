@@ -12,7 +12,7 @@ use std::ffi::OsStr;
 use std::fs::{self, FileTimes};
 use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use libc::*;
@@ -162,7 +162,7 @@ impl Kernel {
             return Ok(Target::Unchanged);
         }
         let names: Vec<_> =
-            path.components().skip(1).map(|name| Component::as_os_str(name).to_string_lossy()).collect();
+            path.components().skip(1).map(|name| name.as_os_str().to_string_lossy()).collect();
         let names: Vec<&str> = names.iter().map(|name| &**name).collect();
         let below = |base: PathBuf, skipped: usize| {
             base.join(path.components().skip(skipped + 1).collect::<PathBuf>())

@@ -56,7 +56,7 @@ pub struct Thread {
     pub sent: BTreeMap<i32, Signal>,
     pub signal_to_deliver: i32,
     pub empty_polls: u32,
-    /// How often in a row the thread has been parked for making only local calls.
+    /// The number of consecutive times that the thread was parked for making only local calls.
     pub local_loops: u32,
     pub spin: Option<Spin>,
     /// The futex word that is cleared when the thread ends, or 0.

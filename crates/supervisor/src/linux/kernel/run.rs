@@ -25,8 +25,9 @@ const PREEMPT_MS: u64 = 1_000;
 const MAX_STALLED_MS: u64 = 10_000;
 const PREEMPTED_NANOS: u64 = 10_000_000;
 
-/// The number of instructions that are examined. A period must fit three times.
-const PROBE_STEPS: usize = 3_000;
+/// The longest loop that counts as a spin, in instructions. It must repeat three times, and for [`MIN_STEPS`].
+const MAX_PERIOD: usize = 1_000;
+const MIN_STEPS: usize = 300;
 /// The bytes at the top of the stack that belong to a state. Registers alone confuse two calls of one function.
 const STACK_BYTES: usize = 512;
 const ARITHMETIC_FLAGS: u64 = 0xcd5;
@@ -182,17 +183,20 @@ impl Kernel {
             Stop::Interrupted => {}
             stop => return Ok(Probe::Stopped(stop)),
         }
-        let mut states = Vec::with_capacity(PROBE_STEPS);
-        while states.len() < PROBE_STEPS {
-            match self.single_step(thread)? {
-                Step::State(state) => states.push(state),
+        let mut states = Vec::new();
+        let mut period = None;
+        while states.len() < period.map_or(MAX_PERIOD, |period: usize| (3 * period).max(MIN_STEPS)) {
+            let state = match self.single_step(thread)? {
+                Step::State(state) => state,
                 Step::Stopped(stop) => return Ok(Probe::Stopped(stop)),
+            };
+            match period {
+                None if states.first() == Some(&state) => period = Some(states.len()),
+                Some(period) if states[states.len() - period] != state => return Ok(Probe::Progressing),
+                _ => {}
             }
-            if states.len() == PROBE_STEPS / 3 + 1 && !states[1..].contains(&states[0]) {
-                return Ok(Probe::Progressing);
-            }
+            states.push(state);
         }
-        let period = (1..=PROBE_STEPS / 3).find(|&period| states[period..] == states[..PROBE_STEPS - period]);
         let (Some(period), Some(&state)) = (period, states.iter().min()) else {
             return Ok(Probe::Progressing);
         };

@@ -1,14 +1,17 @@
 //! Sockets. TCP over IPv4 leads to the world's links; nothing leads to the host's network or daemons.
 //!
-//! The placeholder of every socket is an unconnected Unix socket, on which no call is ever passed through. Families other
-//! than IPv4 and Unix fail as on a host without them, so runtimes fall back from IPv6.
+//! The placeholder of every socket is an unconnected Unix socket, on which no call is ever passed through. IPv6 and other
+//! families fail as on a host without them, so runtimes fall back to IPv4.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use libc::{AF_INET, AF_UNIX, EAFNOSUPPORT, EINVAL, ENOTCONN, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET};
+use libc::{
+    AF_INET, AF_NETLINK, AF_UNIX, EAFNOSUPPORT, EINVAL, ENOTCONN, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET,
+};
 
 use super::files::{File, FileId, Kind, Peer, READABLE, Socket, Stream, Transport, WRITABLE};
+use super::interfaces::NETLINK_PORT;
 use super::wait::Wait;
 use super::{Call, Kernel, Outcome, SUCCESS};
 use crate::linux::sys::memory::Memory;
@@ -45,13 +48,15 @@ fn write_address(call: &Call, family: i32, address: SocketAddrV4) -> Result<()> 
     let mut bytes = (family as u16).to_le_bytes().to_vec();
     if family == AF_INET {
         bytes.extend([&address.port().to_be_bytes()[..], &address.ip().octets(), &[0; 8]].concat());
+    } else if family == AF_NETLINK {
+        bytes.extend([&[0; 2][..], &NETLINK_PORT.to_le_bytes(), &[0; 4]].concat());
     }
     write_truncated(call.memory, call.args[1], call.args[2], &bytes)?;
     Ok(call.memory.write_i32(call.args[2], bytes.len() as i32)?)
 }
 
 /// Writes no more bytes than the integer at `length_address` allows, and returns their number.
-fn write_truncated(memory: Memory, address: u64, length_address: u64, bytes: &[u8]) -> Result<usize> {
+pub fn write_truncated(memory: Memory, address: u64, length_address: u64, bytes: &[u8]) -> Result<usize> {
     let Ok(room) = usize::try_from(memory.read_i32(length_address)?) else { return errno(EINVAL) };
     let count = room.min(bytes.len());
     memory.write(address, &bytes[..count])?;
@@ -90,6 +95,10 @@ impl Kernel {
             (AF_INET, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Kind::Datagram,
             (AF_INET, ..) => return errno(libc::EPROTONOSUPPORT),
             (AF_UNIX, ..) => Kind::Stream(Stream::new(Transport::Unix, Peer::Unconnected)),
+            (AF_NETLINK, _, libc::NETLINK_ROUTE) => Kind::Stream(Stream {
+                packets: Some(VecDeque::new()),
+                ..Stream::new(Transport::Netlink, Peer::Gone)
+            }),
             _ => return errno(EAFNOSUPPORT),
         };
         let fd = self.placeholder(call, flags)?;
@@ -212,6 +221,8 @@ impl Kernel {
         let is_tcp = socket.kind == SOCK_STREAM;
         if socket.family == AF_UNIX {
             return self.unsupported("a Unix socket with a name", libc::EACCES);
+        } else if socket.family == AF_NETLINK {
+            return SUCCESS;
         } else if socket.local.port() != 0 {
             return errno(EINVAL);
         }

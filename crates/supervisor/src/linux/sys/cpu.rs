@@ -69,9 +69,9 @@ fn trap_cpuid(trap: bool) {
 }
 
 extern "C" fn execute_trapped(_signal: i32, info: *mut libc::siginfo_t, context: *mut c_void) {
-    // SAFETY: With SA_SIGINFO, the kernel passes valid pointers to a siginfo_t and a ucontext_t that only this call uses.
-    let (code, registers) =
-        unsafe { ((*info).si_code, &mut (*context.cast::<libc::ucontext_t>()).uc_mcontext.gregs) };
+    // SAFETY: With SA_SIGINFO, the kernel passes valid pointers to both structs, which only this call uses.
+    let (code, context) = unsafe { ((*info).si_code, &mut *context.cast::<libc::ucontext_t>()) };
+    let registers = &mut context.uc_mcontext.gregs;
     let [rax, rbx, rcx, rdx, rip] =
         [libc::REG_RAX, libc::REG_RBX, libc::REG_RCX, libc::REG_RDX, libc::REG_RIP]
             .map(|index| index as usize);

@@ -65,8 +65,8 @@ pub fn set_affinity(thread: Pid, cores: &[usize]) -> io::Result<()> {
 /// Creates an empty file that exists only in memory.
 pub fn memory_file() -> io::Result<File> {
     // SAFETY: The name is a C string.
-    let fd =
-        check(unsafe { libc::syscall(libc::SYS_memfd_create, c"highwater".as_ptr(), libc::MFD_CLOEXEC) })?;
+    let fd = unsafe { libc::syscall(libc::SYS_memfd_create, c"highwater".as_ptr(), libc::MFD_CLOEXEC) };
+    check(fd)?;
     // SAFETY: The descriptor is new, so nothing else owns it.
     Ok(unsafe { File::from_raw_fd(fd as i32) })
 }

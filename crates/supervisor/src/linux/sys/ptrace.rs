@@ -139,8 +139,8 @@ pub fn kill_child(process: Pid) {
 pub fn wait(thread: Option<Pid>) -> io::Result<(Pid, Stop)> {
     let mut status = 0;
     // SAFETY: waitpid writes one integer.
-    let thread =
-        check(unsafe { libc::waitpid(thread.map_or(-1, |thread| thread.0), &mut status, libc::__WALL) })?;
+    let thread = unsafe { libc::waitpid(thread.map_or(-1, |thread| thread.0), &mut status, libc::__WALL) };
+    check(thread)?;
     let stop = match status >> 16 {
         _ if libc::WIFEXITED(status) => Stop::Exited(libc::WEXITSTATUS(status)),
         _ if libc::WIFSIGNALED(status) => Stop::Killed(libc::WTERMSIG(status)),
@@ -151,5 +151,5 @@ pub fn wait(thread: Option<Pid>) -> io::Result<(Pid, Stop)> {
         libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK => Stop::Cloned,
         _ => Stop::Interrupted,
     };
-    Ok((Pid(thread as i32), stop))
+    Ok((Pid(thread), stop))
 }

@@ -3,6 +3,8 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
@@ -55,7 +57,7 @@ static long tenths(void) {
 int main(int argc, char **argv) {
 #define CASE(name) if (argc == 2 && !strcmp(argv[1], #name)) return name(), 0;
     CASE(identity) CASE(threads) CASE(timers) CASE(signals) CASE(processes) CASE(print_and_pause)
-    CASE(readiness) CASE(connections) CASE(server)
+    CASE(readiness) CASE(connections) CASE(server) CASE(interfaces)
     CASE(crash) CASE(unknown_call) CASE(bad_arguments) CASE(deadlock) CASE(many_threads) CASE(many_processes)
     CASE(spin_for_flag) CASE(spin_alone) CASE(spin_beside_sleeper) CASE(count_until_flag)
     return 2;

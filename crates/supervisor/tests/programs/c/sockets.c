@@ -84,3 +84,13 @@ static void server(void) {
     CHECK(read(fd, request, 4) == 4 && write(fd, "pong", 4) == 4 && close(fd) == 0 && close(listener) == 0);
     printf("%s from %s\n", request, inet_ntoa(peer.sin_addr));
 }
+
+static void interfaces(void) {
+    struct ifaddrs *list;
+    CHECK(getifaddrs(&list) == 0);
+    for (; list; list = list->ifa_next) {
+        struct sockaddr_in *address = (struct sockaddr_in *)list->ifa_addr;
+        if (address && address->sin_family == AF_INET)
+            printf("%u %s %s\n", if_nametoindex(list->ifa_name), list->ifa_name, inet_ntoa(address->sin_addr));
+    }
+}
