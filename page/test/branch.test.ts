@@ -194,3 +194,19 @@ test("homework records seed, digest and answers, and remains a valid scenario", 
   assert.equal(resaved.text.match(/digest/g)?.length, 1);
   assert.equal(readHomework("mine.json", '{"steps": []}').digest, null);
 });
+
+test("a branch keeps the name of an intercept, and lets it stay unfired", () => {
+  const scenario = scenarioOf(killed.lab);
+  const hold = { api: "Produce", do: "hold" };
+  const steps = [scenario.steps[0], { intercept: hold, as: "late" }, { release: "late" }];
+  const instant = (verb: string) => ({ verb, from: 10e6, to: 10e6, held: true, targets: [] });
+  const run = {
+    ...killed,
+    lab: { ...killed.lab, text: JSON.stringify({ ...scenario, steps }) },
+    steps: [killed.steps[0], instant("intercept"), instant("release")],
+  };
+  assert.deepEqual(branch(run, 5e6, "broker-2", "dies").steps.slice(3, 5), [
+    { intercept: { ...hold, optional: true }, as: "late" },
+    { release: "late" },
+  ]);
+});

@@ -53,6 +53,7 @@ fn fixed_schedule_gives_the_same_run() {
     let small = json("chaos/chaos-small.json");
     (1..=10).for_each(|seed| drop(assert_fixed_steps_give_same_run(&small, seed)));
     assert_fixed_steps_give_same_run(&json("chaos/everything.json"), 6);
+    assert_fixed_steps_give_same_run(&json("chaos/requests.json"), 1);
 }
 
 /// A violation is not exempted although chaos powers off one broker after another. Chaos chose them so that

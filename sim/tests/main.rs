@@ -8,6 +8,7 @@ mod extremes;
 mod faults;
 mod film;
 mod film_format;
+mod intercepts;
 mod lab_sensitivity;
 mod labs;
 mod large_clusters;

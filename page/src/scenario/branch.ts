@@ -78,8 +78,13 @@ export function createBranch(
     ...first,
     marked,
     ...padAndMergeWaits(rest, replaced === undefined ? MIN_TIME_AFTER_CHANGE : 0),
-  ];
+  ].map(withOptionalIntercept);
   return { scenario: { ...scenario, finally: finallyForBranch(scenario.finally), steps }, at: when };
+}
+
+/** Lets an intercept stay unfired, since the action may prevent the request that it waits for. */
+function withOptionalIntercept(step: Step): Step {
+  return "intercept" in step ? { ...step, intercept: { ...(step.intercept as JsonObject), optional: true } } : step;
 }
 
 /** Returns the steps that were not reached because an earlier one failed. */
@@ -141,7 +146,9 @@ function replaySteps(
     // Redirect later steps, such as the restart, to the substitute target.
     const targets = timed.targets.map((name) => (victim !== undefined && name === victim ? (other ?? name) : name));
     const { as: _, ask: __, ...rest } = step as JsonObject;
-    const replayed = adaptStep(timed.verb, rest, targets, statuses);
+    // An intercept keeps its name, which a later `release` needs.
+    const named = "intercept" in rest && timed.step.as !== undefined ? { ...rest, as: timed.step.as } : rest;
+    const replayed = adaptStep(timed.verb, named, targets, statuses);
     if (replayed !== null) steps.push(replayed);
     const duration = timed.to - timed.from;
     if (duration > 0 && (replayed === null || timed.verb === "command")) steps.push(waitStep(duration));

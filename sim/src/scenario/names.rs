@@ -81,6 +81,7 @@ pub const RESERVED: [&str; 9] =
 /// The names in scope while the steps are parsed.
 pub(super) struct Names<'a> {
     pub nodes: Vec<String>,
+    pub brokers: Vec<String>,
     pub clients: Vec<String>,
     pub topics: Vec<String>,
     pub aliases: SortedSet<String>,
@@ -106,6 +107,7 @@ impl<'a> Names<'a> {
     ) -> Names<'a> {
         Names {
             nodes: cluster.nodes.iter().map(|n| n.name.clone()).collect(),
+            brokers: cluster.nodes.iter().filter(|n| n.broker).map(|n| n.name.clone()).collect(),
             clients: clients
                 .iter()
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))

@@ -208,8 +208,14 @@ fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
 }
 
 fn brokers(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Diagnostic> {
-    only_nodes(targets(tree, names)?, tree, names)
-        .map_err(|diagnostic| diagnostic.help("\"to\" selects brokers, and \"from\" clients"))
+    let all = only_nodes(targets(tree, names)?, tree, names)
+        .map_err(|diagnostic| diagnostic.help("\"to\" selects brokers, and \"from\" clients"))?;
+    let is_controller = |target: &&Target| matches!(target, Target::Name(name) if names.nodes.contains(name) && !names.brokers.contains(name));
+    match all.iter().find(is_controller) {
+        Some(node) => Err(Diagnostic::new(tree.span.clone(), format!("{node} is not a broker"))
+            .help("clients send their requests to brokers only")),
+        None => Ok(all),
+    }
 }
 
 fn action(intercept: &Tree, apis: &[ApiKey], names: &Names<'_>) -> Result<Action<Target>, Diagnostic> {

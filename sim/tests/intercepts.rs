@@ -1,0 +1,141 @@
+//! End-to-end tests of `intercept` and `release`. `scenarios/single-faults` shows their effects on clients.
+
+use std::path::Path;
+
+use reports::{RunReport, Verdict};
+use serde_json::{Value, json};
+use sim::runner::{self, RunOptions};
+use sim::scenario::{self, LoadError, Scenario};
+
+fn load(steps: Value) -> Result<Scenario, LoadError> {
+    let file = json!({
+        "title": "Intercepts",
+        "cluster": { "brokers": 2, "config": { "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
+                                               "group.initial.rebalance.delay.ms": 0 } },
+        "topics": [{ "name": "orders", "assignment": [[1, 2]] }],
+        "clients": {
+            "shop": { "producer": { "topic": "orders", "rate": "20/s", "instances": 2 } },
+            "billing": { "consumer": { "topics": ["orders"], "group": "billing", "commit": "after" } },
+        },
+        "steps": steps,
+    });
+    scenario::parse(Path::new("intercepts.json"), file.to_string())?.variant(None)
+}
+
+fn run(steps: Value) -> RunReport {
+    let scenario = load(steps).unwrap_or_else(|error| panic!("{error}"));
+    runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report
+}
+
+fn assert_passes(report: &RunReport) {
+    assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(report));
+}
+
+/// Returns the processes for which the timeline has this text, in order.
+fn actors<'a>(report: &'a RunReport, text: &str) -> Vec<&'a str> {
+    report.timeline.iter().filter(|entry| entry.text == text).map(|entry| entry.actor.as_str()).collect()
+}
+
+#[test]
+fn proxy_does_not_change_the_digest() {
+    let rest = [
+        json!({ "wait": "1s" }),
+        json!({ "kill": ["broker-2", "shop.1"] }),
+        json!({ "start": "broker-2" }),
+        json!({ "wait": "12s" }),
+    ];
+    let idle = json!({ "intercept": { "api": "EndTxn", "do": "hold", "optional": true } });
+    let (with, without) = (run(json!([&[idle][..], &rest].concat())), run(json!(rest)));
+    assert_passes(&with);
+    assert_eq!(with.digest, without.digest);
+}
+
+#[test]
+fn intercept_that_never_fires_fails_the_run() {
+    let intercept = json!({ "api": "Produce", "to": "broker-2", "do": "drop_request" });
+    let report = run(json!([{ "intercept": intercept, "as": "lost" }, { "wait": "1s" }]));
+    assert_eq!(report.verdict, Verdict::Expectation);
+    assert!(report.reason.unwrap().starts_with("the intercept lost of Produce to broker-2 never fired"));
+}
+
+#[test]
+fn optional_expectation_only_waits() {
+    assert_passes(&run(json!([
+        { "intercept": { "api": "EndTxn", "do": "hold", "optional": true }, "as": "never" },
+        { "expect": { "intercept": "never", "hits": 1 }, "within": "1s", "optional": true },
+    ])));
+}
+
+#[test]
+fn signals_reach_the_instance_that_sent_the_request() {
+    let signal = |action| json!({ "intercept": { "api": "Produce", "from": "shop.2", "do": action } });
+    let report = run(json!([
+        signal(json!({ "pause": "sender", "for": "500ms" })),
+        { "wait": "1s" },
+        signal(json!({ "kill": "sender", "when": "after" })),
+        { "wait": "1s" },
+        { "start": "shop.2" },
+        signal(json!({ "stop": "sender" })),
+        { "wait": "1s" },
+    ]));
+    assert_passes(&report);
+    for text in ["paused", "resumed", "killed"] {
+        assert_eq!(actors(&report, text), ["shop.2"], "{text}");
+    }
+    assert_eq!(actors(&report, "asked to stop"), ["shop.2", "shop.1", "billing"]);
+}
+
+#[test]
+fn heal_and_the_end_of_the_steps_deliver_what_is_held() {
+    let hold = json!({ "intercept": { "api": "Produce", "times": "always", "do": "hold" } });
+    let report = run(json!([
+        hold,
+        { "expect": { "client": "shop", "acked": 0 }, "for": "1s" },
+        { "heal": "everything" },
+        { "expect": { "client": "shop", "acked": { "at_least": 40 } }, "within": "500ms" },
+        hold,
+        { "wait": "1s" },
+    ]));
+    assert_passes(&report);
+    assert!(report.virtual_seconds < 5.0, "no request timed out");
+}
+
+#[test]
+fn impossible_intercepts_are_refused_at_load() {
+    for (intercept, expected) in [
+        (json!({ "api": "produce", "do": "hold" }), "did you mean \"Produce\"?"),
+        (json!({ "api": "Vote", "do": "hold" }), "not an API that a broker serves"),
+        (json!({ "api": [], "do": "hold" }), "empty list"),
+        (
+            json!({ "api": ["Produce", "EndTxn"], "topic": "orders", "do": "hold" }),
+            "EndTxn requests cannot be selected by topic",
+        ),
+        (
+            json!({ "api": "Fetch", "group": "billing", "do": "hold" }),
+            "Fetch requests cannot be selected by group",
+        ),
+        (json!({ "api": "Fetch", "from": "broker-1", "do": "hold" }), "there is no client \"broker-1\""),
+        (json!({ "api": "Fetch", "to": "shop", "do": "hold" }), "\"shop\" is a client"),
+        (json!({ "api": "Fetch", "to": "controller-101", "do": "hold" }), "is not a broker"),
+        (json!({ "api": "Fetch", "do": "hold", "close": false }), "goes only with drop_request"),
+        (json!({ "api": "Fetch", "do": {} }), "does nothing"),
+        (
+            json!({ "api": "Fetch", "do": { "delay": "1s", "kill": "sender" } }),
+            "\"kill\" does not go with \"delay\"",
+        ),
+        (json!({ "api": "Fetch", "do": { "pause": "sender" } }), "needs the key \"for\""),
+        (
+            json!({ "api": "Fetch", "do": { "error": "NOT_ENOUGH_REPLICA" } }),
+            "did you mean \"NOT_ENOUGH_REPLICAS\"?",
+        ),
+        (
+            json!({ "api": "WriteTxnMarkers", "do": { "error": "NOT_COORDINATOR" } }),
+            "cannot be answered with an error",
+        ),
+    ] {
+        let message = load(json!([{ "intercept": intercept }])).unwrap_err().to_string();
+        assert!(message.contains(expected), "{intercept}: {message}");
+    }
+    let message = load(json!([{ "release": "lost-ack" }])).unwrap_err().to_string();
+    assert!(message.contains("no earlier step has an intercept \"lost-ack\""), "{message}");
+}
