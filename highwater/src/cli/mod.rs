@@ -214,6 +214,7 @@ pub fn main() -> ExitCode {
             code
         }
     };
+    sim::world::program::StateDir::remove_all();
     ExitCode::from(out::finish(code))
 }
 

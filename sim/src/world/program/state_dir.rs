@@ -3,6 +3,14 @@
 use std::fs::DirBuilder;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The directories that exist. An interrupted sweep abandons its runs, so they never drop theirs.
+static EXISTING: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+fn existing() -> MutexGuard<'static, Vec<PathBuf>> {
+    EXISTING.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// A new, empty directory that only this user can access. Dropping it removes the directory with its content.
 #[derive(Debug)]
@@ -20,11 +28,19 @@ impl StateDir {
         loop {
             let path = parent.join(format!("highwater-program-{}-{number}", std::process::id()));
             match builder.create(&path) {
-                Ok(()) => return Ok(StateDir(path)),
+                Ok(()) => {
+                    existing().push(path.clone());
+                    return Ok(StateDir(path));
+                }
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Removes the directories of all runs that are still in progress, when this process is about to exit.
+    pub fn remove_all() {
+        existing().iter().for_each(|path| remove(path));
     }
 
     pub fn path(&self) -> &Path {
@@ -34,7 +50,13 @@ impl StateDir {
 
 impl Drop for StateDir {
     fn drop(&mut self) {
-        // A directory that cannot be removed is left to the system's cleanup of temporary files.
-        let _ = std::fs::remove_dir_all(&self.0);
+        // The name must not be listed once another run can take it.
+        existing().retain(|path| *path != self.0);
+        remove(&self.0);
     }
+}
+
+/// A directory that cannot be removed is left to the system's cleanup of temporary files.
+fn remove(path: &Path) {
+    let _ = std::fs::remove_dir_all(path);
 }
