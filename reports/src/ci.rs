@@ -1,7 +1,7 @@
 //! The result of a run or sweep as test cases for a CI system, with a line of the scenario file for each
 //! failure. [`crate::junit`], [`crate::github`] and [`crate::sarif`] serialize it.
 
-use crate::{RunReport, StepReport, Verdict, ViolationReport};
+use crate::{ProgramWarning, RunReport, StepReport, Verdict, ViolationReport};
 
 /// A scenario as a test suite.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +32,19 @@ pub enum Outcome {
     /// Not executed, for this reason.
     Skipped(String),
     Failed(Vec<Failure>),
+    /// Passed, with a warning about a program. Its `rule` is the warning's name.
+    Warned(Failure),
+}
+
+impl Outcome {
+    /// Returns the failures or the warning, with the word that GitHub and SARIF have for their level.
+    pub(crate) fn remarks(&self) -> (&'static str, &[Failure]) {
+        match self {
+            Outcome::Failed(failures) => ("error", failures),
+            Outcome::Warned(warning) => ("warning", std::slice::from_ref(warning)),
+            Outcome::Passed | Outcome::Skipped(_) => ("note", &[]),
+        }
+    }
 }
 
 /// The reason why a case failed.
@@ -91,7 +104,24 @@ pub fn run_suite(report: &RunReport, file: String) -> Suite {
     {
         cases.push(verdict_case(report));
     }
+    for (program, warnings) in report.programs.iter().map(|(name, program)| (name, &program.warnings)) {
+        cases.extend(warnings.iter().map(|warning| warning_case(program, warning, &report.reproduce)));
+    }
     Suite { name, file, seconds: report.wall_seconds, cases }
+}
+
+/// Builds the case of a warning about a program, which passes.
+pub fn warning_case(program: &str, warning: &ProgramWarning, reproduce: &str) -> Case {
+    let name = format!("warning about {program}: {}", warning.name);
+    let outcome = Outcome::Warned(Failure {
+        rule: warning.name.to_owned(),
+        error: false,
+        line: 1,
+        message: name.clone(),
+        detail: warning.text.clone(),
+        reproduce: reproduce.to_owned(),
+    });
+    Case { name, seconds: 0.0, line: 1, outcome }
 }
 
 /// Builds the suite of a scenario that could not be run: one error at `line`, or else at the first line.

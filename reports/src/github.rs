@@ -3,19 +3,19 @@
 
 use std::fmt::Write;
 
-use crate::ci::{Outcome, Suite};
+use crate::ci::Suite;
 use crate::plain::sanitize;
 
-/// Returns one `::error` command per failure.
+/// Returns one `::error` command per failure, and one `::warning` per warning.
 pub fn annotations(suite: &Suite) -> String {
     let mut lines = String::new();
     for case in &suite.cases {
-        let Outcome::Failed(failures) = &case.outcome else { continue };
+        let (level, failures) = case.outcome.remarks();
         for failure in failures {
             let (file, title) = (escape_property(&suite.file), escape_property(&failure.message));
             let text = failure.text();
             let text = escape_data(if text.is_empty() { &failure.message } else { &text });
-            let _ = writeln!(lines, "::error file={file},line={},title={title}::{text}", failure.line);
+            let _ = writeln!(lines, "::{level} file={file},line={},title={title}::{text}", failure.line);
         }
     }
     lines

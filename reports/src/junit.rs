@@ -23,7 +23,7 @@ fn duration(seconds: f64) -> Duration {
 
 fn case(suite: &Suite, case: &Case) -> TestCase {
     let status = match &case.outcome {
-        Outcome::Passed => TestCaseStatus::success(),
+        Outcome::Passed | Outcome::Warned(_) => TestCaseStatus::success(),
         Outcome::Skipped(reason) => {
             let mut status = TestCaseStatus::skipped();
             status.set_message(sanitize_line(reason));
@@ -47,6 +47,9 @@ fn case(suite: &Suite, case: &Case) -> TestCase {
     };
     let mut test = TestCase::new(sanitize_line(&case.name), status);
     test.set_classname(sanitize_line(&suite.name)).set_time(duration(case.seconds));
+    if let Outcome::Warned(warning) = &case.outcome {
+        test.set_system_out(sanitize(&warning.text()).as_ref());
+    }
     test
 }
 

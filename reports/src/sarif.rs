@@ -1,30 +1,37 @@
 //! SARIF 2.1.0 (OASIS), which code-scanning services read.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
 use crate::ci::{Failure, Outcome, Suite};
 use crate::plain::sanitize;
 
-/// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure.
+/// Builds the document: one tool run, with a rule for each kind of failure and a result for each failure
+/// and warning.
 pub fn document(suite: &Suite, version: &str) -> Value {
-    let failures = suite.cases.iter().flat_map(|case| match &case.outcome {
-        Outcome::Failed(failures) => failures.as_slice(),
-        _ => &[],
-    });
-    let failures: Vec<&Failure> = failures.collect();
-    let rules: BTreeSet<&str> = failures.iter().map(|f| f.rule.as_str()).collect();
-    let rules: Vec<Value> = rules
-        .into_iter()
-        .map(|id| json!({ "id": id, "shortDescription": { "text": describe(id) } }))
-        .collect();
+    let (mut rules, mut results) = (BTreeMap::new(), Vec::new());
+    for case in &suite.cases {
+        let (level, remarks) = case.outcome.remarks();
+        for remark in remarks {
+            let text = match case.outcome {
+                Outcome::Warned(_) => format!("A program has the risky habit {}", remark.rule),
+                _ => describe(&remark.rule),
+            };
+            rules.insert(
+                remark.rule.as_str(),
+                json!({ "id": remark.rule, "shortDescription": { "text": text } }),
+            );
+            results.push(result(suite, level, remark));
+        }
+    }
+    let rules: Vec<Value> = rules.into_values().collect();
     json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
         "runs": [{
             "tool": { "driver": { "name": "highwater", "version": version, "rules": rules } },
-            "results": failures.iter().map(|f| result(suite, f)).collect::<Vec<_>>(),
+            "results": results,
         }],
     })
 }
@@ -42,10 +49,10 @@ fn describe(rule: &str) -> String {
     }
 }
 
-fn result(suite: &Suite, failure: &Failure) -> Value {
+fn result(suite: &Suite, level: &str, failure: &Failure) -> Value {
     json!({
         "ruleId": failure.rule,
-        "level": "error",
+        "level": level,
         "message": { "text": sanitize(&format!("{}\n{}", failure.message, failure.text())) },
         "locations": [{
             "physicalLocation": {
@@ -64,6 +71,23 @@ fn uri(path: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_warning_about_a_program_is_no_failure() {
+        let warning =
+            crate::ProgramWarning { name: "weak-acks", text: "billing writes with acks=1.".to_owned() };
+        let suite = super::Suite {
+            cases: vec![crate::ci::warning_case("billing", &warning, "")],
+            ..crate::ci::example()
+        };
+        assert_eq!(super::document(&suite, "0.1.0")["runs"][0]["results"][0]["level"], "warning");
+        assert!(crate::github::annotations(&suite).starts_with("::warning "));
+        let junit = crate::junit::document(&suite);
+        assert!(
+            junit.contains("<system-out>billing writes with acks=1.") && !junit.contains("<failure"),
+            "{junit}"
+        );
+    }
+
     #[test]
     fn document_has_rules_and_results() {
         let document = super::document(&crate::ci::example(), "0.1.0");

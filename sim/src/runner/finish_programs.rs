@@ -167,13 +167,16 @@ impl ScenarioRunner {
 
     /// Waits until no transaction of a program keeps the final reader from later records.
     fn await_transactions<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        let Some(deadline) =
-            self.observer.verdicts.as_ref().and_then(|verdicts| verdicts.programs.transactions_end())
+        let Some(deadline) = self
+            .observer
+            .verdicts
+            .as_ref()
+            .and_then(|verdicts| verdicts.programs.transactions_end(env.now()))
         else {
             return Ok(());
         };
         let (topics, mut next) = (self.program_topics(), SimTime::ZERO);
-        self.advance(env, deadline.max(env.now()), &ConditionInputs::metadata(), |runner, probe| {
+        self.advance(env, deadline, &ConditionInputs::metadata(), |runner, probe| {
             if probe.now() < next {
                 return false;
             }

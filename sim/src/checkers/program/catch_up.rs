@@ -223,9 +223,13 @@ fn is_drained(journals: &[Journal], index: usize, situation: &Situation, is_long
         let is_committed = committed >= Some(*end)
             || last.is_some_and(|(offset, _)| committed > Some(*offset))
                 && (0..journal.runs.len()).any(has_reached_end);
-        let is_fetched = journal.latest.values().any(|run| journal.is_alive(*run) && has_reached_end(*run));
-        let has_jumped = journal.input.partition(*partition).jumps.iter().any(|jump| jump.to >= *end);
-        is_committed && is_finished
-            || is_long_quiet && (is_committed || is_fetched && (is_finished || has_jumped))
+        // An instance that began beyond the last input will make no result for it.
+        let has_last = |run: usize| {
+            let mut copies = last.into_iter().flat_map(|(_, message)| journal.input.copies(*message));
+            copies.any(|(.., copy)| copy.acts.iter().any(|act| act.run == run))
+        };
+        let is_done =
+            |run: &usize| journal.is_alive(*run) && has_reached_end(*run) && (is_finished || !has_last(*run));
+        is_committed && is_finished || is_long_quiet && (is_committed || journal.latest.values().any(is_done))
     })
 }

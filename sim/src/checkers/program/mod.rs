@@ -42,6 +42,7 @@ use journal::{Journal, Shared};
 use log::{FinalLog, Placement};
 pub use mistake::Mistake;
 use names::MessageNames;
+use writes::Anomaly;
 
 /// The time between SIGTERM and SIGKILL at the end of a run. It is the default of Kubernetes.
 pub const STOP_GRACE: Nanos = Nanos::from_millis(30_000);
@@ -49,6 +50,9 @@ pub const STOP_GRACE: Nanos = Nanos::from_millis(30_000);
 /// What the other checkers know about the cluster.
 pub trait ClusterEvidence {
     fn format_time(&self, time: SimTime) -> String;
+
+    /// Returns by how much a printed line may be observed later than a request that followed it.
+    fn output_delay(&self) -> Nanos;
 
     /// Returns the progress of the final read in a partition.
     fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead>;
@@ -88,6 +92,8 @@ pub struct ProgramVerdict {
     /// The reasons why guarantees could not be checked.
     pub problems: Vec<String>,
     pub reports: BTreeMap<String, ProgramReport>,
+    /// For each process: its acknowledged records that are lost, and those that a retry has written twice.
+    pub damage: BTreeMap<Arc<str>, (u64, u64)>,
 }
 
 impl Programs {
@@ -141,10 +147,12 @@ impl Programs {
         self.endings.insert(program, (ending, situation.ends));
     }
 
-    /// Returns the time by which the coordinators have aborted the transactions that programs have left open.
-    pub fn transactions_end(&self) -> Option<SimTime> {
+    /// Returns the time by which all transactions of programs that stopped at `now` have their markers, if there were any.
+    pub fn transactions_end(&self, now: SimTime) -> Option<SimTime> {
+        self.journals.iter().find(|journal| !journal.output.transactions.is_empty())?;
         let open = self.journals.iter().flat_map(|journal| journal.output.undecided());
-        open.map(|open| catch_up::abort_time(open.began.at.time, open.timeout)).max()
+        let ends = open.map(|open| catch_up::abort_time(open.began.at.time, open.timeout));
+        ends.chain([catch_up::abort_time(now, Nanos::ZERO)]).max()
     }
 
     /// Judges all programs, after the final read.
@@ -156,6 +164,10 @@ impl Programs {
             let case = Case { journals, index, journal, names, log, placement, cluster };
             for anomaly in case.write_anomalies(false) {
                 case.history_finding(anomaly).add_to(&mut history);
+                let process = &journal.runs[case.attempt(anomaly.send()).act.run].process;
+                let (lost, duplicated) = verdict.damage.entry(process.clone()).or_default();
+                *lost += u64::from(matches!(anomaly, Anomaly::Gone(_)));
+                *duplicated += u64::from(matches!(anomaly, Anomaly::Repeated(_)));
             }
             let (mut report, mut abandoned) = (ProgramReport::default(), 0);
             if let Some((delivery, (ending, ends))) = journal.delivery.as_ref().zip(self.endings.get(&index))

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reports::ProgramWarning;
+use wire::sans_io::Nanos;
 
 use super::STOP_GRACE;
 use super::case::{Case, times};
@@ -74,8 +75,12 @@ impl Case<'_> {
         self.journal.input.fetched.keys().find_map(|(message, partition, offset)| {
             let (raises, complete) = (raises.get(partition)?, *complete.get(message)?);
             let commit = raises.get(raises.partition_point(|commit| commit.offset <= *offset))?;
-            let verb = if self.journal.result_topic().is_some() { "acknowledged" } else { "printed" };
-            (commit.transaction.is_none() && commit.act.at < complete).then(|| {
+            let (verb, delay) = match self.journal.result_topic() {
+                Some(_) => ("acknowledged", Nanos::ZERO),
+                None => ("printed", self.cluster.output_delay()),
+            };
+            let is_early = commit.act.at < complete && commit.act.at.time + delay <= complete.time;
+            (commit.transaction.is_none() && is_early).then(|| {
                 format!(
                     "{}, and the result for {}, at offset {offset}, was {verb} only at {}. A crash in between can lose it.",
                     self.commit_clause(*partition, commit),

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use wire::TopicPartition;
+use wire::sans_io::Nanos;
 
 use super::{Checkers, Finding};
 use crate::checkers::evidence::Exemption;
@@ -61,6 +62,11 @@ pub struct FinalEvidence<'a> {
 impl ClusterEvidence for FinalEvidence<'_> {
     fn format_time(&self, time: SimTime) -> String {
         self.checkers.replicas.clock.format(time)
+    }
+
+    /// Output and frames of a real process arrive through different threads.
+    fn output_delay(&self) -> Nanos {
+        if self.checkers.real_nodes.is_some() { Nanos::from_millis(100) } else { Nanos::ZERO }
     }
 
     fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {

@@ -70,6 +70,7 @@ fn watch(
             let effects = verdicts.programs.on_event(*index, process, at, kind);
             clients.update_stats(role, |stats| {
                 stats.sent += effects.sent;
+                stats.processed += effects.processed;
                 stats.committed += effects.committed;
                 stats.aborted += effects.aborted;
                 stats.last_error = effects.error.map(wire::ErrorCode::name).or(stats.last_error);
@@ -95,6 +96,16 @@ impl Observer {
         let evidence = FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() };
         let verdict = verdicts.programs.judge(&evidence);
         verdicts.reports = verdict.reports;
+        for process in self.roles.iter().flatten() {
+            if let (Role::Client(role), Some((lost, duplicated))) =
+                (process.role, verdict.damage.get(&process.name))
+            {
+                self.clients.update_stats(role, |stats| {
+                    stats.lost += lost;
+                    stats.duplicated += duplicated;
+                });
+            }
+        }
         let first_new = self.checkers.findings.len();
         self.checkers.add_program_findings(at, verdict.findings);
         self.add_finding_entries(at, first_new);

@@ -4,6 +4,7 @@
 mod clients;
 mod cluster;
 mod program;
+mod program_expectations;
 mod topics;
 mod totals;
 
@@ -37,6 +38,7 @@ pub(super) fn scenario(
     let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
     totals::check(trees, &steps, limit)?;
     let finally = end::finally(root.field("finally"), &mut names)?;
+    program_expectations::check(root, &clients)?;
     let optional_text = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
     Ok(Scenario {
         name: name.to_owned(),

@@ -39,7 +39,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the commit that took the group's offset beyond an input for good.
-    fn commit_beyond(&self, input: &Input<'_>) -> Option<&'a Commit> {
+    pub(super) fn commit_beyond(&self, input: &Input<'_>) -> Option<&'a Commit> {
         let commits = self.journal.effective_commits(input.partition.partition);
         commits.rev().take_while(|commit| commit.offset > input.offset).last()
     }
@@ -160,23 +160,22 @@ impl<'a> Case<'a> {
             Answer::Acked { at, .. } => (at, "received an acknowledgement".to_owned()),
             Answer::None => (attempt.act.at, "received no response".to_owned()),
         };
-        let mut facts = format!("{who} sent it at {sent}, {outcome}, and did not send it again.");
-        let (done_at, done) = done.unzip();
-        let is_final = match attempt.answer {
-            Answer::Error { error, .. } => !error.retriable() || done_at > Some(last),
-            _ => false,
+        let given_up = format!("{who} sent it at {sent}, {outcome}, and did not send it again.");
+        let mistake = if attempt.answer.is_acked() { Mistake::Unknown } else { Mistake::FailureIgnored };
+        let Some((done_at, done)) = done else { return mistake.because(given_up) };
+        // Until its process ends, a library may be waiting for the response or for its next retry.
+        let is_in_progress = match attempt.answer {
+            Answer::Error { error, at } => error.retriable() || done_at < at,
+            Answer::None => true,
+            Answer::Acked { .. } => false,
         };
-        let end = self.end_soon_after(Act { run, at: last }).filter(|_| !is_final);
-        let predicates: Vec<String> = done.into_iter().chain(end.map(|end| self.ended(end))).collect();
-        if !predicates.is_empty() {
-            facts = format!("{facts} It {}.", predicates.join(", and "));
+        match self.end_soon_after(Act { run, at: last.max(done_at) }).filter(|_| is_in_progress) {
+            Some(end) => self.early_end(Act { run, at: done_at }, end).because(format!(
+                "{who} {done}, before the record was acknowledged, and {}. It had last sent the record at {sent}, and {outcome}.",
+                self.ended(end)
+            )),
+            None => mistake.because(format!("{given_up} It {done}.")),
         }
-        let mistake = match (end, done_at) {
-            _ if attempt.answer.is_acked() => Mistake::Unknown,
-            (Some(end), Some(done_at)) => self.early_end(Act { run, at: done_at }, end),
-            _ => Mistake::FailureIgnored,
-        };
-        mistake.because(facts)
     }
 
     /// Names the mistake of a run that ended before the work was complete that `done` had declared complete.

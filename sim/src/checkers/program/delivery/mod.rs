@@ -44,6 +44,8 @@ struct Input<'a> {
     key: Option<&'a (u64, String)>,
     /// The number of times that the message is in the topic. Each copy may have a result.
     copies: usize,
+    /// False if the message has left the topic before the program had to process it.
+    needs_result: bool,
 }
 
 /// A record in the result topic, or a printed line.
@@ -128,6 +130,7 @@ impl<'a> Case<'a> {
                 offset,
                 key: record.key.as_ref(),
                 copies: 1,
+                needs_result: true,
             };
             all.extend(record.identity.iter().copied().map(input));
         }
@@ -142,14 +145,27 @@ impl<'a> Case<'a> {
             let is_present =
                 self.log.get(&partition, offset).is_some_and(|record| record.identity.contains(&message));
             if !is_present && !fetched.dirty && (is_removed || is_lost()) {
-                all.push(Input { message, partition, offset, key: None, copies: 1 });
+                let is_lost = is_lost();
+                let mut input =
+                    Input { message, partition, offset, key: None, copies: 1, needs_result: false };
+                let commit = self.commit_beyond(&input).filter(|_| !is_lost);
+                input.needs_result =
+                    commit.is_some_and(|commit| fetched.acts.iter().any(|act| act.run == commit.act.run));
+                all.push(input);
             }
         }
         all.sort_by_key(|input| (input.partition.partition, input.offset));
         let (mut inputs, mut positions) = (Vec::<Input<'_>>::new(), BTreeMap::<Message, usize>::new());
         for input in all {
             match positions.get(&input.message) {
-                Some(first) => inputs[*first].copies += 1,
+                Some(first) => {
+                    let first = &mut inputs[*first];
+                    let copies = first.copies + 1;
+                    if input.needs_result && !first.needs_result {
+                        *first = input;
+                    }
+                    first.copies = copies;
+                }
                 None if ends.get(&input.partition.partition).is_some_and(|end| input.offset >= *end) => {}
                 None => {
                     positions.insert(input.message, inputs.len());
@@ -157,6 +173,7 @@ impl<'a> Case<'a> {
                 }
             }
         }
+        inputs.sort_by_key(|input| (input.partition.partition, input.offset));
         inputs
     }
 
@@ -228,6 +245,17 @@ impl<'a> Case<'a> {
         self.journal.input.fetched.get(&(input.message, input.partition.partition, input.offset))
     }
 
+    /// Returns whether the latest reader of a partition is beyond an input that it never fetched. Such a program keeps
+    /// its offsets elsewhere.
+    fn has_begun_beyond(&self, input: &Input<'_>) -> bool {
+        let index = input.partition.partition;
+        let partition = self.journal.input.partition(index);
+        partition.last_request.filter(|_| partition.commits.is_empty()).is_some_and(|Act { run, .. }| {
+            self.journal.input.reach(run, index) > Some(input.offset)
+                && self.fetches(input).iter().all(|fetch| fetch.run != run)
+        })
+    }
+
     /// Reports the inputs without a result that the program has left behind, and returns those that it has not reached.
     fn check_missing<'i>(
         &self,
@@ -242,11 +270,14 @@ impl<'a> Case<'a> {
             let (committed, partition) = (self.journal.committed(index), self.journal.input.partition(index));
             let last_processed =
                 inputs.iter().rfind(|input| traces.of(&input.message).count > 0).map(|input| input.offset);
-            for input in inputs.iter().filter(|input| traces.of(&input.message).lacks_result()) {
+            for input in
+                inputs.iter().filter(|input| input.needs_result && traces.of(&input.message).lacks_result())
+            {
                 let is_overtaken = last_processed > Some(input.offset);
                 let is_left_behind = committed > Some(input.offset)
                     || ending == Ending::CaughtUp
                     || self.jump_over(input).is_some()
+                    || self.has_begun_beyond(input)
                     || is_overtaken
                         && matches!(ending, Ending::TimedOut { .. })
                         && partition.commits.is_empty();

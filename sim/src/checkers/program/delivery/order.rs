@@ -9,7 +9,7 @@ use super::{Input, Outcome, Trace, Traces};
 use crate::checkers::Checker;
 use crate::checkers::history::Message;
 use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
-use crate::checkers::program::journal::Stamp;
+use crate::checkers::program::journal::{Answer, Stamp};
 use crate::checkers::program::mistake::Mistake;
 use crate::checkers::program::writes::has_failed;
 
@@ -78,12 +78,24 @@ impl Case<'_> {
             return mistake.because(self.retry_facts(failed, again, &noun));
         }
         let verb = if late.place.is_some() { "sent" } else { "printed" };
+        let failure = before.first().map(|id| self.attempt(*id)).and_then(|attempt| {
+            let outcome = match attempt.answer {
+                Answer::Error { error, .. } => error.name(),
+                Answer::None => "no response",
+                Answer::Acked { .. } => return None,
+            };
+            Some(format!(
+                " The first attempt for {name}, at {}, had received {outcome}.",
+                self.time(attempt.act.at)
+            ))
+        });
         Mistake::Unknown.because(format!(
-            "{} {verb} {noun} at {}, and {} {verb} the other at {}.",
+            "{} {verb} {noun} at {}, and {} {verb} the other at {}.{}",
             self.who(late_act.run),
             self.time(late_act.at),
             self.who(early_act.run),
-            self.time(early_act.at)
+            self.time(early_act.at),
+            failure.unwrap_or_default()
         ))
     }
 }

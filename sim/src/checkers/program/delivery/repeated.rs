@@ -210,7 +210,7 @@ impl<'a> Case<'a> {
             return self.explain_without_refetch(input, fetch);
         }
         let (who, index) = (self.who(one.run), input.partition.partition);
-        let refetched = format!("{} fetched it again at {}", self.who(again.run), self.time(again.at));
+        let refetched = format!("{} fetched the input again at {}", self.who(again.run), self.time(again.at));
         let mut earlier = self.journal.effective_commits(index).filter(|commit| commit.act.at < again.at);
         let last = earlier.next_back();
         if let Some(beyond) = last.filter(|last| last.offset > input.offset) {
@@ -226,7 +226,7 @@ impl<'a> Case<'a> {
         }
         if let Some((back, beyond)) = last.zip(earlier.rfind(|commit| commit.offset > input.offset)) {
             return Mistake::CommitWentBack.because(format!(
-                "It is at offset {}. {} {}, although offset {} was committed already, and {refetched}.",
+                "The input is at offset {}. {} {}, although offset {} was committed already. {refetched}.",
                 input.offset,
                 self.who(back.act.run),
                 self.committed(input, back),
@@ -235,7 +235,7 @@ impl<'a> Case<'a> {
         }
         if let Some(short) = last.filter(|last| is_one_short && last.offset == input.offset) {
             return Mistake::CommitOneShort.because(format!(
-                "{} {}, which is the offset of this record and not of the next, so {refetched}.",
+                "{} {}, which is the offset of the input itself and not of the next. {refetched}.",
                 self.who(short.act.run),
                 self.committed(input, short)
             ));
@@ -245,14 +245,14 @@ impl<'a> Case<'a> {
         let commits = &self.journal.input.partition(index).commits;
         if transaction.is_some() && !commits.iter().any(|commit| commit.transaction == transaction) {
             return Mistake::OffsetsOutsideTransaction.because(format!(
-                "{who} produced the first at {}, in a transaction that had no offset of {}. {why}, and {refetched}.",
+                "{who} produced the first at {}, in a transaction that had no offset of {}. {why}. {refetched}.",
                 self.time(one.at),
                 input.partition
             ));
         }
         let mistake = if transaction.is_some() { Mistake::Unknown } else { Mistake::Redelivery };
         mistake.because(format!(
-            "{who} {} the first at {}. {why}, and {refetched}.",
+            "{who} {} the first at {}. {why}. {refetched}.",
             self.verb(),
             self.time(one.at)
         ))
@@ -295,7 +295,7 @@ impl<'a> Case<'a> {
                 format!("Its commit of offset {offset} failed with {} at {}", error.name(), self.time(*at))
             }
             (Some(Commit { offset, answer: Answer::None, act, .. }), end, _) => {
-                let ended = end.map_or_else(String::new, |end| format!(", it {}", self.ended(end)));
+                let ended = end.map_or_else(String::new, |end| format!(", and it {}", self.ended(end)));
                 format!("Its commit of offset {offset} at {} got no response{ended}", self.time(act.at))
             }
             (_, Some(end), owner) if owner.is_none_or(|owner| end.at < owner.at) => {

@@ -18,6 +18,7 @@ use crate::checkers::history::Message;
 use crate::scenario::program::{Delivery, Guarantee, Sink};
 use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 pub use input::{Commit, Fetched, Input, Jump, JumpReason};
+use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
 
 /// The number of repetitions of one thing that are kept.
@@ -122,6 +123,8 @@ pub struct Effects {
     pub sent: u64,
     pub acked: u64,
     pub received: u64,
+    /// The inputs that have got their first result.
+    pub processed: u64,
     pub committed: u64,
     pub aborted: u64,
     pub error: Option<ErrorCode>,
@@ -439,7 +442,11 @@ impl Journal {
         }
         let transactions = &self.output.transactions;
         let may_be_it = |commit: &&mut Commit| {
-            commit.offset == offset && commit.transaction.is_none_or(|t| transactions[t].commit_requested)
+            let may_be_committed = |transaction: &Transaction| {
+                commit.answer.is_acked() && transaction.commit_requested && transaction.outcome != Some(false)
+            };
+            commit.offset == offset
+                && commit.transaction.is_none_or(|index| may_be_committed(&transactions[index]))
         };
         let Some(commit) = self.input.commits_mut(index).iter_mut().rfind(may_be_it) else { return };
         commit.confirmed = true;

@@ -134,7 +134,7 @@ impl Output {
     }
 
     /// Handles a line on standard output, and returns whether it is a result.
-    pub(super) fn on_line(&mut self, shared: &Shared, act: Act, line: &str) -> bool {
+    pub(super) fn on_line(&mut self, shared: &mut Shared, act: Act, line: &str) -> bool {
         if let Some(id) = line.strip_prefix(STATEMENT).filter(|_| self.stated_topic.is_some()).map(str::trim)
         {
             if id.is_empty() || id.len() > MAX_ID_BYTES || id.contains(char::is_whitespace) {
@@ -150,6 +150,7 @@ impl Output {
         let names = shared.names.in_fields([line.as_bytes()]);
         for message in &names {
             let (count, acts) = self.printed.entry(*message).or_default();
+            shared.effects.processed += u64::from(*count == 0);
             *count += 1;
             acts.extend((acts.len() < MAX_REPEATS).then_some(act));
         }
@@ -249,7 +250,11 @@ impl Output {
         if self.is_confirmed(attempt) {
             shared.effects.acked += attempt.records.len() as u64;
             let durable = self.durable.entry(attempt.partition.topic.clone()).or_default();
+            let known = durable.len();
             durable.extend(attempt.records.iter().flat_map(|record| &record.names));
+            if matches!(&self.sink, Some(Sink::Topic(topic)) if **topic == *attempt.partition.topic) {
+                shared.effects.processed += (durable.len() - known) as u64;
+            }
         }
     }
 

@@ -1,1 +1,486 @@
-//! Tests of the verdict over hand-built frames.
+//! Table tests of the verdict, over hand-built frames in the oldest and the latest versions. `lab` has the scripts' syntax.
+
+mod lab;
+
+use proptest::prelude::*;
+use wire::Rope;
+
+use super::{Ending, Mistake, ProgramVerdict};
+use crate::checkers::Detail;
+use crate::scenario::program::{Delivery, Guarantee, Sink};
+use crate::world::{ProgramEvent, SimEventKind, SimTime};
+use lab::{Dialect, Lab};
+
+/// Parses words such as `exactly stdout ordered`. The default is at least once, from `orders` to `invoices`.
+fn delivery(words: &str) -> Delivery {
+    let guarantees = [("most", Guarantee::AtMostOnce), ("exactly", Guarantee::ExactlyOnce)];
+    Delivery {
+        from: (!words.contains("producer")).then(|| "orders".to_owned()),
+        to: if words.contains("stdout") { Sink::Stdout } else { Sink::Topic("invoices".to_owned()) },
+        guarantee: guarantees
+            .iter()
+            .find(|(word, _)| words.contains(word))
+            .map_or(Guarantee::AtLeastOnce, |found| found.1),
+        ordered: words.contains("ordered"),
+    }
+}
+
+/// Returns the verdicts in both dialects, with the inputs `shop-0` and `shop-1`.
+fn verdicts(guarantee: &str, script: &str) -> [ProgramVerdict; 2] {
+    [Dialect::Old, Dialect::New].map(|dialect| Lab::play(dialect, delivery(guarantee), 2, script).judge())
+}
+
+#[test]
+fn correct_programs_are_not_accused() {
+    let cases = [
+        ("", "fetch 0 2; send 0; send 1; commit 2"),
+        // Automatic commits of what the previous poll returned.
+        ("", "fetch 0 1; commit 0; send 0; fetch 1 2; commit 1; send 1"),
+        ("", "fetch 0 2; send 0; kill; start; resume -1; fetch 0 2; send 0; send 1; commit 2"),
+        ("", "fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; send 0; send 1 written; commit 2"),
+        ("ordered", "fetch 0 2; send 0; send 1; kill; start; fetch 0 2; send 0; send 1"),
+        ("exactly", "fetch 0 2; send shop-0+shop-1+shop-11; commit 2"),
+        (
+            "exactly",
+            "set transactional; fetch 0 2; send 0; end abort; fetch 0 2; send 0; send 1; offsets 2; end commit",
+        ),
+        (
+            "exactly",
+            "set transactional; fetch 0 2; send 0; send 1; offsets 2; end unanswered; kill; start; resume 2",
+        ),
+        ("exactly stdout", "print starting; fetch 0 2; print did shop-0; print did shop-1; commit 2"),
+        ("exactly", "abort-input 0; fetch 0 2; send 1; commit 2"),
+        ("most", "fetch 0 2; commit 2; send 0; kill; start; resume 2; fetch 2 2"),
+        ("most", "fetch 0 2; send 0; kill; start; fetch 2 2"),
+        ("", "set retention; fetch 0 2; send 0 gone; send 1; commit 2"),
+        ("", "set compacted; fetch 0 2; send 0 gone; send 1; commit 2"),
+        (
+            "exactly producer",
+            "print highwater: sent a-1; send a-1; send a-12; print highwater: sent a-12; send a-2 lost; kill",
+        ),
+        ("exactly producer", "send ping; send ping"),
+    ];
+    for (guarantee, script) in cases {
+        for verdict in verdicts(guarantee, script) {
+            assert_eq!((verdict.findings, verdict.problems), (Vec::new(), Vec::new()), "{script}");
+            assert_eq!(verdict.reports["billing"].warnings, [], "{script}");
+        }
+    }
+}
+
+/// The guarantee, the script, and the checker, the mistake and the text of the first finding.
+const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
+    (
+        "",
+        "fetch 0 2; send 0; commit 2 unanswered; kill; start; resume 2; fetch 2 2",
+        "missing-result",
+        Mistake::CommitBeforeResult,
+        "shop-1 was never processed. billing committed offset 2 of orders-0 at 0.3 s, and was killed at 0.4 s before it had produced a result.",
+    ),
+    (
+        "stdout",
+        "fetch 0 2; print shop-0; commit 2; exit 1",
+        "missing-result",
+        Mistake::CommitBeforeResult,
+        "exited with code 1 at 0.4 s before it had printed a result.",
+    ),
+    (
+        "",
+        "fetch 0 2; send 0 INVALID_RECORD; send 1; commit 2",
+        "missing-result",
+        Mistake::FailureIgnored,
+        "received INVALID_RECORD from broker-1 at 0.2 s, and did not send it again. It committed offset 2 of orders-0 at 0.4 s.",
+    ),
+    (
+        "",
+        "fetch 0 2; send 0; send 1 NOT_ENOUGH_REPLICAS; term; commit 2; exit 0",
+        "missing-result",
+        Mistake::ExitWithoutFlush,
+        "committed offset 2 of orders-0 at 0.5 s, before the record was acknowledged, and exited at 0.6 s.",
+    ),
+    (
+        "",
+        "fetch 0 1; send 0; commit 2; kill; start; resume 2; fetch 2 2",
+        "missing-result",
+        Mistake::CommitBeyondFetched,
+        "when it had fetched only the offsets below 1.",
+    ),
+    (
+        "",
+        "set transactional; fetch 0 2; send 0; end abort; send 1; offsets 2; end commit",
+        "missing-result",
+        Mistake::AbortWithoutRewind,
+        "aborted the transaction that had it at 0.4 s. It did not fetch that offset again",
+    ),
+    (
+        "",
+        "set transactional; fetch 0 2; end abort; send 1; offsets 2; end commit",
+        "missing-result",
+        Mistake::AbortWithoutRewind,
+        "aborted a transaction at 0.3 s.",
+    ),
+    (
+        "",
+        "set transactional; fetch 0 2; send 0; send 1; commit 2; kill",
+        "missing-result",
+        Mistake::OffsetsOutsideTransaction,
+        "which was not committed. It committed offset 2 of orders-0 at 0.5 s, outside any transaction.",
+    ),
+    (
+        "",
+        "set acks=1; fetch 0 2; send 0 gone; send 1; commit 2",
+        "missing-result",
+        Mistake::WeakAcks,
+        "as offset 0 of invoices-0",
+    ),
+    (
+        "",
+        "set acks=0; fetch 0 2; send 0 lost; send 1 written; commit 2",
+        "missing-result",
+        Mistake::WeakAcks,
+        "with acks=0",
+    ),
+    (
+        "",
+        "fetch 0 2; send 0 gone; send 1; commit 2",
+        "missing-result",
+        Mistake::Cluster,
+        "The cluster has lost it, not billing.",
+    ),
+    (
+        "",
+        "resume -1; latest 1; fetch 1 2; send 1",
+        "missing-result",
+        Mistake::StartedAtLatest,
+        "found no committed offset, asked for the end of the partition, and began to fetch at offset 1 at 0.3 s.",
+    ),
+    (
+        "",
+        "fetch 0 2; send 1; commit 2",
+        "missing-result",
+        Mistake::Unknown,
+        "billing fetched it at 0.1 s, at offset 0, and committed offset 2 of orders-0 at 0.3 s without having produced a result.",
+    ),
+    (
+        "",
+        "set read-uncommitted; abort-input 0; fetch 0 2; send 0; send 1; commit 2",
+        "aborted-input",
+        Mistake::ReadUncommitted,
+        "shop-0 has a result, although its transaction was aborted.",
+    ),
+    (
+        "exactly stdout",
+        "fetch 0 2; print shop-0; kill; start; fetch 0 2; print shop-0; print shop-1",
+        "duplicate-result",
+        Mistake::Redelivery,
+        "It was killed at 0.3 s before it had committed beyond offset 0. billing fetched the input again at 0.5 s.",
+    ),
+    (
+        "most",
+        "fetch 0 2; send 0; commit 1 REBALANCE_IN_PROGRESS; fetch 0 2; send 0; send 1",
+        "duplicate-result",
+        Mistake::Redelivery,
+        "Its commit of offset 1 failed with REBALANCE_IN_PROGRESS at 0.3 s.",
+    ),
+    (
+        "exactly",
+        "fetch 0 1; send 0; commit 0; fetch 1 2; send 1; commit 1; kill; start; resume 1; fetch 1 2; send 1; commit 1",
+        "duplicate-result",
+        Mistake::CommitOneShort,
+        "committed offset 1 of orders-0 at 0.6 s, which is the offset of the input itself",
+    ),
+    (
+        "exactly",
+        "join; fetch 0 2; 2:start; 2:join; 2:fetch 0 2; 2:send 0; send 0; 2:send 1",
+        "duplicate-result",
+        Mistake::FormerOwner,
+        "produced a result at 0.7 s, although orders-0 had been assigned to billing.2 at 0.4 s.",
+    ),
+    (
+        "exactly",
+        "join; fetch 0 2; join; fetch 0 2; send 0; send 1; send 0",
+        "duplicate-result",
+        Mistake::FormerOwner,
+        "In between, at 0.3 s, a rebalance assigned orders-0 anew.",
+    ),
+    (
+        "exactly",
+        "fetch 0 2; send 0; send 1; commit 2; commit 1; kill; start; resume 1; fetch 1 2; send 1",
+        "duplicate-result",
+        Mistake::CommitWentBack,
+        "although offset 2 was committed already.",
+    ),
+    (
+        "exactly",
+        "set transactional; fetch 0 2; send 0; end commit; kill; start; fetch 0 2; send 0; send 1; end commit; commit 2",
+        "duplicate-result",
+        Mistake::OffsetsOutsideTransaction,
+        "in a transaction that had no offset of orders-0. It was killed at 0.5 s",
+    ),
+    (
+        "exactly",
+        "set not-idempotent; fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; send 0 written; send 0; send 1",
+        "duplicate-result",
+        Mistake::RetryWithoutIdempotence,
+        "sent the record at 0.4 s, received no response, and sent it again at 0.5 s, without idempotence.",
+    ),
+    (
+        "exactly",
+        "fetch 0 2; send 0 written; send 0; send 1",
+        "duplicate-result",
+        Mistake::SentAgain,
+        "as a new record.",
+    ),
+    (
+        "exactly",
+        "fetch 0 2; send 0; send 0; send 1",
+        "duplicate-result",
+        Mistake::Unknown,
+        "billing had fetched it once, at 0.1 s.",
+    ),
+    (
+        "ordered",
+        "set not-idempotent; fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; send 1; send 0",
+        "reordered-result",
+        Mistake::RetryWithoutIdempotence,
+        "The result for shop-1 comes before that for shop-0, at offsets 1 and 2 of invoices-0",
+    ),
+    (
+        "ordered stdout",
+        "fetch 0 2; print shop-1; print shop-0",
+        "reordered-result",
+        Mistake::Unknown,
+        "printed the other at 0.2 s.",
+    ),
+    (
+        "",
+        "fetch 0 2; send 0; commit 1; exit 1; start; fetch 1 2; exit 1; start; fetch 1 2; exit 1; start",
+        "no-progress",
+        Mistake::CrashLoop,
+        "It fetched shop-1 3 times and exited by itself",
+    ),
+    (
+        "",
+        "join; fetch 0 2; send 0; wait 5; leave; join; fetch 0 2; send 0",
+        "no-progress",
+        Mistake::PollInterval,
+        "max.poll.interval.ms of 5s",
+    ),
+    (
+        "",
+        "fetch 0 1; send 0; exit 0",
+        "no-progress",
+        Mistake::Exited,
+        "billing exited at 0.3 s, and was not started again.",
+    ),
+    ("most", "fetch 0 1; commit 1; send 0", "no-progress", Mistake::Unknown, "It never fetched shop-1."),
+    (
+        "producer",
+        "print highwater: sent a; send a; print highwater: sent b; term; exit 0",
+        "missing-result",
+        Mistake::ExitWithoutFlush,
+        "b is not in invoices. billing stated at 0.3 s that it was sent, and exited at 0.5 s before any request had contained it.",
+    ),
+    (
+        "producer",
+        "print highwater: sent a; send a lost; kill",
+        "missing-result",
+        Mistake::StatedBeforeAck,
+        "was killed at 0.3 s.",
+    ),
+    (
+        "producer",
+        "print highwater: sent a; send a INVALID_RECORD",
+        "missing-result",
+        Mistake::FailureIgnored,
+        "received INVALID_RECORD",
+    ),
+    (
+        "producer",
+        "set acks=1; send a gone; send b",
+        "missing-result",
+        Mistake::WeakAcks,
+        "A record of billing is lost.",
+    ),
+    (
+        "exactly producer",
+        "set not-idempotent; send a written; send a",
+        "duplicate-result",
+        Mistake::RetryWithoutIdempotence,
+        "is in invoices-0 twice, at offsets 0 and 1.",
+    ),
+    (
+        "ordered producer",
+        "set not-idempotent; send a lost; send b; send a",
+        "reordered-result",
+        Mistake::RetryWithoutIdempotence,
+        "behind a record that was sent later",
+    ),
+];
+
+#[test]
+fn each_mistake_is_explained_by_its_own_facts() {
+    for (guarantee, script, checker, mistake, text) in MISTAKES {
+        for verdict in verdicts(guarantee, script) {
+            let finding =
+                verdict.findings.first().unwrap_or_else(|| panic!("{script}: {:?}", verdict.problems));
+            let Detail::Program { summary, .. } = &finding.violation.detail else { panic!("{finding:?}") };
+            let found = (finding.violation.checker.name(), finding.mistake(), &finding.exemption);
+            assert_eq!(found, (*checker, *mistake, &None), "{script}: {summary}");
+            assert!(summary.contains(text), "{script}: {summary}");
+        }
+    }
+}
+
+#[test]
+fn what_settings_allow_is_exempt() {
+    let cases: &[(&str, &str, &[&str])] = &[
+        (
+            "",
+            "set unclean; fetch 0 2; send 0 gone; send 1; commit 2",
+            &["missing-result: unclean election", "lost-write: unclean election"],
+        ),
+        (
+            "exactly",
+            "set unclean; fetch 0 2; send 0; send 1; commit 2; kill; start; fetch 1 2; send 1",
+            &["duplicate-result: unclean election"],
+        ),
+        ("most", "set acks=1; fetch 0 2; send 0 gone; send 1; commit 2", &["lost-write: acks=1"]),
+        ("most", "fetch 0 2; send 0 gone; send 1; commit 2", &["lost-write: broken"]),
+        (
+            "",
+            "set not-idempotent; fetch 0 2; send 0 written; send 0; send 1",
+            &["duplicate: retries without idempotence"],
+        ),
+        (
+            "",
+            "set not-idempotent; fetch 0 2; send 0 lost; send 1; send 0",
+            &["nonmonotonic-send: retries without idempotence"],
+        ),
+    ];
+    for (guarantee, script, expected) in cases {
+        for verdict in verdicts(guarantee, script) {
+            let findings = verdict.findings.iter().map(|finding| {
+                let reason = finding.exemption.as_ref().map_or("broken", |exemption| exemption.kind.label());
+                format!("{}: {reason}", finding.violation.checker)
+            });
+            assert_eq!(findings.collect::<Vec<_>>(), *expected, "{script}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_setup_is_a_problem_and_no_finding() {
+    let cases = [
+        ("most", "fetch 0 2; send done; commit 2", "the first is \"done\""),
+        (
+            "",
+            "fetch 0 2; send shop-12; commit 2",
+            "no result of billing in invoices contains the name of an input",
+        ),
+        ("stdout", "fetch 0 2; send 0; commit 2", "It wrote to invoices"),
+        ("most", "fetch 0 2; commit 2", "nothing in invoices contains the name of an input"),
+        ("", "print hello", "billing never fetched from orders"),
+        ("", "set unreadable; fetch 0 2; send 0", "orders-0 could not be read to its end"),
+        ("producer", "print hello", "billing sent no record to invoices"),
+        ("producer", "send a; print highwater: sent b", "contains an id that it stated, such as b"),
+        ("producer", "send a; print highwater: sent a b", "expected \"highwater: sent ID\""),
+    ];
+    for (guarantee, script, text) in cases {
+        for verdict in verdicts(guarantee, script) {
+            assert_eq!(verdict.findings, [], "{script}");
+            assert!(verdict.problems.concat().contains(text), "{script}: {:?}", verdict.problems);
+        }
+    }
+}
+
+#[test]
+fn risky_habits_are_warnings() {
+    let cases = [
+        ("", "fetch 0 2; commit 2; send 0; send 1", "commit-before-result"),
+        ("", "fetch 0 2; send 0; send 1; commit 3", "commit-beyond-fetched"),
+        (
+            "",
+            "fetch 0 1; send 0; commit 0; fetch 1 2; send 1; commit 1; kill; start; fetch 1 2; commit 1",
+            "commit-one-short",
+        ),
+        ("", "fetch 0 2; send 0; send 1; commit 2; commit 1", "commit-went-back"),
+        (
+            "exactly",
+            "set transactional; fetch 0 2; send 0; send 1; end commit; commit 2",
+            "offsets-outside-transaction",
+        ),
+        ("", "resume -1; latest 0; fetch 0 2; send 0; send 1", "starts-at-latest"),
+        ("", "set read-uncommitted; abort-input 0; fetch 0 2; send 1", "read-uncommitted"),
+        ("", "set acks=1; fetch 0 2; send 0; send 1", "weak-acks"),
+        ("ordered", "set not-idempotent; fetch 0 2; send 0; send 1", "no-idempotence"),
+        ("producer", "send a INVALID_RECORD; send b", "not-sent-again"),
+        ("", "fetch 0 2; send 0; send 1; term; wait 30; kill", "ignores-sigterm"),
+        ("", "fetch 0 2; send 0; kill", "not-running"),
+    ];
+    for (guarantee, script, name) in cases {
+        for verdict in verdicts(guarantee, script) {
+            let names: Vec<&str> =
+                verdict.reports["billing"].warnings.iter().map(|warning| warning.name).collect();
+            assert_eq!((names, verdict.findings), (vec![name], Vec::new()), "{script}");
+        }
+    }
+}
+
+#[test]
+fn the_wait_ends_as_early_as_is_sound() {
+    let cases = [
+        ("", "fetch 0 2; send 0; send 1", true, 0),
+        ("exactly", "fetch 0 2; send 0; send 1; commit 2", true, 0),
+        ("exactly", "fetch 0 2; send 0; send 1", true, 2),
+        // The next instance may repeat both results once the session of the first has expired.
+        ("exactly", "join; fetch 0 2; send 0; send 1; kill; start", false, 65),
+        ("", "join; fetch 0 1; send 0", false, 65),
+        // No rebalance brings a committed input back, but the program may still have it.
+        ("", "join; fetch 0 2; send 0; commit 2", false, 20),
+        ("", "set transactional; fetch 0 2; send 0; send 1; offsets 2", false, 30),
+    ];
+    for (guarantee, script, catches_up, seconds) in cases {
+        let (ending, waited) = Lab::play(Dialect::Old, delivery(guarantee), 2, script).wait();
+        assert_eq!(ending == Ending::CaughtUp, catches_up, "{script}");
+        assert!((seconds..seconds + 2).contains(&waited), "{script}: {waited} s");
+    }
+}
+
+#[test]
+fn repetitions_take_no_memory() {
+    let script = ["fetch 0 2; send 0 NOT_ENOUGH_REPLICAS; commit 1 NOT_COORDINATOR"; 40].join(";");
+    let journal = &Lab::play(Dialect::Old, delivery(""), 2, &script).programs.journals[0];
+    let fetches = journal.input.fetched.values().map(|fetched| fetched.acts.len()).max();
+    assert_eq!(
+        (journal.output.attempts.len(), journal.input.partition(0).commits.len(), fetches),
+        (8, 8, Some(8))
+    );
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+    #[test]
+    fn damaged_frames_do_not_panic(
+        case in 0..MISTAKES.len(),
+        is_new: bool,
+        damage in proptest::collection::vec(any::<(usize, usize, u8)>(), 1..12),
+    ) {
+        let ((guarantee, script, ..), dialect) = (MISTAKES[case], if is_new { Dialect::New } else { Dialect::Old });
+        let mut lab = Lab::play(dialect, delivery(guarantee), 2, script);
+        let mut events = std::mem::take(&mut lab.events);
+        for (index, position, byte) in damage {
+            let index = index % events.len();
+            if let SimEventKind::Program(ProgramEvent::Request { frame, .. } | ProgramEvent::Response { frame, .. }) = &mut events[index] {
+                let mut bytes = frame.to_bytes().to_vec();
+                bytes[position % frame.len()] = byte;
+                *frame = Rope::from(bytes::Bytes::from(bytes));
+            }
+        }
+        for event in &events {
+            lab.programs.on_event(0, &"billing".into(), SimTime::ZERO, event);
+        }
+        lab.judge();
+    }
+}

@@ -1,0 +1,445 @@
+//! Plays a script as the frames of a program and of a cluster with one partition in each topic.
+//!
+//! A script is a list of acts, separated by semicolons, of which each takes 0.1 s. `2:` selects the second instance.
+//! The input `shop-N` is at offset N of `orders-0`, and all inputs have one key.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use client::WholeRecord;
+use codecs::StdCodecs;
+use wire::batch::{BatchBuilder, BatchOptions};
+use wire::frame::{encode_any_request, encode_any_response};
+use wire::messages::*;
+use wire::sans_io::{ConnId, Nanos};
+use wire::{Compression, ErrorCode, Rope, TopicPartition, Uuid};
+
+use crate::checkers::ExemptionKind;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::history::FinalRead;
+use crate::checkers::program::{ClusterEvidence, Ending, ProgramVerdict, Programs, Situation, Wait};
+use crate::scenario::program::Delivery;
+use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+
+const STEP: Nanos = Nanos::from_millis(100);
+const ORDERS: Uuid = Uuid([1; 16]);
+const INVOICES: Uuid = Uuid([2; 16]);
+
+/// Builds a message with the given fields, and defaults in the others.
+macro_rules! with {
+    ($($kind:ident)::+ { $($field:ident: $value:expr),* $(,)? }) => {{
+        let mut message = $($kind)::+::default();
+        $(message.$field = $value;)*
+        message
+    }};
+}
+
+/// The versions of requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dialect {
+    /// The oldest that have transactions, with names of topics and the classic group protocol.
+    Old,
+    /// The latest, with topic ids, fetch sessions, compression and KIP-848.
+    New,
+}
+
+pub struct Lab {
+    pub programs: Programs,
+    /// Every frame so far.
+    pub events: Vec<SimEventKind>,
+    dialect: Dialect,
+    now: SimTime,
+    process: Arc<str>,
+    running: BTreeSet<Arc<str>>,
+    /// The words that `set` has switched on.
+    settings: BTreeSet<String>,
+    correlation_id: i32,
+    inputs: i64,
+    aborted_input: Option<i64>,
+    /// The result topic. An entry is `None` if its record is aborted or gone.
+    log: Vec<Option<WholeRecord>>,
+    transaction: Vec<(usize, WholeRecord)>,
+}
+
+fn record(offset: i64, value: &str) -> WholeRecord {
+    WholeRecord { offset, create_time: Some(0), key: b"k".to_vec(), value: value.into(), headers: Vec::new() }
+}
+
+fn error_code(name: &str) -> i16 {
+    (1..128).find(|code| ErrorCode::from(*code).name() == name).unwrap_or(0)
+}
+
+impl Lab {
+    pub fn play(dialect: Dialect, delivery: Delivery, inputs: i64, script: &str) -> Lab {
+        let mut lab = Lab {
+            programs: Programs::new(vec!["shop".to_owned()], vec![("billing".to_owned(), Some(delivery))]),
+            events: Vec::new(),
+            dialect,
+            now: SimTime::ZERO,
+            process: "billing".into(),
+            running: BTreeSet::new(),
+            settings: BTreeSet::new(),
+            correlation_id: 0,
+            inputs,
+            aborted_input: None,
+            log: Vec::new(),
+            transaction: Vec::new(),
+        };
+        lab.start();
+        for act in script.split(';').map(str::trim) {
+            let (process, act) = act.strip_prefix("2:").map_or(("billing", act), |act| ("billing.2", act));
+            (lab.process, lab.now) = (process.into(), lab.now + STEP);
+            lab.act(&act.split_whitespace().collect::<Vec<_>>());
+        }
+        lab
+    }
+
+    fn act(&mut self, words: &[&str]) {
+        let number = |word: &str| word.parse::<i64>().unwrap();
+        match *words {
+            ["set", ref settings @ ..] => {
+                self.settings.extend(settings.iter().map(|word| (*word).to_owned()))
+            }
+            ["abort-input", offset] => self.aborted_input = Some(number(offset)),
+            ["wait", seconds] => self.now = self.now + Nanos::from_secs(number(seconds) as u64),
+            ["start"] => self.start(),
+            ["kill"] => self.end(ProcEvent::Killed),
+            ["exit", code] => self.end(ProcEvent::Exited { code: number(code) as i32 }),
+            ["term"] => self.emit(SimEventKind::Proc(ProcEvent::AskedToStop)),
+            ["print", ref text @ ..] => self.emit(SimEventKind::Stdout(text.join(" ") + "\n")),
+            ["fetch", from, to] => self.fetch(number(from), number(to)),
+            ["send", value] => self.send(value, "acked"),
+            ["send", value, fate] => self.send(value, fate),
+            ["commit", offset] => self.commit(number(offset), "acked"),
+            ["commit", offset, fate] => self.commit(number(offset), fate),
+            ["offsets", offset] => self.commit_in_transaction(number(offset)),
+            ["end", outcome] => self.end_transaction(outcome),
+            ["resume", offset] => self.resume(number(offset)),
+            ["latest", offset] => self.latest(number(offset)),
+            ["join"] => self.join(),
+            ["leave"] => self.exchange(AnyRequest::LeaveGroup(LeaveGroupRequest::default()), None),
+            _ => panic!("unknown act {words:?}"),
+        }
+    }
+
+    fn has(&self, setting: &str) -> bool {
+        self.settings.contains(setting)
+    }
+
+    fn emit(&mut self, event: SimEventKind) {
+        self.programs.on_event(0, &self.process, self.now, &event);
+        self.events.push(event);
+    }
+
+    fn start(&mut self) {
+        self.running.insert(self.process.clone());
+        self.emit(SimEventKind::Proc(ProcEvent::Started { incarnation: 1 }));
+        let topic = |name: &'static str, id| {
+            with!(metadata_response::MetadataResponseTopic { name: Some(name.into()), topic_id: id })
+        };
+        let response =
+            with!(MetadataResponse { topics: vec![topic("orders", ORDERS), topic("invoices", INVOICES)] });
+        self.exchange(
+            AnyRequest::Metadata(MetadataRequest::default()),
+            Some(AnyResponse::Metadata(response)),
+        );
+    }
+
+    fn end(&mut self, event: ProcEvent) {
+        self.running.remove(&self.process);
+        self.transaction.clear();
+        self.emit(SimEventKind::Proc(event));
+    }
+
+    /// Without a response, the connection is closed.
+    fn exchange(&mut self, request: AnyRequest<'_>, response: Option<AnyResponse<'_>>) {
+        let versions = request.key().info().versions;
+        let version = match (self.dialect, &request) {
+            (Dialect::New, _) => versions.max,
+            (Dialect::Old, AnyRequest::Produce(_)) => 3,
+            (Dialect::Old, _) => versions.min.max(2).min(versions.max),
+        };
+        self.correlation_id += 1;
+        let (conn, unframed) = (ConnId(1), |frame: Rope| frame.slice(4, frame.len() - 4));
+        let frame =
+            unframed(encode_any_request(version, self.correlation_id, Some("billing"), &request).unwrap());
+        self.emit(SimEventKind::Program(ProgramEvent::Request { conn, broker: 1, frame }));
+        let frame =
+            response.map(|response| encode_any_response(version, self.correlation_id, &response).unwrap());
+        self.emit(SimEventKind::Program(match frame {
+            Some(frame) => ProgramEvent::Response { conn, frame: unframed(frame) },
+            None => ProgramEvent::Closed { conn },
+        }));
+    }
+
+    fn batch(&self, value: &str, options: BatchOptions) -> bytes::Bytes {
+        let mut builder = BatchBuilder::new();
+        builder.append(0, Some(b"k"), Some(value.as_bytes()), &[]);
+        let compression = if self.dialect == Dialect::New { Compression::Lz4 } else { Compression::None };
+        builder.finish(&StdCodecs, &BatchOptions { compression, ..options }).unwrap()
+    }
+
+    fn fetch(&mut self, from: i64, to: i64) {
+        use {fetch_request::*, fetch_response::*};
+        let read_committed = !self.has("read-uncommitted");
+        let partitions = vec![with!(FetchPartition { fetch_offset: from })];
+        let topics =
+            vec![with!(FetchTopic { topic: "orders".into(), topic_id: ORDERS, partitions: partitions })];
+        let mut request = with!(FetchRequest { isolation_level: read_committed.into(), topics: topics });
+        if self.dialect == Dialect::New {
+            // The session's second request does not repeat the offset.
+            self.exchange(
+                AnyRequest::Fetch(request.clone()),
+                Some(AnyResponse::Fetch(FetchResponse::default())),
+            );
+            request.topics.clear();
+        }
+        let mut records = Rope::new();
+        for base_offset in from..to {
+            let transactional = self.aborted_input == Some(base_offset);
+            let options =
+                BatchOptions { base_offset, transactional, producer_id: 9, ..BatchOptions::default() };
+            records.push(self.batch(&format!("shop-{base_offset}"), options));
+        }
+        let aborted = self.aborted_input.filter(|_| read_committed);
+        let aborted = aborted.map(|first_offset| vec![AbortedTransaction { producer_id: 9, first_offset }]);
+        let partitions = vec![with!(PartitionData { records: Some(records), aborted_transactions: aborted })];
+        let topic = with!(FetchableTopicResponse {
+            topic: "orders".into(),
+            topic_id: ORDERS,
+            partitions: partitions
+        });
+        let response = with!(FetchResponse { responses: vec![topic] });
+        self.exchange(AnyRequest::Fetch(request), Some(AnyResponse::Fetch(response)));
+    }
+
+    /// `fate` is `acked`, `gone` (acknowledged and then lost), `written` or `lost` (without a response), or an error.
+    fn send(&mut self, value: &str, fate: &str) {
+        use {produce_request::*, produce_response::*};
+        let value =
+            value.parse::<u32>().map_or_else(|_| value.to_owned(), |n| format!(r#"{{"order":"shop-{n}"}}"#));
+        let (transactional, offset) = (self.has("transactional"), self.log.len());
+        let producer_id = if self.has("not-idempotent") { -1 } else { 7 };
+        let options = BatchOptions {
+            transactional,
+            producer_id,
+            base_sequence: self.correlation_id,
+            ..BatchOptions::default()
+        };
+        let partition_data =
+            vec![with!(PartitionProduceData { records: Some(self.batch(&value, options).into()) })];
+        let topic = with!(TopicProduceData {
+            name: "invoices".into(),
+            topic_id: INVOICES,
+            partition_data: partition_data
+        });
+        let acks = [("acks=0", 0), ("acks=1", 1)]
+            .into_iter()
+            .find(|(name, _)| self.has(name))
+            .map_or(-1, |(_, acks)| acks);
+        let transactional_id = transactional.then_some("id".into());
+        let request =
+            with!(ProduceRequest { acks: acks, transactional_id: transactional_id, topic_data: vec![topic] });
+        let written = matches!(fate, "acked" | "written").then(|| record(offset as i64, &value));
+        self.log.push(written.clone().filter(|_| !transactional));
+        self.transaction.extend(written.filter(|_| transactional).map(|written| (offset, written)));
+        let answers = vec![with!(PartitionProduceResponse {
+            error_code: error_code(fate),
+            base_offset: offset as i64
+        })];
+        let topic = with!(TopicProduceResponse {
+            name: "invoices".into(),
+            topic_id: INVOICES,
+            partition_responses: answers
+        });
+        let response = AnyResponse::Produce(with!(ProduceResponse { responses: vec![topic] }));
+        self.exchange(
+            AnyRequest::Produce(request),
+            (!matches!(fate, "written" | "lost")).then_some(response),
+        );
+    }
+
+    fn commit(&mut self, offset: i64, fate: &str) {
+        use {offset_commit_request::*, offset_commit_response::*};
+        let partitions = vec![with!(OffsetCommitRequestPartition { committed_offset: offset })];
+        let topic = with!(OffsetCommitRequestTopic {
+            name: "orders".into(),
+            topic_id: ORDERS,
+            partitions: partitions
+        });
+        let request = with!(OffsetCommitRequest { group_id: "g".into(), topics: vec![topic] });
+        let partitions = vec![with!(OffsetCommitResponsePartition { error_code: error_code(fate) })];
+        let topic = with!(OffsetCommitResponseTopic {
+            name: "orders".into(),
+            topic_id: ORDERS,
+            partitions: partitions
+        });
+        let response = AnyResponse::OffsetCommit(with!(OffsetCommitResponse { topics: vec![topic] }));
+        self.exchange(AnyRequest::OffsetCommit(request), (fate != "unanswered").then_some(response));
+    }
+
+    fn commit_in_transaction(&mut self, offset: i64) {
+        use {txn_offset_commit_request::*, txn_offset_commit_response::*};
+        let partitions = vec![with!(TxnOffsetCommitRequestPartition { committed_offset: offset })];
+        let topic = with!(TxnOffsetCommitRequestTopic {
+            name: "orders".into(),
+            topic_id: ORDERS,
+            partitions: partitions
+        });
+        let request = with!(TxnOffsetCommitRequest {
+            transactional_id: "id".into(),
+            group_id: "g".into(),
+            topics: vec![topic]
+        });
+        let partitions = vec![TxnOffsetCommitResponsePartition::default()];
+        let topic = with!(TxnOffsetCommitResponseTopic {
+            name: "orders".into(),
+            topic_id: ORDERS,
+            partitions: partitions
+        });
+        let response = with!(TxnOffsetCommitResponse { topics: vec![topic] });
+        self.exchange(AnyRequest::TxnOffsetCommit(request), Some(AnyResponse::TxnOffsetCommit(response)));
+    }
+
+    /// `outcome` is `commit`, `abort`, or `unanswered` for a commit whose response is lost.
+    fn end_transaction(&mut self, outcome: &str) {
+        for (offset, record) in std::mem::take(&mut self.transaction) {
+            self.log[offset] = Some(record).filter(|_| outcome != "abort");
+        }
+        let request = with!(EndTxnRequest { transactional_id: "id".into(), committed: outcome != "abort" });
+        let response = (outcome != "unanswered").then(|| AnyResponse::EndTxn(EndTxnResponse::default()));
+        self.exchange(AnyRequest::EndTxn(request), response);
+    }
+
+    fn resume(&mut self, offset: i64) {
+        use offset_fetch_response::*;
+        let response = if self.dialect == Dialect::Old {
+            let partitions = vec![with!(OffsetFetchResponsePartition { committed_offset: offset })];
+            with!(OffsetFetchResponse {
+                topics: vec![with!(OffsetFetchResponseTopic {
+                    name: "orders".into(),
+                    partitions: partitions
+                })]
+            })
+        } else {
+            let partitions = vec![with!(OffsetFetchResponsePartitions { committed_offset: offset })];
+            let topic = with!(OffsetFetchResponseTopics {
+                name: "orders".into(),
+                topic_id: ORDERS,
+                partitions: partitions
+            });
+            with!(OffsetFetchResponse {
+                groups: vec![with!(OffsetFetchResponseGroup { topics: vec![topic] })]
+            })
+        };
+        self.exchange(
+            AnyRequest::OffsetFetch(OffsetFetchRequest::default()),
+            Some(AnyResponse::OffsetFetch(response)),
+        );
+    }
+
+    fn latest(&mut self, offset: i64) {
+        use {list_offsets_request::*, list_offsets_response::*};
+        let partitions = vec![with!(ListOffsetsPartition { timestamp: -1 })];
+        let request = with!(ListOffsetsRequest {
+            topics: vec![ListOffsetsTopic { name: "orders".into(), partitions }]
+        });
+        let partitions = vec![with!(ListOffsetsPartitionResponse { offset: offset })];
+        let response = with!(ListOffsetsResponse {
+            topics: vec![ListOffsetsTopicResponse { name: "orders".into(), partitions }]
+        });
+        self.exchange(AnyRequest::ListOffsets(request), Some(AnyResponse::ListOffsets(response)));
+    }
+
+    /// Joins with a session of 45 s and a poll interval of 5 s, and is assigned the partition.
+    fn join(&mut self) {
+        use consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+        if self.dialect == Dialect::New {
+            let request = with!(ConsumerGroupHeartbeatRequest { rebalance_timeout_ms: 5_000 });
+            let topic_partitions = vec![TopicPartitions { topic_id: ORDERS, partitions: vec![0] }];
+            let response =
+                with!(ConsumerGroupHeartbeatResponse { assignment: Some(Assignment { topic_partitions }) });
+            let response = AnyResponse::ConsumerGroupHeartbeat(response);
+            return self.exchange(AnyRequest::ConsumerGroupHeartbeat(request), Some(response));
+        }
+        let request = with!(JoinGroupRequest { session_timeout_ms: 45_000, rebalance_timeout_ms: 5_000 });
+        self.exchange(AnyRequest::JoinGroup(request), None);
+        let assignment = b"\0\0\0\0\0\x01\0\x06orders\0\0\0\x01\0\0\0\0\xff\xff\xff\xff";
+        let response = with!(SyncGroupResponse { assignment: assignment[..].into() });
+        self.exchange(
+            AnyRequest::SyncGroup(SyncGroupRequest::default()),
+            Some(AnyResponse::SyncGroup(response)),
+        );
+    }
+
+    /// Waits as the runner does, with a `within` of 20 s. Returns the ending and the whole seconds that it took.
+    pub fn wait(&mut self) -> (Ending, u64) {
+        let (healed, is_running) = (self.now, !self.running.is_empty());
+        let mut wait = Wait::new(healed, Nanos::from_secs(20));
+        loop {
+            let ends = BTreeMap::from([(0, self.inputs)]);
+            let situation =
+                Situation { now: self.now, ends, has_all_ends: true, is_available: true, is_running };
+            if let Some(ending) = self.programs.poll(0, &mut wait, &situation) {
+                self.programs.stop_waiting(0, ending, situation);
+                return (ending, self.now.since(healed).0 / 1_000_000_000);
+            }
+            self.now = self.now + STEP;
+        }
+    }
+
+    pub fn judge(mut self) -> ProgramVerdict {
+        self.wait();
+        for offset in (0..self.inputs).filter(|offset| Some(*offset) != self.aborted_input) {
+            self.programs.on_final_record(
+                &TopicPartition::new("orders", 0),
+                &record(offset, &format!("shop-{offset}")),
+            );
+        }
+        for record in self.log.iter().flatten() {
+            self.programs.on_final_record(&TopicPartition::new("invoices", 0), record);
+        }
+        self.programs.judge(&self)
+    }
+}
+
+impl ClusterEvidence for Lab {
+    fn format_time(&self, time: SimTime) -> String {
+        format!("{:.1} s", time.0 as f64 / 1e9)
+    }
+
+    fn output_delay(&self) -> Nanos {
+        Nanos::ZERO
+    }
+
+    fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
+        let is_input = &*partition.topic == "orders";
+        let end = if is_input { self.inputs } else { self.log.len() as i64 };
+        Some(FinalRead { start: i64::from(!is_input && self.has("retention")), end, complete: true })
+    }
+
+    fn unread_partition(&self, topic: &str) -> Option<TopicPartition> {
+        self.has("unreadable").then(|| TopicPartition::new(topic, 0))
+    }
+
+    fn may_compact(&self, topic: &str) -> bool {
+        topic == "invoices" && self.has("compacted")
+    }
+
+    fn has_simulated_writer(&self, topic: &str) -> bool {
+        topic == "orders"
+    }
+
+    fn loss(&self, partition: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
+        let is_lost = &*partition.topic == "invoices" && self.has("unclean");
+        is_lost.then(|| ExemptionKind::UncleanElection.because(String::new()))
+    }
+
+    fn offsets_loss(&self, _: &str, _: SimTime) -> Option<Exemption> {
+        self.has("unclean").then(|| ExemptionKind::UncleanElection.because(String::new()))
+    }
+
+    fn forgotten_producer(&self, _: &TopicPartition, _: i64) -> Option<Exemption> {
+        None
+    }
+}
