@@ -20,5 +20,7 @@ mod matrix;
 mod programs;
 mod shell;
 mod shrink;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod test_command;
 mod up;
 mod verdicts;

@@ -30,9 +30,9 @@ pub enum FaultKind {
     LeaderLoss,
     /// The broker applies a write, and its response is lost
     LostAck,
-    /// On a slow network, a write fails while later ones are in flight
+    /// Writes are slow, and one fails while later ones are in flight
     SlowRetry,
-    /// The group rebalances; with several instances, one leaves and joins again
+    /// The group rebalances; with several instances, one joins late
     Rebalance,
     /// A commit fails, or its response is lost
     FailedCommit,
@@ -132,8 +132,10 @@ impl<'a> FaultWriter<'a> {
     }
 
     pub fn write(mut self, kind: FaultKind) -> Fault {
+        let joins_late =
+            kind == FaultKind::Rebalance && self.setup.instances > 1 && self.form.is_multiple_of(2);
         // A program without input may do all its work at once, so its fault must be ready when it starts.
-        if self.setup.from.is_some() && !matches!(kind, FaultKind::KillAtStart | FaultKind::AbortedInput) {
+        if self.setup.from.is_some() && kind != FaultKind::KillAtStart && !joins_late {
             self.await_reading();
         }
         match kind {
@@ -153,6 +155,7 @@ impl<'a> FaultWriter<'a> {
             FaultKind::LeaderLoss => self.leader_loss(),
             FaultKind::LostAck => self.fail_write(json!("drop_response"), 1 + self.form % 2),
             FaultKind::SlowRetry => self.slow_retry(),
+            FaultKind::Rebalance if joins_late => self.late_join(),
             FaultKind::Rebalance => self.rebalance(),
             FaultKind::FailedCommit => self.failed_commit(),
             FaultKind::Restart => self.restart(),
@@ -166,7 +169,7 @@ impl<'a> FaultWriter<'a> {
                 );
             }
             // The setup adds a transactional client for this kind.
-            FaultKind::AbortedInput => self.await_reading(),
+            FaultKind::AbortedInput => self.wait("3s"),
             FaultKind::Backlog => self.steps.push(json!({ "start": BACKLOG })),
             FaultKind::Disconnect => self.disconnect(),
             FaultKind::BrokerKill => self.broker_kill(),
@@ -215,20 +218,30 @@ impl<'a> FaultWriter<'a> {
         self.start_broker(leader);
     }
 
+    /// Holds the first write on each connection, so that others queue up behind it. The next ones of those then fail.
     fn slow_retry(&mut self) {
-        let name = &self.setup.name;
-        self.steps.push(json!({ "link": { "from": name, "to": "brokers", "latency": "400ms" } }));
-        self.fail_write(json!({ "error": "NOT_LEADER_OR_FOLLOWER" }), 1 + self.form % 3);
+        self.intercept("slow", self.writes(json!({ "times": "always", "do": "hold" })));
+        self.await_hit("slow", self.write_wait());
         self.wait("2s");
-        self.steps.push(json!({ "link": { "from": name, "to": "brokers", "default": true } }));
+        let error = json!({ "times": 1 + self.form % 3, "do": { "error": "NOT_LEADER_OR_FOLLOWER" } });
+        self.intercept("write", self.writes(error));
+        self.release("slow");
+        self.await_hit("write", REQUEST_WAIT);
+        self.wait("1s");
+        self.release("write");
+    }
+
+    /// Stops an instance and starts it later. As the first fault of a run, it has not joined by then.
+    fn late_join(&mut self) {
+        let instance = self.instance();
+        self.steps.push(json!({ "stop": instance, "wait": false }));
+        self.await_reading();
+        self.steps.extend([json!({ "kill": instance }), json!({ "start": instance })]);
+        self.wait("8s");
     }
 
     /// A member cannot tell the error from that of another member that joins and leaves at once.
     fn rebalance(&mut self) {
-        if self.setup.instances > 1 && self.form.is_multiple_of(2) {
-            self.restart();
-            return self.wait("5s");
-        }
         let fenced = json!({ "api": "ConsumerGroupHeartbeat", "do": { "error": "FENCED_MEMBER_EPOCH" } });
         self.intercept("member", fenced);
         self.once("heartbeat", json!("Heartbeat"), json!({ "error": "REBALANCE_IN_PROGRESS" }), REQUEST_WAIT);

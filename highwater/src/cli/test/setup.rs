@@ -20,8 +20,8 @@ const UPSTREAM_TOPIC: &str = "highwater-upstream";
 
 const STDOUT: &str = "stdout";
 const DEFAULT_VALUE: &str = r#"{"id":"{message}","key":"{key}","amount":{number}}"#;
-/// Two keys for each partition: few enough that consecutive batches share a key, so that reordering shows.
-const KEYS: u32 = 6;
+/// Enough keys to reach all partitions, and few enough that batches in flight share one, so that reordering shows.
+const KEYS: u32 = 12;
 
 /// What the options say about the program and its test.
 #[derive(Clone, Debug)]

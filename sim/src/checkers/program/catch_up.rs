@@ -1,7 +1,8 @@
 //! Decides at the end of a run, after all faults are healed, how long a program must be left running.
 //!
 //! Waiting costs real time, so the wait ends as soon as nothing more can change the verdict. A program that lacks a
-//! result gets all of `finally.within`, counted from the time at which nothing outside the program holds it up.
+//! result gets all of `finally.within`, counted from the time at which nothing outside the program holds it up. A slow
+//! program gets that time again with each new result.
 
 use std::collections::BTreeMap;
 
@@ -66,11 +67,20 @@ pub struct Wait {
     stale_request: SimTime,
     /// The input that had no result at the last poll, which usually still has none.
     unresolved: Option<Message>,
+    /// The number of inputs with a result, and the time at which it last grew.
+    progress: (usize, SimTime),
 }
 
 impl Wait {
     pub fn new(healed: SimTime, within: Nanos) -> Wait {
-        Wait { healed, within, available_since: None, stale_request: healed, unresolved: None }
+        Wait {
+            healed,
+            within,
+            available_since: None,
+            stale_request: healed,
+            unresolved: None,
+            progress: (0, healed),
+        }
     }
 
     pub fn has_seen_cluster_available(&self) -> bool {
@@ -111,8 +121,13 @@ impl Wait {
         if crashes.count() >= MAX_CRASHES * journal.latest.len() {
             return Some(Ending::TimedOut { since: self.healed, until: now });
         }
+        let results = count_results(journals, index);
+        if results > self.progress.0 && journal.input.topic.is_some() {
+            self.progress = (results, now);
+        }
+        let backlog_deadline = || self.timeouts_end(journal).max(self.progress.1) + self.within;
         let is_over = now >= available.max(self.stale_request) + self.within
-            && (!has_backlog(journals, index, situation) || now >= self.timeouts_end(journal) + self.within);
+            && (!has_backlog(journals, index, situation) || now >= backlog_deadline());
         is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
     }
 
@@ -189,6 +204,18 @@ fn has_result(journals: &[Journal], index: usize, message: Message) -> bool {
     writers.any(|writer| {
         journals[writer].output.durable.get(topic).is_some_and(|named| named.contains(&message))
     })
+}
+
+/// Returns a number that grows whenever an input gets its first result.
+fn count_results(journals: &[Journal], index: usize) -> usize {
+    match journals[index].result_topic() {
+        Some(topic) => journals
+            .iter()
+            .filter_map(|writer| writer.output.durable.get(topic))
+            .map(|named| named.len())
+            .sum(),
+        None => journals[index].output.printed.len(),
+    }
 }
 
 /// Returns whether the group has yet to deliver an input: one that is not fetched, or lacks both result and commit.

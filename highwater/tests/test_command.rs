@@ -1,0 +1,47 @@
+//! `highwater test` with commands that need no Kafka library. `tests/interop/programs` tests real services.
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+fn highwater(dir: &Path, words: &str, last: &[&str]) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+    command.args(words.split(' ')).args(last).current_dir(dir).env("NO_COLOR", "1").output().unwrap()
+}
+
+#[test]
+fn a_missing_command_is_one_error_and_leaves_no_scenario() {
+    let dir = TempDir::new().unwrap();
+    let output = highwater(dir.path(), "test --from a --json -- ./missing", &[]);
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert_eq!((output.status.code(), output.stdout.len()), (Some(2), 0), "{error}");
+    assert_eq!(error.matches("error:").count(), 1, "{error}");
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn the_first_failure_is_shrunk_saved_and_reported() {
+    let dir = TempDir::new().unwrap();
+    let words = "test --from a --to b --instances 2 --env CODE=3 --seeds 7..50 --json --junit j.xml --html pages -- sh -c";
+    let output = highwater(dir.path(), words, &["echo broken $CODE >&2; exit $CODE"]);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let [run] = &document["runs"].as_array().unwrap()[..] else { panic!("{document}") };
+    assert!(run["why"].as_str().unwrap().contains("broken 3"), "{run}");
+    assert_eq!(document["file"], "sh-seed-7.json");
+
+    let read = |name: &str| std::fs::read_to_string(dir.path().join(name)).unwrap();
+    let saved = read("sh-seed-7.json");
+    assert!(!saved.contains("intercept") && !saved.contains("instances"), "{saved}");
+    let reproduce = run["reproduce"].as_str().unwrap();
+    assert!(
+        read("j.xml").contains(reproduce)
+            && dir.path().join(document["pages"][0]["file"].as_str().unwrap()).is_file()
+    );
+
+    let again = highwater(dir.path(), reproduce.strip_prefix("highwater ").unwrap(), &["--json"]);
+    let report: Value = serde_json::from_slice(&again.stdout).unwrap();
+    assert_eq!((again.status.code(), &report["digest"]), (Some(1), &run["digest"]));
+}
