@@ -361,6 +361,10 @@ impl<'a> FaultWriter<'a> {
         if let Some(topic) = &self.setup.to {
             intercept["topic"] = topic.as_str().into();
         }
+        // A program without input that ends at its first write would leave nothing to check.
+        if self.setup.from.is_none() && rest["do"].get("error").is_some() {
+            intercept["skip"] = 1.into();
+        }
         extend(&mut intercept, rest);
         intercept
     }

@@ -15,6 +15,9 @@ use crate::cli::out;
 
 /// The number of different warnings that are kept.
 const MAX_WARNINGS: usize = 20;
+const MAX_QUOTED_LINES: usize = 5;
+/// The name for warnings about the run itself, which have none in a report.
+const RUN_WARNING: &str = "run";
 
 /// What the reports of all runs say about the program.
 #[derive(Debug, Default)]
@@ -28,9 +31,8 @@ pub struct Observations {
 
 impl Observations {
     pub fn add(&mut self, report: &RunReport) {
-        // A warning about the run itself has no name.
         let mut warnings: Vec<(&str, &str)> =
-            report.warnings.iter().map(|text| ("run", text.as_str())).collect();
+            report.warnings.iter().map(|text| (RUN_WARNING, text.as_str())).collect();
         for program in report.programs.values() {
             if let Some(delivery) = &program.delivery {
                 self.inputs += delivery.inputs;
@@ -40,7 +42,10 @@ impl Observations {
             warnings.extend(program.warnings.iter().map(|warning| (warning.name, &*warning.text)));
         }
         for (name, text) in warnings {
-            if self.warnings.len() < MAX_WARNINGS && !self.warnings.iter().any(|(known, ..)| known == name) {
+            let is_known = |(known, known_text, _): &(String, String, u64)| {
+                known == name && (name != RUN_WARNING || wording(known_text).eq(wording(text)))
+            };
+            if self.warnings.len() < MAX_WARNINGS && !self.warnings.iter().any(is_known) {
                 self.warnings.push((name.to_owned(), text.to_owned(), report.seed));
             }
         }
@@ -56,7 +61,7 @@ impl Observations {
     /// Renders the warnings, each followed by an empty line.
     pub fn warnings_text(&self) -> String {
         let paragraph =
-            |(_, text, seed): &(String, String, u64)| hanging("warning: ", &format!("{text} (seed {seed})"));
+            |(_, text, seed): &(String, String, u64)| hanging(&format!("warning, seed {seed}: "), text);
         self.warnings.iter().map(|warning| paragraph(warning) + "\n").collect()
     }
 }
@@ -108,12 +113,19 @@ pub fn footer(setup: &Setup, seen: &Observations, totals: &SweepTotals, info: &S
     )
 }
 
-/// Wraps a text behind a label, and indents its other lines to the label's width.
+/// Returns the first line of a text without its digits, which differ between runs.
+fn wording(text: &str) -> impl Iterator<Item = char> {
+    text.chars().take_while(|c| *c != '\n').filter(|c| !c.is_ascii_digit())
+}
+
+/// Wraps the first line of a text behind a label. Further lines quote the program, and only the last few are kept.
 fn hanging(label: &str, text: &str) -> String {
-    let indent = " ".repeat(label.len());
+    let indent = " ".repeat(label.len().min(9));
     let options = textwrap::Options::new(out::width())
         .initial_indent(label)
         .subsequent_indent(&indent)
         .word_splitter(textwrap::WordSplitter::NoHyphenation);
-    textwrap::fill(text, options) + "\n"
+    let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
+    let quoted = rest.lines().skip(rest.lines().count().saturating_sub(MAX_QUOTED_LINES));
+    quoted.fold(textwrap::fill(first, options) + "\n", |all, line| all + line + "\n")
 }
