@@ -39,8 +39,9 @@ use wait::Wait;
 type Id = i32;
 
 const FIRST_ID: Id = 5000;
-/// The virtual time after which a slice ends without an output, so that inputs are not held up.
-const SLICE_NANOS: u64 = 500_000;
+/// The virtual time after which a slice ends without an output, and so the longest delay of an input. Shorter waits
+/// stay within the slice, because an exchange with the world costs as much as two system calls.
+const SLICE_NANOS: u64 = 1_000_000;
 const SWITCH_PERCENT: u32 = 10;
 
 /// The virtual time of a shared call. It doubles after each [`CALLS_PER_DOUBLING`] calls that no idle time makes up for,
@@ -147,9 +148,7 @@ impl Kernel {
 
     pub fn resume(&mut self, resume: Resume) -> std::result::Result<Slice, Error> {
         let start = resume.monotonic.max(self.clock.now());
-        let idle = start - self.clock.now();
-        self.busy_calls = self.busy_calls.saturating_sub(idle / IDLE_NANOS_PER_CALL);
-        self.watchdog.credit(idle);
+        self.idle_until(start);
         self.set_clocks(start, resume.wall.saturating_sub_unsigned(resume.monotonic));
         for input in resume.inputs {
             self.apply(input).map_err(into_error)?;
@@ -157,10 +156,17 @@ impl Kernel {
         loop {
             self.wake_waiters().map_err(into_error)?;
             self.slice.outputs.append(&mut self.files.outputs);
-            if !self.slice.outputs.is_empty() || self.clock.now() - start >= SLICE_NANOS {
+            if !self.slice.outputs.is_empty() || self.clock.now() >= start + SLICE_NANOS {
                 break;
             }
-            let Some(thread) = self.choose_thread() else { break };
+            let Some(thread) = self.choose_thread() else {
+                let Some(deadline) = self.deadline().filter(|&deadline| deadline < start + SLICE_NANOS)
+                else {
+                    break;
+                };
+                self.idle_until(deadline);
+                continue;
+            };
             let (process, before) = (self.threads[&thread].process, self.clock.now());
             match self.step(thread) {
                 Err(Failure::Died(status)) if self.processes.contains_key(&process) => {
@@ -177,6 +183,13 @@ impl Kernel {
             self.notice(Notice::Deadlock);
         }
         Ok(std::mem::take(&mut self.slice))
+    }
+
+    fn idle_until(&mut self, time: u64) {
+        let idle = time.saturating_sub(self.clock.now());
+        self.busy_calls = self.busy_calls.saturating_sub(idle / IDLE_NANOS_PER_CALL);
+        self.watchdog.credit(idle);
+        self.clock.advance(idle);
     }
 
     fn apply(&mut self, input: Input) -> Result<()> {

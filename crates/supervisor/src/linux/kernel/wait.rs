@@ -17,8 +17,8 @@ pub const RESTART_ALWAYS: i32 = 513;
 pub const RESTART_IF_UNHANDLED: i32 = 514;
 pub const RESTART_CODES: RangeInclusive<i64> = RESTART_IF_ASKED as i64..=RESTART_IF_UNHANDLED as i64;
 
-/// The shortest timeout, like Linux's timer slack.
-const MIN_TIMEOUT_NANOS: u64 = 50_000;
+/// The shortest timeout, about what Linux achieves with its timer slack.
+const MIN_TIMEOUT_NANOS: u64 = 100_000;
 
 /// After this many empty polls or yields in a row, each further one waits twice as long as the last, up to
 /// [`MAX_BRAKE_NANOS`]. librdkafka, for one, polls without a timeout for seconds while a broker is down.
