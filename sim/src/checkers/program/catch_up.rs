@@ -15,7 +15,7 @@ use crate::world::SimTime;
 
 /// The time without activity after which a program that has committed everything is taken to repeat nothing more.
 const QUIET_AFTER_COMMIT: Nanos = Nanos::from_millis(500);
-/// The same for a program that has only fetched everything.
+/// The time without activity for a program that has fetched everything, but not committed it.
 const QUIET_AFTER_FETCH: Nanos = Nanos::from_millis(2_000);
 /// The time that a producer without any acknowledgement since the end of the faults is given to reconnect.
 const RECONNECT_TIME: Nanos = Nanos::from_millis(5_000);
@@ -125,9 +125,8 @@ impl Wait {
         if results > self.progress.0 && journal.input.topic.is_some() {
             self.progress = (results, now);
         }
-        let backlog_deadline = || self.timeouts_end(journal).max(self.progress.1) + self.within;
-        let is_over = now >= available.max(self.stale_request) + self.within
-            && (!has_backlog(journals, index, situation) || now >= backlog_deadline());
+        let is_over = now >= available.max(self.stale_request).max(self.progress.1) + self.within
+            && (!has_backlog(journals, index, situation) || now >= self.timeouts_end(journal) + self.within);
         is_over.then_some(Ending::TimedOut { since: self.healed, until: now })
     }
 

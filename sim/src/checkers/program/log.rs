@@ -69,7 +69,7 @@ pub struct SendId {
     pub record: usize,
 }
 
-/// What became of a record that a program sent.
+/// The state in the final log of a record that a program sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     /// The final read found it at this offset.

@@ -47,7 +47,7 @@ use writes::Anomaly;
 /// The time between SIGTERM and SIGKILL at the end of a run. It is the default of Kubernetes.
 pub const STOP_GRACE: Nanos = Nanos::from_millis(30_000);
 
-/// What the other checkers know about the cluster.
+/// The evidence that the other checkers have collected about the cluster.
 pub trait ClusterEvidence {
     fn format_time(&self, time: SimTime) -> String;
 

@@ -1,7 +1,7 @@
 //! Checks the guarantee of a program without inputs.
 //!
 //! The messages of such a program are those that it states with a line `highwater: sent ID`. If it states none, they
-//! are the records that it was told are written.
+//! are its acknowledged records.
 
 use std::collections::BTreeMap;
 

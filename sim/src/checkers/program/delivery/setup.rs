@@ -75,6 +75,7 @@ impl Case<'_> {
         if others.is_empty() && judgement.findings.iter().any(|finding| is_proven(finding.mistake())) {
             return None;
         }
+        let last_words = if others.is_empty() { last_words } else { String::new() };
         Some(format!(
             "{name} fetched from {from}, but nothing {place} contains the name of an input, such as {example}{others}{last_words}"
         ))

@@ -14,7 +14,7 @@ use crate::world::SimTime;
 
 /// The number of repetitions from which crashes without progress are a loop.
 const LOOP: usize = 2;
-/// A program that made a new result this shortly before the time was over is slow, and does not stand still.
+/// A program that made a new result this shortly before the time was over is slow, and not stalled.
 const RECENTLY: Nanos = Nanos::from_millis(5_000);
 
 impl Case<'_> {

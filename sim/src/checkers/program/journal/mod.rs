@@ -1,4 +1,4 @@
-//! What the instances of one program did, as their frames, their output and their processes show it.
+//! Records the requests, the output and the lifecycle of the instances of one program.
 //!
 //! A journal keeps a few facts for each message, commit and start. Repetitions, such as the retries of a batch or the
 //! fetches of a record, are kept only up to a fixed number.
@@ -117,7 +117,7 @@ enum Awaits {
     Other,
 }
 
-/// What one event of a program means for its statistics and for the other checkers.
+/// The effects of one event of a program on its statistics and on the other checkers.
 #[derive(Clone, Debug, Default)]
 pub struct Effects {
     pub sent: u64,
@@ -427,7 +427,7 @@ impl Journal {
         }
     }
 
-    /// Handles an offset from OffsetFetch. It proves that a commit has taken effect whose response nobody saw.
+    /// Handles an offset from OffsetFetch. It proves that a commit has taken effect whose response was lost.
     fn on_committed_offset(
         &mut self,
         shared: &mut Shared,

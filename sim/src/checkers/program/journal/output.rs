@@ -126,8 +126,8 @@ impl Output {
         }
     }
 
-    /// Returns whether the program was told that an attempt's records are in the log for good. With `acks=0` it is
-    /// told so at once.
+    /// Returns whether an attempt was acknowledged and its transaction, if any, committed. With `acks=0`, sending counts
+    /// as the acknowledgement.
     pub fn is_confirmed(&self, attempt: &Attempt) -> bool {
         (attempt.answer.is_acked() || attempt.acks == 0)
             && attempt.transaction.is_none_or(|transaction| self.transactions[transaction].is_committed())
