@@ -15,6 +15,7 @@ mod keep_disks;
 mod kills;
 mod library;
 mod live;
+mod live_programs;
 mod matrix;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;

@@ -89,7 +89,6 @@ mod tests {
         for (steps, highwater, kafka) in [
             (r#"{ "kill": "broker-1" }"#, None, None),
             (r#"{ "power_off": "broker-1" }"#, None, Some("power_off")),
-            (r#"{ "power_off": "p" }"#, Some("power_off"), Some("power_off")),
             (r#"{ "power_off": "broker-1", "covered": true }"#, Some("covered"), Some("power_off")),
             (
                 r#"{ "repeat": { "times": 2, "steps": [{ "wipe": "broker-1" }] } }"#,

@@ -22,12 +22,15 @@ const STOP: Token = Token(usize::MAX);
 /// The proxy of each running program, by the id of its process group.
 type Routes = Mutex<Vec<(u32, ProxyClient)>>;
 
+/// The thread that serves the ports which could be bound, and the warning about the others.
+type Opened = (Option<Acceptor>, Result<(), PortWarning>);
+
 /// Kafka's default ports on this machine. Clones share the listeners, which close with the last clone.
 #[derive(Clone, Debug)]
 pub struct DefaultPorts {
     first: u16,
     routes: Arc<Routes>,
-    acceptor: Arc<OnceLock<(Option<Acceptor>, Result<(), PortWarning>)>>,
+    acceptor: Arc<OnceLock<Opened>>,
 }
 
 /// The reason why a program that ignores `KAFKA_BOOTSTRAP_SERVERS` may not reach the cluster under test.
@@ -65,7 +68,7 @@ impl DefaultPorts {
         self.acceptor.get_or_init(|| self.listen(scenario.cluster.brokers().len())).1.clone()
     }
 
-    fn listen(&self, brokers: usize) -> (Option<Acceptor>, Result<(), PortWarning>) {
+    fn listen(&self, brokers: usize) -> Opened {
         let (mut listeners, mut taken, mut result) = (Vec::new(), Vec::new(), Ok(()));
         for (broker, port) in (self.first..=u16::MAX).take(brokers).enumerate() {
             match bind(port) {
@@ -144,9 +147,7 @@ impl Acceptor {
             {
                 for event in &events {
                     let Some(listener) = listeners.get(event.token().0) else { return };
-                    while let Ok((stream, peer)) = listener.socket.accept() {
-                        listener.route(stream, peer, &routes);
-                    }
+                    listener.accept_all(&routes);
                 }
             }
         };
@@ -167,6 +168,17 @@ impl Drop for Acceptor {
 }
 
 impl Listener {
+    fn accept_all(&self, routes: &Routes) {
+        loop {
+            match self.socket.accept() {
+                Ok((stream, peer)) => self.route(stream, peer, routes),
+                Err(error)
+                    if matches!(error.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionAborted) => {}
+                Err(_) => return,
+            }
+        }
+    }
+
     fn route(&self, stream: TcpStream, peer: SocketAddr, routes: &Routes) {
         let groups: Vec<u32> = lock(routes).iter().map(|(group, _)| *group).collect();
         let owner = socket_owner::find(Ports { client: peer.port(), server: self.port }, &groups);

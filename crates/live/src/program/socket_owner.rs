@@ -88,7 +88,7 @@ mod tests {
             server: listener.local_addr().unwrap().port(),
         };
         let own = rustix::process::getpgrp().as_raw_nonzero().get() as u32;
-        let mut methods: Vec<fn(Ports, &[u32]) -> io::Result<Option<u32>>> = vec![find];
+        let mut methods = vec![find as fn(Ports, &[u32]) -> _];
         if Command::new("lsof").arg("-v").output().is_ok() {
             methods.push(find_with_lsof);
         }
