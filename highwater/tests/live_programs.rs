@@ -145,7 +145,7 @@ fn default_port_leads_each_instance_to_its_own_proxy() {
         file.program_host = Some(Arc::new(ProgramHost::new(Path::new(HIGHWATER), Path::new("."))));
         file.variant(None).unwrap()
     };
-    // Another test may take a port between its release and `open`.
+    // Another test may take the port between its release and `open`.
     let (port, scenario, default_ports) = std::iter::repeat_with(|| {
         let other = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = other.local_addr().unwrap().port();

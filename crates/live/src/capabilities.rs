@@ -31,7 +31,6 @@ impl Capabilities for NodeKind {
             }
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
-            ClientPowerLoss => "only nodes can lose power; use \"kill\" for a client",
             Jam => "real links can be cut, but not jammed",
             ConnectionReset => "connections of real nodes cannot be reset",
             LinkModel => "real links support only a fixed latency",

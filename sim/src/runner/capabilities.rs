@@ -34,8 +34,6 @@ pub enum Capability {
     /// `intercept` and `release`.
     Intercepts,
     PowerLoss,
-    /// `power_off` of a client.
-    ClientPowerLoss,
     /// `covered`, which needs the log end offsets of all replicas.
     CoveredLoss,
     /// `wipe`, `snapshot`, `restore` and `disk`.
@@ -158,13 +156,7 @@ impl Check<'_> {
             Verb::Reset(_) => require(Capability::ConnectionReset)?,
             Verb::Names(_) => require(Capability::NameResolution)?,
             Verb::Intercept(_) | Verb::Release(_) => require(Capability::Intercepts)?,
-            Verb::PowerOff(targets, _) => {
-                require(Capability::PowerLoss)?;
-                let mut clients = self.scenario.clients.iter();
-                if clients.any(|client| targets.iter().any(|target| is_name_of(target, client))) {
-                    require(Capability::ClientPowerLoss)?;
-                }
-            }
+            Verb::PowerOff(..) => require(Capability::PowerLoss)?,
             Verb::Wipe(_) | Verb::Snapshot(_) | Verb::Restore(_) | Verb::Disk(_) => {
                 require(Capability::DiskFaults)?;
             }

@@ -1,7 +1,7 @@
 //! A Kafka-aware proxy between clients and real brokers.
 //!
-//! Each client has a loopback port of its own for each broker, so the proxy knows who sends what to whom without the
-//! client's help. A frame passes these stages, in the same order as in the simulator:
+//! Each client has a loopback port of its own for each broker, so a connection's port identifies both of its
+//! ends. A frame passes these stages, in the same order as in the simulator:
 //!
 //! ```text
 //! client ── Filter::observe ── link faults of the Network ── Filter::handle ── broker
