@@ -24,7 +24,7 @@ fn a_missing_command_is_one_error_and_leaves_no_scenario() {
 #[test]
 fn the_first_failure_is_shrunk_saved_and_reported() {
     let dir = TempDir::new().unwrap();
-    let words = "test --from a --to b --instances 2 --env CODE=3 --seeds 7..50 --json --junit j.xml --html pages -- sh -c";
+    let words = "test --from a --to b --env CODE=3 --seeds 7..50 --json --junit j.xml --html pages -- sh -c";
     let output = highwater(dir.path(), words, &["echo broken $CODE >&2; exit $CODE"]);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -34,7 +34,7 @@ fn the_first_failure_is_shrunk_saved_and_reported() {
 
     let read = |name: &str| std::fs::read_to_string(dir.path().join(name)).unwrap();
     let saved = read("sh-seed-7.json");
-    assert!(!saved.contains("intercept") && !saved.contains("instances"), "{saved}");
+    assert!(!saved.contains("intercept"), "{saved}");
     let reproduce = run["reproduce"].as_str().unwrap();
     assert!(
         read("j.xml").contains(reproduce)

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use reports::Verdict;
 use serde_json::Map;
 use sim::runner;
-use sim::scenario::ScenarioFile;
+use sim::scenario::{Scenario, ScenarioFile};
 use sim::sweep::plan::{Case, Plan};
 use sim::sweep::pool::{self, PoolError, StopReason};
 use sim::sweep::show::{self, SweepInfo};
@@ -166,7 +166,8 @@ impl<'a> Test<'a> {
         self.plan.scenario = path.display().to_string();
         let loaded = self.executor.load(&path, &run.setup.document(&run.faults));
         let file = loaded.map_err(|error| format!("error: {error}")).and_then(|(file, scenario)| {
-            self.plan.cases[0].scenario = Arc::new(scenario);
+            // Pages add the seed to this name.
+            self.plan.cases[0].scenario = Arc::new(Scenario { name: run.setup.name.clone(), ..scenario });
             std::fs::write(&path, &file.text).map(|()| file).map_err(|error| {
                 let seed = run.result.report.seed;
                 format!(
