@@ -1,5 +1,7 @@
 //! The subset of `awk` and `tr` that lab sheets use: printing columns, sums, and translating characters.
 
+use std::cmp::Ordering;
+
 use regex::Regex;
 
 /// Selects the lines that an `awk` program applies to.
@@ -7,9 +9,19 @@ use regex::Regex;
 enum LineSelector {
     All,
     Matching(Regex),
-    /// Compares `NR` with a number, using the first character of the operator.
-    Numbered(char, usize),
+    /// Compares `NR` with a number. The comparison holds for the given orderings.
+    Numbered(&'static [Ordering], usize),
 }
+
+/// Comparison operators, each before its prefixes.
+const COMPARISONS: [(&str, &[Ordering]); 6] = [
+    (">=", &[Ordering::Greater, Ordering::Equal]),
+    ("<=", &[Ordering::Less, Ordering::Equal]),
+    ("==", &[Ordering::Equal]),
+    ("!=", &[Ordering::Less, Ordering::Greater]),
+    (">", &[Ordering::Greater]),
+    ("<", &[Ordering::Less]),
+];
 
 /// An operand of `print`.
 #[derive(Clone, Debug)]
@@ -41,16 +53,14 @@ impl Awk {
             let (body, end) = rest.split_once('}')?;
             let lines = match before.trim() {
                 "" => LineSelector::All,
-                like if like.starts_with('/') && like.ends_with('/') && like.len() > 2 => {
-                    LineSelector::Matching(Regex::new(&like[1..like.len() - 1]).ok()?)
+                pattern if pattern.starts_with('/') && pattern.ends_with('/') && pattern.len() > 2 => {
+                    LineSelector::Matching(Regex::new(&pattern[1..pattern.len() - 1]).ok()?)
                 }
                 number => {
                     let rest = number.strip_prefix("NR")?.trim_start();
-                    let operator = rest.chars().next().filter(|c| "><=!".contains(*c))?;
-                    LineSelector::Numbered(
-                        operator,
-                        rest.trim_start_matches(['>', '<', '=', '!', ' ']).parse().ok()?,
-                    )
+                    let (operator, orderings) =
+                        COMPARISONS.iter().find(|(operator, _)| rest.starts_with(operator))?;
+                    LineSelector::Numbered(orderings, rest[operator.len()..].trim().parse().ok()?)
                 }
             };
             let body = body.trim().trim_end_matches(';');
@@ -72,10 +82,7 @@ impl Awk {
         let wanted = match &self.lines {
             LineSelector::All => true,
             LineSelector::Matching(pattern) => pattern.is_match(line),
-            LineSelector::Numbered('>', limit) => number > *limit,
-            LineSelector::Numbered('<', limit) => number < *limit,
-            LineSelector::Numbered('=', limit) => number == *limit,
-            LineSelector::Numbered(_, limit) => number != *limit,
+            LineSelector::Numbered(orderings, limit) => orderings.contains(&number.cmp(limit)),
         };
         if !wanted {
             return None;
@@ -218,6 +225,9 @@ mod tests {
         for (program, expected) in [
             ("{print $2}", "TOPIC|a|b"),
             ("NR>1 {print $2, $NF}", "a 3|b 4"),
+            ("NR>=2 {print $2}", "a|b"),
+            ("NR <= 2 {print $2}", "TOPIC|a"),
+            ("NR!=2 {print $2}", "TOPIC|b"),
             ("/b/{ print $2\":\"$3 }", "b:4"),
             ("{print}", "GROUP TOPIC LAG|g a 3|g b 4"),
             ("{sum += $3} END {print sum}", "7"),
