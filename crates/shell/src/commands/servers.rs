@@ -86,7 +86,7 @@ pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) 
         host.write(&io.out, "  = note: the lab's controller is already running\n");
         return Outcome::Ended(0);
     }
-    // Users who copy the file for another server add `broker.id` and leave `node.id` unchanged.
+    // `broker.id` takes precedence: lab sheets copy the file, add `broker.id` and leave `node.id` unchanged.
     let id = properties.get("broker.id").or_else(|| properties.get("node.id")).and_then(|id| id.parse().ok());
     let is_first = host.lab.is_none();
     if is_first && let Err(reason) = start_first_server(host, id.unwrap_or(0), &properties) {

@@ -3,6 +3,8 @@
 mod complete;
 mod history;
 mod scheduler;
+mod sheet;
+mod terminals;
 mod time;
 
 use serde_json::{Value, json};
@@ -11,18 +13,17 @@ use crate::cluster::alias::Alias;
 use crate::cluster::lab::Setup;
 use crate::cluster::status;
 use crate::cluster::step::SessionStep;
-use crate::commands::{self, filters, jobs};
-use crate::files::{HOME, absolute};
+use crate::commands::{filters, jobs};
 use crate::host::task::Body;
 use crate::host::{Host, Tab};
 use crate::lang::parse::{ParseError, parse};
-use crate::lang::state::{Script, ShellEnv, Source, State, TaskId};
+use crate::lang::state::{Script, Source, TaskId};
 use crate::lang::syntax::List;
 use crate::tutorial::paste::{self, LineKind, PastedFile};
-use crate::tutorial::windows;
 use crate::words::parse_duration;
 use history::{History, SnapshotKind};
 use scheduler::TYPING_DELAY;
+use sheet::SheetStyle;
 
 /// The title of a saved session.
 const TITLE: &str = "A session on the lab host";
@@ -61,25 +62,6 @@ pub struct Shell {
     /// Number of hints about terminals and long-running commands so far.
     hints_shown: u32,
     sheet: SheetStyle,
-}
-
-/// The conventions of a lab sheet, as inferred from its lines so far.
-#[derive(Clone, Debug, Default)]
-struct SheetStyle {
-    /// True if all input comes from a lab sheet, even lines that arrive one at a time.
-    always: bool,
-    /// True if the current line comes from a lab sheet and was not typed.
-    pasted: bool,
-    /// True if commands have prompts, so that a line without one may be sample output.
-    prompts: bool,
-    /// The prompt before the current command, if it has one.
-    prompt: Option<String>,
-    /// True if the current line follows sample output, such as a table header.
-    after_output: bool,
-    /// True if producer messages are prefixed with `>`.
-    marks_messages: bool,
-    /// True if the previous line was blank.
-    after_blank: bool,
 }
 
 impl Shell {
@@ -263,8 +245,6 @@ impl Shell {
         }
     }
 
-    // --- processing one line
-
     fn process_line(&mut self, line: &str) {
         if self.incomplete.is_empty() && (self.consume_non_command(line) || self.forward_input(line)) {
             return;
@@ -289,125 +269,6 @@ impl Shell {
                 self.host.show(self.host.active_tab, &format!("bash: {error}\n"));
                 self.host.status = 2;
             }
-        }
-    }
-
-    /// Strips the prompt from a line and translates it to this shell's syntax.
-    fn normalize_command(&mut self, line: &str) -> String {
-        let line = line.trim_end_matches('\r');
-        let text = if self.incomplete.is_empty() {
-            let (text, prompted) = paste::strip_prompt(line);
-            self.sheet.prompt = prompted.then(|| line[..line.len() - text.len()].to_owned());
-            self.sheet.prompts |= prompted;
-            text
-        } else if self.sheet.prompt.is_some() {
-            paste::strip_continuation_prompt(line)
-        } else {
-            line
-        };
-        // Windows commands use different line continuation characters.
-        let prompt = self.sheet.prompt.as_deref().unwrap_or_default();
-        let first = self.incomplete.lines().next().unwrap_or(text);
-        match windows::is_windows_command(first, prompt) {
-            true => paste::normalize(&windows::translate(text)),
-            false => paste::normalize(text),
-        }
-    }
-
-    /// True if a line of a lab sheet is sample output: it does not start with a known command, and the sheet
-    /// marks commands with prompts, the line follows other output, or the same text was just printed here.
-    fn is_sample_output(&mut self, line: &str, words: &[&str]) -> bool {
-        let Some(first) = words.first().filter(|_| self.sheet.pasted && self.sheet.prompt.is_none()) else {
-            return false;
-        };
-        let env = &self.host.tabs[self.host.active_tab].env;
-        if commands::is_known_command(&self.host, env, first) {
-            return false;
-        }
-        let text = line.trim();
-        let is_same = |shown: &str| {
-            shown.trim() == text || shown.split_once(" | ").is_some_and(|(_, shown)| shown.trim() == text)
-        };
-        let found =
-            self.sheet.prompts || self.sheet.after_output || self.host.recent_output.lines().any(is_same);
-        if found {
-            self.note_skipped_line();
-        }
-        found
-    }
-
-    fn note_skipped_line(&mut self) {
-        if !std::mem::replace(&mut self.skipped, true) {
-            self.host.note("this line is text of the lab sheet, not a command; such lines are skipped");
-        }
-    }
-
-    /// True if a pasted line after producer messages is the lab sheet's text and not another message.
-    fn ends_messages(&self, line: &str) -> bool {
-        let is_text = paste::is_prose(line, commands::is_utility) || paste::is_output(line);
-        let is_set_off = self.sheet.marks_messages || self.sheet.after_blank;
-        self.sheet.pasted && is_set_off && is_text && !line.trim_start().starts_with('>')
-    }
-
-    /// Consumes the text between the commands of a lab sheet: file contents, sample output, settings and
-    /// prose. Returns false for any other line.
-    fn consume_non_command(&mut self, line: &str) -> bool {
-        if let Some(file) = self.file {
-            let (inside, more) = file.accepts(line);
-            self.file = Some(file).filter(|_| more);
-            if inside {
-                return true;
-            }
-        }
-        if self.is_reading_input() && !self.ends_messages(line) {
-            return false;
-        }
-        if let Some(file) = paste::heading(line).filter(|_| self.sheet.pasted) {
-            self.select_config_file(file);
-            return true;
-        }
-        if let Some(file) = PastedFile::detect(line) {
-            self.file = Some(file);
-            self.host.note("skipping the contents of a file, which this lab does not need; start the cluster with docker compose up -d");
-            return true;
-        }
-        if paste::is_setting(line) {
-            self.write_setting(line);
-            return true;
-        }
-        if paste::is_output(line) {
-            self.sheet.after_output = true;
-            return true;
-        }
-        let is_prose = paste::is_prose(line, commands::is_utility) && !paste::strip_prompt(line).1;
-        if is_prose {
-            self.note_skipped_line();
-        }
-        is_prose
-    }
-
-    /// Directs the following settings to `file`, if it exists.
-    fn select_config_file(&mut self, file: &str) {
-        let cwd = &self.host.tabs[self.host.active_tab].env.cwd;
-        let name = file.rsplit('/').next().unwrap_or(file);
-        let paths = [absolute(cwd, file), format!("{HOME}/config/{name}")];
-        if let Some(path) = paths.into_iter().find(|path| self.host.files.text(path).is_some()) {
-            self.host.draft_config = Some(path);
-        }
-    }
-
-    /// Appends a setting to the file that was last copied or edited.
-    fn write_setting(&mut self, line: &str) {
-        let Some(path) = self.host.draft_config.clone() else {
-            return self.host.note(
-                "this is a setting, but there is no file to add it to; copy one first (cp config/server.properties config/server-1.properties)",
-            );
-        };
-        self.snapshot_before(line);
-        let text = format!("{}\n", line.trim());
-        match self.host.files.write(&path, &text, true) {
-            Ok(()) => self.host.note(&format!("written to {path}")),
-            Err(error) => self.host.note(&format!("{path}: {error}")),
         }
     }
 
@@ -580,114 +441,6 @@ impl Shell {
         };
         self.history.push_snapshot(before, if waited { SnapshotKind::Wait } else { SnapshotKind::Command });
     }
-
-    // --- terminals
-
-    /// Names a terminal after the job that runs in it, unless the user has named it.
-    fn name_terminal(&mut self, index: usize, job: TaskId) {
-        let tasks = self.host.tasks.values().filter(|task| task.job == job);
-        let mut name_hint = tasks.filter_map(|task| match &task.body {
-            Body::Tool(tool) => tool.words[0].rsplit('-').next().map(str::to_owned),
-            Body::Server(node) => Some(node.clone()),
-            _ => None,
-        });
-        let name_hint = name_hint.next_back().unwrap_or_else(|| "loop".to_owned());
-        let others = (2..).map(|count: u32| format!("{name_hint}-{count}"));
-        let tabs = &self.host.tabs;
-        let free =
-            |name: &String| tabs.iter().enumerate().all(|(other, tab)| other == index || tab.name != *name);
-        let name = std::iter::once(name_hint.clone()).chain(others).find(free);
-        if let Some(name) = name.filter(|_| !tabs[index].named) {
-            self.host.tabs[index].name = name;
-        }
-    }
-
-    /// Leaves the foreground job running and switches to another terminal with the same environment.
-    fn switch_terminal(&mut self) {
-        let active = self.host.active_tab;
-        let name = self.host.tabs[active].name.clone();
-        let env = self.host.tabs[active].env.clone();
-        // Reuse an idle terminal if there is one.
-        let idle = self.host.tabs.iter().position(|tab| tab.foreground.is_none() && !tab.named);
-        self.host.active_tab = idle.unwrap_or(self.host.tabs.len());
-        if idle.is_none() {
-            let name = self.host.tabs.len() + 1;
-            self.host.tabs.push(Tab { name: name.to_string(), ..Tab::default() });
-        }
-        self.host.tabs[self.host.active_tab].env = env;
-        self.hint(&format!("switched to another terminal; `tab {name}` returns to the previous one"));
-    }
-
-    /// Prints a hint about terminals, but only the first three times.
-    fn hint(&mut self, text: &str) {
-        self.hints_shown += 1;
-        if self.hints_shown <= 3 {
-            self.host.note(text);
-        }
-    }
-
-    fn tab(&mut self, name: &str) {
-        let known = self.host.tabs.iter().position(|tab| tab.name == name);
-        self.host.active_tab = known.unwrap_or(self.host.tabs.len());
-        if known.is_none() {
-            let env = self.host.tabs[0].env.clone();
-            let env = ShellEnv { container: None, enclosing: Vec::new(), ..env };
-            self.host.tabs.push(Tab { name: name.to_owned(), named: true, env, ..Tab::default() });
-        }
-    }
-
-    fn foreground(&mut self, which: Option<&str>) {
-        let number = which.and_then(|text| text.trim_start_matches('%').parse::<u32>().ok());
-        let found = self.host.jobs.iter().rposition(|job| which.is_none() || Some(job.number) == number);
-        let Some(index) = found else {
-            self.host.show(
-                self.host.active_tab,
-                &format!("bash: fg: {}: no such job\n", which.unwrap_or("current")),
-            );
-            self.host.status = 1;
-            return;
-        };
-        self.snapshot_before("fg");
-        let job = self.host.jobs.remove(index);
-        let active = self.host.active_tab;
-        self.host.show(active, &format!("{}\n", job.text));
-        self.host.tabs[active].foreground = Some(job.task);
-        self.host.wait_for_job(job.task);
-        self.reap_jobs();
-    }
-
-    /// Removes finished jobs and reports those that ran in the background.
-    fn reap_jobs(&mut self) {
-        self.host.collect_output();
-        self.host.run_until_blocked();
-        let host = &mut self.host;
-        for tab in &mut host.tabs {
-            let Some(job) = tab.foreground else { continue };
-            let Some(State::Ended(status)) = host.tasks.get(&job).map(|task| task.state.clone()) else {
-                tab.foreground = tab.foreground.filter(|job| host.tasks.contains_key(job));
-                continue;
-            };
-            host.status = status;
-            tab.foreground = None;
-            if let Some(Body::Script(script)) = host.tasks.remove(&job).map(|task| task.body) {
-                tab.env = script.env;
-            }
-            host.tasks.retain(|_, task| task.job != job);
-        }
-        let ended = host.jobs.iter().filter(|job| host.has_ended(job.task));
-        let ended: Vec<(u32, TaskId, String)> =
-            ended.map(|job| (job.number, job.task, job.text.clone())).collect();
-        for (number, task, text) in ended {
-            host.show(host.active_tab, &format!("[{number}]+  Done  {text}\n"));
-            host.jobs.retain(|job| job.task != task);
-            host.tasks.retain(|_, other| other.job != task);
-        }
-        if host.tasks.is_empty() {
-            host.pipes.clear();
-        }
-    }
-
-    // --- saving
 
     fn save(&mut self, name: &str) {
         let Some(lab) = &self.host.lab else {
