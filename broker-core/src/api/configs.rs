@@ -15,8 +15,9 @@ use wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::{View, is_valid_topic};
+use super::View;
 use crate::config::{ConfigEntry, Dynamic};
+use crate::controller::validate_topic_name;
 use crate::metadata::ResourceType;
 
 /// Handles a DescribeConfigs request.
@@ -49,13 +50,13 @@ fn describe(
     let id = view.config.node_id;
     let configs = &view.image.configs;
     match ResourceType::from_id(resource.resource_type) {
-        Some(ResourceType::Topic) if !is_valid_topic(name) => {
-            Err((ErrorCode::INVALID_TOPIC_EXCEPTION, invalid_topic_message(name)))
+        Some(ResourceType::Topic) => {
+            validate_topic_name(name).map_err(|error| (error.code, error.message.unwrap_or_default()))?;
+            match view.image.topics.topic_named(name) {
+                Some(_) => Ok(view.config.describe_topic(Dynamic::for_topic(configs, id, name))),
+                None => Err((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, String::new())),
+            }
         }
-        Some(ResourceType::Topic) if view.image.topics.topic_named(name).is_none() => {
-            Err((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, String::new()))
-        }
-        Some(ResourceType::Topic) => Ok(view.config.describe_topic(Dynamic::for_topic(configs, id, name))),
         Some(ResourceType::Broker) if name.is_empty() => {
             Ok(match configs.overrides(ResourceType::Broker, "") {
                 Some(cluster) => view.config.describe_cluster_default(cluster),
@@ -72,21 +73,6 @@ fn describe(
             Err(_) => invalid(format!("Broker id must be an integer, but it is: {name}")),
         },
         _ => invalid(format!("Unsupported resource type: {}", resource.resource_type)),
-    }
-}
-
-/// Returns the error message for an invalid topic name (`Topic.validate`).
-pub(crate) fn invalid_topic_message(name: &str) -> String {
-    match name {
-        "" => "Topic name is invalid: the empty string is not allowed".into(),
-        "." | ".." => "Topic name is invalid: '.' or '..' is not allowed".into(),
-        _ if name.len() > 249 => {
-            format!("Topic name is invalid: the length of '{name}' is longer than the max allowed length 249")
-        }
-        _ => format!(
-            "Topic name is invalid: '{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' \
-             and '-'"
-        ),
     }
 }
 
