@@ -23,7 +23,7 @@ const MAX_OPERATION_CHARS: usize = 160;
 pub struct CheckArgs {
     /// A history in EDN, as written by `highwater run --edn` or Jepsen
     pub file: PathBuf,
-    /// How consumers got their partitions [default: taken from each consumer's operations]
+    /// How partitions were assigned to consumers [default: taken from each consumer's operations]
     #[arg(long, value_enum)]
     pub sub_via: Option<Via>,
     /// Whether offsets imply write-write dependencies [default: check both without and with them]

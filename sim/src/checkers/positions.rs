@@ -8,7 +8,7 @@
 //! read.
 //!
 //! Tracking restarts when a client sets its own position (from a committed offset, the log start or a reset).
-//! It is therefore no anomaly if a consumer regains a partition and resumes at the last commit, or if a
+//! There is therefore no anomaly if a consumer regains a partition and resumes at the last commit, or if a
 //! client aborts its transaction and consumes the same records again.
 
 use std::collections::BTreeMap;

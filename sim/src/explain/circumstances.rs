@@ -117,7 +117,7 @@ fn leaders(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
     let describe = |fact: &Fact| {
         let FactKind::State { after, .. } = &fact.kind else { return None };
         let leader = if after.leader < 0 {
-            "nobody led it".to_owned()
+            "no broker led it".to_owned()
         } else {
             format!("broker-{} led it in epoch {}", after.leader, after.leader_epoch)
         };
@@ -128,7 +128,7 @@ fn leaders(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
         };
         Some(format!("{leader} with {isr} from {} on", context.format_time(fact.at)))
     };
-    describe_last(facts, 2, describe).map(|text| capitalize(&text) + ".")
+    describe_last(facts, 2, describe).map(|text| text + ".")
 }
 
 /// Describes the latest ownership change of each of the partition's last owners.
@@ -167,8 +167,4 @@ fn elections(context: &Context<'_>, facts: &[&Fact]) -> Option<String> {
         _ => None,
     };
     describe_last(facts, 2, describe).map(|text| text + ".")
-}
-
-fn capitalize(text: &str) -> String {
-    text.strip_prefix("nobody").map_or_else(|| text.to_owned(), |rest| format!("Nobody{rest}"))
 }
