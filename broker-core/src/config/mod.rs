@@ -8,14 +8,12 @@
 
 mod assignor;
 mod check;
-mod def;
 mod dynamic;
 mod effect;
 mod index;
 mod listeners;
 mod node_keys;
 pub mod quota;
-mod topic_keys;
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -26,7 +24,6 @@ use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
 pub use assignor::Assignor;
-pub use def::{Check, ConfigKey, InvalidValue, Kind, Update, Value};
 pub use dynamic::{
     ConfigEntry, ConfigSource, Dynamic, Overrides, Synonym, validate_broker_override, validate_topic,
     validate_topic_values,
@@ -34,7 +31,7 @@ pub use dynamic::{
 pub use effect::{removed_setting_hint, unsupported_reason};
 pub use listeners::{ListenerSpec, Voter};
 pub use node_keys::{BROKER_QUOTA_KEYS, NODE_KEYS};
-pub use topic_keys::TOPIC_KEYS;
+pub use wire::config::{Check, ConfigKey, InvalidValue, Kind, TOPIC_KEYS, Update, Value};
 
 use crate::io::Listener;
 use crate::mutant::Mutants;

@@ -1,7 +1,8 @@
 //! Every broker and controller setting of Kafka 4.3, with type, default, bounds and dynamic update mode.
 //! Sorted by name, as `kafka-configs --describe --all` prints them.
 
-use super::def::{Check, ConfigKey, Kind, Update, hidden, key};
+use wire::config::{Check, ConfigKey, Kind, Update, hidden, key};
+
 use super::quota::{FOLLOWER_RATE, LEADER_RATE};
 
 /// The settings of a node, sorted by name.

@@ -7,7 +7,8 @@ use alloc::string::String;
 use alloc::sync::Arc;
 
 use super::ReplicaManager;
-use crate::config::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS, list_contains};
+use wire::config::throttled_replicas::{FOLLOWER_REPLICAS, LEADER_REPLICAS, list_contains};
+
 use crate::config::{Dynamic, NodeConfig};
 use crate::log::LogConfig;
 use crate::metadata::MetadataImage;

@@ -12,6 +12,7 @@ pub mod api;
 pub mod batch;
 pub mod codec;
 pub mod codecs;
+pub mod config;
 pub mod duration;
 pub mod error;
 pub mod fast_path;

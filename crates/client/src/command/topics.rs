@@ -6,6 +6,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use wire::Uuid;
+use wire::config::TOPIC_KEYS;
 use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -235,6 +236,7 @@ fn create(s: &mut Session<'_>, options: &Options) -> ToolResult {
     if partitions.is_some_and(|partitions| partitions < 1) {
         return Err(Exception::illegal_argument("The partitions must be greater than 0").into());
     }
+    let has_invalid_value = has_invalid_value(&configs);
     let topic = NewTopic {
         name: name.to_string(),
         partitions,
@@ -247,15 +249,27 @@ fn create(s: &mut Session<'_>, options: &Options) -> ToolResult {
         match result {
             Ok(_) => s.println(format!("Created topic {name}.")),
             Err(error) if error.code == ErrorCode::TOPIC_ALREADY_EXISTS && options.has("if-not-exists") => {}
-            Err(error) => return Err(creation_error(error).into()),
+            Err(error) => return Err(creation_error(error, has_invalid_value).into()),
         }
     }
     Ok(())
 }
 
+/// Returns true if all settings are known and one has an invalid value. An unknown name is reported first.
+fn has_invalid_value(configs: &SortedMap<String, String>) -> bool {
+    let parse = |(name, value): (&String, &String)| {
+        Some(TOPIC_KEYS.iter().find(|key| key.name == name)?.parse(value))
+    };
+    configs
+        .iter()
+        .map(parse)
+        .collect::<Option<Vec<_>>>()
+        .is_some_and(|values| values.iter().any(Result::is_err))
+}
+
 /// Java's tool validates config values locally, so it reports an invalid value as a `ConfigException`.
-fn creation_error(error: ClientError) -> Exception {
-    let is_value = error.code == ErrorCode::INVALID_CONFIG && error.message.starts_with("Invalid value ");
+fn creation_error(error: ClientError, has_invalid_value: bool) -> Exception {
+    let is_value = error.code == ErrorCode::INVALID_CONFIG && has_invalid_value;
     let exception = Exception::from(error);
     match is_value {
         true => Exception { class: "org.apache.kafka.common.config.ConfigException", ..exception },

@@ -10,6 +10,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use wire::config::throttled_replicas::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
 use wire::error::ErrorCode;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -25,8 +26,6 @@ use crate::event::TopicPartition;
 const LEADER_RATE: &str = "leader.replication.throttled.rate";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 const DIR_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
-const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
-const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
 const EXISTING_ASSIGNMENT_MESSAGE: &str = "Cannot execute because there is an existing partition assignment.  Use --additional to override \
                         this and create a new partition assignment in addition to the existing one. The --additional \

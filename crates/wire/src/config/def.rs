@@ -7,7 +7,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::quota::is_valid_list;
+use super::throttled_replicas::is_valid_list;
 
 /// Type of a setting, numbered as in DescribeConfigs version 3 and later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -70,7 +70,7 @@ pub struct ConfigKey {
     pub server_synonym: Option<&'static str>,
 }
 
-pub(super) const fn key(
+pub const fn key(
     name: &'static str,
     kind: Kind,
     default: Option<&'static str>,
@@ -80,7 +80,7 @@ pub(super) const fn key(
     ConfigKey { name, kind, default, check, update, hidden: false, server_synonym: None }
 }
 
-pub(super) const fn hidden(
+pub const fn hidden(
     name: &'static str,
     kind: Kind,
     default: Option<&'static str>,

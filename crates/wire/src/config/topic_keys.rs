@@ -2,7 +2,7 @@
 //! (`ServerTopicConfigSynonyms`).
 
 use super::def::{Check, ConfigKey, Kind, Update};
-use super::quota::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
+use super::throttled_replicas::{FOLLOWER_REPLICAS, LEADER_REPLICAS};
 
 const fn key(
     name: &'static str,
