@@ -134,7 +134,7 @@ fn clean(log: &mut Log, disk: &mut MemDisk, params: CleanerLimits) -> Measuremen
                     disk.collect_garbage();
                     break;
                 }
-                CleaningStep::Aborted => unreachable!("nothing ends it"),
+                CleaningStep::Aborted => unreachable!("nothing aborts the cleaner pass"),
             }
             step_start = cpu_time();
         }

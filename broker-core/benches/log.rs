@@ -19,12 +19,16 @@ fn batch(records: usize, value: usize) -> Rope {
     for _ in 0..records {
         builder.append(1_000, Some(b"key"), Some(&vec![7; value]), &[]);
     }
-    Rope::from(builder.finish(&StdCodecs, &BatchOptions::default()).expect("nothing is compressed"))
+    Rope::from(
+        builder.finish(&StdCodecs, &BatchOptions::default()).expect("an uncompressed batch can be built"),
+    )
 }
 
 fn open(dir: &str, clean: bool, disk: &mut MemDisk) -> Log {
     let state = LoadState { clean, ..LoadState::NEW };
-    Log::open(dir, LogConfig::default(), state, now(), disk, &StdCodecs).expect("a disk without faults").0
+    Log::open(dir, LogConfig::default(), state, now(), disk, &StdCodecs)
+        .expect("the log opens on a disk without faults")
+        .0
 }
 
 fn now() -> Now {
@@ -46,7 +50,7 @@ fn main() {
         let start = Instant::now();
         for _ in 0..APPENDS / records as u32 {
             let info = log.append_as_leader(now(), &mut disk, &StdCodecs, &batch, 0, Origin::Client);
-            black_box(info.expect("a valid batch"));
+            black_box(info.expect("the batch is valid"));
         }
         report(label, APPENDS / records as u32, start);
     }
@@ -54,23 +58,29 @@ fn main() {
     let end = log.log_end_offset();
     let start = Instant::now();
     for _ in 0..APPENDS {
-        black_box(log.read(&mut disk, end - 100, end, 1 << 20, true).expect("within the log"));
+        black_box(log.read(&mut disk, end - 100, end, 1 << 20, true).expect("the offset is within the log"));
     }
     report("read the last batch", APPENDS, start);
     let start = Instant::now();
     for i in 0..APPENDS {
-        black_box(log.read(&mut disk, i64::from(i) * 7_919 % 100_000, end, 1, true).expect("within the log"));
+        black_box(
+            log.read(&mut disk, i64::from(i) * 7_919 % 100_000, end, 1, true)
+                .expect("the offset is within the log"),
+        );
     }
     report("read one batch far behind", APPENDS, start);
 
-    let fetched = log.read(&mut disk, 0, end, 64 << 10, true).expect("within the log").records.to_bytes();
+    let fetched =
+        log.read(&mut disk, 0, end, 64 << 10, true).expect("the offset is within the log").records.to_bytes();
     let batches = Batches::new(&Rope::from(fetched.clone())).count() as u32;
     let start = Instant::now();
     for i in 0..100 {
         let mut follower = open(&format!("data/follower-{i}"), true, &mut disk);
         let records = Rope::from(Bytes::clone(&fetched));
         black_box(
-            follower.append_as_follower(now(), &mut disk, &StdCodecs, &records, 0).expect("valid batches"),
+            follower
+                .append_as_follower(now(), &mut disk, &StdCodecs, &records, 0)
+                .expect("the fetched batches are valid"),
         );
     }
     report("append as follower, a batch of a 64 KiB fetch", 100 * batches, start);

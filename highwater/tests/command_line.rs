@@ -46,7 +46,7 @@ fn the_first_lab_report_fits_80_columns() {
         assert!(page.contains(printed), "{printed} is not in\n{page}");
     }
     assert_eq!(page.lines().last(), Some("highwater run kill-broker-1 --seed 7"));
-    assert!(!page.contains('\u{1b}'), "no colours but on a terminal");
+    assert!(!page.contains('\u{1b}'), "colours are used only on a terminal");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_sweep_counts_every_variant() {
     assert_eq!(document["done"], 6);
     let again = highwater(&["sweep", "acks-1-loses", "--seeds", "1..3", "--jobs", "1", "--json"]);
     let again: serde_json::Value = serde_json::from_slice(&again.stdout).unwrap();
-    assert_eq!(document["digest"], again["digest"], "as many jobs as there are, the runs are the same");
+    assert_eq!(document["digest"], again["digest"], "the digest does not depend on the number of jobs");
 }
 
 fn temp(name: &str) -> String {
@@ -265,7 +265,11 @@ fn a_sweep_stops_at_the_first_run_that_does_not_pass() {
     assert!(page.contains("highwater run stop-broker-1 --seed 3 --set"), "{page}");
     assert!(page.contains("1 of 7 runs"), "{page}");
     let digest = |page: &str| page.lines().find(|l| l.starts_with("digest")).unwrap().to_owned();
-    assert_eq!(digest(&page), digest(&stdout(&two)), "however many run at once, the first is the first");
+    assert_eq!(
+        digest(&page),
+        digest(&stdout(&two)),
+        "the first failing run does not depend on the number of jobs"
+    );
     assert!(page.contains("::error file=scenarios/labs/stop-broker-1.json,line="), "{page}");
 }
 
@@ -347,7 +351,10 @@ fn a_run_writes_ci_reports() {
         "--json",
     ]);
     assert_eq!(output.status.code(), Some(1));
-    assert!(serde_json::from_slice::<serde_json::Value>(&output.stdout).is_ok(), "nothing but one document");
+    assert!(
+        serde_json::from_slice::<serde_json::Value>(&output.stdout).is_ok(),
+        "stdout is exactly one JSON document"
+    );
     let annotations = stderr(&output);
     assert!(annotations.starts_with("::error file=scenarios/labs/stop-broker-1.json,line="), "{annotations}");
     let junit = std::fs::read_to_string(junit).unwrap();

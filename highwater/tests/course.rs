@@ -8,8 +8,10 @@ use sim::scenario;
 
 fn exercises() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/course");
-    let mut all: Vec<PathBuf> =
-        std::fs::read_dir(folder).expect("the course").map(|entry| entry.expect("an entry").path()).collect();
+    let mut all: Vec<PathBuf> = std::fs::read_dir(folder)
+        .expect("the course directory is readable")
+        .map(|entry| entry.expect("the directory entry is readable").path())
+        .collect();
     all.sort();
     all
 }
@@ -36,14 +38,14 @@ fn assert_grading_agrees(name: &str, file: &scenario::ScenarioFile, without: Str
 #[test]
 fn exercises_fail_without_their_decisive_step() {
     for path in exercises() {
-        let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
+        let name = path.file_stem().expect("the path has a file name").to_string_lossy().into_owned();
         let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         for seed in 1..=3 {
             let (printed, reason) = verdict(&path, file.text.clone(), seed);
             assert_eq!(printed, Verdict::Pass, "{name}, seed {seed}: {reason:?}");
         }
-        let mut without = file.document(None, &[]).expect("a document");
-        let steps = without["steps"].as_array_mut().expect("steps");
+        let mut without = file.document(None, &[]).expect("the base variant has a document");
+        let steps = without["steps"].as_array_mut().expect("`steps` is an array");
         let count = steps.len();
         steps.retain(|step| step["label"] != "the decisive step");
         assert_eq!(steps.len() + 1, count, "{name} has one decisive step");
@@ -56,10 +58,12 @@ fn exercises_fail_without_their_decisive_step() {
 /// Returns the course pages in exercise order.
 fn pages() -> Vec<String> {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/course");
-    let mut paths: Vec<PathBuf> =
-        std::fs::read_dir(docs).expect("the pages").map(|entry| entry.expect("an entry").path()).collect();
+    let mut paths: Vec<PathBuf> = std::fs::read_dir(docs)
+        .expect("the docs directory is readable")
+        .map(|entry| entry.expect("the directory entry is readable").path())
+        .collect();
     paths.sort();
-    paths.iter().map(|path| std::fs::read_to_string(path).expect("a page")).collect()
+    paths.iter().map(|path| std::fs::read_to_string(path).expect("the page is readable")).collect()
 }
 
 fn named(name: &str) -> scenario::ScenarioFile {
@@ -81,11 +85,12 @@ fn typed(page: &str) -> Option<(&str, &str)> {
 fn documented_commands_solve_their_exercises() {
     let all = pages();
     let all: Vec<(&str, &str)> = all.iter().filter_map(|page| typed(page)).collect();
-    assert_eq!(all.len(), 11, "all but the last, which measures");
+    assert_eq!(all.len(), 11, "every page but the last has commands to type");
     for (name, lines) in all {
         let file = named(name);
         let exercise = file.variant(None).expect("the base variant is valid");
-        let mut shell = shell::Shell::new(Some(file.document(None, &[]).expect("a document")), 1);
+        let mut shell =
+            shell::Shell::new(Some(file.document(None, &[]).expect("the base variant has a document")), 1);
         let reply = shell.line(lines.trim_end());
         let (_, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{name}: {}", reply.text));
         let session =
@@ -94,7 +99,7 @@ fn documented_commands_solve_their_exercises() {
         let grade = shell::grade(&exercise, &session, 1).unwrap_or_else(|reason| panic!("{name}: {reason}"));
         assert!(grade.is_solved(), "{name}: {grade:#?}\n{}", reply.text);
         let (printed, reason) = verdict(Path::new("my.json"), text, 1);
-        assert_eq!(printed, Verdict::Pass, "{name}, played again: {reason:?}");
+        assert_eq!(printed, Verdict::Pass, "{name}, replayed: {reason:?}");
     }
 }
 
@@ -102,7 +107,7 @@ fn documented_commands_solve_their_exercises() {
 fn every_exercise_has_its_page() {
     let pages = pages().concat();
     for path in exercises() {
-        let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
-        assert!(pages.contains(&format!("highwater run {name}")), "no page tells how to run {name}");
+        let name = path.file_stem().expect("the path has a file name").to_string_lossy().into_owned();
+        assert!(pages.contains(&format!("highwater run {name}")), "no page shows how to run {name}");
     }
 }

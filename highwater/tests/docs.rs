@@ -10,7 +10,7 @@ use sim::runner::{self, RunOptions};
 use sim::scenario;
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace").to_owned()
 }
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -19,13 +19,14 @@ fn read(path: impl AsRef<Path>) -> String {
 }
 
 fn regex(text: &str) -> Regex {
-    Regex::new(text).expect("a valid expression")
+    Regex::new(text).expect("the regex is valid")
 }
 
 /// Returns all user documentation pages, README.md first.
 fn pages() -> Vec<String> {
-    let docs = std::fs::read_dir(root().join("docs")).expect("the pages");
-    let names = docs.map(|e| e.expect("an entry").file_name().to_string_lossy().into_owned());
+    let docs = std::fs::read_dir(root().join("docs")).expect("the docs directory is readable");
+    let names =
+        docs.map(|e| e.expect("the directory entry is readable").file_name().to_string_lossy().into_owned());
     let mut pages: Vec<String> =
         names.filter(|name| name.ends_with(".md")).map(|name| format!("docs/{name}")).collect();
     pages.push("docs/course/README.md".to_owned());
@@ -54,14 +55,16 @@ fn mentions(text: &str) -> Vec<Vec<String>> {
 /// Returns all Rust sources of the project, concatenated.
 fn sources() -> String {
     fn collect(dir: &Path, all: &mut String) {
-        let mut entries: Vec<PathBuf> =
-            std::fs::read_dir(dir).expect("a directory").map(|e| e.expect("an entry").path()).collect();
+        let mut entries: Vec<PathBuf> = std::fs::read_dir(dir)
+            .expect("the directory is readable")
+            .map(|e| e.expect("the directory entry is readable").path())
+            .collect();
         entries.sort();
         for path in entries {
             if path.is_dir() {
                 collect(&path, all);
             } else if path.extension().is_some_and(|e| e == "rs") {
-                all.push_str(&std::fs::read_to_string(&path).expect("a source"));
+                all.push_str(&std::fs::read_to_string(&path).expect("the source file is readable"));
             }
         }
     }
@@ -92,21 +95,24 @@ fn paths_that_the_documents_name_exist() {
             for mention in block.iter().filter(|m| path.is_match(m) && !not_ours.is_match(m)) {
                 // Links are relative to their page, and paths in backticks to the root.
                 let page = root().join(&document);
-                let linked = page.parent().expect("a folder").join(mention);
+                let linked = page.parent().expect("the path has a parent").join(mention);
                 let here = if linked.exists() { linked } else { root().join(mention) };
                 if !here.exists() && !base_dir.as_ref().is_some_and(|p: &PathBuf| p.join(mention).exists()) {
                     missing.push(format!("{document}: {mention}"));
                 }
                 if mention.contains('/') && here.exists() && base_dir.is_none() {
-                    let dir =
-                        if here.is_dir() { here } else { here.parent().expect("a directory").to_owned() };
+                    let dir = if here.is_dir() {
+                        here
+                    } else {
+                        here.parent().expect("the path has a parent").to_owned()
+                    };
                     base_dir = Some(dir);
                 }
                 checked += 1;
             }
         }
     }
-    assert!(missing.is_empty(), "named, but not there: {missing:#?}");
+    assert!(missing.is_empty(), "the docs mention paths that do not exist: {missing:#?}");
     assert!(checked > 100, "only {checked} paths were found in the documents");
 }
 
@@ -119,7 +125,10 @@ fn names_that_the_documents_use_exist() {
     for block in mentions(&read("ARCHITECTURE.md")) {
         for mention in block.iter().filter(|m| name.is_match(m)) {
             for word in mention.split("::") {
-                assert!(words.contains(word), "ARCHITECTURE.md speaks of {mention}; nothing is named {word}");
+                assert!(
+                    words.contains(word),
+                    "ARCHITECTURE.md mentions {mention}, but nothing is named {word}"
+                );
             }
             checked += 1;
         }
@@ -132,11 +141,12 @@ fn names_that_the_documents_use_exist() {
 fn the_code_map_is_complete() {
     let map = read("ARCHITECTURE.md");
     for part in ["crates/wire/src", "broker-core/src", "crates/client/src", "sim/src"] {
-        for entry in std::fs::read_dir(root().join(part)).expect("a directory") {
-            let path = entry.expect("an entry").path();
-            let name = format!("{part}/{}", path.file_name().expect("a name").to_string_lossy());
+        for entry in std::fs::read_dir(root().join(part)).expect("the directory is readable") {
+            let path = entry.expect("the directory entry is readable").path();
+            let name =
+                format!("{part}/{}", path.file_name().expect("the path has a file name").to_string_lossy());
             let known = map.contains(&format!("`{name}`")) || map.contains(&format!("`{name}/"));
-            assert!(known || !path.is_dir(), "the code map leaves out {name}");
+            assert!(known || !path.is_dir(), "the code map omits {name}");
         }
     }
 }
@@ -145,9 +155,9 @@ fn the_code_map_is_complete() {
 fn readme_is_short_and_leads_to_every_page() {
     let readme = read("README.md");
     let words = readme.split_whitespace().count();
-    assert!(words <= 700, "README.md has {words} words: what is looked up belongs to a page of docs/");
+    assert!(words <= 700, "README.md has {words} words: move reference material to docs/");
     for page in &pages()[1..] {
-        assert!(readme.contains(&format!("]({page})")), "README.md does not lead to {page}");
+        assert!(readme.contains(&format!("]({page})")), "README.md does not link to {page}");
     }
 }
 
@@ -166,8 +176,15 @@ fn the_table_of_labs_is_complete() {
     let rows: Vec<(String, String)> =
         row.captures_iter(&page).map(|c| (c[1].to_owned(), c[2].to_owned())).collect();
     let files: BTreeSet<String> = std::fs::read_dir(root().join("scenarios/labs"))
-        .expect("the labs")
-        .map(|e| e.expect("an entry").path().file_stem().expect("a name").to_string_lossy().into_owned())
+        .expect("the labs directory is readable")
+        .map(|e| {
+            e.expect("the directory entry is readable")
+                .path()
+                .file_stem()
+                .expect("the path has a file name")
+                .to_string_lossy()
+                .into_owned()
+        })
         .collect();
     assert_eq!(rows.iter().map(|(name, _)| name.clone()).collect::<BTreeSet<_>>(), files);
     let variant = regex(r"Variant `([\w-]+)`");
@@ -228,7 +245,7 @@ fn the_example_runs_and_its_mistake_is_diagnosed() {
     let example = block("docs/scenarios.md", "json", "A broker that freezes");
     assert_eq!(run("my-own.json", &example, 1).verdict, Verdict::Pass);
     let broken = example.replace("\"isr_size\": 2", "\"isr_sise\": 2");
-    let refused = scenario::parse(Path::new("my-own.json"), broken).expect_err("a key that is not there");
+    let refused = scenario::parse(Path::new("my-own.json"), broken).expect_err("an unknown key is rejected");
     let printed = block("docs/scenarios.md", "text", "isr_sise");
     assert_eq!(refused.to_string().trim_end(), printed.trim_end());
 }
@@ -245,8 +262,14 @@ fn the_excerpt_matches_the_output() {
     let page = anstream::adapter::strip_str(&page).to_string();
     let mut lines = page.lines().map(plain);
     let excerpt = block("README.md", "text", "what happened");
-    assert!(page.lines().chain(excerpt.lines()).all(|l| l.chars().count() <= 80), "80 columns");
+    assert!(
+        page.lines().chain(excerpt.lines()).all(|l| l.chars().count() <= 80),
+        "every line fits in 80 columns"
+    );
     for line in excerpt.lines().filter(|l| !l.trim().is_empty() && *l != "…") {
-        assert!(lines.any(|l| l == plain(line)), "README.md shows a line that is not printed there:\n{line}");
+        assert!(
+            lines.any(|l| l == plain(line)),
+            "README.md shows a line that the run does not print:\n{line}"
+        );
     }
 }

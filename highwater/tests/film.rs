@@ -72,7 +72,7 @@ fn a_capture_has_every_request_with_a_decoded_comment() {
     while let Some(block) = reader.next_block() {
         let Block::EnhancedPacket(packet) = block.unwrap() else { continue };
         let sliced = SlicedPacket::from_ethernet(&packet.data).unwrap();
-        let Some(TransportSlice::Tcp(tcp)) = sliced.transport else { panic!("no TCP") };
+        let Some(TransportSlice::Tcp(tcp)) = sliced.transport else { panic!("expected a TCP segment") };
         let stream = streams.entry((tcp.source_port(), tcp.destination_port())).or_default();
         assert_eq!(tcp.sequence_number() as usize, stream.len() + 1, "no byte is missing");
         stream.extend_from_slice(tcp.payload());
@@ -85,7 +85,9 @@ fn a_capture_has_every_request_with_a_decoded_comment() {
     }
     for (_, mut stream) in streams.iter().map(|(ports, stream)| (ports, &stream[..])) {
         while let Some((size, rest)) = stream.split_first_chunk::<4>() {
-            stream = rest.get(u32::from_be_bytes(*size) as usize..).expect("whole frames");
+            stream = rest
+                .get(u32::from_be_bytes(*size) as usize..)
+                .expect("the stream contains only complete frames");
         }
     }
     for messages in
@@ -165,7 +167,7 @@ fn a_page_has_the_films_of_all_its_runs() {
     for (name, films) in [("run.html", 1), ("class.html", 2)] {
         let page = std::fs::read_to_string(folder.join(name)).unwrap();
         assert_eq!(page.matches("<script type=\"application/x-highwater-film\">").count(), films, "{name}");
-        assert!(!page.contains("</script> & "), "what a scenario says is no markup");
+        assert!(!page.contains("</script> & "), "scenario text is escaped");
     }
     let refused = highwater(&folder, &["page", "lab.json", "--out", "lab.json"]);
     assert_eq!(refused.status.code(), Some(2));

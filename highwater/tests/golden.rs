@@ -48,7 +48,7 @@ fn node(name: &str, id: i32, role: &str) -> ProcSpec {
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .into();
-    let config = Arc::new(NodeConfig::parse(&given).expect("the configuration is right"));
+    let config = Arc::new(NodeConfig::parse(&given).expect("the configuration is valid"));
     ProcSpec::node(name, NodeSetup { config, cluster: NewCluster { id: CLUSTER.into(), voters: None } })
 }
 
@@ -70,7 +70,7 @@ fn kafkas_world(seed: u64) -> World {
                 put += 1;
             }
         }
-        assert!(put > 8, "{root} holds {put} files");
+        assert!(put > 8, "{root} has only {put} files");
     }
     world.add_host("lab");
     world
@@ -133,7 +133,7 @@ async fn tool(stage: &mut Simulation, line: &str, stdin: &str) -> String {
 /// Returns the expected console consumer output for a partition, taken from the segment that Kafka's leader
 /// wrote.
 fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
-    let (_, number) = partition.rsplit_once('-').expect("topic-partition");
+    let (_, number) = partition.rsplit_once('-').expect("the name has the form topic-partition");
     let options =
         DumpOptions::parse(["--files", SEGMENT, "--print-data-log"]).expect("the options are valid");
     let content = Bytes::from(test_data::file(&format!("failover/broker-{broker}/{partition}/{SEGMENT}")));
@@ -141,11 +141,12 @@ fn records(broker: i32, partition: &str, from: i64) -> Vec<String> {
     assert_eq!((dumped.exit, dumped.stderr.as_str()), (0, ""), "{partition}");
     let mut lines = Vec::new();
     for line in dumped.stdout.lines().filter_map(|line| line.strip_prefix("| offset: ")) {
-        let (offset, rest) = line.split_once(" CreateTime: ").expect("the tool's form");
-        let (time, rest) = rest.split_once(' ').expect("the tool's form");
-        let (_, value) = rest.split_once(" payload: ").expect("the tool's form");
-        assert!(rest.starts_with("keySize: -1 "), "the session's producers made no keys: {line}");
-        if offset.parse::<i64>().expect("a number") >= from {
+        let (offset, rest) =
+            line.split_once(" CreateTime: ").expect("the line has the format of kafka-dump-log");
+        let (time, rest) = rest.split_once(' ').expect("the line has the format of kafka-dump-log");
+        let (_, value) = rest.split_once(" payload: ").expect("the line has the format of kafka-dump-log");
+        assert!(rest.starts_with("keySize: -1 "), "the recorded producers sent no keys: {line}");
+        if offset.parse::<i64>().expect("the offset is a number") >= from {
             lines.push(format!("CreateTime:{time}\tPartition:{number}\tOffset:{offset}\tnull\t{value}"));
         }
     }
@@ -219,8 +220,11 @@ async fn assert_same_cluster(stage: &mut Simulation) {
         line.unwrap_or_else(|| panic!("{name} is not in\n{status}")).trim().to_owned()
     };
     assert_eq!(field("ClusterId:"), CLUSTER);
-    assert!(field("LeaderEpoch:").parse::<i32>().expect("a number") > 3, "Kafka ended in epoch 3:\n{status}");
-    assert!(field("HighWatermark:").parse::<i64>().expect("a number") > 1_134, "{status}");
+    assert!(
+        field("LeaderEpoch:").parse::<i32>().expect("LeaderEpoch is a number") > 3,
+        "Kafka ended in epoch 3:\n{status}"
+    );
+    assert!(field("HighWatermark:").parse::<i64>().expect("HighWatermark is a number") > 1_134, "{status}");
     for id in ["wsvgy2wu-yYpHLVo713HPQ", "Awdmg4wlbX7sYlnRHofmJw", "zXo8rMIjUl7YBHseBBg94g"] {
         assert!(status.contains(id), "the brokers keep their directory ids:\n{status}");
     }
@@ -280,10 +284,13 @@ async fn assert_appends_continue(stage: &mut Simulation) {
     for broker in BROKERS {
         let node = format!("broker-{broker}");
         let longer = (0..3).filter(|p| grown(&node, &format!("purchases-{p}/{SEGMENT}"))).count();
-        assert_eq!(longer, 1, "{node} has one record more");
+        assert_eq!(longer, 1, "{node} has one more record");
     }
     for (node, _, _) in nodes() {
-        assert!(grown(&node, &format!("__cluster_metadata-0/{SEGMENT}")), "{node}: the metadata log goes on");
+        assert!(
+            grown(&node, &format!("__cluster_metadata-0/{SEGMENT}")),
+            "{node}: the metadata log has grown"
+        );
     }
 }
 
@@ -330,8 +337,9 @@ fn dump_log_matches_kafkas_output() {
             .stdin(Stdio::null())
             .output()
             .expect("the binary starts");
-        let ours = String::from_utf8(output.stdout).expect("text");
-        let kafkas = String::from_utf8(test_data::file(&format!("dumps/{dump}.txt"))).expect("text");
+        let ours = String::from_utf8(output.stdout).expect("the output is UTF-8");
+        let kafkas =
+            String::from_utf8(test_data::file(&format!("dumps/{dump}.txt"))).expect("the output is UTF-8");
         assert_eq!((output.status.code(), &*output.stderr), (Some(0), &b""[..]), "{dump}");
         for (i, (our, kafka)) in ours.lines().zip(kafkas.lines()).enumerate() {
             assert_eq!(our, kafka, "{dump}, line {}", i + 1);

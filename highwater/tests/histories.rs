@@ -274,7 +274,7 @@ fn hostile_histories_are_checked_or_rejected_quickly() {
     }
     let (bad, allowed) = found(&many, &Options::default());
     assert_eq!(bad.into_iter().collect::<Vec<_>>(), ["unseen"]);
-    assert!(allowed.contains("G0-realtime"), "later sends lie before earlier ones: {allowed:?}");
+    assert!(allowed.contains("G0-realtime"), "later sends have lower offsets than earlier ones: {allowed:?}");
     for text in ["[".repeat(1_000_000), "{:a ".repeat(100_000), "#_".repeat(500_000), "\"".to_owned()] {
         assert!(History::parse(&text).is_err());
     }

@@ -10,7 +10,7 @@ fn highwater(args: &[&str]) -> Output {
 fn folder(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = std::fs::remove_dir_all(&folder);
-    std::fs::create_dir_all(&folder).expect("a new folder");
+    std::fs::create_dir_all(&folder).expect("the directory can be created");
     folder
 }
 
@@ -19,8 +19,8 @@ fn a_compose_file_becomes_a_scenario_that_runs() {
     let folder = folder("import");
     let compose = folder.join("docker-compose.yml");
     let text = "services:\n  kafka:\n    image: apache/kafka:${TAG}\n    environment:\n      KAFKA_NUM_PARTITIONS: ${PARTITIONS}\n";
-    std::fs::write(&compose, text).expect("written");
-    std::fs::write(folder.join(".env"), "TAG=4.1.0\nPARTITIONS=7\n").expect("written");
+    std::fs::write(&compose, text).expect("the file can be written");
+    std::fs::write(folder.join(".env"), "TAG=4.1.0\nPARTITIONS=7\n").expect("the file can be written");
     let (compose, out) = (compose.display().to_string(), folder.join("lab.json").display().to_string());
 
     let imported = highwater(&["import", &compose, "--out", &out]);

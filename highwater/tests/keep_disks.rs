@@ -23,7 +23,7 @@ fn files(below: &Path) -> Vec<PathBuf> {
 }
 
 fn dumped(file: &Path, more: &[&str]) -> DumpOutput {
-    let path = file.to_str().expect("a path of the test's own");
+    let path = file.to_str().expect("the path is UTF-8");
     let options =
         DumpOptions::parse(["--files", path].iter().chain(more).copied()).expect("the options are valid");
     let dumped = dump(&options, &StdCodecs, &mut |path| std::fs::read(path).ok().map(Bytes::from));

@@ -50,7 +50,7 @@ fn a_scenario_has_its_verdict_on_real_nodes() {
     assert_eq!(output.status.code(), Some(0), "{text}{}", String::from_utf8_lossy(&output.stderr));
     let report: serde_json::Value = serde_json::from_str(&text).unwrap();
     assert_eq!(report["verdict"], "pass");
-    assert!(report["digest"].is_null(), "no two such runs are the same");
+    assert!(report["digest"].is_null(), "a live run has no digest");
     assert_eq!(report["options"]["nodes"], "real nodes of Highwater");
     let shop = &report["clients"]["shop"];
     assert!(shop["acked"].as_u64() >= Some(20) && shop["lost"] == 0, "{shop}");

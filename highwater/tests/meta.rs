@@ -39,12 +39,12 @@ fn start(scenario: &str, seed: u64, tag: &str, env: &[(&str, &str)]) -> Run {
 /// Waits for a run and returns its digest and trace.
 fn end(run: Run) -> (String, String) {
     let output = run.child.wait_with_output().expect("the run exits");
-    let text = String::from_utf8(output.stdout).expect("JSON is text");
+    let text = String::from_utf8(output.stdout).expect("the output is UTF-8");
     let document: serde_json::Value = serde_json::from_str(&text)
         .unwrap_or_else(|e| panic!("{e}: {text}{}", String::from_utf8_lossy(&output.stderr)));
     let trace = std::fs::read_to_string(&run.trace).expect("the trace was written");
     let _ = std::fs::remove_file(&run.trace);
-    (document["digest"].as_str().expect("a digest").to_owned(), trace)
+    (document["digest"].as_str().expect("the report has a digest").to_owned(), trace)
 }
 
 /// Names the first event in which two runs differ.
@@ -81,7 +81,7 @@ fn one_seed_is_one_run() {
         }
         assert!(plain.1.lines().count() > 1_000, "{scenario}: the trace has every item");
         assert_eq!(plain.0, log.0, "{scenario}");
-        assert_ne!(plain.0, other.0, "{scenario}: another seed is another run");
+        assert_ne!(plain.0, other.0, "{scenario}: a different seed gives a different run");
     }
 }
 

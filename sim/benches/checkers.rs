@@ -22,8 +22,8 @@ const CHAOS_SEEDS: u64 = 8;
 fn cases() -> Vec<(&'static str, Scenario, Vec<u64>, usize)> {
     let scenario = |path: &str, variant| {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(path);
-        let file = load(&path).expect("a scenario of this repository");
-        file.variant(variant).expect("one of its variants")
+        let file = load(&path).expect("the scenario loads");
+        file.variant(variant).expect("the variant exists")
     };
     let failover = "bench/reference-failover.json";
     vec![
@@ -38,13 +38,13 @@ fn measure(scenario: &Scenario, seed: u64, repetitions: usize) -> (Duration, Dur
     let timed = |checked: bool| {
         let options = RunOptions { skip_checkers: !checked, ..RunOptions::of_seed(seed) };
         let start = cpu_time::ProcessTime::now();
-        let outcome = run(scenario, &options).expect("it runs");
+        let outcome = run(scenario, &options).expect("the scenario runs");
         (start.elapsed(), outcome.trail.end)
     };
     let (mut with, mut without) = (Duration::MAX, Duration::MAX);
     for _ in 0..repetitions {
         let ((a, first), (b, second)) = (timed(true), timed(false));
-        assert_eq!(first, second, "checkers change nothing");
+        assert_eq!(first, second, "checkers do not affect the run");
         (with, without) = (with.min(a), without.min(b));
     }
     (with, without)

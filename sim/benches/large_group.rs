@@ -45,20 +45,20 @@ fn longest(sim: &mut world::Simulation, span: Nanos) -> Result<(Duration, u64), 
 
 fn measure(variant: Option<&str>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/bench/large-group.json");
-    let file = load(&path).expect("a scenario of this repository");
-    let scenario = Arc::new(file.variant(variant).expect("one of its variants"));
+    let file = load(&path).expect("the scenario loads");
+    let scenario = Arc::new(file.variant(variant).expect("the variant exists"));
     let mut runner = ScenarioRunner::new(scenario.clone(), SEED);
-    let world = build::world(&scenario, SEED).expect("it can be built");
+    let world = build::world(&scenario, SEED).expect("the world can be built");
     let (_, measured) = world::run_in(world::Runtime::Plain, world, async move |sim| {
         runner.begin(sim).await?;
         let first = longest(sim, STEADY)?;
-        let member = sim.world().proc("billing.1").expect("it runs");
-        sim.kill(member).await.expect("it runs");
+        let member = sim.world().proc("billing.1").expect("the member has a process");
+        sim.kill(member).await.expect("the member is running");
         let second = longest(sim, REBALANCED)?;
         Ok::<_, RunFailure>((first, second))
     })
-    .expect("the world runs");
-    let (first, second) = measured.expect("nothing stops it");
+    .expect("the simulator does not fail");
+    let (first, second) = measured.expect("the run does not fail");
     for (label, (longest, steps)) in [("joining", first), ("after a death", second)] {
         let ms = longest.as_secs_f64() * 1e3;
         let name = format!("{} {label}, longest of {steps} steps", variant.unwrap_or("range"));

@@ -63,7 +63,7 @@ fn read(name: &str) -> Value {
 fn every_row_has_a_scenario_and_twin_or_a_reason() {
     let (files, catalogue) = (files(), catalogue());
     for id in ids() {
-        let row = catalogue.get(&id).unwrap_or_else(|| panic!("README.md does not tell of {id}"));
+        let row = catalogue.get(&id).unwrap_or_else(|| panic!("README.md does not list {id}"));
         let shown = files.contains(&id);
         assert_eq!(shown, files.contains(&format!("{id}-repaired")), "{id}: one of two files is missing");
         // A row with a scenario has six cells; any other row has only a reason.
@@ -80,8 +80,9 @@ fn every_row_has_a_scenario_and_twin_or_a_reason() {
 
 /// Returns the violations that a scenario's `finally` expects.
 fn expected_violations(document: &Value) -> Vec<String> {
-    let names = document["finally"]["violations"].as_array().expect("exactly these: a list of names");
-    names.iter().map(|name| name.as_str().expect("a name").to_owned()).collect()
+    let names =
+        document["finally"]["violations"].as_array().expect("`finally.violations` is a list of names");
+    names.iter().map(|name| name.as_str().expect("a violation name is a string").to_owned()).collect()
 }
 
 /// Strips the parts in which twins naturally differ: texts, expectations, expected command output, and
@@ -151,7 +152,7 @@ fn twins_differ_only_in_what_prevents_the_anomaly() {
             let version = at.starts_with("/cluster/mutants") || at == "/cluster/controllers";
             !(setting || version || allowed.iter().any(|pointer| at.starts_with(pointer)))
         });
-        assert_eq!(found, Vec::<String>::new(), "{id} and its twin differ in more than what prevents it");
+        assert_eq!(found, Vec::<String>::new(), "{id} and its twin differ in more than the fix");
     }
 }
 
@@ -170,7 +171,7 @@ fn twin_expects_no_violation_except_the_underlying_loss() {
         assert_eq!(
             expected_violations(&read(&format!("{id}-repaired"))),
             lost,
-            "{id}-repaired: exactly this"
+            "{id}-repaired expects the wrong violations"
         );
     }
 }
@@ -231,7 +232,7 @@ fn every_file_loads() {
     for name in files() {
         let document =
             scenario::load(&folder().join(format!("{name}.json"))).unwrap_or_else(|e| panic!("{e}"));
-        assert!(document.variants.is_empty(), "{name}: a twin is a file of its own");
+        assert!(document.variants.is_empty(), "{name}: a twin must be a separate file, not a variant");
         document.variant(None).unwrap_or_else(|e| panic!("{e}"));
     }
 }

@@ -34,7 +34,7 @@ fn findings_of(report: &RunReport) -> Vec<(String, bool, Option<String>)> {
 /// findings, with the same exemptions.
 fn assert_fixed_steps_give_same_run(chaotic: &Value, seed: u64) -> RunReport {
     let drawn = run(chaotic, seed);
-    assert!(!drawn.schedule.is_empty(), "seed {seed}: something happens");
+    assert!(!drawn.schedule.is_empty(), "seed {seed}: the fault schedule is empty");
     let fixed = chaos::fixed(&chaos::with_drawn_options(chaotic, &drawn), &drawn.schedule).unwrap();
     let again = run(&fixed, seed);
     assert_eq!(

@@ -30,9 +30,9 @@ const RETURNED: &str = "\
 /// Masks the topic id if it is valid: 22 characters of Kafka's base64 alphabet.
 fn masked(text: &str) -> (String, String) {
     let (before, rest) = text.split_once("TopicId: ").unwrap_or_else(|| panic!("no topic id in\n{text}"));
-    let (id, after) = rest.split_once('\t').unwrap_or_else(|| panic!("no tab behind the id in\n{text}"));
+    let (id, after) = rest.split_once('\t').unwrap_or_else(|| panic!("no tab after the id in\n{text}"));
     let is_id = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-    assert!(id.len() == 22 && id.chars().all(is_id), "{id:?} is no topic id");
+    assert!(id.len() == 22 && id.chars().all(is_id), "{id:?} is not a topic id");
     (id.to_owned(), format!("{before}TopicId: ID\t{after}"))
 }
 

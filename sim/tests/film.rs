@@ -24,12 +24,12 @@ fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, Value) {
     let scenario = file.with_overrides(None, set).unwrap();
     let run = |film| runner::run(&scenario, &RunOptions { film, ..RunOptions::of_seed(seed) }).unwrap();
     let (outcome, plain) = (run(true), run(false));
-    assert_eq!(outcome.trail, plain.trail, "a film changes nothing");
+    assert_eq!(outcome.trail, plain.trail, "recording a film does not affect the run");
     assert!(plain.film.is_none());
     let text = |outcome: &runner::Outcome| {
         let report = &outcome.report;
         let about = FilmMetadata { program: "test", scenario: &scenario, text: &file.text, set: &[], report };
-        outcome.film.as_ref().expect("a film").to_json(&about)
+        outcome.film.as_ref().expect("a film was requested").to_json(&about)
     };
     let told = text(&outcome);
     assert!(told == text(&run(true)), "the same run has the same film");
@@ -42,7 +42,7 @@ fn filmed_with(lab: &str, seed: u64, set: &[String]) -> (RunReport, Value) {
         };
         for column in columns.values_mut().flat_map(|column| column.as_array_mut()) {
             column.iter_mut().fold(0, |sum, value| {
-                let sum = sum + value.as_i64().expect("a number");
+                let sum = sum + value.as_i64().expect("the value is a number");
                 *value = sum.into();
                 sum
             });
@@ -94,7 +94,7 @@ fn final_state_of_a_film_matches_the_report() {
 #[test]
 fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
     let (_, film) = filmed("kill-broker-1", 7);
-    let mut fact = facts(&film, "acknowledged").next().expect("the producer waited");
+    let mut fact = facts(&film, "acknowledged").next().expect("the film has an acknowledgement");
     assert!(fact["count"].as_u64() > Some(800), "{fact}");
     let mut chain = vec![fact["kind"].as_str().unwrap()];
     while let Some(cause) = fact["cause"].as_u64() {
@@ -102,7 +102,7 @@ fn causes_lead_from_the_acknowledgement_back_to_the_kill() {
         assert!(next["at"].as_i64() <= fact["at"].as_i64(), "{next} is later than {fact}");
         fact = next;
         chain.push(fact["kind"].as_str().unwrap());
-        assert!(chain.len() < 20, "a circle: {chain:?}");
+        assert!(chain.len() < 20, "the causes form a cycle: {chain:?}");
     }
     assert_eq!(chain, ["acknowledged", "partition", "fenced", "process", "step"]);
     assert_eq!(fact["verb"], "kill");

@@ -138,7 +138,7 @@ fn every_step_of_a_lab_matters() {
                 if demonstration {
                     assert!(
                         step.note.is_some(),
-                        "{}: the note of \"{effect}\" says what it is for",
+                        "{}: \"{effect}\" needs a note that explains its purpose",
                         scenario.name
                     );
                     known.retain(|known| *known != (scenario.name.as_str(), effect.as_str()));
@@ -149,6 +149,6 @@ fn every_step_of_a_lab_matters() {
             }
         }
     }
-    assert!(redundant.is_empty(), "these labs say the same without a step:\n{}", redundant.join("\n"));
+    assert!(redundant.is_empty(), "these labs still pass without the listed step:\n{}", redundant.join("\n"));
     assert!(known.is_empty(), "no lab has these steps any more: {known:?}");
 }

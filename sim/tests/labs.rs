@@ -103,7 +103,12 @@ fn kill_scenarios_pass_over_several_seeds() {
 /// Returns the virtual seconds from a step to the first timeline entry that contains `text`.
 fn seconds_from(report: &reports::RunReport, step: &str, text: &str) -> f64 {
     let at = |t: &str| {
-        report.timeline.iter().find(|e| e.text.contains(t)).unwrap_or_else(|| panic!("no {t}")).at_seconds
+        report
+            .timeline
+            .iter()
+            .find(|e| e.text.contains(t))
+            .unwrap_or_else(|| panic!("no timeline entry contains {t}"))
+            .at_seconds
     };
     at(text) - at(step)
 }
@@ -159,6 +164,6 @@ fn a_world_that_was_cloned_at_any_step_ends_with_the_same_digest() {
     for at in 0..10 {
         let (clone, original) = digests_of_a_clone(&scenario, 7, at);
         assert_eq!(clone, never_cloned, "cloned before step {at}");
-        assert_eq!(original, never_cloned, "run on after being cloned before step {at}");
+        assert_eq!(original, never_cloned, "original continued after being cloned before step {at}");
     }
 }

@@ -15,7 +15,7 @@ fn play(cluster: &Value, topics: &Value, clients: &Value, steps: &Value) {
     let file = scenario::parse(Path::new("nodes.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
     let report = runner::run(&file.variant(None).expect("the base scenario is valid"), &options)
-        .expect("it runs")
+        .expect("the scenario runs")
         .report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
 }

@@ -11,16 +11,16 @@ const PINNED: &str = "b3e39cb631eb53d3e68e5ee299e00fb4b2";
 
 #[test]
 fn pinned_digest_is_unchanged() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
-    let file = scenario::load(&root.join("scenarios/labs/stop-broker-1.json")).expect("it loads");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace");
+    let file = scenario::load(&root.join("scenarios/labs/stop-broker-1.json")).expect("the scenario loads");
     let scenario = file.variant(None).expect("the base scenario is valid");
     let options = RunOptions::of_seed(7);
-    let digest = runner::run(&scenario, &options).expect("it runs").report.digest;
+    let digest = runner::run(&scenario, &options).expect("the scenario runs").report.digest;
     assert_eq!(
         digest, PINNED,
-        "stop-broker-1 with seed 7 runs otherwise than before. If that is meant: pin the new digest here, and say in \
-         CHANGELOG.md under \"Determinism\" what moved it"
+        "stop-broker-1 with seed 7 has a different digest. If that is intended, pin the new digest here and \
+         explain the change in CHANGELOG.md under \"Determinism\""
     );
     let changelog = std::fs::read_to_string(root.join("CHANGELOG.md")).expect("CHANGELOG.md exists");
-    assert!(changelog.contains(PINNED), "CHANGELOG.md names another digest");
+    assert!(changelog.contains(PINNED), "CHANGELOG.md does not mention the pinned digest");
 }

@@ -26,11 +26,11 @@ fn run(clients: &Value, steps: &Value) -> RunReport {
     let file = scenario::parse(Path::new("quota.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let options = RunOptions::of_seed(1);
     let report = runner::run(&file.variant(None).expect("the base scenario is valid"), &options)
-        .expect("it runs")
+        .expect("the scenario runs")
         .report;
     assert_eq!(report.verdict, Verdict::Pass, "{}", reports::terminal::render(&report));
     let entries = report.timeline.iter().filter(|entry| entry.text.contains("_byte_rate, throttled for "));
-    assert_eq!(entries.count(), 1, "the timeline tells of it once");
+    assert_eq!(entries.count(), 1, "the timeline has exactly one entry for the throttling");
     report
 }
 
@@ -91,7 +91,7 @@ fn producer_is_throttled_to_its_quota() {
         { "expect": { "node": "broker-1", "event": "ClientThrottled" } },
     ]);
     let report = run(&clients, &steps);
-    assert!(between(&report, 2, 3) < 7.0, "who has no quota is as fast as it wants");
+    assert!(between(&report, 2, 3) < 7.0, "a client without a quota is not throttled");
     assert_matches_quota(between(&report, 4, 5));
 }
 

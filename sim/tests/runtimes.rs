@@ -9,15 +9,21 @@ use sim::world::Runtime;
 
 #[test]
 fn every_lab_has_one_digest_in_both_runtimes() {
-    let labs = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").join("scenarios/labs");
+    let labs = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the crate is inside the workspace")
+        .join("scenarios/labs");
     let mut compared = 0;
-    for entry in std::fs::read_dir(labs).expect("the labs") {
-        let path = entry.expect("an entry").path();
+    for entry in std::fs::read_dir(labs).expect("the labs directory is readable") {
+        let path = entry.expect("the directory entry is readable").path();
         let file = scenario::load(&path).unwrap_or_else(|e| panic!("{e}"));
         let scenario = file.variant(None).expect("the base scenario is valid");
         let options = RunOptions::of_seed(3);
         let digest = |runtime| {
-            runner::run(&scenario, &RunOptions { runtime, ..options.clone() }).expect("it runs").report.digest
+            runner::run(&scenario, &RunOptions { runtime, ..options.clone() })
+                .expect("the scenario runs")
+                .report
+                .digest
         };
         assert_eq!(digest(Runtime::Plain), digest(Runtime::Madsim), "{}", path.display());
         compared += 1;

@@ -33,7 +33,7 @@ fn every_scenario_in_the_folder_has_a_test() {
     for file in std::fs::read_dir(folder).unwrap() {
         let path = file.unwrap().path();
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();
-        assert!(here.contains(&format!("(\"{name}\")")), "{name} is played by no test");
+        assert!(here.contains(&format!("(\"{name}\")")), "no test runs {name}");
     }
 }
 
@@ -106,8 +106,8 @@ fn hostile_client_uses_every_attack() {
     let (_, counts) = world::run(world, async move |sim| {
         runner.begin(sim).await?;
         while runner.steps_executed() < 3 && runner.step(sim).await? {}
-        let mallory = sim.world().proc("mallory").expect("it was started");
-        let machine = sim.world().machine::<Hostile>(mallory).expect("it runs");
+        let mallory = sim.world().proc("mallory").expect("the client has a process");
+        let machine = sim.world().machine::<Hostile>(mallory).expect("the client is running");
         Ok::<Counts, RunFailure>(machine.counts.clone())
     })
     .unwrap();

@@ -63,7 +63,7 @@ fn replicas_that_agree_have_no_lag() {
     let reports = reports_of(&output);
     assert!(reports.len() >= 5, "{}", output.stdout);
     assert!(reports.iter().all(|(lag, _)| *lag == 0), "{}", output.stdout);
-    assert_eq!(output.exit, Some(143), "it goes on until it is stopped");
+    assert_eq!(output.exit, Some(143), "the tool runs until it is stopped");
 }
 
 /// Connections to the dead broker are refused immediately, and it disappears from the metadata once its
@@ -208,5 +208,5 @@ fn a_console_consumer_is_in_a_group_of_its_own_while_it_reads() {
     let number = |line: &str| line.strip_prefix("console-consumer-").and_then(|n| n.parse::<u32>().ok());
     let numbers: Vec<Option<u32>> = output.stdout.lines().map(number).collect();
     assert!(numbers.iter().all(|number| number.is_some_and(|n| n < 100_000)), "{}", output.stdout);
-    assert_eq!(numbers.len(), 2, "who reads one partition has no group");
+    assert_eq!(numbers.len(), 2, "a consumer with --partition joins no group");
 }

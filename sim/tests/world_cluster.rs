@@ -41,7 +41,7 @@ fn node(id: i32, role: &str) -> ProcSpec {
     ]
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .into();
-    let config = Arc::new(NodeConfig::parse(&given).expect("the configuration is right"));
+    let config = Arc::new(NodeConfig::parse(&given).expect("the configuration is valid"));
     let cluster = NewCluster { id: "4L6g3nShT-eMCtK--X86sw".into(), voters: None };
     ProcSpec::node(&name, NodeSetup { config, cluster })
 }
@@ -70,11 +70,12 @@ impl Machine for TopicCreator {
                 };
                 let request =
                     CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, ..Default::default() };
-                let frame = encode_request(7, 1, Some("maker"), &request).expect("it can be encoded");
+                let frame =
+                    encode_request(7, 1, Some("maker"), &request).expect("the request can be encoded");
                 out.items.push(Output::Send { conn, frame });
             }
             Input::Frame { .. } => self.responded = true,
-            Input::Closed { .. } => assert!(self.responded, "closed before the answer"),
+            Input::Closed { .. } => assert!(self.responded, "the connection closed before the response"),
             other => panic!("{other:?}"),
         }
     }
@@ -160,8 +161,8 @@ fn collect_events(sim: &mut Simulation, observed: &mut Observed) {
 
 async fn up(sim: &mut Simulation) {
     for name in ["controller-101", "broker-1", "broker-2", "broker-3"] {
-        let proc = sim.world().proc(name).expect("it was added");
-        sim.start(proc).await.expect("it is down");
+        let proc = sim.world().proc(name).expect("the process was added");
+        sim.start(proc).await.expect("the process is not running yet");
     }
     sim.run_until(at(8)).expect("the cluster comes up");
     for id in BROKERS {
@@ -169,18 +170,18 @@ async fn up(sim: &mut Simulation) {
         assert_eq!(node.state(), NodeState::Running, "broker-{id}");
     }
     for name in ["maker", "shop"] {
-        let proc = sim.world().proc(name).expect("it was added");
-        sim.start(proc).await.expect("it is down");
+        let proc = sim.world().proc(name).expect("the process was added");
+        sim.start(proc).await.expect("the process is not running yet");
     }
-    sim.run_until(at(15)).expect("the topic is made");
+    sim.run_until(at(15)).expect("the topic is created");
 }
 
 async fn failover(sim: &mut Simulation, observed: &mut Observed) {
     let victim = sim.world().proc("broker-1").unwrap();
-    sim.kill(victim).await.expect("it runs");
-    sim.run_until(at(35)).expect("leaders move");
-    sim.start(victim).await.expect("it is down");
-    sim.run_until(at(50)).expect("it returns");
+    sim.kill(victim).await.expect("the broker is running");
+    sim.run_until(at(35)).expect("the leaders fail over");
+    sim.start(victim).await.expect("the broker is down");
+    sim.run_until(at(50)).expect("the broker rejoins");
     collect_events(sim, observed);
 }
 
@@ -196,15 +197,16 @@ fn cluster_fails_over_and_its_clone_has_the_same_digest() {
             failover(sim, &mut observed).await;
             (clone, observed)
         })
-        .expect("the simulator holds")
+        .expect("the simulator does not fail")
     };
     let (world, (clone, observed)) = driver(7);
     assert!(observed.acked > 4_000 && observed.failed == 0, "{observed:?}");
     let (fenced, broker) = observed.fenced[observed.fenced.len() - 1];
     assert!(broker == 1 && (23_000..26_000).contains(&fenced), "nine seconds after the kill: {observed:?}");
     assert!(observed.led.iter().any(|ms| (fenced..fenced + 500).contains(ms)), "{observed:?}");
-    let image = |name: &str| world.node(world.proc(name).unwrap()).expect("it runs").image().clone();
-    let topic = image("broker-2").topics.topic_named("purchases").expect("it is there").clone();
+    let image =
+        |name: &str| world.node(world.proc(name).unwrap()).expect("the broker is running").image().clone();
+    let topic = image("broker-2").topics.topic_named("purchases").expect("the topic exists").clone();
     for partition in topic.partitions.values() {
         assert_eq!(partition.isr.len(), 3, "{partition:?}");
     }
@@ -223,7 +225,7 @@ fn cluster_fails_over_and_its_clone_has_the_same_digest() {
         failover(sim, &mut observed).await;
         observed
     })
-    .expect("the simulator holds");
+    .expect("the simulator does not fail");
     assert_eq!(cloned.digest(), world.digest());
     assert_eq!(observed_clone, observed);
 }
@@ -235,20 +237,21 @@ fn broker_recovers_from_its_disk_after_a_power_loss() {
         let victim = sim.world().proc("broker-2").unwrap();
         let host = sim.world().host("broker-2").unwrap();
         for second in [15, 35, 55] {
-            sim.run_until(at(second)).expect("it runs");
-            sim.power_off(host, Unsynced::ByChance).await.expect("it is on");
-            sim.run_until(at(second + 2)).expect("the others run");
-            sim.start(victim).await.expect("it is down");
+            sim.run_until(at(second)).expect("the cluster runs");
+            sim.power_off(host, Unsynced::ByChance).await.expect("the host is powered on");
+            sim.run_until(at(second + 2)).expect("the other nodes keep running");
+            sim.start(victim).await.expect("the broker is down");
         }
-        sim.run_until(at(90)).expect("it returns");
+        sim.run_until(at(90)).expect("the broker rejoins");
         let mut observed = Observed::default();
         collect_events(sim, &mut observed);
         observed
     })
-    .expect("the simulator holds");
+    .expect("the simulator does not fail");
     assert!(observed.acked > 7_000, "{observed:?}");
     let log = |host: &str| world.file(world.host(host).unwrap(), "data/purchases-0/00000000000000000000.log");
-    let (one, two) = (log("broker-1").expect("it has a replica"), log("broker-2").expect("it has a replica"));
+    let (one, two) =
+        (log("broker-1").expect("broker-1 has a replica"), log("broker-2").expect("broker-2 has a replica"));
     let both = one.len().min(two.len());
     assert!(both > 10_000 && one[..both] == two[..both], "{} and {}", one.len(), two.len());
 }

@@ -15,9 +15,9 @@ pub fn files() -> Vec<(String, Vec<u8>)> {
         let field = |from: usize, len: usize| {
             let bytes = &tar[at + from..at + from + len];
             let end = bytes.iter().position(|&b| b == 0).unwrap_or(len);
-            core::str::from_utf8(&bytes[..end]).expect("ASCII").trim()
+            core::str::from_utf8(&bytes[..end]).expect("tar header fields are ASCII").trim()
         };
-        let size = usize::from_str_radix(field(124, 12), 8).expect("octal");
+        let size = usize::from_str_radix(field(124, 12), 8).expect("the size field is octal");
         if tar[at + 156] == b'0' {
             files.push((String::from(field(0, 100)), tar[at + 512..at + 512 + size].to_vec()));
         }

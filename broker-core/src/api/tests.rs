@@ -98,7 +98,7 @@ fn metadata_reports_leaders_and_offline_replicas() {
     let response = metadata::handle(view, 13, &all, 1).response;
     let brokers: Vec<_> = response.brokers.iter().map(|b| (b.node_id, &*b.host, b.port)).collect();
     assert_eq!(brokers, [(1, "broker-1", 9092), (3, "broker-3", 9092)]);
-    assert_eq!(response.controller_id, 3, "the second of two living brokers");
+    assert_eq!(response.controller_id, 3, "the second of two unfenced brokers");
     let names: Vec<_> = response.topics.iter().map(|t| t.name.as_deref().unwrap()).collect();
     assert_eq!(names, ["a", "b", "c"]);
     let a = &response.topics[0].partitions;
@@ -121,7 +121,7 @@ fn metadata_v0_omits_unavailable_replicas() {
     };
     let all = metadata_request(&[]);
     let response = metadata::handle(view, 0, &all, 0).response;
-    assert_eq!(response.topics.len(), 3, "an empty list asks for all");
+    assert_eq!(response.topics.len(), 3, "an empty list requests all topics");
     let c = &response.topics[2].partitions[0];
     assert_eq!((c.error_code, &c.replica_nodes[..]), (ErrorCode::REPLICA_NOT_AVAILABLE.0, &[1, 3][..]));
     assert_eq!(metadata::handle(view, 1, &all, 0).response.topics.len(), 0);
@@ -144,7 +144,7 @@ fn metadata_reports_errors_for_unknown_topics() {
     let request = metadata_request(&["zebra", "b", "no good"]);
     assert_eq!(errors(13, &request), [0, ErrorCode::INVALID_TOPIC_EXCEPTION.0, unknown]);
     let missing = metadata::handle(view, 13, &request, 0).missing;
-    assert_eq!(missing, ["zebra"], "a name that no topic may have is not made");
+    assert_eq!(missing, ["zebra"], "an invalid name is not auto-created");
     let mut by_id = metadata_request(&["x"]);
     by_id.topics.as_mut().unwrap()[0] = MetadataRequestTopic { topic_id: id(9), name: None };
     assert_eq!(errors(13, &by_id), [ErrorCode::UNKNOWN_TOPIC_ID.0]);
@@ -236,7 +236,7 @@ fn api_versions_lists_the_enabled_apis() {
     let range = |key: ApiKey| {
         response.api_keys.iter().find(|a| a.api_key == key as i16).map(|a| (a.min_version, a.max_version))
     };
-    assert_eq!(range(ApiKey::Produce), Some((0, 13)), "from 0, for librdkafka's sake");
+    assert_eq!(range(ApiKey::Produce), Some((0, 13)), "version 0 is advertised for librdkafka");
     assert_eq!(range(ApiKey::Fetch), Some((4, 18)));
     assert_eq!(range(ApiKey::Vote), None);
     assert_eq!(range(ApiKey::GetTelemetrySubscriptions), None);

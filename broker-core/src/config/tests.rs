@@ -285,7 +285,10 @@ fn settings_are_described_as_apache_kafka_describes_them() {
     assert_eq!(topics.len(), 33);
     assert!(topics.is_sorted_by(|a, b| a.name < b.name));
     assert!(nodes.is_sorted_by(|a, b| a.name < b.name));
-    assert!(nodes.iter().all(|d| d.name != "follower.replication.throttled.rate"), "it is not set");
+    assert!(
+        nodes.iter().all(|d| d.name != "follower.replication.throttled.rate"),
+        "an unset throttle rate is not described"
+    );
     let shared = config.describe_cluster_default(&cluster);
     assert_eq!(
         line(&shared, "min.insync.replicas"),

@@ -215,12 +215,12 @@ mod tests {
         m.touch_session(1, 10, at(0));
         m.touch_session(2, 11, at(100));
         m.touch_session(3, 12, at(5000));
-        assert_eq!(m.remove_one_expired(at(9000)), None, "the last instant still counts");
+        assert_eq!(m.remove_one_expired(at(9000)), None, "a session is still valid at its deadline");
         assert_eq!(m.remove_one_expired(at(9200)), Some((1, 10)));
         assert_eq!(m.remove_one_expired(at(9200)), Some((2, 11)));
         assert_eq!(m.remove_one_expired(at(9200)), None);
         assert!(m.has_valid_session(3, 12, at(9200)));
-        assert!(!m.has_valid_session(3, 13, at(9200)), "another incarnation has a session of its own");
+        assert!(!m.has_valid_session(3, 13, at(9200)), "the session belongs to another incarnation");
     }
 
     #[test]
@@ -255,16 +255,24 @@ mod tests {
         }
         m.enter_controlled_shutdown(1, 60);
         let next_state = heartbeat_at(61, false, true);
-        assert_eq!(m.next_state(1, next_state, 5, true).1, ControlledShutdown, "it still leads");
+        assert_eq!(
+            m.next_state(1, next_state, 5, true).1,
+            ControlledShutdown,
+            "the broker still leads partitions"
+        );
         assert_eq!(
             m.next_state(1, next_state, 5, false).1,
             ControlledShutdown,
-            "2 and 3 have not heard of it"
+            "brokers 2 and 3 have not reached the shutdown offset"
         );
         m.touch(2, false, 61);
         m.touch(3, false, 59);
         m.enter_controlled_shutdown(1, 70);
-        assert_eq!(m.next_state(1, next_state, 5, false).1, ControlledShutdown, "3 has not");
+        assert_eq!(
+            m.next_state(1, next_state, 5, false).1,
+            ControlledShutdown,
+            "broker 3 has not reached the shutdown offset"
+        );
         m.touch(3, false, 60);
         assert_eq!(m.next_state(1, next_state, 5, false).1, ShutdownNow, "the offset is set once");
 

@@ -391,7 +391,10 @@ impl Controller {
                 Ok(at) => at,
                 Err(error) => return self.append_failed(ctx, pending, error),
             };
-            assert_eq!(base_offset, expected, "records are appended where the log said they would be");
+            assert_eq!(
+                base_offset, expected,
+                "records must be appended at the offset that the log predicted"
+            );
             assert_eq!(last_offset, base_offset + batch.len() as i64 - 1, "each record has an offset");
             active.apply(batch, base_offset, &outcome, ctx.out.events_wanted);
             active.last_appended = last_offset;

@@ -381,6 +381,6 @@ mod tests {
         let found = dir.partitions(&names, &mut disk).unwrap();
         assert_eq!(found.len(), 1);
         assert_eq!((found[0].path.as_str(), found[0].topic_id), ("data/t-1", Some(Uuid([9; 16]))));
-        assert!(!LogDir::open("data", &mut disk).unwrap().clean, "the mark holds for one start");
+        assert!(!LogDir::open("data", &mut disk).unwrap().clean, "opening removes the clean shutdown marker");
     }
 }

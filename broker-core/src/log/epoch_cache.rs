@@ -222,7 +222,10 @@ mod tests {
             assert_eq!(cache.truncate_from_start(start), start != 0);
             assert_eq!(list(&cache), after, "start {start}");
         }
-        assert!(!cache(&[(1, 10)]).truncate_from_start(5), "the first epoch begins later: nothing to move");
+        assert!(
+            !cache(&[(1, 10)]).truncate_from_start(5),
+            "the first epoch starts after the new log start, so nothing changes"
+        );
     }
 
     #[test]

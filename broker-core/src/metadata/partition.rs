@@ -341,7 +341,7 @@ mod tests {
         assert!(directory::is_online(a, &[a]) && !directory::is_online(b, &[a]));
         assert!(directory::is_online(directory::UNASSIGNED, &[a]));
         assert!(!directory::is_online(directory::LOST, &[a]));
-        assert!(directory::is_online(b, &[]), "a broker that never said its directories");
+        assert!(directory::is_online(b, &[]), "the broker registered no directories");
         assert!(directory::is_reserved(directory::MIGRATING) && !directory::is_reserved(a));
     }
 }

@@ -61,7 +61,7 @@ fn frame(text: &'static str) -> Rope {
 fn receive(net: &mut Net, out: &mut Outputs, text: &'static str) -> Option<String> {
     match net.frame(at(0), out, ConnId(1), &mut frame(text)) {
         Received::Request { .. } => Some(text.into()),
-        Received::Response { .. } => panic!("an inbound connection brings no answers"),
+        Received::Response { .. } => panic!("an inbound connection yields no responses"),
         Received::Nothing => None,
     }
 }
@@ -77,11 +77,11 @@ fn one_request_of_a_connection_is_handled_at_a_time_in_order() {
     assert_eq!(receive(&mut net, &mut out, "a").as_deref(), Some("a"));
     assert_eq!(receive(&mut net, &mut out, "b"), None);
     assert_eq!(receive(&mut net, &mut out, "c"), None);
-    assert_eq!(next(&mut net, &mut out), None, "the first is not answered yet");
+    assert_eq!(next(&mut net, &mut out), None, "the first request has no response yet");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(take_outputs(&mut out), ["send 1"]);
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
-    assert_eq!(receive(&mut net, &mut out, "d"), None, "it must not overtake c");
+    assert_eq!(receive(&mut net, &mut out, "d"), None, "request d must not overtake c");
     net.complete_without_response(&mut out, token(1));
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("c"));
     net.complete_without_response(&mut out, token(1));
@@ -139,7 +139,11 @@ fn throttled_connection_gets_its_response_and_stays_muted() {
     assert_eq!(net.throttle_produce(at(0).mono, &mut out, token(1)), 0);
     set_quota(&mut net, "producer_byte_rate");
     assert!(net.quotas_enabled());
-    assert_eq!(net.throttle_produce(at(0).mono, &mut out, token(1)), 0, "nobody noted whose request it is");
+    assert_eq!(
+        net.throttle_produce(at(0).mono, &mut out, token(1)),
+        0,
+        "no client id was recorded for this request"
+    );
     net.set_client(ConnId(1), "c", 12_000);
     assert_eq!(net.throttle_produce(at(0).mono, &mut out, token(1)), 2_000);
     let reported_ms = out.items.pop();
@@ -147,7 +151,7 @@ fn throttled_connection_gets_its_response_and_stays_muted() {
         Event::ClientThrottled { client_id: "c".into(), quota: "producer_byte_rate", throttle_ms: 2_000 };
     assert!(matches!(reported_ms, Some(Output::Event(event)) if event == first));
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
-    assert_eq!(take_outputs(&mut out), ["send 1"], "the answer does not wait");
+    assert_eq!(take_outputs(&mut out), ["send 1"], "the response is not delayed");
     assert_eq!(receive(&mut net, &mut out, "b"), None);
     assert_eq!(net.deadline(), Some(at(2_000).mono));
     net.on_timer(at(1_999), &mut out);
@@ -158,7 +162,7 @@ fn throttled_connection_gets_its_response_and_stays_muted() {
     assert_eq!(
         receive(&mut net, &mut out, "c").as_deref(),
         Some("c"),
-        "it is a connection like any other again"
+        "the connection is no longer throttled"
     );
 }
 
@@ -186,14 +190,14 @@ fn requests_sent_before_disconnect_are_handled_without_responses() {
         net.frame(at(0), &mut out, ConnId(1), &mut frame(text));
     }
     net.on_closed(at(1), ConnId(1), ConnError::Closed);
-    assert_eq!(next(&mut net, &mut out), None, "the first one is still being handled");
+    assert_eq!(next(&mut net, &mut out), None, "the first request is still being handled");
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("b"));
     net.complete_without_response(&mut out, token(1));
     assert_eq!(next(&mut net, &mut out).as_deref(), Some("c"));
     assert!(net.is_open(&token(1)));
     net.respond(&mut out, token(1), &ApiVersionsResponse::default());
-    assert!(!net.is_open(&token(1)), "the second answer that gets lost is noticed");
+    assert!(!net.is_open(&token(1)), "the second lost response reveals that the connection is closed");
     assert_eq!(next(&mut net, &mut out), None);
     assert_eq!(take_outputs(&mut out), [""; 0]);
 }
@@ -306,7 +310,7 @@ fn refused_connection_fails_queued_requests_and_backs_off() {
     net.on_closed(at(1), ConnId(101), ConnError::Refused);
     assert_eq!(outcomes(&mut net), ["connection refused"]);
     send_request(&mut net, &mut out, 1, peer);
-    assert_eq!(take_outputs(&mut out), Vec::<String>::new(), "the backoff holds it back");
+    assert_eq!(take_outputs(&mut out), Vec::<String>::new(), "the reconnect backoff delays the request");
     assert!(net.deadline().unwrap() <= at(51).mono);
     net.on_timer(at(51), &mut out);
     assert_eq!(take_outputs(&mut out), ["connect 102 controller-101:9093"]);

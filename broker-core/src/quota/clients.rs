@@ -335,7 +335,11 @@ mod tests {
         assert_eq!(quotas.max_fetch_bytes(at(0), "d"), None);
         assert_eq!(quotas.record_fetch(at(0), "c", 900), None);
         assert_eq!(quotas.record_fetch(at(0), "c", 200).map(|v| v.throttle_ms()), Some(1_000));
-        assert_eq!(quotas.record_fetch(at(0), "c", 100), None, "the 200 were taken back");
+        assert_eq!(
+            quotas.record_fetch(at(0), "c", 100),
+            None,
+            "the 200 bytes of the throttled fetch are not counted"
+        );
     }
 
     #[test]
@@ -358,7 +362,11 @@ mod tests {
         };
         // The bucket starts with eleven seconds' worth of tokens.
         let mut strict = quotas(&[("a", "controller_mutation_rate", 2)]);
-        assert_eq!(create(&mut strict, 0, 6, 30), (true, 0), "not exhausted when it came");
+        assert_eq!(
+            create(&mut strict, 0, 6, 30),
+            (true, 0),
+            "the quota was not exhausted when the request arrived"
+        );
         assert_eq!(create(&mut strict, 0, 6, 1), (false, 4_000));
         assert_eq!(create(&mut strict, 3_999, 6, 1), (false, 1));
         assert_eq!(create(&mut strict, 4_000, 6, 1), (true, 0));

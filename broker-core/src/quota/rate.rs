@@ -336,7 +336,7 @@ mod tests {
         assert!(bucket.exceeded(five, at(11_999)));
         assert!(!bucket.exceeded(five, at(12_000)));
         bucket.record(55, five, at(1_000_000));
-        assert!(!bucket.exceeded(five, at(1_000_000)), "it was full, and is empty");
+        assert!(!bucket.exceeded(five, at(1_000_000)), "the full bucket is drained but not overdrawn");
         bucket.record(1, five, at(1_000_000));
         assert_eq!(bucket.throttle_time(five, at(1_000_000)), Nanos::from_millis(200));
     }

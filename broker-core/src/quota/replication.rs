@@ -89,9 +89,9 @@ mod tests {
         quota.record(1_000_000, at(0));
         assert!(!quota.exceeded(at(0)), "no rate is set");
         quota.set_rate(Some(500_000));
-        assert!(quota.exceeded(at(0)), "what was copied before counts");
+        assert!(quota.exceeded(at(0)), "bytes recorded before the rate was set count");
         assert!(quota.exceeded(at(1_999)));
-        assert!(!quota.exceeded(at(2_000)), "one million in two seconds is no more than the rate");
+        assert!(!quota.exceeded(at(2_000)), "one million bytes in two seconds does not exceed the rate");
         quota.record(1_000_000, at(2_000));
         assert!(quota.exceeded(at(3_999)));
         assert!(!quota.exceeded(at(4_000)));

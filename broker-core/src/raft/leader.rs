@@ -326,7 +326,7 @@ mod tests {
         assert_eq!(leader.on_fetch(key(2), 10, None, at(1)), None);
         assert_eq!(leader.on_fetch(key(3), 8, None, at(2)), None);
         assert_eq!(leader.on_fetch(key(2), 11, None, at(3)), Some(11));
-        assert_eq!(leader.on_fetch(key(3), 11, Some(11), at(4)), None, "nothing new");
+        assert_eq!(leader.on_fetch(key(3), 11, Some(11), at(4)), None, "the high watermark is unchanged");
         assert_eq!(leader.update_local_end_offset(15, Some(11)), None);
         assert_eq!(leader.on_fetch(key(3), 13, Some(11), at(5)), Some(13));
         // A voter that returns with an empty disk does not lower the high watermark.
@@ -340,7 +340,7 @@ mod tests {
         assert_eq!(leader.update_local_end_offset(5, None), None);
         assert_eq!(leader.on_fetch(key(7), 5, None, at(1)), None);
         assert_eq!(leader.observers(at(1).mono).map(|o| o.key.id).collect::<Vec<_>>(), [7]);
-        assert_eq!(leader.observers(at(300_001).mono).count(), 0, "it is gone");
+        assert_eq!(leader.observers(at(300_001).mono).count(), 0, "the observer has expired");
     }
 
     #[test]
@@ -361,7 +361,7 @@ mod tests {
             assert_eq!(
                 leader.check_quorum_deadline,
                 Some(at(want).mono),
-                "{voters} voters, heard {fetchers:?}"
+                "{voters} voters, fetches from {fetchers:?}"
             );
         }
         let mut is_only_voter = leader(1, 0);
@@ -401,7 +401,11 @@ mod tests {
         assert_eq!(leader.voters()[1].last_caught_up_ms, -1);
         leader.update_local_end_offset(20, None);
         leader.on_fetch(key(2), 10, None, at(200));
-        assert_eq!(leader.voters()[1].last_caught_up_ms, 1_000_100, "at the fetch before it was not behind");
+        assert_eq!(
+            leader.voters()[1].last_caught_up_ms,
+            1_000_100,
+            "the follower was caught up as of its previous fetch"
+        );
         leader.on_fetch(key(2), 20, None, at(300));
         assert_eq!(
             (leader.voters()[1].last_caught_up_ms, leader.voters()[1].last_fetch_ms),

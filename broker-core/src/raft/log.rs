@@ -446,7 +446,7 @@ mod tests {
                         let to = follows.truncation_offset(point);
                         assert!(
                             to < follows.end_offset(),
-                            "{leader} {follower}: nothing is cut at {point:?}"
+                            "{leader} {follower}: nothing is truncated at {point:?}"
                         );
                         follows.truncate_to(Now::default(), &mut disk, &StdCodecs, to).unwrap();
                         truncations.push(to);
@@ -456,7 +456,7 @@ mod tests {
             }
             assert_eq!(truncations, *want, "leader {leader}, follower {follower}");
             let end = follows.end_offset() as usize;
-            assert_eq!(&leader[..end], &follower[..end], "they agree");
+            assert_eq!(&leader[..end], &follower[..end], "the logs match");
         }
     }
 

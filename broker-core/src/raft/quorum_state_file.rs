@@ -171,7 +171,7 @@ mod tests {
         }
         let complete = r#"{"leaderId":1,"leaderEpoch":4,"votedId":2,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAQ","data_version":1}"#;
         for cut in 0..complete.len() {
-            assert!(ElectionState::parse(&complete[..cut]).is_err(), "cut at {cut}");
+            assert!(ElectionState::parse(&complete[..cut]).is_err(), "truncated at {cut}");
         }
     }
 }

@@ -131,9 +131,9 @@ mod tests {
         assert!(requests.is_ready(2, ms(0)));
         let call = requests.on_request_sent(2);
         assert!(!requests.is_ready(2, ms(0)) && requests.is_ready(3, ms(0)));
-        assert_eq!(requests.find_ready(&[2, 3], ms(0), &mut rng), None, "one is under way");
+        assert_eq!(requests.find_ready(&[2, 3], ms(0), &mut rng), None, "a request is already in flight");
         requests.on_response(2, call + 1, true, ms(1));
-        assert!(requests.is_expected(2, call), "an answer to another call changes nothing");
+        assert!(requests.is_expected(2, call), "a response to another call is ignored");
         requests.on_response(2, call, false, ms(10));
         assert!(requests.is_backing_off(2, ms(29)) && !requests.is_backing_off(2, ms(30)));
         assert_eq!(requests.next_ready(ms(10)), Some(ms(30)));

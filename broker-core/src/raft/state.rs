@@ -497,7 +497,7 @@ mod tests {
             let voted_id = state.election_state().voted.map(|key| key.id);
             let got = (state.role.kind(), state.epoch(), state.leader(), voted_id);
             assert_eq!(got, (role, epoch, leader, voted), "{id} {stored:?} {log_epoch}");
-            assert!(state.dirty, "what was found is made durable");
+            assert!(state.dirty, "the initial state must be persisted");
         }
     }
 
@@ -558,10 +558,14 @@ mod tests {
         let mut state = start(1, stored(4, None, None), 0);
         state.grant_vote(key(2), now, &mut rng);
         state.transition_to_prospective(now, &mut rng);
-        assert_eq!(state.election_state().voted, Some(key(2)), "a timeout does not free it");
+        assert_eq!(state.election_state().voted, Some(key(2)), "a timeout does not clear the vote");
         assert!(!state.can_grant_vote(key(3), true, false) && state.can_grant_vote(key(2), false, false));
         state.transition_to_follower(4, 3, now);
-        assert_eq!(state.election_state().voted, Some(key(2)), "nor does the leader whom others elected");
+        assert_eq!(
+            state.election_state().voted,
+            Some(key(2)),
+            "following another leader does not clear the vote"
+        );
         state.transition_to_unattached(5, None, now, &mut rng);
         assert_eq!(state.election_state().voted, None);
         assert!(state.can_grant_vote(key(3), true, false));

@@ -268,6 +268,6 @@ mod tests {
         assert_eq!((history.last().len(), history.last_offset()), (3, Some(10)));
         history.truncate_old(15);
         assert_eq!((history.last().len(), history.kraft_version()), (3, 1));
-        assert_eq!(history.set_at(5), None, "older sets are forgotten below the snapshot");
+        assert_eq!(history.set_at(5), None, "voter sets below the snapshot are removed");
     }
 }

@@ -195,7 +195,7 @@ impl Cluster {
             }
             self.lab.run(100);
         }
-        panic!("{} is not answered", R::NAME);
+        panic!("{} got no response", R::NAME);
     }
 
     // --- measurements
@@ -326,7 +326,7 @@ impl Cluster {
             }
             self.lab.run(1);
         }
-        panic!("the follower of {topic} never waits");
+        panic!("the follower's Fetch for {topic} is never parked");
     }
 
     /// Copies the leader and the follower in their current state.

@@ -38,7 +38,7 @@ fn import_and_run(names: &[&str]) -> String {
         let carried = ["node.id", "broker.id", "process.roles", "broker.rack", "create.topics", "tag"];
         let reported =
             scenario.contains(word) || scenario.contains(&setting) || carried.contains(&setting.as_str());
-        assert!(reported, "{names:?}: {word} was dropped in silence:\n{scenario}");
+        assert!(reported, "{names:?}: {word} was dropped silently:\n{scenario}");
     }
     scenario
 }
@@ -54,7 +54,7 @@ fn compose_files_of_all_images_are_imported() {
     assert!(
         confluent.contains(r#""name": "my-topic-2", "partitions": 1, "replication_factor": 1, "config""#)
     );
-    assert!(!confluent.contains("localhost:9999"), "that is the port of JMX");
+    assert!(!confluent.contains("localhost:9999"), "9999 is the JMX port");
     assert!(import_and_run(&["bitnami.yml"]).contains("\"brokers\": [0, 1]"));
     assert!(import_and_run(&["wurstmeister.yml"]).contains("\"brokers\": [1001, 1002, 1003]"));
     assert!(import_and_run(&["strimzi.yml"]).contains("\"num.partitions\": 3"));
@@ -77,7 +77,7 @@ fn multiple_compose_files_are_merged() {
     assert!(whole.contains(r#"{ "name": "orders", "partitions": 3, "replication_factor": 3 }"#), "{whole}");
     assert!(whole.contains(r#""name": "bills""#) && whole.contains("./create-topics.sh"), "{whole}");
     assert!(whole.contains("this script was not read"), "{whole}");
-    let alone = read(&["course-base.yml"]).1.expect_err("no scenario").to_string();
+    let alone = read(&["course-base.yml"]).1.expect_err("the import fails").to_string();
     assert!(alone.contains("no Kafka server found"), "{alone}");
     assert!(import_and_run(&["own-image.yml"]).contains(r#""name": "test", "partitions": 1"#));
 }
@@ -98,8 +98,9 @@ fn properties_files_are_imported() {
 
 #[test]
 fn import_errors_have_a_location_and_help() {
-    let import_error =
-        |name: &str, text: &str| import(&[Source { name, text }], &[]).expect_err("no scenario").to_string();
+    let import_error = |name: &str, text: &str| {
+        import(&[Source { name, text }], &[]).expect_err("the import fails").to_string()
+    };
     for (name, text, expected) in [
         ("a.yml", "services:\n  a: [1\n  b: 2\n", "error: a.yml:3:"),
         ("a.yml", "include:\n  - b.yml\nservices: {}\n", "error: a.yml:1: this file includes others"),
@@ -149,7 +150,7 @@ fn referenced_files_are_read() {
     ] {
         assert!(scenario.contains(part), "{part}: {scenario}");
     }
-    let alone = import(&[whole], &others[1..]).expect_err("no scenario").to_string();
+    let alone = import(&[whole], &others[1..]).expect_err("the import fails").to_string();
     assert!(alone.contains("a.yml:3: this service extends one of another file"), "{alone}");
 }
 

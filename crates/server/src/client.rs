@@ -285,7 +285,7 @@ mod tests {
                     self.starts_at = None;
                     assert!(
                         self.fed.load(Ordering::SeqCst) <= STDIN_QUEUE_LEN,
-                        "more than that waits in memory"
+                        "more than STDIN_QUEUE_LEN inputs are buffered"
                     );
                 }
                 Input::Stdin { .. } => self.taken += 1,

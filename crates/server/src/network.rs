@@ -307,7 +307,7 @@ mod tests {
         assert_eq!(
             links.connect(Instant(0), conn, to.clone()),
             Ok(Some(Endpoint::new("127.0.0.1", 5))),
-            "a whole link holds nothing back"
+            "a healthy link delays nothing"
         );
         assert!(links.pass(Instant(0), conn, sent(1)).is_some());
         network.set(&["a"], &["b"], |fault| fault.cut = true);
@@ -318,7 +318,7 @@ mod tests {
         assert!(links.next(Instant(9)).is_none());
         assert_eq!(links.deadline(), None);
         network.set(&["a"], &["b"], |fault| fault.cut = false);
-        assert!(links.pass(Instant(9), conn, sent(3)).is_none(), "it is behind another");
+        assert!(links.pass(Instant(9), conn, sent(3)).is_none(), "the frame is queued behind held traffic");
         let all: Vec<(ConnId, Traffic)> = std::iter::from_fn(|| links.next(Instant(9))).collect();
         assert_eq!(number(&all[0].1), 2);
         assert!(matches!(all[1], (ConnId(2), Traffic::Connect(_))));

@@ -209,7 +209,11 @@ fn back_into_a_long_wait_uses_a_snapshot() {
 fn pace_advances_time_at_the_prompt() {
     let mut shell = Shell::new(None, 7);
     shell.line("docker compose up -d");
-    assert_eq!(shell.tick(5_000_000_000), shell::Reply::default(), "nobody has asked for it");
+    assert_eq!(
+        shell.tick(5_000_000_000),
+        shell::Reply::default(),
+        "time does not advance unless a pace is set"
+    );
     shell.line("pace 2x");
     shell.line("docker kill broker-1");
     (0..70).for_each(|_| _ = shell.tick(100_000_000));

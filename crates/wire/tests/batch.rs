@@ -11,8 +11,10 @@ use wire::{CodecError, Codecs, Compression, Rope};
 const T0: i64 = 1_700_000_000_000;
 
 fn hex(text: &str) -> Rope {
-    let bytes: Bytes =
-        (0..text.len()).step_by(2).map(|i| u8::from_str_radix(&text[i..i + 2], 16).expect("hex")).collect();
+    let bytes: Bytes = (0..text.len())
+        .step_by(2)
+        .map(|i| u8::from_str_radix(&text[i..i + 2], 16).expect("the text is hexadecimal"))
+        .collect();
     bytes.into()
 }
 
@@ -253,7 +255,7 @@ fn hostile_records_are_errors() {
             }
         }
     }
-    assert!(failed > records.len(), "the poison shows");
+    assert!(failed > records.len(), "too few corruptions were detected");
     for (count, want) in
         [(4, "bytes are left after the last one"), (6, "it ends too early"), (-1, "their number is negative")]
     {
@@ -332,7 +334,7 @@ fn kafka_logs_round_trip() {
     for (bytes, least) in logs {
         let batches = log(bytes);
         let count = each_record(&batches, |_, _| {});
-        assert!(count >= least, "{count} records, not {least}");
+        assert!(count >= least, "{count} records, expected at least {least}");
         for batch in &batches {
             assert_eq!(batch.header.compression(), Ok(Compression::None));
             assert_eq!(rebuild(batch), batch.bytes.to_bytes(), "at offset {}", batch.header.base_offset);

@@ -170,7 +170,7 @@ fn fetch_request_decoding_matches_general_path() {
         }
         assert_eq!(general, message);
     }
-    assert!(read > SEEDS as usize, "the usual ones are read: {read}");
+    assert!(read > SEEDS as usize, "the fast path accepted too few frames: {read}");
 }
 
 fn random_fetch_response(rng: &mut Rng) -> fetch::Response {
@@ -249,7 +249,7 @@ fn fetch_response_decoding_matches_general_path() {
             assert_eq!(fetch_response_message(&fast, false), general);
         }
     }
-    assert!(read > SEEDS as usize, "the usual ones are read: {read}");
+    assert!(read > SEEDS as usize, "the fast path accepted too few frames: {read}");
 }
 
 fn random_produce_request(rng: &mut Rng) -> produce::Request {
@@ -299,7 +299,7 @@ fn produce_request_decoding_matches_general_path() {
         let general = ProduceRequest::decode(&mut Reader::new(&body), produce::VERSION).unwrap();
         assert_eq!(produce_message(&fast), general);
     }
-    assert!(read > SEEDS as usize, "the usual ones are read: {read}");
+    assert!(read > SEEDS as usize, "the fast path accepted too few frames: {read}");
 }
 
 fn appended(rng: &mut Rng) -> (Uuid, Vec<produce::PartitionResponse>) {
@@ -351,7 +351,7 @@ fn produce_responses_match_general_path() {
             general(&body, produce::VERSION).expect("the fast path accepted this frame");
         assert_eq!(produce_response_message(fast.topic_id, &all), general);
     }
-    assert!(read > SEEDS as usize, "the usual ones are read: {read}");
+    assert!(read > SEEDS as usize, "the fast path accepted too few frames: {read}");
 }
 
 #[test]

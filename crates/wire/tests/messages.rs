@@ -12,7 +12,10 @@ use wire::schema::SCHEMAS;
 use wire::{ApiKey, DecodeReason, Reader, Rope, Writer};
 
 fn hex(text: &str) -> Bytes {
-    (0..text.len()).step_by(2).map(|i| u8::from_str_radix(&text[i..i + 2], 16).expect("hex")).collect()
+    (0..text.len())
+        .step_by(2)
+        .map(|i| u8::from_str_radix(&text[i..i + 2], 16).expect("the text is hexadecimal"))
+        .collect()
 }
 
 struct Frame {
@@ -27,12 +30,13 @@ fn captured() -> Vec<Frame> {
     let lines = include_str!("data/frames.jsonl").lines();
     lines
         .map(|line| {
-            let frame: serde_json::Value = serde_json::from_str(line).expect("JSON");
+            let frame: serde_json::Value = serde_json::from_str(line).expect("each line is JSON");
             Frame {
-                key: ApiKey::try_from(frame["key"].as_i64().expect("a key") as i16).expect("an API"),
-                version: frame["version"].as_i64().expect("a version") as i16,
+                key: ApiKey::try_from(frame["key"].as_i64().expect("the key is a number") as i16)
+                    .expect("the API key is known"),
+                version: frame["version"].as_i64().expect("the version is a number") as i16,
                 broker: frame["listener"] == "broker",
-                request: hex(frame["request"].as_str().expect("bytes")).into(),
+                request: hex(frame["request"].as_str().expect("the request is a string")).into(),
                 response: frame["response"].as_str().map(|bytes| hex(bytes).into()),
             }
         })
@@ -80,13 +84,13 @@ fn captured_responses_round_trip() {
 fn advertised_versions_match_kafka() {
     let mut seen = [false; 2];
     for frame in captured().iter().filter(|f| f.key == ApiKey::ApiVersions && f.version == 4) {
-        let bytes = frame.response.as_ref().expect("a response");
+        let bytes = frame.response.as_ref().expect("the response was captured");
         let mut r = Reader::new(bytes);
         ResponseHeader::decode(&mut r, frame.key, frame.version).unwrap();
         let AnyResponse::ApiVersions(response) =
             AnyResponse::decode(frame.key, frame.version, &mut r).unwrap()
         else {
-            panic!("another response")
+            panic!("expected an ApiVersions response")
         };
         let kafka: Vec<_> =
             response.api_keys.iter().map(|a| (a.api_key, a.min_version, a.max_version)).collect();
@@ -153,7 +157,7 @@ fn truncated_and_trailing_bytes_are_rejected() {
         for len in (0..bytes.len()).step_by(step) {
             assert!(
                 recode(schema, version, &bytes.slice(..len).into()).is_err(),
-                "{} cut at {len}",
+                "{} truncated at {len}",
                 schema.name
             );
         }

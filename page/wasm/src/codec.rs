@@ -88,7 +88,7 @@ mod tests {
         for name in ["lz4", "zstd"] {
             let text = LAB.replace("lz4", name);
             let Err(RequestError::Scenario { span: Some(span), rendered, .. }) = checked(&text) else {
-                panic!("{name} runs")
+                panic!("{name} was not rejected with a location")
             };
             assert_eq!(&text[span.start - 1..=span.end], format!("\"{name}\""));
             assert!(

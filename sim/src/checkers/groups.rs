@@ -649,7 +649,11 @@ mod tests {
         let mut groups = Groups::default();
         commit(&mut groups, 9);
         groups.on_reset_start(ProcId(7), Some("shipping"));
-        assert_eq!(commit(&mut groups, 8), ["CommittedOffsetMonotonic"], "another group");
+        assert_eq!(
+            commit(&mut groups, 8),
+            ["CommittedOffsetMonotonic"],
+            "the reset applies to another group"
+        );
         groups.on_reset_start(ProcId(8), Some("billing"));
         assert_eq!(commit(&mut groups, 0), [""; 0]);
         groups.on_reset_end(ProcId(7));
@@ -658,7 +662,7 @@ mod tests {
         groups.on_joined(0, &billing(), 1);
         groups.allow_rewind(0, &tp(0));
         assert_eq!(commit(&mut groups, 3), [""; 0]);
-        assert_eq!(commit(&mut groups, 2), ["CommittedOffsetMonotonic"], "once only");
+        assert_eq!(commit(&mut groups, 2), ["CommittedOffsetMonotonic"], "a rewind is allowed only once");
         groups.on_event(&Event::OffsetsRemoved { group: billing(), partitions: vec![tp(0)] });
         assert_eq!(commit(&mut groups, 0), [""; 0]);
         commit(&mut groups, 9);

@@ -459,7 +459,7 @@ mod tests {
     fn deleted_records_are_forgotten_and_not_lost() {
         let (mut transactions, partitions) = written();
         transactions.log_start(partitions[0], 12);
-        assert_eq!(transactions.all.len(), 1, "it has not ended");
+        assert_eq!(transactions.all.len(), 1, "the transaction is still open");
         transactions.ended(0, Fate::Committed);
         transactions.log_start(partitions[1], 11);
         transactions.check(&History::default(), |at| FinalRead {
@@ -495,7 +495,7 @@ mod tests {
     fn aborted_read_is_reported_before_or_after_the_abort() {
         let (mut transactions, partitions) = written();
         transactions.read(partitions[1], 11, Reader::Committed, None);
-        assert_eq!(transactions.take(), [], "it may yet be committed");
+        assert_eq!(transactions.take(), [], "the transaction may still commit");
         transactions.ended(0, Fate::Aborted);
         assert_eq!(taken(&mut transactions), [found(Checker::AbortedRead, partitions[1], 11, false)]);
         transactions.read(partitions[0], 10, Reader::Committed, None);

@@ -196,7 +196,7 @@ mod tests {
     fn every_tool_has_a_template() {
         for tool in client::command::names() {
             let has = TEMPLATES.iter().any(|line| line.split(' ').next() == Some(tool));
-            assert!(has, "{tool} is never drawn: give it a line");
+            assert!(has, "{tool} is never generated: add it to TEMPLATES");
         }
     }
 }

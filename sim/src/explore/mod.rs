@@ -134,7 +134,7 @@ mod tests {
                 without += 1;
             }
         }
-        assert!(without > 0, "elsewhere they need none");
+        assert!(without > 0, "producers of other topics may have no keys");
     }
 
     #[test]
@@ -214,7 +214,7 @@ mod tests {
             "names",
             "clock",
         ] {
-            assert!(seen.contains(word), "{word} is never drawn: {seen:?}");
+            assert!(seen.contains(word), "{word} is never generated: {seen:?}");
         }
         assert!(settings.len() > 150, "{}: {settings:?}", settings.len());
     }

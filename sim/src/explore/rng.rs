@@ -74,7 +74,10 @@ mod tests {
         let drawn: Vec<i64> = (0..4_000).map(|_| rng.log_uniform(3, 1_000)).collect();
         assert!(drawn.iter().all(|n| (3..=1_000).contains(n)));
         assert!(drawn.contains(&3) && drawn.iter().any(|n| *n > 900));
-        assert!(drawn.iter().filter(|n| **n < 30).count() > 1_000, "small ones are as likely as large ones");
+        assert!(
+            drawn.iter().filter(|n| **n < 30).count() > 1_000,
+            "small values are as likely as large ones"
+        );
         assert!((0..100).all(|_| (-1..=2).contains(&rng.log_uniform(-1, 2))));
         assert_eq!((rng.log_uniform(5, 5), rng.between(7, 7)), (5, 7));
         let mut seen = [0; 3];

@@ -96,7 +96,7 @@ mod tests {
         let sizes: Vec<i64> = (0..50_000).map(draw).collect();
         for limit in LIMITS.map(|(_, limit)| limit).into_iter().chain(LOW_LIMITS) {
             for size in [limit - 1, limit, limit + 1] {
-                assert!(sizes.contains(&size), "{size} is never drawn");
+                assert!(sizes.contains(&size), "{size} is never generated");
             }
         }
         let large = sizes.iter().filter(|size| **size > LARGE).count();

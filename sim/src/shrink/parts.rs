@@ -314,7 +314,7 @@ mod tests {
         for one in &all {
             assert_ne!(one, &file);
             assert!(one.to_string().len() <= file.to_string().len(), "{one}");
-            assert_eq!(one["cluster"]["mutants"], json!(["x"]), "what makes the bug stays");
+            assert_eq!(one["cluster"]["mutants"], json!(["x"]), "shrinking keeps the mutants");
         }
     }
 }

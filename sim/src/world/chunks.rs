@@ -392,7 +392,11 @@ mod tests {
         store.close(id);
         assert_eq!(rope_of(&mut store, all).pieces().len(), 1);
         for (extent, old_slice) in &extents {
-            assert_eq!(store.find(&old_slice.to_bytes()), Some(*extent), "old pieces stay known");
+            assert_eq!(
+                store.find(&old_slice.to_bytes()),
+                Some(*extent),
+                "slices from before the close are still found"
+            );
             let new_slice = rope_of(&mut store, *extent);
             assert_eq!(store.find(&new_slice.to_bytes()), Some(*extent));
             assert_eq!(new_slice, *old_slice);

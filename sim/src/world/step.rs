@@ -517,7 +517,7 @@ impl World {
             proc.missed_boot = true;
             return Step::Internal;
         }
-        assert_eq!(proc.executed, incarnation, "the runtime executed the process before it runs");
+        assert_eq!(proc.executed, incarnation, "the runtime must execute a process before it boots");
         proc.state = ProcState::Running;
         if let Some(tape) = &mut self.capture {
             tape.other_input(p);

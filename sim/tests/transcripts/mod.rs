@@ -70,7 +70,7 @@ fn session(name: &str) -> Session {
             command.read(line);
         }
     }
-    Session { head: serde_json::from_str(&head).expect("the head of the session"), items }
+    Session { head: serde_json::from_str(&head).expect("the session header is valid JSON"), items }
 }
 
 /// Translates the transcript's server names to those of the simulated cluster.
@@ -94,7 +94,7 @@ impl Command {
         } else if let Some(text) = line.strip_prefix("2> ") {
             self.stderr.push(printed(text));
         } else if let Some(code) = line.strip_prefix("exit ") {
-            self.exit = code.parse().expect("an exit status");
+            self.exit = code.parse().expect("the exit status is a number");
         } else {
             self.stdout.push(printed(line));
         }
@@ -147,8 +147,11 @@ fn play(name: &str) -> (BTreeMap<usize, String>, usize) {
         let report = runner::run(&scenario, &options).unwrap().report;
         let Some(failed) = report.steps.iter().find(|step| step.held == Some(false)) else { break report };
         let exit = failed.output.as_ref().and_then(|output| output.exit);
-        let step =
-            scenario.steps.iter_mut().find(|step| step.index == failed.index).expect("a step of the file");
+        let step = scenario
+            .steps
+            .iter_mut()
+            .find(|step| step.index == failed.index)
+            .expect("the failed step is in the scenario");
         match (&mut step.verb, exit) {
             (Verb::Command(command), Some(exit)) if command.exit != exit => command.exit = exit,
             _ => panic!("{name}, step {}: {}: {}", failed.index, failed.text, failed.detail),
@@ -177,11 +180,12 @@ fn known_differences() -> BTreeMap<String, BTreeMap<usize, String>> {
     let mut known_differences: BTreeMap<String, BTreeMap<usize, String>> = BTreeMap::new();
     for line in text_of("different.txt").lines().filter(|line| !line.starts_with('#') && !line.is_empty()) {
         let mut words = line.splitn(3, ' ');
-        let (session, number) = (words.next().unwrap(), words.next().unwrap().parse().expect("a number"));
+        let (session, number) =
+            (words.next().unwrap(), words.next().unwrap().parse().expect("the command index is a number"));
         known_differences
             .entry(session.to_owned())
             .or_default()
-            .insert(number, words.next().expect("a reason").to_owned());
+            .insert(number, words.next().expect("each known difference has a reason").to_owned());
     }
     known_differences
 }

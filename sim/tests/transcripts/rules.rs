@@ -44,8 +44,10 @@ pub fn compare(command: &str, stream: &str, expected: &[String], ours: &[String]
         theirs.pop();
         ours.truncate(theirs.len());
     }
-    let masks: Vec<(Regex, &str, bool)> =
-        MASKS.iter().map(|(mask, with, loose)| (Regex::new(mask).expect("a mask"), *with, *loose)).collect();
+    let masks: Vec<(Regex, &str, bool)> = MASKS
+        .iter()
+        .map(|(mask, with, loose)| (Regex::new(mask).expect("the regex is valid"), *with, *loose))
+        .collect();
     let mut loose = false;
     for lines in [&mut theirs, &mut ours] {
         for line in lines.iter_mut() {
@@ -66,7 +68,7 @@ pub fn compare(command: &str, stream: &str, expected: &[String], ours: &[String]
         lines.dedup();
     }
     if loose {
-        let spaces = Regex::new(" +").expect("a pattern");
+        let spaces = Regex::new(" +").expect("the regex is valid");
         for line in theirs.iter_mut().chain(&mut ours) {
             *line = spaces.replace_all(line, " ").trim_end().to_owned();
         }
@@ -129,7 +131,7 @@ fn is_omitted(command: &str, line: &str) -> bool {
 fn mask_tool_output(command: &str, line: &str) -> String {
     let tool = command.split(' ').next().unwrap_or_default();
     let replace = |pattern: &str, with: &str| {
-        Regex::new(pattern).expect("a pattern").replace_all(line, with).into_owned()
+        Regex::new(pattern).expect("the regex is valid").replace_all(line, with).into_owned()
     };
     match tool {
         // Replica placement is random, but the relation of the leader and the ISR to the replicas is not.
@@ -147,20 +149,20 @@ fn mask_tool_output(command: &str, line: &str) -> String {
             // Right after an election, the leader does not know all observers yet.
             let line = replace(r#"(\{"id": \d+, "directoryId": "<id>"\}(, )?)+"#, "<observers>");
             Regex::new(r"LeaderEpoch: +\d+")
-                .expect("a pattern")
+                .expect("the regex is valid")
                 .replace_all(&line, "LeaderEpoch: <n>")
                 .into_owned()
         }
         // Messages are still being produced.
         "kafka-consumer-groups" if line.starts_with("vg ") => {
-            Regex::new(r" (\d+|-)( |$)").expect("a pattern").replace_all(line, " <n>$2").into_owned()
+            Regex::new(r" (\d+|-)( |$)").expect("the regex is valid").replace_all(line, " <n>$2").into_owned()
         }
         "kafka-leader-election" => {
             // One line lists all partitions whose leader was elected.
             let named = line.starts_with("Successfully") || line.starts_with("Valid");
             let line = if named { replace(r"__consumer_offsets-\d+(, )?", "") } else { line.to_owned() };
             Regex::new(r"^\d+ replica|: \d+ replica")
-                .expect("a pattern")
+                .expect("the regex is valid")
                 .replace(&line, "<n> replica")
                 .into_owned()
         }
@@ -171,13 +173,13 @@ fn mask_tool_output(command: &str, line: &str) -> String {
         // The amount written depends on the session's duration.
         "kafka-transactions" if line.contains('\t') => {
             let line = replace(r" +\t", "\t");
-            Regex::new(r"(^|\t)-?\d+").expect("a pattern").replace_all(&line, "$1<n>").into_owned()
+            Regex::new(r"(^|\t)-?\d+").expect("the regex is valid").replace_all(&line, "$1<n>").into_owned()
         }
         // Timings vary. Only the presence of a time, a rate and a count is compared.
         "kafka-producer-perf-test" | "kafka-e2e-latency" => replace(r"\d+(\.\d+)?", "<n>"),
         "kafka-consumer-perf-test" => {
             let line = replace(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d:\d{3}", "<time>");
-            Regex::new(r", \d+(\.\d+)?").expect("a pattern").replace_all(&line, ", <n>").into_owned()
+            Regex::new(r", \d+(\.\d+)?").expect("the regex is valid").replace_all(&line, ", <n>").into_owned()
         }
         "kafka-log-dirs" => replace(r#""size":\d+"#, r#""size":<n>"#),
         // A proposed assignment can start at any broker.

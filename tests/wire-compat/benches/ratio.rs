@@ -40,8 +40,8 @@ fn budget(what: &str, ours: f64, most: f64) {
 
 fn encoded<'a>(message: &impl Message<'a>, version: i16) -> Rope {
     let mut w = Writer::new();
-    message.encode(&mut w, version).expect("it can be encoded");
-    w.finish().expect("it can be encoded")
+    message.encode(&mut w, version).expect("the message can be encoded");
+    w.finish().expect("the message can be encoded")
 }
 
 /// Compares encoding and decoding with kafka-protocol.
@@ -51,18 +51,18 @@ macro_rules! both {
         let rope = encoded(&message, $version);
         let bytes = rope.to_bytes();
         let one_piece = Rope::from(bytes.clone());
-        let other = theirs::$name::decode(&mut bytes.clone(), $version).expect("they can decode it");
+        let other = theirs::$name::decode(&mut bytes.clone(), $version).expect("the message decodes");
         let label = format!("{} v{}, {} bytes", stringify!($name), $version, bytes.len());
         compare(
             &format!("{label}, encode"),
             time(|| {
                 let mut w = Writer::with_capacity(240);
-                message.encode(&mut w, $version).expect("it can be encoded");
-                black_box(w.finish().expect("it can be encoded"));
+                message.encode(&mut w, $version).expect("the message can be encoded");
+                black_box(w.finish().expect("the message can be encoded"));
             }),
             time(|| {
                 let mut out = BytesMut::with_capacity(240);
-                other.encode(&mut out, $version).expect("it can be encoded");
+                other.encode(&mut out, $version).expect("the message can be encoded");
                 black_box(out.freeze());
             }),
         );
@@ -70,11 +70,11 @@ macro_rules! both {
             &format!("{label}, decode"),
             time(|| {
                 let mut r = Reader::new(black_box(&one_piece));
-                black_box($name::decode(&mut r, $version).expect("it can be decoded"));
+                black_box($name::decode(&mut r, $version).expect("the message can be decoded"));
             }),
             time(|| {
                 let mut input = black_box(&bytes).clone();
-                black_box(theirs::$name::decode(&mut input, $version).expect("it can be decoded"));
+                black_box(theirs::$name::decode(&mut input, $version).expect("the message decodes"));
             }),
         );
     }};
@@ -86,7 +86,7 @@ fn batch(records: usize, value: usize) -> Bytes {
     for i in 0..records {
         builder.append(1_700_000_000_000 + i as i64, Some(&(i as u32).to_be_bytes()), Some(&value), &[]);
     }
-    builder.finish(&StdCodecs, &BatchOptions::default()).expect("a batch")
+    builder.finish(&StdCodecs, &BatchOptions::default()).expect("the batch can be built")
 }
 
 fn id(n: u8) -> Uuid {
@@ -215,13 +215,13 @@ fn main() {
     both!(HeartbeatResponse, 4, HeartbeatResponse::default());
 
     let rope = Rope::from(hundred.clone());
-    let parsed = Batch::parse(&rope).expect("a batch");
-    let records = parsed.records(&StdCodecs, 1 << 20).expect("records");
+    let parsed = Batch::parse(&rope).expect("the batch can be parsed");
+    let records = parsed.records(&StdCodecs, 1 << 20).expect("the records can be read");
     budget("batch header, parse", time(|| drop(black_box(BatchHeader::parse(black_box(&hundred))))), 10.0);
     let walk = || {
         let mut sum = 0;
         for record in RecordIter::new(&parsed.header, black_box(records.bytes())) {
-            let record = record.expect("a record");
+            let record = record.expect("the record is valid");
             sum += record.offset + record.value.map_or(0, |v| v.len() as i64);
         }
         black_box(sum);
@@ -230,13 +230,13 @@ fn main() {
     compare(
         "100 records, read",
         time(|| {
-            let batch = Batch::parse(black_box(&rope)).expect("a batch");
-            batch.check_crc(&StdCodecs).expect("the CRC");
-            let records = batch.records(&StdCodecs, 1 << 20).expect("records");
-            black_box(records.iter().map(|r| r.expect("a record").offset).sum::<i64>());
+            let batch = Batch::parse(black_box(&rope)).expect("the batch can be parsed");
+            batch.check_crc(&StdCodecs).expect("the CRC is valid");
+            let records = batch.records(&StdCodecs, 1 << 20).expect("the records can be read");
+            black_box(records.iter().map(|r| r.expect("the record is valid").offset).sum::<i64>());
         }),
         time(|| {
-            let set = RecordBatchDecoder::decode(&mut black_box(&hundred).clone()).expect("a batch");
+            let set = RecordBatchDecoder::decode(&mut black_box(&hundred).clone()).expect("the batch parses");
             black_box(set.records.iter().map(|r| r.offset).sum::<i64>());
         }),
     );

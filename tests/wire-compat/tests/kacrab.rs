@@ -134,7 +134,7 @@ fn theirs(schema: &Schema, bytes: &Bytes, version: i16) -> Option<(String, Bytes
 }
 
 fn ours(schema: &Schema, bytes: &Rope, version: i16) -> (String, Bytes) {
-    let key = ApiKey::try_from(schema.key).expect("an API");
+    let key = ApiKey::try_from(schema.key).expect("the API key is known");
     let mut r = Reader::new(bytes);
     let mut w = Writer::new();
     let seen = if schema.kind == Kind::Request {

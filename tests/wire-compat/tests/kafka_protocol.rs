@@ -15,7 +15,7 @@ use wire::{ApiKey, Reader, Rope, Writer};
 
 /// Re-encodes with kafka-protocol. Returns `None` if it does not support the version after all.
 fn theirs_again(schema: &Schema, version: i16, bytes: &Bytes) -> Option<Bytes> {
-    let key = theirs::ApiKey::try_from(schema.key).expect("a key");
+    let key = theirs::ApiKey::try_from(schema.key).expect("the API key is known");
     let mut input = bytes.clone();
     let mut out = BytesMut::new();
     let result = if schema.kind == Kind::Request {
@@ -33,7 +33,7 @@ fn theirs_again(schema: &Schema, version: i16, bytes: &Bytes) -> Option<Bytes> {
 }
 
 fn ours_again(schema: &Schema, version: i16, bytes: &Rope) -> Bytes {
-    let key = ApiKey::try_from(schema.key).expect("an API");
+    let key = ApiKey::try_from(schema.key).expect("the API key is known");
     let mut r = Reader::new(bytes);
     let mut w = Writer::new();
     if schema.kind == Kind::Request {
@@ -106,16 +106,16 @@ fn batches_are_understood() {
     let records: Vec<Record> = (0..50).map(record).collect();
     let mut built = BytesMut::new();
     let options = RecordEncodeOptions { version: 2, compression: Compression::None };
-    RecordBatchEncoder::encode(&mut built, &records, &options).expect("they can encode it");
+    RecordBatchEncoder::encode(&mut built, &records, &options).expect("kafka-protocol can encode the batch");
     let built = built.freeze();
 
-    let batch = Batch::parse(&built.clone().into()).expect("we can read it");
-    batch.check_crc(&StdCodecs).expect("the CRC is right");
-    let ours = batch.records(&StdCodecs, 1 << 20).expect("we can read it");
+    let batch = Batch::parse(&built.clone().into()).expect("the batch can be parsed");
+    batch.check_crc(&StdCodecs).expect("the CRC is valid");
+    let ours = batch.records(&StdCodecs, 1 << 20).expect("the records can be read");
     let mut builder = BatchBuilder::new();
     let mut count = 0;
     for (ours, theirs) in ours.iter().zip(&records) {
-        let ours = ours.expect("a record");
+        let ours = ours.expect("the record is valid");
         assert_eq!(
             (ours.offset, ours.timestamp, ours.sequence),
             (theirs.offset, theirs.timestamp, theirs.sequence)
@@ -140,8 +140,8 @@ fn batches_are_understood() {
         transactional: true,
         ..BatchOptions::default()
     };
-    let again = builder.finish(&StdCodecs, &options).expect("a batch");
+    let again = builder.finish(&StdCodecs, &options).expect("the batch can be built");
     assert_eq!(again, built);
-    let set = RecordBatchDecoder::decode(&mut again.clone()).expect("they can read it");
+    let set = RecordBatchDecoder::decode(&mut again.clone()).expect("kafka-protocol can decode the batch");
     assert_eq!(set.records, records);
 }

@@ -46,8 +46,9 @@ fn every_controller_api_has_an_error_response_in_every_version() {
         let by_controller = advertised(key, Listener::Controller).filter(|_| Controller::handles(key));
         let Some(versions) = by_broker.or(by_controller) else { continue };
         let request = requests.iter().find(|r| r.key() == key);
-        let request =
-            request.unwrap_or_else(|| panic!("{key} is passed on, and nothing tells of its failure"));
+        let request = request.unwrap_or_else(|| {
+            panic!("{key} is handled by the controller, but this test has no request for it")
+        });
         for version in versions.min..=versions.max {
             let response = error_response(request, version, &error).unwrap();
             assert_eq!(response.key(), key);

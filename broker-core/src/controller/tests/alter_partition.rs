@@ -208,7 +208,7 @@ fn reassignment_can_be_cancelled() {
     assert_eq!((&p.replicas[..], &p.isr[..], p.is_reassigning()), (&[1, 2][..], &[1, 2][..], false));
     assert_eq!(cluster.reassign("t", 0, Some(&[9])), Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT));
     assert_eq!(cluster.reassign("t", 9, Some(&[1])), Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
-    assert_eq!(cluster.reassign("t", 0, Some(&[1, 2, 3])), Ok(()), "more replicas");
+    assert_eq!(cluster.reassign("t", 0, Some(&[1, 2, 3])), Ok(()), "a reassignment may add replicas");
 }
 
 #[test]

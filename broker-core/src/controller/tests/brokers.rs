@@ -52,14 +52,17 @@ fn new_incarnation_is_rejected_until_the_old_session_expires() {
         let mut cluster = Cluster::with_brokers(2, &[]);
         if in_order {
             let last = cluster.heartbeat(1, |r| r.want_shut_down = true);
-            assert!(last.should_shut_down && last.is_fenced, "it leads nothing");
+            assert!(
+                last.should_shut_down && last.is_fenced,
+                "a broker that leads no partitions shuts down immediately"
+            );
         } else {
             cluster.heartbeat(1, |_| {});
         }
         cluster.advance_with_heartbeats(8_500, &[2]);
         assert_eq!(cluster.register(1, -1), Err(ErrorCode::DUPLICATE_BROKER_REGISTRATION));
         cluster.advance_with_heartbeats(1_000, &[2]);
-        assert!(cluster.register(1, -1).is_ok(), "in order: {in_order}");
+        assert!(cluster.register(1, -1).is_ok(), "controlled shutdown: {in_order}");
     }
 }
 
@@ -87,7 +90,7 @@ fn killed_leader_is_fenced_and_replaced_after_session_timeout() {
     assert_eq!(
         cluster.show("purchases", 0),
         "leader 1 epoch 0 isr [1,2,3] elr [] last []",
-        "it may be alive"
+        "the leader's session has not expired yet"
     );
     cluster.advance_with_heartbeats(2_000, &[2, 3]);
     assert_eq!(cluster.show("purchases", 0), "leader 2 epoch 1 isr [2,3] elr [] last []");
@@ -125,7 +128,7 @@ fn brokers_that_die_together_are_fenced_one_after_the_other() {
     // elected.
     for id in [1, 2] {
         cluster.start(id);
-        assert_eq!(cluster.partition("t", 0).leader, -1, "broker {id} is not it");
+        assert_eq!(cluster.partition("t", 0).leader, -1, "broker {id} is not the last known leader");
     }
     cluster.start(3);
     assert_eq!(cluster.show("t", 0), "leader 3 epoch 4 isr [3] elr [] last []");

@@ -135,7 +135,7 @@ impl Cluster {
                 Output::Event(event) => self.events.push(event),
                 Output::Send { conn, frame } => {
                     let payload = frame.slice(4, frame.len() - 4);
-                    assert!(self.responses.insert(conn, payload).is_none(), "answered twice");
+                    assert!(self.responses.insert(conn, payload).is_none(), "a request got two responses");
                 }
                 other => panic!("{other:?}"),
             }
@@ -162,7 +162,7 @@ impl Cluster {
         let up_to = self.log.next_offset() - 1;
         self.with(|controller, ctx, _| controller.on_commit(ctx, up_to));
         if let Some(image) = self.controller.image() {
-            assert_eq!(*image, self.committed, "what is committed is what the controller thought");
+            assert_eq!(*image, self.committed, "the controller's image must match the committed records");
         }
     }
 
@@ -336,7 +336,7 @@ impl Cluster {
                 self.heartbeat(other, |_| {});
             }
         }
-        panic!("broker {id} is not let go");
+        panic!("broker {id} is never allowed to shut down");
     }
 
     /// kill -9: the broker stops sending heartbeats and its session expires.

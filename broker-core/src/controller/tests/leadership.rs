@@ -44,7 +44,7 @@ fn responses_and_events_wait_for_the_commit() {
     assert!(matches!(&cluster.events[1], Event::PartitionChanged { before: None, .. }));
 
     let list = cluster.send(&ListPartitionReassignmentsRequest { topics: None, ..Default::default() }, 0);
-    assert!(cluster.has_response(&list), "nothing to wait for");
+    assert!(cluster.has_response(&list), "the response is immediate when no records are uncommitted");
 }
 
 #[test]

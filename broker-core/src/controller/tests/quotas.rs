@@ -93,7 +93,7 @@ fn invalid_quotas_are_rejected() {
             assert_eq!(refused, (ErrorCode::INVALID_REQUEST, text.to_string()));
         }
     }
-    assert_eq!(cluster.log.records.len(), before, "all of an entity's changes or none");
+    assert_eq!(cluster.log.records.len(), before, "an entity's changes are applied atomically");
 }
 
 /// Creates a topic and returns the error code and the throttle time in milliseconds.
@@ -130,7 +130,7 @@ fn exhausted_quota_rejects_mutations_until_it_refills() {
     assert_eq!(
         create(&mut cluster, "a", 12, 7),
         (ErrorCode::NONE, 0),
-        "eleven seconds' worth, and overdrawn"
+        "the request is accepted and overdraws the initial eleven seconds of tokens"
     );
     let before = cluster.log.records.len();
     assert_eq!(create(&mut cluster, "b", 1, 7), (ErrorCode::THROTTLING_QUOTA_EXCEEDED, 1_000));
@@ -149,7 +149,7 @@ fn exhausted_quota_rejects_mutations_until_it_refills() {
     cluster.inspect_response::<DeleteTopicsRequest<'_>, _>(&pending, |r| {
         let reported = &r.responses[0];
         assert_eq!(ErrorCode(reported.error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
-        assert_eq!(reported.error_message, None, "clients show the code's own text");
+        assert_eq!(reported.error_message, None, "clients show the error code's default message");
         assert!(reported.name.as_deref() == Some("a") && !reported.topic_id.is_zero());
     });
     let topic =
@@ -163,7 +163,7 @@ fn exhausted_quota_rejects_mutations_until_it_refills() {
         assert_eq!(ErrorCode(r.results[0].error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
         assert_eq!(r.throttle_time_ms, 1_000);
     });
-    assert_eq!(cluster.log.records.len(), before, "nothing was done");
+    assert_eq!(cluster.log.records.len(), before, "a rejected request writes no records");
     cluster.now.mono = cluster.now.mono.plus_millis(1_000);
     assert_eq!(create(&mut cluster, "b", 1, 7), (ErrorCode::NONE, 0));
 }

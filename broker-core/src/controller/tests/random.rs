@@ -111,7 +111,10 @@ fn random_operations_preserve_the_invariants() {
         cluster.resign();
         cluster.activate(2);
         cluster.advance(20_000);
-        assert!(cluster.committed.brokers.values().all(|b| b.fenced), "seed {seed}: nobody sends heartbeats");
+        assert!(
+            cluster.committed.brokers.values().all(|b| b.fenced),
+            "seed {seed}: all brokers are fenced without heartbeats"
+        );
     }
-    assert!(elections > 150, "something happened: {elections}");
+    assert!(elections > 150, "too few elections: {elections}");
 }

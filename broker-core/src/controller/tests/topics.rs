@@ -82,7 +82,7 @@ fn response_describes_the_created_topic() {
         );
         assert!(configs.iter().map(|c| &c.name).is_sorted());
     });
-    assert!(cluster.committed.topics.is_empty(), "it was only validated");
+    assert!(cluster.committed.topics.is_empty(), "validate_only creates no topic");
 }
 
 #[test]
@@ -323,7 +323,7 @@ fn preferred_leaders_are_elected_on_request_or_after_five_minutes() {
         cluster.start(1);
         cluster.alter_isr("t", 0, &[2, 1]);
         cluster.alter_isr("t", 1, &[2, 1]);
-        assert_eq!(cluster.partition("t", 0).leader, 2, "leadership does not move by itself");
+        assert_eq!(cluster.partition("t", 0).leader, 2, "leadership does not move automatically");
         if by_request {
             assert_eq!(elect(&mut cluster, 0, None), [(0, ErrorCode::NONE)]);
             assert_eq!(
@@ -369,7 +369,7 @@ fn unclean_elections_by_request_by_config_and_by_timer() {
     let mut cluster = leaderless("");
     cluster.start(2);
     cluster.set("t", "unclean.leader.election.enable", "true");
-    assert_eq!(cluster.partition("t", 0).leader, -1, "not at once");
+    assert_eq!(cluster.partition("t", 0).leader, -1, "the unclean election waits for the timer");
     cluster.advance_with_heartbeats(301_000, &[2]);
     assert_eq!(cluster.show("t", 0), "leader 2 epoch 2 isr [2] elr [] last []");
 }

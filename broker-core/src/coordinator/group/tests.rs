@@ -25,12 +25,12 @@ fn groups_written_by_kafka_are_loaded() {
     let classic: Vec<(&str, State, i32)> =
         shard.classic.iter().map(|group| (&*group.id, group.state, group.generation)).collect();
     assert_eq!(classic, [("kg", State::Empty, 2), ("perf-consumer-26498", State::Empty, 2)]);
-    assert!(shard.consumer.get("live848").is_some(), "a group of KIP-848 without members");
+    assert!(shard.consumer.get("live848").is_some(), "the empty KIP-848 group is loaded");
     let at = TopicPartition { topic: "purchases".into(), partition: 0 };
     let offsets = |group| shard.offsets.all_stable(group);
     assert_eq!(offsets("perf-consumer-26498"), SortedMap::from([(at.clone(), 15_419)]));
     assert_eq!(offsets("live848"), SortedMap::from([(at, 8)]));
-    assert_eq!(offsets("live"), SortedMap::new(), "its offsets were deleted with it");
+    assert_eq!(offsets("live"), SortedMap::new(), "the offsets were deleted with the group");
 }
 
 /// Both offset key types have the same fields. A group's key is not an offset key.

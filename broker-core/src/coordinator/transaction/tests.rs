@@ -38,7 +38,7 @@ fn entry(state: TransactionState, client_version: i16) -> Entry {
 }
 
 fn no_id() -> Result<i64, ErrorCode> {
-    panic!("no other producer id is needed")
+    panic!("unexpected request for a new producer id")
 }
 
 #[test]
@@ -118,7 +118,11 @@ fn add_partitions_decisions() {
     let started = entry(CompleteAbort, 2).add_partitions(claim(5), &[part(0)], 2, 2_000).unwrap().unwrap();
     assert_eq!((started.start_ms, started.update_ms, started.state), (2_000, 2_000, Ongoing));
     let added = entry(Ongoing, 2).add_partitions(claim(5), &[part(1)], 2, 2_000).unwrap().unwrap();
-    assert_eq!((added.start_ms, added.update_ms), (1_000, 2_000), "it began before");
+    assert_eq!(
+        (added.start_ms, added.update_ms),
+        (1_000, 2_000),
+        "an ongoing transaction keeps its start time"
+    );
 
     let abortable = Err(ErrorCode::TRANSACTION_ABORTABLE);
     for (label, state, claimed, partition, want) in [
@@ -214,7 +218,11 @@ fn exhausted_epoch_rotates_the_producer_id() {
 fn producer_can_abort_and_continue_after_a_coordinator_abort() {
     let mut open = entry(Ongoing, 2);
     let aborted = open.abort(2, 2_000, &mut no_id).unwrap();
-    assert_eq!((aborted.producer_epoch, aborted.last_producer_epoch), (6, 5), "one epoch, not two");
+    assert_eq!(
+        (aborted.producer_epoch, aborted.last_producer_epoch),
+        (6, 5),
+        "the epoch is bumped only once"
+    );
     let complete = Entry::new(aborted.completed(3_000), false);
     assert_eq!(complete.add_partitions(claim(5), &[part(0)], 2, 4_000), Err(ErrorCode::PRODUCER_FENCED));
     let end = |commit| EndRequest { claim: claim(5), commit, client_version: 2 };
@@ -242,7 +250,7 @@ fn retried_fence_does_not_bump_the_epoch_again() {
     assert_eq!(open.abort(0, 2_000, &mut no_id).unwrap().producer_epoch, 6);
     // The first abort could not be written.
     assert_eq!(open.abort(0, 3_000, &mut no_id).unwrap().producer_epoch, 6);
-    assert_eq!(open.current.producer_epoch, 6, "the producer is fenced all the same");
+    assert_eq!(open.current.producer_epoch, 6, "the producer is still fenced");
 }
 
 #[test]
@@ -307,7 +315,7 @@ fn records_match_kafka_byte_for_byte() {
                         let request = EndRequest { claim, commit, client_version: 2 };
                         match entry.end(request, ms, &mut no_id).unwrap() {
                             EndDecision::Decide(next) => next,
-                            EndDecision::Retry(_) => panic!("decided twice"),
+                            EndDecision::Retry(_) => panic!("the first EndTxn was treated as a retry"),
                         }
                     }
                     CompleteCommit | CompleteAbort => entry.current.completed(ms),

@@ -49,7 +49,7 @@ fn sequence_validation_matches_kafka() {
     assert_eq!(
         ProducerStateManager::default().check(&batch(3, 42, 42), Verification::Off),
         Ok(None),
-        "no state accepts any (KIP-360)"
+        "without producer state, any sequence is accepted (KIP-360)"
     );
     let mut wrapped = ProducerStateManager::default();
     wrapped.on_append(&batch(0, i32::MAX - 1, i32::MAX), 0, 1);
@@ -82,6 +82,6 @@ fn snapshot_bytes_match_kafka_format() {
         let mut damaged = bytes.to_vec();
         damaged[i] ^= 4;
         assert!(ProducerStateManager::restore(&damaged, 9, &StdCodecs).is_none(), "byte {i}");
-        assert!(ProducerStateManager::restore(&bytes[..i], 9, &StdCodecs).is_none(), "cut at {i}");
+        assert!(ProducerStateManager::restore(&bytes[..i], 9, &StdCodecs).is_none(), "truncated at {i}");
     }
 }

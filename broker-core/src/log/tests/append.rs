@@ -105,7 +105,7 @@ fn invalid_batches_are_rejected_with_kafka_error_codes() {
         assert_eq!(error.code(), code, "{case}: {error}");
         assert_eq!(fixture.log.log_end_offset(), 0, "{case}");
         assert_eq!(fixture.log.size_bytes(), 0, "{case}");
-        assert!(fixture.log.epochs().is_empty(), "{case}: a refused batch begins no epoch");
+        assert!(fixture.log.epochs().is_empty(), "{case}: a rejected batch starts no epoch");
         if case == "keyless" {
             assert_eq!(error.record_errors().len(), 1);
             assert_eq!(error.record_errors()[0].batch_index, 1);
@@ -170,7 +170,11 @@ fn follower_keeps_offsets_unchanged() {
     // The request was sent in epoch 2, so batches of epoch 3 are left for the next fetch.
     let info = follower.follow(&all, 2).unwrap();
     assert_eq!((info.base_offset, info.last_offset, info.marks.len()), (0, 5, 3));
-    assert_eq!(follower.follow(&all.slice(0, 60), 3).unwrap().last_offset, 5, "no whole batch: nothing");
+    assert_eq!(
+        follower.follow(&all.slice(0, 60), 3).unwrap().last_offset,
+        5,
+        "a partial batch appends nothing"
+    );
     assert!(matches!(follower.follow(&all, 3), Err(AppendError::UnexpectedOffset { first_offset: 0, .. })));
     let rest = leader.read(6);
     follower.follow(&rest, 3).unwrap();
@@ -280,7 +284,7 @@ fn relative_offset_overflow_rolls_the_segment() {
     }
     assert_eq!(fixture.log.active_segment_base(), far);
     let start = fixture.log.read(&mut fixture.disk, 5, i64::MAX, 1 << 20, true).unwrap().start;
-    assert_ne!(start.position, 0, "a gap: the batch behind it is the answer");
+    assert_ne!(start.position, 0, "a read in an offset gap starts at the next batch");
 }
 
 #[test]
@@ -377,14 +381,14 @@ fn finds_records_by_timestamp() {
     ] {
         assert_eq!(find(timestamp, i64::MAX), expected, "{timestamp}");
     }
-    assert_eq!(find(t(10), 14), None, "beyond what the reader may see");
+    assert_eq!(find(t(10), 14), None, "the matching record is beyond the maximum offset");
     let newest = fixture.log.offset_of_max_timestamp(&mut fixture.disk, &StdCodecs).unwrap().unwrap();
     assert_eq!((newest.offset, newest.timestamp, newest.leader_epoch), (15, t(12) + 1, 5));
     fixture.log.update_high_watermark(20);
     fixture.log.increment_log_start_offset(&mut fixture.disk, 3);
     let first =
         fixture.log.offset_for_timestamp(&mut fixture.disk, &StdCodecs, 0, i64::MAX).unwrap().unwrap();
-    assert_eq!(first.offset, 3, "not before the log start");
+    assert_eq!(first.offset, 3, "the result is not below the log start offset");
     let empty = Fixture::new(LogConfig::default());
     assert_eq!(empty.log.clone().offset_of_max_timestamp(&mut empty.disk.clone(), &StdCodecs), Ok(None));
 }

@@ -67,15 +67,18 @@ impl Fixture {
     /// Runs a complete pass with the clock at `second`.
     fn clean(&mut self, second: u64, limits: CleanerLimits) -> CleanerStats {
         let now = at_s(second);
-        let range =
-            self.log.cleanable_range(now.wall_ms, &mut self.disk).unwrap().expect("something is dirty");
+        let range = self
+            .log
+            .cleanable_range(now.wall_ms, &mut self.disk)
+            .unwrap()
+            .expect("the log has a dirty range");
         self.log.start_cleaning(now.wall_ms, &range, limits);
         loop {
             match self.log.clean_step(now, &mut self.disk, &StdCodecs).unwrap() {
                 CleaningStep::Progress(_) => {}
                 CleaningStep::Waiting => self.sync(),
                 CleaningStep::Done(cleaned) => return cleaned,
-                CleaningStep::Aborted => panic!("nothing ends it"),
+                CleaningStep::Aborted => panic!("nothing aborts the cleaner pass"),
             }
         }
     }
@@ -128,7 +131,7 @@ fn last_record_of_each_key_keeps_its_offset() {
     assert_eq!(cleaned.first_dirty, 6, "the active segment is not cleaned");
     assert!(cleaned.bytes_after < cleaned.bytes_before);
     assert_eq!(fixture.offsets(), [3, 4, 5, 6]);
-    assert_eq!(fixture.log.segment_count(), 2, "two segments became one");
+    assert_eq!(fixture.log.segment_count(), 2, "two segments were merged into one");
     assert_eq!(fixture.log.cleaned_to(), Some(6));
     assert!(fixture.log.cleanable_range(t(0), &mut fixture.disk).unwrap().is_none());
     // A fetch at a removed offset returns the next retained record.
@@ -181,7 +184,7 @@ fn tombstone_is_retained_until_its_delete_horizon() {
     assert_eq!(fixture.records(), [(1, "b".into(), Some("1".into())), (2, "a".into(), None)]);
     let horizon = t(10 + DAY as i64);
     assert_eq!(fixture.headers()[1].delete_horizon(), Some(horizon));
-    assert_eq!(fixture.headers()[1].max_timestamp, t(0), "the record's own timestamp is still there");
+    assert_eq!(fixture.headers()[1].max_timestamp, t(0), "the record keeps its timestamp");
     for (second, left) in [(9 + DAY, vec![1, 2, 3]), (10 + DAY, vec![1, 3, 4])] {
         fixture.put(&[("c", Some("1"))]);
         fixture.seal();
@@ -209,15 +212,23 @@ fn aborted_records_are_removed_immediately_and_markers_after_the_horizon() {
         let headers = fixture.headers().into_iter().filter(BatchHeader::is_control);
         headers.map(|h| (h.base_offset, h.delete_horizon().is_some())).collect()
     };
-    assert_eq!(controls(&mut fixture), [(2, false), (4, false)], "there was data of them");
-    assert_eq!(fixture.log.aborted_transactions(0, 9).len(), 1, "for whoever reads on from before");
+    assert_eq!(
+        controls(&mut fixture),
+        [(2, false), (4, false)],
+        "both transactions still had data when the pass started"
+    );
+    assert_eq!(
+        fixture.log.aborted_transactions(0, 9).len(),
+        1,
+        "the aborted transaction stays indexed for consumers that are reading it"
+    );
     let next = |fixture: &mut Fixture, second| {
         fixture.put(&[("z", Some("2"))]);
         fixture.seal();
         fixture.clean(second, LIMITS);
         controls(fixture)
     };
-    assert_eq!(next(&mut fixture, 20), [(2, true), (4, false)], "the commit has data");
+    assert_eq!(next(&mut fixture, 20), [(2, true), (4, false)], "the committed transaction still has data");
     assert!(fixture.log.aborted_transactions(0, 9).is_empty());
     assert_eq!(next(&mut fixture, 21), [(2, true), (4, false)]);
     assert_eq!(next(&mut fixture, 20 + DAY), [(4, false)]);
@@ -233,7 +244,7 @@ fn last_batch_of_each_producer_is_retained() {
     fixture.clean(0, LIMITS);
     let left: Vec<_> =
         fixture.headers().iter().map(|h| (h.base_offset, h.record_count, h.last_sequence())).collect();
-    assert_eq!(left, [(1, 0, 1), (2, 1, 0)], "empty, with its sequence number");
+    assert_eq!(left, [(1, 0, 1), (2, 1, 0)], "the last batch is kept, empty, with its sequence number");
     for snapshot in fixture.names().into_iter().filter(|n| n.ends_with(".snapshot")) {
         fixture.disk.remove(&alloc::format!("{DIR}/{snapshot}")).unwrap();
     }
@@ -254,7 +265,7 @@ fn full_offset_map_defers_records_to_the_next_pass() {
     let mut before = -1;
     while fixture.log.cleanable_range(t(0), &mut fixture.disk).unwrap().is_some() {
         let first_dirty = fixture.clean(0, limits).first_dirty;
-        assert!(first_dirty > before, "each pass gets further");
+        assert!(first_dirty > before, "each pass advances the first dirty offset");
         (before, passes) = (first_dirty, passes + 1);
     }
     assert_eq!((passes, before), (5, 20));
@@ -404,10 +415,10 @@ impl Run {
                         self.fixture.disk.complete(ticket);
                         self.fixture.sync();
                     }
-                    None => panic!("it waits for nothing"),
+                    None => panic!("the cleaner is waiting, but no sync is pending"),
                 },
                 CleaningStep::Done(_) => break,
-                CleaningStep::Aborted => panic!("nothing ends it"),
+                CleaningStep::Aborted => panic!("nothing aborts the cleaner pass"),
             }
         }
         self.assert_no_duplicate_keys();

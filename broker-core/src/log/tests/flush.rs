@@ -45,7 +45,7 @@ fn recovery_point_advances_after_the_last_sync() {
 
     fixture.log.flush(at_s(1), &mut fixture.disk);
     fixture.log.flush(at_s(1), &mut fixture.disk);
-    assert_eq!(fixture.log.take_tickets().len(), 1, "the second flush finds the first under way");
+    assert_eq!(fixture.log.take_tickets().len(), 1, "the second flush shares the sync in flight");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn flushes_complete_in_order() {
     }
     let back = fixture.deliver_syncs();
     assert_eq!(back[..2], [SyncOutcome::Waiting, SyncOutcome::Waiting]);
-    assert_eq!(back[2], SyncOutcome::Flushed { recovery_point: 1 }, "the second flush is still under way");
+    assert_eq!(back[2], SyncOutcome::Flushed { recovery_point: 1 }, "the second flush is still in flight");
     fixture.disk.complete(flushes[1][0]);
     assert_eq!(fixture.deliver_syncs(), [SyncOutcome::Flushed { recovery_point: 3 }]);
 }
@@ -104,12 +104,12 @@ fn failed_sync_is_reported() {
 fn flush_messages_and_flush_ms_trigger_a_flush() {
     let mut fixture = manual(LogConfig { flush_messages: 4, flush_ms: 3_000, ..LogConfig::default() });
     fixture.append(1, &batch(3, 10, t(0)), 0).unwrap();
-    assert_eq!(fixture.log.take_tickets().len(), 1, "the epoch only");
+    assert_eq!(fixture.log.take_tickets().len(), 1, "only the epoch checkpoint is synced");
     assert!(!fixture.log.flush_needed(at_s(2)));
     assert!(fixture.log.flush_needed(at_s(3)), "3 s after the last flush");
     fixture.append(1, &batch(1, 10, t(0)), 0).unwrap();
-    assert!(!fixture.log.take_tickets().is_empty(), "the fourth message flushes");
-    assert!(!fixture.log.flush_needed(at_s(9)), "nothing but what is under way");
+    assert!(!fixture.log.take_tickets().is_empty(), "the fourth message triggers a flush");
+    assert!(!fixture.log.flush_needed(at_s(9)), "the flush in flight covers all records");
     let mut idle = manual(LogConfig { flush_ms: 3_000, ..LogConfig::default() });
     assert!(!idle.log.flush_needed(at_s(99)));
     idle.log.flush(at_s(99), &mut idle.disk);

@@ -69,15 +69,15 @@ fn the_state_follows_the_log_through_restarts_and_truncations() {
         fixture.log.truncate_to(at_s(2), &mut fixture.disk, &StdCodecs, cut).unwrap();
         let last = cut as i32 - 1;
         let expected = if cut == 0 { vec![] } else { vec![(7, 0, last)] };
-        assert_eq!(fixture.log.producers.ids(), expected, "cut at {cut}");
+        assert_eq!(fixture.log.producers.ids(), expected, "truncated to {cut}");
         if clean {
             fixture.log.close(at_s(3), &mut fixture.disk, &StdCodecs).unwrap();
         }
         let (mut fixture, _) = fixture.reopen(clean);
-        assert_eq!(fixture.log.producers.ids(), expected, "cut at {cut}, clean {clean}");
+        assert_eq!(fixture.log.producers.ids(), expected, "truncated to {cut}, clean {clean}");
         if cut > 0 {
             let again = fixture.append(4, &producer_batch(0, last, 1), 0).unwrap();
-            assert_eq!(again.base_offset, i64::from(last), "cut at {cut}, clean {clean}");
+            assert_eq!(again.base_offset, i64::from(last), "truncated to {cut}, clean {clean}");
         }
         assert_eq!(fixture.append(4, &producer_batch(0, last + 1, 1), 0).unwrap().base_offset, cut);
     }
@@ -125,10 +125,14 @@ fn stale_snapshot_is_discarded_after_power_loss() {
     };
     fixture.disk.power_loss(Unsynced::Lost);
     let (mut fixture, _) = Fixture::open(fixture.disk, LogConfig::default(), state);
-    assert_eq!(fixture.log.log_end_offset(), 20, "what was cut is back");
+    assert_eq!(fixture.log.log_end_offset(), 20, "the power loss undid the truncation");
     fixture.log.truncate_to(at_s(2), &mut fixture.disk, &StdCodecs, 19).unwrap();
     assert_eq!(fixture.log.producers.ids(), [(7, 0, 18)]);
-    assert_eq!(fixture.append(2, &batch_from(8, 0, 0, 1), 2).unwrap().base_offset, 19, "it is not here yet");
+    assert_eq!(
+        fixture.append(2, &batch_from(8, 0, 0, 1), 2).unwrap().base_offset,
+        19,
+        "the batch is not a duplicate"
+    );
 }
 
 /// An operation on a log with idempotent producers.
@@ -189,7 +193,7 @@ fn apply(fixture: Fixture, step: &Step) -> Fixture {
             let (epoch, sequence) = if new_epoch { (epoch + 1, 0) } else { (epoch, next) };
             let end = fixture.log.log_end_offset();
             let appended = fixture.append(0, &batch_from(producer_id, epoch, sequence, count), 0).unwrap();
-            assert_eq!(appended.base_offset, end, "it is new");
+            assert_eq!(appended.base_offset, end, "the batch is not a duplicate");
         }
         Step::Commit => {
             let end = fixture.log.log_end_offset();

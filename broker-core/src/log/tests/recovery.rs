@@ -43,7 +43,7 @@ fn batch_torn_at_any_byte_is_truncated() {
         assert_eq!(again.read_all(), stored[..whole], "torn at {len}");
         assert_eq!(again.log.log_end_offset(), 2 * whole as i64);
         assert_eq!(recovered.bytes_truncated as usize, len - ends[whole]);
-        assert_eq!(again.log.epochs().len(), whole, "epochs behind the end are forgotten");
+        assert_eq!(again.log.epochs().len(), whole, "epochs beyond the log end are removed");
         again.append(5, &batch(1, 5, t(5)), 7).unwrap();
         assert_eq!(again.read_all().len(), whole + 1);
     }

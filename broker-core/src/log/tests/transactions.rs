@@ -69,18 +69,21 @@ fn the_last_stable_offset_waits_for_the_first_open_transaction_and_its_markers_r
     fixture.append(1, &batch(1, 10, t(0)), EPOCH).unwrap();
     fixture.append(1, &data(7, 0, 0), EPOCH).unwrap();
     fixture.append(1, &data(8, 0, 0), EPOCH).unwrap();
-    assert_eq!(fixture.log.last_stable_offset(), 0, "the high watermark");
+    assert_eq!(fixture.log.last_stable_offset(), 0, "the last stable offset is capped by the high watermark");
     fixture.commit_all();
     assert_eq!(fixture.log.last_stable_offset(), 1);
     fixture.append_marker(&marker(7, 0, true, 0), 0).unwrap();
     assert_eq!(fixture.log.last_stable_offset(), 1, "the marker is not replicated");
     fixture.commit_all();
-    assert_eq!(fixture.log.last_stable_offset(), 2, "producer 8 is open");
+    assert_eq!(fixture.log.last_stable_offset(), 2, "the transaction of producer 8 is open");
     fixture.append_marker(&marker(8, 0, false, 0), 0).unwrap();
     fixture.commit_all();
     assert_eq!((fixture.log.last_stable_offset(), fixture.log.log_end_offset()), (5, 5));
     assert_eq!(fixture.aborted(), [(8, 2, 4, 5)]);
-    assert!(fixture.log.aborted_transactions(0, 2).is_empty(), "it begins behind what is read");
+    assert!(
+        fixture.log.aborted_transactions(0, 2).is_empty(),
+        "the aborted transaction starts after the range"
+    );
 }
 
 #[test]
@@ -96,7 +99,10 @@ fn aborted_transaction_is_indexed_in_the_marker_segment_in_kafka_format() {
     let bytes = fixture.disk.read_file(&segment::path(DIR, base, "txnindex")).unwrap();
     let expected: Vec<u8> = [7i64, 0, 4, 1].iter().flat_map(|n| n.to_be_bytes()).collect();
     assert_eq!(bytes, [&[0, 0], &expected[..]].concat());
-    assert!(fixture.names().iter().filter(|n| n.ends_with(".txnindex")).count() == 1, "made when needed");
+    assert!(
+        fixture.names().iter().filter(|n| n.ends_with(".txnindex")).count() == 1,
+        "a transaction index is created only when needed"
+    );
 }
 
 #[test]
@@ -131,9 +137,17 @@ fn verification_guard_is_valid_for_one_append() {
     let unverified = fixture.append_with(&data(7, 0, 0), Verification::Required);
     assert_eq!(code(unverified), ErrorCode::INVALID_TXN_STATE);
     let guard = fixture.log.start_verification(T0, 7, 0, 0, true).unwrap();
-    assert_eq!(fixture.log.start_verification(T0, 7, 0, 0, true), Some(guard), "one at a time");
+    assert_eq!(
+        fixture.log.start_verification(T0, 7, 0, 0, true),
+        Some(guard),
+        "a pending verification reuses its guard"
+    );
     fixture.append_with(&data(7, 0, 0), Verification::Verified(guard)).unwrap();
-    assert_eq!(fixture.log.start_verification(T0, 7, 0, 1, true), None, "it is open");
+    assert_eq!(
+        fixture.log.start_verification(T0, 7, 0, 1, true),
+        None,
+        "an open transaction needs no verification"
+    );
     fixture.append_with(&data(7, 0, 1), Verification::Required).unwrap();
     // The transaction is aborted while a later batch is in flight, which invalidates that batch's
     // verification.
@@ -144,7 +158,7 @@ fn verification_guard_is_valid_for_one_append() {
     assert_eq!(code(late), ErrorCode::INVALID_TXN_STATE);
     let second = fixture.log.start_verification(T0, 7, 1, 3, true).unwrap();
     let gap = fixture.append_with(&data(7, 1, 3), Verification::Verified(second));
-    assert_eq!(code(gap), ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, "TV2 begins at 0");
+    assert_eq!(code(gap), ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, "with TV2, sequences start at 0");
 }
 
 #[test]
@@ -282,7 +296,7 @@ impl Pair {
             assert_eq!(done.unwrap().base_offset, end, "{id} {epoch} {sequence} after {known:?}");
             self.model.entries.push(Entry::Data { id, epoch, sequence });
             let again = self.leader.append(1, &data(id, epoch, sequence), EPOCH);
-            assert_eq!(again.unwrap().base_offset, end, "a retry is answered with its first offset");
+            assert_eq!(again.unwrap().base_offset, end, "a retry returns the original offset");
         } else {
             assert!(done.is_err(), "{id} {epoch} {sequence} after {known:?}");
         }
@@ -354,7 +368,7 @@ fn transaction_state_matches_a_naive_model() {
                     let hw = log.high_watermark();
                     log.truncate_to(at_s(2), disk, &StdCodecs, hw).unwrap();
                     let to = hw.min(pair.follower.log.log_end_offset());
-                    assert_eq!(to, hw, "what is committed is on both");
+                    assert_eq!(to, hw, "both replicas have all committed records");
                     let Fixture { disk, log } = &mut pair.follower;
                     log.truncate_to(at_s(2), disk, &StdCodecs, hw).unwrap();
                     pair.model.entries.truncate(hw as usize);

@@ -167,7 +167,7 @@ fn deleted_log_is_renamed_immediately() {
     fixture.log.rename_for_delete(&mut fixture.disk, wire::Uuid([0x0f; 16])).unwrap();
     assert!(!fixture.disk.exists(DIR));
     assert_eq!(fixture.log.dir(), alloc::format!("data/t-0.{}-delete", "0f".repeat(16)));
-    assert_eq!(fixture.read(0).len(), batch(2, 50, t(0)).len() * 2, "a fetch under way still reads");
+    assert_eq!(fixture.read(0).len(), batch(2, 50, t(0)).len() * 2, "a fetch in progress can still read");
     let mut new = Fixture::open(fixture.disk.clone(), LogConfig::default(), LoadState::NEW).0;
     assert_eq!(new.log.log_end_offset(), 0);
     fixture.log.delete(&mut new.disk).unwrap();

@@ -197,7 +197,7 @@ pub(super) fn assert_no_shared_partition<'m>(members: impl Iterator<Item = &'m C
             for p in partitions {
                 assert!(
                     seen.insert((*topic, *p)),
-                    "partition {p} of {topic} is with {} and another",
+                    "partition {p} of {topic} is owned by {} and another member",
                     member.id
                 );
             }
@@ -222,15 +222,23 @@ fn partitions_of_a_crashed_member_move_to_the_other() {
     let mut a = Consumer::new("g", "a", &["purchases"]);
     let mut b = Consumer::new("g", "b", &["purchases"]);
     a.heartbeat(&mut fixture).unwrap();
-    assert_eq!((a.epoch, sizes(&[&a])), (2, vec![3]), "the first epoch is 2, and it has all at once");
+    assert_eq!(
+        (a.epoch, sizes(&[&a])),
+        (2, vec![3]),
+        "the first member gets epoch 2 and all partitions immediately"
+    );
     fixture.lab.run(2_000);
     b.heartbeat(&mut fixture).unwrap();
-    assert_eq!((b.epoch, sizes(&[&b])), (3, vec![0]), "what is to be its own is not given up yet");
+    assert_eq!((b.epoch, sizes(&[&b])), (3, vec![0]), "b's target partition has not been revoked yet");
     assert_eq!(fixture.describe("g"), ("Reconciling".to_string(), 3, 3, 2));
     a.heartbeat(&mut fixture).unwrap();
-    assert_eq!((a.epoch, sizes(&[&a])), (2, vec![2]), "it is to give one up, in its old epoch");
+    assert_eq!(
+        (a.epoch, sizes(&[&a])),
+        (2, vec![2]),
+        "a must revoke one partition and stays in its old epoch"
+    );
     b.heartbeat(&mut fixture).unwrap();
-    assert_eq!(sizes(&[&b]), [0], "not before the other said that it has not got it any more");
+    assert_eq!(sizes(&[&b]), [0], "a has not acknowledged the revocation yet");
     a.heartbeat(&mut fixture).unwrap();
     b.heartbeat(&mut fixture).unwrap();
     assert_eq!((a.epoch, b.epoch, sizes(&[&a, &b])), (3, 3, vec![2, 1]));
@@ -239,7 +247,7 @@ fn partitions_of_a_crashed_member_move_to_the_other() {
         fixture.lab.run(5_000);
         b.heartbeat(&mut fixture).unwrap();
     }
-    assert_eq!(sizes(&[&b]), [3], "the other was silent for 45 s");
+    assert_eq!(sizes(&[&b]), [3], "a's session expired after 45 s");
     let left = |e: &Event| matches!(e, Event::GroupMemberLeft { member, reason, .. } if **member == *"a" && **reason == *"session expired");
     assert!(fixture.lab.first(0, left).is_some());
     assert_eq!(a.heartbeat(&mut fixture), Err(ErrorCode::UNKNOWN_MEMBER_ID));
@@ -311,7 +319,7 @@ fn invalid_heartbeats_get_kafka_errors() {
         message.starts_with("SubscribedTopicRegex `(a` is not a valid regular expression: "),
         "{message}"
     );
-    assert_eq!(a.heartbeat(&mut fixture), Ok(()), "nothing of this did the member any harm");
+    assert_eq!(a.heartbeat(&mut fixture), Ok(()), "the invalid heartbeats did not affect the member");
 }
 
 #[test]
@@ -333,7 +341,7 @@ fn static_member_keeps_its_assignment_on_rejoin() {
     assert_eq!(
         (late.owned.clone(), fixture.view("g").generation),
         (had, epoch),
-        "and there was no rebalance"
+        "no rebalance was triggered"
     );
     let (error, _) = fixture.heartbeat(&a.request()).unwrap_err();
     assert_eq!(error, ErrorCode::FENCED_INSTANCE_ID);
@@ -397,7 +405,11 @@ fn offset_commit_checks_the_member_epoch() {
     fixture.lab.run(2_000);
     fixture.heartbeat(&a.request()).unwrap();
     assert_eq!(commit(&mut fixture, "a", 2, 0), ErrorCode::NONE);
-    assert_eq!(commit(&mut fixture, "a", 2, 3), ErrorCode::STALE_MEMBER_EPOCH, "it got this one later");
+    assert_eq!(
+        commit(&mut fixture, "a", 2, 3),
+        ErrorCode::STALE_MEMBER_EPOCH,
+        "partition 3 was assigned in a later epoch"
+    );
     let fetch = |fixture: &mut Fixture, epoch: i32| {
         let group = offset_fetch_request::OffsetFetchRequestGroup {
             group_id: "g".into(),
@@ -460,7 +472,7 @@ fn restarted_coordinator_recovers_acknowledged_state() {
     assert_eq!(fixture.view("g"), before);
     let owned = (a.owned.clone(), b.owned.clone());
     converge(&mut fixture, &mut [&mut a, &mut b]);
-    assert_eq!((a.owned, b.owned), owned, "nobody noticed");
+    assert_eq!((a.owned, b.owned), owned, "the restart did not change the assignments");
 }
 
 // --- recordings from Kafka
@@ -652,7 +664,7 @@ fn run_random(seed: u64) {
         _ => None,
     });
     let result: usize = result.unwrap().iter().map(|m| m.partitions.len()).sum();
-    assert_eq!(result as i32, total, "what was told is what is");
+    assert_eq!(result as i32, total, "the last GroupAssigned event covers all partitions");
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn pair(api: &str, texts: &[&str]) -> (Vec<u8>, Vec<u8>) {
 }
 
 fn replaced(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
-    assert_eq!(from.len(), to.len(), "an id is as long as another");
+    assert_eq!(from.len(), to.len(), "the replacement id must have the same length");
     let mut bytes = bytes.to_vec();
     let at: Vec<usize> = (0..bytes.len()).filter(|&at| bytes[at..].starts_with(from.as_bytes())).collect();
     for at in at {
@@ -58,7 +58,7 @@ fn replay_member(lab: &mut TestCluster, member: &str, first: &[&str], then: &[(&
         .position(|w| w == member.as_bytes())
         .expect("the response contains the member id");
     let ours = String::from_utf8(actual[at..at + member.len()].to_vec()).unwrap();
-    assert_eq!(replaced(&actual, &ours, member), joined, "the id is asked for");
+    assert_eq!(replaced(&actual, &ours, member), joined, "the first JoinGroup response requires a member id");
     for (api, texts) in then {
         let (request, response) = pair(api, texts);
         let actual = replay(lab, 1, &replaced(&request, member, &ours));
@@ -100,7 +100,11 @@ fn responses_to_an_admin_client_match_kafka() {
     let (commit, committed) = pair("OffsetCommit", &["adminclient-1", "billing"]);
     assert_eq!(replay(&mut lab, 1, &commit), committed, "offsets of a group without members");
     let (fetch, none) = pair("OffsetFetch", &["adminclient-1", "live"]);
-    assert_eq!(replay(&mut lab, 1, &fetch), none, "of a group that nobody knows");
+    assert_eq!(replay(&mut lab, 1, &fetch), none, "offsets of an unknown group");
     let (fetch, fetched) = pair("OffsetFetch", &["adminclient-1", "billing"]);
-    assert_eq!(replay(&mut lab, 1, &fetch).len(), fetched.len(), "what was committed, at another offset");
+    assert_eq!(
+        replay(&mut lab, 1, &fetch).len(),
+        fetched.len(),
+        "the committed offset differs, so only the lengths are compared"
+    );
 }

@@ -234,7 +234,7 @@ impl TestCluster {
     pub fn start(&mut self, name: &str) {
         let now = self.time();
         let host = self.hosts.get_mut(name).unwrap();
-        assert!(host.node.is_none(), "{name} runs");
+        assert!(host.node.is_none(), "{name} is already running");
         host.incarnation += 1;
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&host.incarnation.to_le_bytes());
@@ -346,7 +346,7 @@ impl TestCluster {
                 let last: Vec<String> =
                     self.events.iter().rev().take(30).rev().map(|e| format!("{e:?}")).collect();
                 panic!(
-                    "{limit} ms passed without: {description}\n{}\nhalts {:?}",
+                    "timed out after {limit} ms waiting for: {description}\n{}\nhalts {:?}",
                     last.join("\n"),
                     self.halts
                 );
@@ -373,7 +373,7 @@ impl TestCluster {
         let action = self.actions.remove(&sequence).unwrap();
         assert!(
             self.steps_at_instant < 20_000,
-            "nothing but this instant: {} {}",
+            "livelock at one instant: {} {}",
             self.ms(),
             describe(&action, self)
         );
@@ -605,7 +605,8 @@ impl TestCluster {
         inspect: impl FnOnce(R::Response<'_>) -> T,
     ) -> T {
         let id = self.send(client, version, request);
-        let frame = self.next_response(client, 60_000).unwrap_or_else(|| panic!("{} has no answer", R::NAME));
+        let frame =
+            self.next_response(client, 60_000).unwrap_or_else(|| panic!("{} got no response", R::NAME));
         let mut reader = Reader::new(&frame);
         let header = ResponseHeader::decode(&mut reader, R::KEY, version).unwrap();
         assert_eq!(header.correlation_id, id);

@@ -242,7 +242,7 @@ fn a_killed_broker_is_fenced_after_its_session_and_returns() {
 
     lab.start("broker-1");
     let back = wait_for(&mut lab, &mut c, 20_000, "purchases", led_by_1, |p| p.2.len() == 3);
-    assert_eq!((back.0, back.1), (leader, 1), "leadership does not move back by itself");
+    assert_eq!((back.0, back.1), (leader, 1), "leadership does not move automatically");
     assert!(lab.all_running());
     lab.run(3_000);
     let logs: Vec<i64> = (1..=3)
@@ -495,7 +495,7 @@ fn forwarded_request_times_out_without_a_controller() {
     let id = lab.send(&mut c, 7, &request);
     assert_eq!(id, 0);
     assert!(lab.next_response(&c, 59_000).is_none());
-    let frame = lab.next_response(&c, 2_000).expect("the broker gives up");
+    let frame = lab.next_response(&c, 2_000).expect("the forwarded request times out");
     let mut reader = wire::Reader::new(&frame);
     wire::frame::ResponseHeader::decode(&mut reader, wire::ApiKey::CreateTopics, 7).unwrap();
     let response = <CreateTopicsResponse<'_> as wire::Message<'_>>::decode(&mut reader, 7).unwrap();

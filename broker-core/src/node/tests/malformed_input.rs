@@ -173,7 +173,7 @@ fn every_valid_request_gets_a_response() {
             let responded = lab.next_response(&client, 40_000).is_some();
             assert!(
                 responded,
-                "{:?} v{version} has no answer: {:?}",
+                "{:?} v{version} got no response: {:?}",
                 ApiKey::from_i16(key),
                 lab.events.last()
             );

@@ -39,7 +39,7 @@ fn leads_all(lab: &TestCluster) -> bool {
 fn start(lab: &mut TestCluster) {
     lab.events.clear();
     lab.start("broker-1");
-    assert!(lab.node("broker-1").replicas().unwrap().is_loading(), "most have not had their turn");
+    assert!(lab.node("broker-1").replicas().unwrap().is_loading(), "the logs are still loading");
 }
 
 fn opened(lab: &TestCluster) -> usize {

@@ -177,7 +177,7 @@ fn classic_group_is_upgraded_and_downgraded() {
     let mut new = Consumer::new("g", "new", &["purchases"]);
     new.heartbeat(&mut fixture).unwrap();
     let (state, _, _, members) = fixture.describe("g");
-    assert_eq!((&*state, members), ("Reconciling", 2), "it is a group of the consumer protocol now");
+    assert_eq!((&*state, members), ("Reconciling", 2), "the group was upgraded to the consumer protocol");
     for _ in 0..6 {
         fixture.lab.run(1_500);
         old.heartbeat(&mut fixture);
@@ -200,7 +200,7 @@ fn classic_group_is_upgraded_and_downgraded() {
         old.heartbeat(&mut fixture);
     }
     assert_eq!(fixture.view("g").state, "Stable");
-    assert_eq!(old.owned_count(), 4, "all are its own again");
+    assert_eq!(old.owned_count(), 4, "the classic member owns all partitions again");
 }
 
 #[test]
@@ -218,13 +218,17 @@ fn static_member_rejoining_as_classic_downgrades_the_group() {
     let mut back = ClassicConsumer { instance: Some("i"), ..ClassicConsumer::new() };
     assert_eq!(back.join(&mut fixture), ErrorCode::NONE);
     let view = fixture.view("g");
-    assert_eq!((view.state, view.generation, view.members.len()), ("Stable", epoch, 2), "and no rebalance");
-    assert_eq!(back.owned, new.owned, "what it had is its own");
+    assert_eq!(
+        (view.state, view.generation, view.members.len()),
+        ("Stable", epoch, 2),
+        "no rebalance was triggered"
+    );
+    assert_eq!(back.owned, new.owned, "the static member keeps its partitions");
     assert_eq!(
         (old.heartbeat(&mut fixture), back.heartbeat(&mut fixture)),
         (ErrorCode::NONE, ErrorCode::NONE)
     );
-    assert_eq!(fixture.describe("g").0, "", "a classic group");
+    assert_eq!(fixture.describe("g").0, "", "the group was downgraded to classic");
 }
 
 #[test]
@@ -245,7 +249,7 @@ fn member_that_syncs_late_stays_in_the_group() {
     let (mut old, mut late) = (ClassicConsumer::new(), ClassicConsumer::new());
     assert_eq!(old.join(&mut fixture), ErrorCode::NONE);
     late.join_and_forget(&mut fixture);
-    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE, "it joins again");
+    assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE, "the member rejoins");
     late.generation = old.generation;
     assert_eq!((old.generation, fixture.view("g").state), (2, "Stable"));
     assert_eq!(late.sync(&mut fixture, false), ErrorCode::NONE);
@@ -294,7 +298,11 @@ fn member_dead_during_migration_is_removed_on_session_expiry() {
         new.heartbeat(&mut fixture).unwrap();
         fixture.lab.run(5_000);
     }
-    assert_eq!((sizes(&[&new]), fixture.describe("g").3), (vec![0], 2), "40 s: its session is one of 45 s");
+    assert_eq!(
+        (sizes(&[&new]), fixture.describe("g").3),
+        (vec![0], 2),
+        "after 40 s, the dead member's 45 s session has not expired"
+    );
     for _ in 0..3 {
         fixture.lab.run(5_000);
         new.heartbeat(&mut fixture).unwrap();
@@ -332,7 +340,11 @@ fn classic_member_may_commit_retained_partitions_in_an_older_generation() {
     let mut new = Consumer::new("g", "new", &["purchases"]);
     new.heartbeat(&mut fixture).unwrap();
     assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
-    assert_eq!((old.generation, old.owned_count()), (1, 2), "it gives up what is the other's from now on");
+    assert_eq!(
+        (old.generation, old.owned_count()),
+        (1, 2),
+        "the classic member revokes the new member's partitions"
+    );
     // The member reports this and moves to the next generation, but the response is lost.
     old.join_and_forget(&mut fixture);
     let kept = *old.owned.values().next().unwrap().first().unwrap();
@@ -360,7 +372,7 @@ fn offsets_expire_after_the_last_member_leaves() {
         fixture.lab.run(10_000);
         assert_eq!(old.heartbeat(&mut fixture), ErrorCode::NONE);
     }
-    assert_eq!(fixture.view("g").committed.len(), 1, "its members use the topic");
+    assert_eq!(fixture.view("g").committed.len(), 1, "offsets of a subscribed topic do not expire");
     let leaves = leave_group_request::MemberIdentity { member_id: (&*id).into(), ..Default::default() };
     let request = LeaveGroupRequest { group_id: "g".into(), members: vec![leaves], ..Default::default() };
     assert_eq!(fixture.lab.call(&mut fixture.client, 5, &request, |r| r.error_code), 0);
@@ -370,7 +382,7 @@ fn offsets_expire_after_the_last_member_leaves() {
     assert_eq!(fixture.view("g").committed.len(), 2);
     fixture.lab.run(10_000);
     let view = fixture.view("g");
-    assert_eq!((view.state, view.committed.len()), ("Dead", 0), "and the group goes with them");
+    assert_eq!((view.state, view.committed.len()), ("Dead", 0), "the group is deleted with its last offsets");
 }
 
 fn create_on(lab: &mut TestCluster, client: &mut Client, name: &str, broker: i32) {
@@ -445,6 +457,6 @@ fn the_partitions_of_the_offsets_topic_are_counted_when_a_broker_starts() {
     fixture.lab.start("broker-1");
     fixture.lab.run_until(30_000, "the node serves", TestCluster::all_running);
     fixture.lab.run(2_000);
-    assert_eq!(crate::coordinator::partition_for("g", 7), 5, "another one than before");
+    assert_eq!(crate::coordinator::partition_for("g", 7), 5, "the group now maps to a different partition");
     assert_eq!(fixture.view("g").committed.len(), 0);
 }

@@ -136,7 +136,7 @@ fn a_producer_is_as_fast_as_its_quota_in_the_long_run() {
     let first: Vec<_> = (lab.events.iter())
         .filter(|(_, node, e)| node == "broker-1" && matches!(e, Event::ClientThrottled { .. }))
         .collect();
-    assert_eq!(first.len(), 1, "it is told once");
+    assert_eq!(first.len(), 1, "ClientThrottled is emitted once");
     alter(&mut lab, &mut client, "producer_byte_rate", None);
     assert_eq!(produce(&mut lab, &mut client, topic, 100_000), 0);
 }
@@ -195,7 +195,7 @@ fn throttled_fetch_is_empty_and_its_data_follows_later() {
     let (same, next_wait, bytes) = fetch(&mut lab, &mut client, topic, None, (session, 2));
     assert!(
         lab.ms() - reported >= wait as u64 - 1,
-        "the broker listens again after {} ms",
+        "the connection was unmuted after {} ms",
         lab.ms() - reported
     );
     assert_eq!(same, session);
@@ -203,7 +203,7 @@ fn throttled_fetch_is_empty_and_its_data_follows_later() {
     let mut epoch = 3;
     let mut bytes = bytes;
     while bytes == 0 {
-        assert!(epoch < 10, "no data ever");
+        assert!(epoch < 10, "no fetch returned data");
         bytes = fetch(&mut lab, &mut client, topic, None, (session, epoch)).2;
         epoch += 1;
     }
@@ -226,7 +226,7 @@ fn broker_enforces_the_controller_mutation_quota() {
     lab.call(&mut client, 2, &request, |r| assert_eq!(r.error_code, 0));
     assert!(
         lab.ms() - reported >= wait as u64 - 150,
-        "the broker listens again after {} ms",
+        "the connection was unmuted after {} ms",
         lab.ms() - reported
     );
     assert_eq!(create_topic(&mut lab, &mut client, "b", 1), (0, 0));

@@ -95,7 +95,7 @@ fn responses_to_recorded_requests_match_kafka() {
     assert_eq!(replay(&mut lab, coordinator, &end), ended);
     lab.run(500);
     let of_data = leader(&lab, "tx", 0);
-    assert_eq!(replay(&mut lab, of_data, &mark), marked, "a marker that comes again");
+    assert_eq!(replay(&mut lab, of_data, &mark), marked, "a repeated marker");
     assert_eq!(replay(&mut lab, coordinator, &lists[2].0), lists[2].1, "committed");
     let describe = recorded("DescribeTransactions");
     let unknown = &describe[0];

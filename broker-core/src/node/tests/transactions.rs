@@ -366,7 +366,7 @@ fn transaction_follows_kafkas_states_and_is_visible_after_commit() {
     assert_eq!(read(&mut lab, 0, true), [""; 0]);
     assert_eq!(read(&mut lab, 0, false), ["a"]);
     producer.end(&mut lab, true).unwrap();
-    assert_eq!(producer.epoch, 1, "every end raises the epoch");
+    assert_eq!(producer.epoch, 1, "every EndTxn bumps the epoch");
     lab.run(500);
     assert_eq!((read(&mut lab, 0, true), read(&mut lab, 1, true)), (vec!["a".into()], vec!["b".into()]));
     producer.produce(&mut lab, 0, "c").unwrap();
@@ -398,9 +398,17 @@ fn end_txn_retry_is_recognized_by_its_epoch() {
     let before = producer.clone();
     producer.end(&mut lab, true).unwrap();
     lab.run(500);
-    assert_eq!(before.end_once(&mut lab, true), Ok((producer.producer_id, 1)), "its answer was lost");
+    assert_eq!(
+        before.end_once(&mut lab, true),
+        Ok((producer.producer_id, 1)),
+        "a retry after a lost response succeeds"
+    );
     assert_eq!(before.end_once(&mut lab, false), Err(ErrorCode::INVALID_TXN_STATE));
-    assert_eq!(producer.end_once(&mut lab, true), Err(ErrorCode::INVALID_TXN_STATE), "nothing was begun");
+    assert_eq!(
+        producer.end_once(&mut lab, true),
+        Err(ErrorCode::INVALID_TXN_STATE),
+        "no transaction is open"
+    );
     assert_eq!(producer.end_once(&mut lab, false), Ok((producer.producer_id, 2)), "an empty abort");
     lab.run(500);
     assert_eq!(before.produce_once(&mut lab, 0, "late"), Err(ErrorCode::INVALID_PRODUCER_EPOCH));
@@ -442,7 +450,7 @@ fn timed_out_transaction_is_aborted_and_its_producer_continues() {
     assert_eq!(producer.end_once(&mut lab, true), Err(ErrorCode::INVALID_TXN_STATE));
     assert_eq!(read(&mut lab, 0, true), [""; 0]);
     producer.end(&mut lab, false).unwrap();
-    assert_eq!(producer.epoch, 1, "the coordinator has raised it once");
+    assert_eq!(producer.epoch, 1, "the coordinator bumped the epoch once");
     producer.produce(&mut lab, 0, "in time").unwrap();
     producer.end(&mut lab, true).unwrap();
     lab.run(500);
@@ -464,7 +472,11 @@ fn partitions_are_added_even_with_verification_disabled() {
     assert_eq!((read(&mut lab, 0, true), read(&mut lab, 1, true)), (vec!["a".into()], vec!["b".into()]));
     let mut older = Producer { version: 11, ..Producer::new("till-tx") };
     older.init(&mut lab);
-    assert_eq!(older.produce_once(&mut lab, 0, "never added").map(|_| ()), Ok(()), "nobody asks");
+    assert_eq!(
+        older.produce_once(&mut lab, 0, "never added").map(|_| ()),
+        Ok(()),
+        "verification is disabled"
+    );
 }
 
 #[test]
@@ -493,7 +505,7 @@ fn new_coordinator_completes_decided_transactions() {
     assert_eq!(state(&lab, "shop-tx"), Some(TransactionState::CompleteCommit));
     assert_eq!((read(&mut lab, 0, true), read(&mut lab, 1, true)), (vec!["a".into()], vec!["b".into()]));
     producer.end(&mut lab, true).unwrap();
-    assert_eq!(producer.epoch, 1, "the decision was taken once");
+    assert_eq!(producer.epoch, 1, "the transaction was ended only once");
 }
 
 /// The coordinator loses its log before it can write the completion record, so the next coordinator writes
@@ -538,14 +550,14 @@ fn an_older_producer_adds_partitions_itself_and_is_verified() {
         producer.produce(&mut lab, 1, &format!("second {commit}")).unwrap();
         producer.end(&mut lab, commit).unwrap();
         lab.run(500);
-        assert_eq!(producer.epoch, 0, "the epoch stays");
+        assert_eq!(producer.epoch, 0, "the epoch is not bumped");
     }
     assert_eq!(
         (read(&mut lab, 0, true), read(&mut lab, 1, true)),
         (vec!["first true".into()], vec!["second true".into()])
     );
     let late = producer.produce_once(&mut lab, 0, "late");
-    assert_eq!(late, Err(ErrorCode::INVALID_TXN_STATE), "it would hang for ever");
+    assert_eq!(late, Err(ErrorCode::INVALID_TXN_STATE), "a late write would leave a hanging transaction");
     assert_eq!(states(&lab, "shop-tx").last(), Some(&("CompleteAbort", 0)));
 }
 
@@ -607,7 +619,7 @@ fn run_random(seed: u64) {
         (0..2).map(|partition| read(&mut lab, partition, true).into_iter().collect()).collect();
     for Outcome { value, commit, acknowledged } in outcomes {
         let (first, second) = (seen[0].contains(&value), seen[1].contains(&value));
-        assert_eq!(first, second, "seed {seed}: transaction {value} is torn");
+        assert_eq!(first, second, "seed {seed}: transaction {value} is visible in only one partition");
         match (commit, acknowledged) {
             (true, Some(true)) => assert!(first, "seed {seed}: {value} was committed"),
             (false, _) | (true, None) => assert!(!first, "seed {seed}: {value} was not committed"),

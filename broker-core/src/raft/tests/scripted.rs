@@ -42,10 +42,10 @@ fn other_node(cluster: &Cluster, not: &[i32]) -> i32 {
 #[test]
 fn quorum_elects_commits_and_replicates_to_observers() {
     let (mut cluster, leader) = converged_cluster(1, 3, 2);
-    assert_eq!(cluster.raft(leader).epoch(), 1, "pre-votes keep the first election from costing epochs");
+    assert_eq!(cluster.raft(leader).epoch(), 1, "pre-votes keep the first election in epoch 1");
     let at = cluster.append(leader).unwrap();
     assert_eq!(at, AppendedAt { base_offset: 1, last_offset: 1 });
-    assert_eq!(cluster.raft(leader).log_end_offset(), 1, "it lingers");
+    assert_eq!(cluster.raft(leader).log_end_offset(), 1, "the batch is still lingering in the accumulator");
     cluster.run_for(ms(24));
     assert_eq!(cluster.raft(leader).log_end_offset(), 1);
     cluster.run_for(ms(6));
@@ -74,7 +74,11 @@ fn a_lone_voter_leads_at_once() {
     cluster.kill(1);
     cluster.start(1);
     cluster.run_for(ms(50));
-    assert_eq!((cluster.leader(), cluster.raft(1).epoch()), (Some(1), 2), "never twice in one epoch");
+    assert_eq!(
+        (cluster.leader(), cluster.raft(1).epoch()),
+        (Some(1), 2),
+        "a restarted leader starts a new epoch"
+    );
 }
 
 #[test]
@@ -91,7 +95,7 @@ fn a_killed_leader_is_replaced_after_the_fetch_timeout() {
         assert_eq!(cluster.raft(cluster.leader().unwrap()).epoch(), 2);
         cluster.start(leader);
         cluster.run_until("its return", secs(10), Cluster::has_converged);
-        assert_eq!(cluster.raft(leader).epoch(), 2, "its return disturbs nobody");
+        assert_eq!(cluster.raft(leader).epoch(), 2, "the old leader's return causes no election");
     }
 }
 
@@ -154,7 +158,7 @@ fn nothing_is_committed_without_a_majority() {
     assert_eq!(cluster.leader(), None);
     cluster.start(others[0]);
     cluster.run_until("a majority", secs(10), Cluster::has_converged);
-    assert!(cluster.raft(leader).high_watermark() >= Some(3), "what was appended survived");
+    assert!(cluster.raft(leader).high_watermark() >= Some(3), "the appended records survived");
 }
 
 #[test]
@@ -163,7 +167,7 @@ fn unreplicated_tail_is_truncated_when_its_leader_returns() {
     cluster.isolate(leader);
     cluster.append(leader).unwrap();
     cluster.run_for(ms(100));
-    assert_eq!(cluster.raft(leader).log_end_offset(), 2, "offset 1 is of epoch 1 here");
+    assert_eq!(cluster.raft(leader).log_end_offset(), 2, "the isolated leader appended offset 1 in epoch 1");
     cluster.run_until("another leader", secs(10), |c| c.leader().is_some_and(|l| l != leader));
     let second = cluster.leader().unwrap();
     cluster.append(second).unwrap();
@@ -208,10 +212,14 @@ fn epoch_and_vote_are_durable_before_the_response() {
     let vote =
         Vote { voter: None, replica: candidate, epoch: 7, last: OffsetAndEpoch::new(0, 0), pre_vote: false };
     let response = cluster.call(1, Request::Vote(vote));
-    assert!(cluster.raft(1).is_blocked() && response.is_some(), "the answer is held back until the sync");
+    assert!(cluster.raft(1).is_blocked() && response.is_some(), "the response is withheld until the sync");
     cluster.power_off(1, Unsynced::Lost, false);
     cluster.start(1);
-    assert_eq!((cluster.raft(1).epoch(), cluster.raft(1).voted()), (0, None), "nobody heard of the vote");
+    assert_eq!(
+        (cluster.raft(1).epoch(), cluster.raft(1).voted()),
+        (0, None),
+        "the unsynced vote is lost, and its response was never sent"
+    );
     cluster.run_for(ms(300));
     cluster.call(1, Request::Vote(vote));
     cluster.run_for(ms(300));
@@ -231,8 +239,12 @@ fn voter_fetches_again_only_after_flushing() {
     cluster.chaos.sync_us = (400_000, 0);
     cluster.append(leader).unwrap();
     cluster.run_for(ms(100));
-    assert_eq!(cluster.raft(follower).log_end_offset(), 2, "it is in its page cache");
-    assert_eq!(cluster.raft(leader).high_watermark(), Some(1), "and so does not count");
+    assert_eq!(cluster.raft(follower).log_end_offset(), 2, "the record is in the follower's page cache");
+    assert_eq!(
+        cluster.raft(leader).high_watermark(),
+        Some(1),
+        "an unflushed record does not count toward the high watermark"
+    );
     cluster.run_for(ms(400));
     assert_eq!(cluster.raft(leader).high_watermark(), Some(2));
 }
@@ -368,7 +380,7 @@ fn describe_quorum_reports_replica_progress() {
     assert_eq!((description.leader, description.epoch, description.high_watermark), (leader, 1, Some(2)));
     let wall = 1_795_000_000_000 + (cluster.now.0 / 1_000_000) as i64;
     for voter in &description.voters {
-        assert!(voter.key.directory_id.is_zero(), "with kraft.version 0");
+        assert!(voter.key.directory_id.is_zero(), "kraft.version 0 has no directory ids");
         let behind = voter.key.id == down;
         assert_eq!(voter.log_end_offset, if behind { 1 } else { 2 });
         assert!(wall - voter.last_fetch_ms <= if behind { 1_300 } else { 510 }, "{voter:?} at {wall}");
@@ -430,7 +442,7 @@ fn invalid_requests_get_kafka_errors() {
         };
         assert_eq!(error, want, "{text}");
     }
-    assert_eq!(cluster.raft(leader).epoch(), 1, "none of them changed anything");
+    assert_eq!(cluster.raft(leader).epoch(), 1, "the invalid requests did not change the epoch");
 }
 
 #[test]
@@ -439,7 +451,7 @@ fn voters_of_a_dynamic_quorum_come_from_the_log() {
     cluster.adjust = |config| config.max_bytes_between_snapshots = 1_500;
     cluster.append_every = Some((20, 20));
     cluster.start_all();
-    assert_eq!(cluster.raft(11).voters().len(), 0, "an observer begins with bootstrap servers alone");
+    assert_eq!(cluster.raft(11).voters().len(), 0, "an observer starts with only the bootstrap servers");
     cluster.run_for(secs(8));
     cluster.append_every = None;
     cluster.run_until("convergence", secs(5), Cluster::has_converged);

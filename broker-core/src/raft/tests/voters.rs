@@ -44,7 +44,7 @@ fn change(cluster: &mut Cluster, leader: i32, request: Request) -> (ErrorCode, O
     match cluster.responses.pop() {
         Some(Response::AddVoter(error, text) | Response::RemoveVoter(error, text)) => (error, text),
         Some(Response::UpdateVoter(standing)) => (standing.error, None),
-        other => panic!("{other:?} is no answer to it"),
+        other => panic!("unexpected response to a voter change: {other:?}"),
     }
 }
 
@@ -60,7 +60,7 @@ fn a_quorum_grows_from_one_to_five_and_back() {
             c.running().all(|(_, p)| p.raft.voters().len() == id as usize)
         });
     }
-    assert_eq!(ids(&cluster, 11), [1, 2, 3, 4, 5], "a broker knows them as well");
+    assert_eq!(ids(&cluster, 11), [1, 2, 3, 4, 5], "an observer has the same voter set");
     // Remove the leader repeatedly until one voter is left.
     for left in (1..=4).rev() {
         cluster.run_until("a leader", secs(10), Cluster::has_converged);
@@ -75,7 +75,10 @@ fn a_quorum_grows_from_one_to_five_and_back() {
     let request = cluster.remove_voter_request(cluster.key(last));
     let (error, text) = change(&mut cluster, last, request);
     assert_eq!(error, ErrorCode::VOTER_NOT_FOUND);
-    assert!(text.unwrap().starts_with("Cannot remove voter ReplicaKey(id="), "the last voter stays");
+    assert!(
+        text.unwrap().starts_with("Cannot remove voter ReplicaKey(id="),
+        "the last voter cannot be removed"
+    );
 }
 
 #[test]
@@ -111,7 +114,7 @@ fn uncommitted_change_is_reverted_by_truncation() {
     let request = cluster.remove_voter_request(cluster.key(if leader == 1 { 2 } else { 1 }));
     cluster.operator_request(leader, request);
     cluster.run_for(Nanos::from_millis(100));
-    assert_eq!(ids(&cluster, leader).len(), 2, "in effect as soon as it is appended");
+    assert_eq!(ids(&cluster, leader).len(), 2, "a voter set takes effect as soon as it is appended");
     cluster.run_until("another leader", secs(10), |c| {
         !c.responses.is_empty() && c.leader().is_some_and(|id| id != leader)
     });
@@ -165,7 +168,10 @@ fn a_voter_on_a_new_disk_does_not_vote_until_it_is_added() {
     cluster.kill(third);
     let at = cluster.append(leader).unwrap();
     cluster.run_for(secs(1));
-    assert!(cluster.raft(leader).high_watermark().unwrap() <= at.base_offset, "it counts for nothing");
+    assert!(
+        cluster.raft(leader).high_watermark().unwrap() <= at.base_offset,
+        "the replaced node does not count toward the majority"
+    );
     cluster.start(third);
     cluster.run_until("a leader", secs(10), Cluster::has_converged);
     let leader = cluster.leader().unwrap();
@@ -263,7 +269,7 @@ fn invalid_changes_get_kafka_errors() {
         format!("Aborted add voter operation for ReplicaKey(id=2, directoryId={})", key.directory_id);
     assert!(
         text.is_none_or(|text| text == format!("{behind} since it is lagging behind")),
-        "it lags, or its answer is lost on the way"
+        "the new voter is lagging, or its response was lost"
     );
 }
 
@@ -478,7 +484,7 @@ fn run(seed: u64) -> usize {
     let voters = cluster.raft(leader).voters();
     assert!(
         cluster.running().all(|(_, process)| process.raft.voters() == voters),
-        "all know the same voters"
+        "all nodes have the same voter set"
     );
     let done = |response: &&Response| {
         matches!(response, Response::AddVoter(ErrorCode::NONE, _) | Response::RemoveVoter(ErrorCode::NONE, _))
@@ -494,9 +500,5 @@ fn quorum_is_safe_during_voter_changes_under_faults() {
         None => (0, 60),
     };
     let changes: usize = (from..to).map(run).sum();
-    assert!(
-        changes as u64 > (to - from) / 2,
-        "{changes} changes in {} runs: too few to mean anything",
-        to - from
-    );
+    assert!(changes as u64 > (to - from) / 2, "too few voter changes: {changes} in {} runs", to - from);
 }

@@ -239,7 +239,7 @@ fn other_clusters_and_partitions_are_rejected() {
     assert!(read_fetch(&request, CLUSTER_ID).is_ok());
     assert_eq!(read_fetch(&request, "other"), Err(ErrorCode::INCONSISTENT_CLUSTER_ID));
     request.cluster_id = None;
-    assert!(read_fetch(&request, "other").is_ok(), "who does not say is not asked");
+    assert!(read_fetch(&request, "other").is_ok(), "a request without a cluster id is accepted");
     request.topics[0].topic_id = Uuid([7; 16]);
     assert_eq!(read_fetch(&request, CLUSTER_ID), Err(ErrorCode::INVALID_REQUEST));
     request.topics.clear();

@@ -84,7 +84,7 @@ fn incremental_fetch_returns_only_changes() {
     // The fetch offset advanced, so there is nothing to report until the next produce.
     let sent = c.send_request_on(conn, 17, &fetch((session, 1), &[(0, 1)]));
     c.run_ms(400);
-    assert_eq!(fetched(&c, sent), None, "it waits");
+    assert_eq!(fetched(&c, sent), None, "the fetch is parked");
     c.run_ms(200);
     assert_eq!(fetched(&c, sent).unwrap(), (session, ErrorCode::NONE, vec![]));
     assert_eq!(c.latency_ms(sent), 502);
@@ -484,10 +484,10 @@ fn a_consumer_is_sent_to_the_in_sync_replica_of_its_rack() {
         c.create_topic(&[1, 2, 3], 1);
         c.produce_all(1, &["x", "y"]);
         c.run_ms(600);
-        assert_eq!(preferred(&mut c, "b", 1), expected_result, "the replica there");
-        assert_eq!(preferred(&mut c, "a", 1), -1, "the leader itself");
-        assert_eq!(preferred(&mut c, "d", 1), -1, "nobody is there");
-        assert_eq!(preferred(&mut c, "", 1), -1, "it did not say where it is");
+        assert_eq!(preferred(&mut c, "b", 1), expected_result, "the replica in the client's rack");
+        assert_eq!(preferred(&mut c, "a", 1), -1, "the leader is in the client's rack");
+        assert_eq!(preferred(&mut c, "d", 1), -1, "no replica is in the client's rack");
+        assert_eq!(preferred(&mut c, "", 1), -1, "the client has no rack");
         // A follower returns the records that it knows to be committed.
         let sent = c.send_request(2, 17, &FetchRequest { max_wait_ms: 0, ..fetch((0, -1), &[(0, 1)]) });
         c.run_ms(20);
@@ -497,6 +497,6 @@ fn a_consumer_is_sent_to_the_in_sync_replica_of_its_rack() {
         c.produce(1, 1, &["z"]);
         c.run_ms(50_000);
         assert_eq!(c.leader_isr(1), [1, 2]);
-        assert_eq!(preferred(&mut c, "c", 1), -1, "it is not in sync");
+        assert_eq!(preferred(&mut c, "c", 1), -1, "the replica in the client's rack is not in the ISR");
     }
 }

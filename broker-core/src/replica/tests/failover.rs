@@ -19,7 +19,7 @@ fn all_replicas_have_acknowledged_records() {
     let sent = c.produce(1, -1, &["a", "b"]);
     c.run_ms(20);
     assert_eq!(c.produced(sent), Some((ErrorCode::NONE, 0)));
-    assert!(c.latency_ms(sent) < 10, "a follower that waits is answered at once");
+    assert!(c.latency_ms(sent) < 10, "a parked follower fetch completes immediately");
     for id in 1..=3 {
         assert_eq!(c.log(id), strings(&["0:a@0", "1:b@0"]));
     }
@@ -47,7 +47,7 @@ fn concurrent_produce_requests_replicate_in_order() {
     }
     assert_eq!(c.log(2), c.log(1));
     assert_eq!(c.log(3), c.log(1));
-    assert!(c.proposals.is_empty(), "nobody left the ISR");
+    assert!(c.proposals.is_empty(), "no ISR change was proposed");
 }
 
 /// KIP-101, scenario 1 (anomaly A1): a restarted follower must not truncate acknowledged records, even though
@@ -68,7 +68,7 @@ fn kip_101_a1_restarted_follower_keeps_acknowledged_records() {
     c.kill(2);
     c.kill(1);
     c.start(2);
-    assert_eq!(c.end(2), 2, "nothing is cut to the high watermark");
+    assert_eq!(c.end(2), 2, "the log is not truncated to the high watermark");
     c.elect(2, &[2]);
     c.run_ms(20);
     // (4) Broker 1 returns as follower.
@@ -103,7 +103,7 @@ fn kip_101_a2_logs_do_not_diverge_after_a_power_loss() {
     c.start(2);
     c.elect(2, &[2]);
     c.run_ms(20);
-    assert_eq!(c.log(2), strings(&["0:m1@0"]), "m2 never reached its medium");
+    assert_eq!(c.log(2), strings(&["0:m1@0"]), "m2 was never synced to disk");
     c.produce_all(2, &["m3"]);
     c.start(1);
     assert_eq!(c.log(1), strings(&["0:m1@0", "1:m2@0"]));
@@ -140,7 +140,7 @@ fn kip_279_a3_fast_leader_changes_leave_no_mixed_log() {
     c.run_ms(3_000);
     let expected = strings(&["0:a0@0", "1:a1@0", "2:a2@0", "3:a3@0", "4:a4@0", "5:a5@0"]);
     assert_eq!(c.log(1), expected);
-    assert_eq!(c.log(2), expected, "broker 2 cut exactly its own epoch's records");
+    assert_eq!(c.log(2), expected, "broker 2 truncated exactly the records of its own epoch");
     let epochs: Vec<(i32, i64)> =
         c.replica(1).log.unwrap().epochs().iter().map(|e| (e.epoch, e.start_offset)).collect();
     assert_eq!(epochs, [(0, 0), (2, 6)], "an epoch without records is registered");
@@ -269,10 +269,14 @@ fn dead_follower_of_idle_partition_leaves_the_isr_only_after_an_append() {
     c.run_ms(1_000);
     let silent_since = c.now;
     c.run_ms(9_000);
-    assert_eq!(c.leader_isr(1), [1, 2], "it has all there is");
+    assert_eq!(c.leader_isr(1), [1, 2], "the follower is at the log end");
     c.produce(1, 1, &["b"]);
     c.run_ms(2_100);
-    assert_eq!(c.leader_isr(1), [1], "its last fetch was {silent_since:?}, longer ago than the lag allows");
+    assert_eq!(
+        c.leader_isr(1),
+        [1],
+        "the follower's last fetch, at {silent_since:?}, is older than the maximum lag"
+    );
 }
 
 #[test]
@@ -383,7 +387,7 @@ fn a_refused_proposal_falls_back_to_the_committed_isr() {
     c.controller = Controller::Rejects(ErrorCode::INELIGIBLE_REPLICA);
     c.run_ms(3_000);
     let refused = c.proposals.len();
-    assert!(refused >= 2, "each fetch proposes anew: {refused}");
+    assert!(refused >= 2, "each fetch triggers a new proposal: {refused}");
     assert_eq!(c.leader_isr(1), [1]);
     // If the proposal may have been applied, the leader waits for the metadata instead.
     c.controller = Controller::Rejects(ErrorCode::INVALID_UPDATE_VERSION);
@@ -474,7 +478,11 @@ fn a_zombie_leader_acknowledges_nothing_with_acks_all() {
     c.produce_all(2, &["b"]);
     c.run_ms(10_000);
     assert_eq!(c.produced(zombie), Some((ErrorCode::REQUEST_TIMED_OUT, 1)));
-    assert_eq!(c.high_watermark(1), 1, "its proposals never arrive, its high watermark stands still");
+    assert_eq!(
+        c.high_watermark(1),
+        1,
+        "the zombie's proposals never arrive, so its high watermark does not advance"
+    );
     c.cut_controller(1, false);
     c.heal();
     c.metadata_blocked.clear();

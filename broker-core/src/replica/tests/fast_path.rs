@@ -96,7 +96,7 @@ fn run(seed: u64, force_general_path: bool) -> Trace {
 fn fast_and_general_paths_behave_identically() {
     for seed in 0..20 {
         let (fast, force_general_path) = (run(seed, false), run(seed, true));
-        assert!(fast.1.iter().flatten().count() > 20, "seed {seed}: most are answered");
+        assert!(fast.1.iter().flatten().count() > 20, "seed {seed}: too few requests got a response");
         assert_eq!(fast, force_general_path, "seed {seed}");
     }
 }

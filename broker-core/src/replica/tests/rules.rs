@@ -141,11 +141,11 @@ fn caught_up_while_trailing_by_one_fetch() {
     // A busy leader's log has always grown by the next fetch. Fetch n starts at the log end as of fetch n -
     // 1.
     f.on_fetch(5, 0, at_s(1), 10, 7);
-    assert_eq!(f.last_caught_up_at, None, "the first fetch since the reset proves nothing");
+    assert_eq!(f.last_caught_up_at, None, "the first fetch after a reset does not count as caught up");
     f.on_fetch(10, 0, at_s(2), 20, 7);
     assert_eq!(f.last_caught_up_at, Some(at_s(1)));
     f.on_fetch(15, 0, at_s(3), 30, 7);
-    assert_eq!(f.last_caught_up_at, Some(at_s(1)), "it falls behind");
+    assert_eq!(f.last_caught_up_at, Some(at_s(1)), "the follower falls behind");
     f.on_fetch(30, 0, at_s(4), 30, 7);
     assert_eq!(f.last_caught_up_at, Some(at_s(4)));
     // After a re-election, an ISR member keeps its position and gets the full lag time.

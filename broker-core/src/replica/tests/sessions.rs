@@ -116,10 +116,10 @@ fn eviction_matches_kafka() {
     let (first, second) = (b.full(0, false, 3), b.full(1, false, 5));
     assert_eq!(b.full(2, false, 9), 0);
     let follower = b.full(3, true, 1);
-    assert!(follower != 0 && !b.has(first) && b.has(second), "the smaller one goes");
+    assert!(follower != 0 && !b.has(first) && b.has(second), "the smaller session is evicted");
     let another = b.full(4, true, 1);
     assert!(another != 0 && !b.has(second));
-    assert_eq!(b.full(5, true, 9), 0, "young followers stay");
+    assert_eq!(b.full(5, true, 9), 0, "recent follower sessions are not evicted");
     // After two idle minutes, any new session evicts the least recently used one.
     assert_ne!(b.full(124, false, 1), 0);
     assert!(!b.has(follower) && b.has(another));

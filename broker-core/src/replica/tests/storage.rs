@@ -62,7 +62,7 @@ fn failure_of_idle_directory_is_detected() {
     c.disk_mut(1).inject(fault);
     c.run_ms(5_100);
     let offline = c.broker(1).manager.partitions().filter(|r| r.role == ReplicaRole::Offline).count();
-    assert_eq!((offline, c.broker(1).stopped), (1, false), "the other one has not failed");
+    assert_eq!((offline, c.broker(1).stopped), (1, false), "the other directory has not failed");
 }
 
 /// Creating thousands of partitions at once must not block the broker until all logs exist.
@@ -151,9 +151,13 @@ fn a_failed_write_takes_the_log_directory_offline() {
     assert_eq!(offline, [dir]);
     assert_eq!(c.with(1, |m, _, _| m.take_failed_dirs()), [Uuid::ZERO]);
     let other = Uuid([201; 16]);
-    assert_eq!(c.assignments, [(1, 1, other), (2, 1, other)], "the controller knows what lies where");
+    assert_eq!(
+        c.assignments,
+        [(1, 1, other), (2, 1, other)],
+        "the directory assignments were sent to the controller"
+    );
     let online = c.broker(1).manager.partitions().filter(|r| r.role != ReplicaRole::Offline).count();
-    assert_eq!(online, 1, "the other directory's partition goes on");
+    assert_eq!(online, 1, "the partition in the other directory stays online");
 }
 
 #[test]

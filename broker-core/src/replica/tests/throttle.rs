@@ -142,10 +142,13 @@ fn a_throttled_fetcher_neither_spins_nor_stalls() {
         // most twice per second.
         let throttled_frames = (c.frames - before).saturating_sub(appends * 3);
         assert!(throttled_frames < 40, "{side}: {throttled_frames} frames in five seconds");
-        assert_eq!(c.end(3), end, "{side}: it takes nothing");
+        assert_eq!(c.end(3), end, "{side}: the throttled follower replicates nothing");
 
         set_rate(&mut c, "", side, None);
-        assert!(in_sync_after(&mut c).is_some_and(|took| took < 30), "{side}: it goes on without a rate");
+        assert!(
+            in_sync_after(&mut c).is_some_and(|took| took < 30),
+            "{side}: replication resumes once the rate is removed"
+        );
     }
 }
 

@@ -214,7 +214,11 @@ mod tests {
         sampled.record(61_000, 7.0);
         assert_eq!((sampled.total, sampled.max(90_999)), (16.0, 7.0));
         assert_eq!(format!("{:.3}", sampled.rate(90_999)), "0.200");
-        assert_eq!(format!("{:.3}", sampled.rate(91_000)), "0.233", "what is two windows old does not count");
+        assert_eq!(
+            format!("{:.3}", sampled.rate(91_000)),
+            "0.233",
+            "samples that are two windows old do not count"
+        );
         assert_eq!(sampled.rate(200_000), 0.0);
     }
 }

@@ -647,7 +647,11 @@ mod tests {
         assert_eq!(parse(&[("acks", "1"), ("enable.idempotence", "true")]), refused("acks"));
         assert_eq!(parse(&[("retries", "0"), ("enable.idempotence", "true")]), refused("retries"));
         assert_eq!(parse(&[(in_flight, "10")]), refused(in_flight));
-        assert_eq!(parse(&[(in_flight, "10"), ("acks", "1")]), refused(in_flight), "though it gives way");
+        assert_eq!(
+            parse(&[(in_flight, "10"), ("acks", "1")]),
+            refused(in_flight),
+            "rejected even though acks=1 disables idempotence"
+        );
         assert_eq!(parse(&[(in_flight, "10"), ("enable.idempotence", "false")]), Ok(false));
         assert_eq!(parse(&[("transactional.id", "x"), ("acks", "1")]), refused("acks"));
         let off = [("transactional.id", "x"), ("enable.idempotence", "false")];

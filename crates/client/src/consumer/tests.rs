@@ -277,9 +277,9 @@ fn preferred_read_replica_is_used_until_metadata_max_age() {
     fake.start(&mut billing);
     fake.run(&mut billing, ms(9_000));
     assert_eq!(fake.polled(0), vec![(0, 0)]);
-    assert_eq!(requested(&fake, 1), 1, "the leader is asked once");
+    assert_eq!(requested(&fake, 1), 1, "one fetch goes to the leader");
     fake.run(&mut billing, ms(19_000));
-    assert_eq!(requested(&fake, 1), 2, "and again when the answer is old");
+    assert_eq!(requested(&fake, 1), 2, "another fetch goes to the leader when the preferred replica expires");
     fake.kill(2);
     fake.preferred_replica = None;
     fake.produce(0, &["shop-1"]);
@@ -299,7 +299,7 @@ fn unresponsive_leader_costs_one_request_timeout() {
     fake.partitions[0].elect(2);
     fake.produce(0, &["shop-1"]);
     fake.run(&mut billing, ms(28_000));
-    assert_eq!(fake.polled(0).len(), 1, "nothing tells the consumer");
+    assert_eq!(fake.polled(0).len(), 1, "the consumer has not detected the leader change yet");
     fake.run(&mut billing, ms(35_000));
     assert_eq!(fake.polled(0).len(), 2);
 }

@@ -55,15 +55,15 @@ fn stale_leader_epochs_are_ignored_unless_the_topic_was_recreated() {
     apply(&mut metadata, ms(0), &metadata_response(&[1, 2, 3], 1, &[(1, 5)]));
     assert_eq!(metadata.leader(topic, 0), Some(1));
     apply(&mut metadata, ms(0), &metadata_response(&[1, 2, 3], 1, &[(2, 4)]));
-    assert_eq!(metadata.leader(topic, 0), Some(1), "stale");
+    assert_eq!(metadata.leader(topic, 0), Some(1), "a stale leader epoch is ignored");
     apply(&mut metadata, ms(0), &metadata_response(&[1, 2, 3], 1, &[(2, 6)]));
     assert_eq!(metadata.leader(topic, 0), Some(2));
     apply(&mut metadata, ms(0), &metadata_response(&[1, 2, 3], 9, &[(3, 0)]));
-    assert_eq!(metadata.leader(topic, 0), Some(3), "made again");
-    assert!(!metadata.update_leader(topic, 0, 1, 0), "an epoch that is not newer");
+    assert_eq!(metadata.leader(topic, 0), Some(3), "the topic was recreated");
+    assert!(!metadata.update_leader(topic, 0, 1, 0), "the epoch is not newer");
     assert!(metadata.update_leader(topic, 0, 1, 1));
     assert_eq!(metadata.leader(topic, 0), Some(1));
-    assert!(!metadata.update_leader(topic, 0, 7, 2), "a broker that nobody knows");
+    assert!(!metadata.update_leader(topic, 0, 7, 2), "the broker is unknown");
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn refreshes_by_age_and_on_request_with_a_backoff_that_grows_without_progress() 
     metadata.add_topic("t");
     assert_eq!(metadata.next_update(), Some(Instant(0)));
     metadata.on_request_sent();
-    assert_eq!(metadata.next_update(), None, "one at a time");
+    assert_eq!(metadata.next_update(), None, "only one request is in flight at a time");
     metadata.handle_response(ms(1000), &metadata_response(&[1], 1, &[(1, 0)]), &mut rng(1));
     assert_eq!(metadata.next_update(), Some(ms(301_000)));
     let mut waits = Vec::new();

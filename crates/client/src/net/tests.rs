@@ -82,7 +82,7 @@ fn reconnect_backoff_grows_while_connections_are_refused() {
     }
     fake.down.clear();
     fake.run(&mut shop, ms(25_000));
-    assert!(fake.acked().len() > 200, "all is made up for");
+    assert!(fake.acked().len() > 200, "the backlog is delivered after reconnecting");
 }
 
 #[test]
@@ -185,6 +185,6 @@ fn nothing_is_sent_during_throttle_time() {
     let waited = at[3].since(at[2]).as_millis();
     assert!((3000..3010).contains(&waited), "{waited} ms");
     let between = |seen: &&crate::testing::SeenRequest| seen.at > at[2] && seen.at < at[3];
-    assert_eq!(fake.seen.iter().find(between), None, "nor is anything else asked of it");
-    assert!(at.len() > 15, "then it goes on as before");
+    assert_eq!(fake.seen.iter().find(between), None, "no other request is sent during the throttle time");
+    assert!(at.len() > 15, "sending resumes after the throttle time");
 }

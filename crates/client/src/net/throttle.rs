@@ -125,7 +125,11 @@ mod tests {
         let second = Some(Nanos::from_secs(1));
         let fetch = FetchResponse { throttle_time_ms: 1000, ..FetchResponse::default() };
         assert_eq!(throttle_of(ApiKey::Fetch, 17, &fetch), second);
-        assert_eq!(throttle_of(ApiKey::Fetch, 7, &fetch), None, "such a broker waited itself");
+        assert_eq!(
+            throttle_of(ApiKey::Fetch, 7, &fetch),
+            None,
+            "before Fetch v8, the broker delays the response instead"
+        );
         assert_eq!(throttle_of(ApiKey::Fetch, 17, &FetchResponse::default()), None);
         let delete = OffsetDeleteResponse { throttle_time_ms: 1000, ..OffsetDeleteResponse::default() };
         assert_eq!(throttle_of(ApiKey::OffsetDelete, 0, &delete), second);

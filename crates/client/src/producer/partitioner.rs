@@ -202,6 +202,9 @@ mod tests {
         assert!(!sticky.produced(50, 100, false, true, partitions, &mut rng), "a batch is open");
         assert!(sticky.produced(0, 100, true, true, partitions, &mut rng), "all batches are full");
         assert!(!sticky.produced(199, 100, false, true, partitions, &mut rng));
-        assert!(sticky.produced(1, 100, false, true, partitions, &mut rng), "twice the size");
+        assert!(
+            sticky.produced(1, 100, false, true, partitions, &mut rng),
+            "twice the batch size forces a switch"
+        );
     }
 }

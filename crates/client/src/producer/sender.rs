@@ -332,7 +332,7 @@ impl Producer {
             self.warn_of_split(slot, &batch, result);
             out.event(|| ClientEvent::BatchSplit { records: batch.messages() });
             if self.accumulator.split(slot, batch, &self.net.metadata, codecs).is_err() {
-                unreachable!("a producer reads the batches that it made");
+                unreachable!("a producer can parse the batches that it built");
             }
             return;
         }

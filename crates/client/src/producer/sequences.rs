@@ -125,7 +125,7 @@ mod tests {
         sequences.on_acked(&batch(i32::MAX));
         assert_eq!(sequences.last_acked, Some(0));
         sequences.on_acked(&batch(i32::MAX - 2));
-        assert_eq!(sequences.last_acked, Some(0), "an earlier one moves nothing back");
+        assert_eq!(sequences.last_acked, Some(0), "an earlier ack does not move last_acked back");
         sequences.on_acked(&batch(1));
         assert!(sequences.all_acked());
     }

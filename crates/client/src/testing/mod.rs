@@ -431,7 +431,7 @@ impl FakeCluster {
                 let response = self.epoch_ends(node, &request);
                 self.respond_unless(action, conn, key, version, correlation, &response);
             }
-            other => panic!("the scripted broker does not know {other}"),
+            other => panic!("the scripted broker does not support {other}"),
         }
         if action == RequestAction::ApplyAndDisconnect {
             self.reset_connection(conn);

@@ -135,7 +135,7 @@ fn list_does_not_wait_for_replacements() {
     let ticket = disk.replace("data/t-0/leader-epoch-checkpoint", Bytes::from_static(b"0"));
     assert_eq!(disk.list("data/t-0").unwrap(), ["leader-epoch-checkpoint"]);
     assert!(disk.exists("data/t-0/leader-epoch-checkpoint"));
-    assert_eq!(disk.replacing.len(), 1, "its end was not waited for");
+    assert_eq!(disk.replacing.len(), 1, "the replacement is still pending");
     disk.wait_for(&[ticket]).unwrap();
     assert_eq!(disk.list("data/t-0").unwrap(), ["leader-epoch-checkpoint"]);
 }

@@ -124,13 +124,13 @@ fn connections_are_limited_in_total_and_per_address() {
     let mut second = server.client();
     let conn = server.accepted();
     second.write_all(&frame(b"me")).unwrap();
-    assert!(!server.sockets.can_accept(), "there is no room");
+    assert!(!server.sockets.can_accept(), "the connection limit is reached");
     drop(first);
     assert!(matches!(server.event(), SocketEvent::Closed(of, _) if of == conn));
     server.accepted();
     assert!(
         matches!(server.event(), SocketEvent::Frame(_, f) if f.to_bytes() == "me"),
-        "who waited is served"
+        "the waiting connection is served"
     );
 
     let mut server = Server::new(Limits { per_address: 1, ..Limits::default() });
@@ -138,7 +138,7 @@ fn connections_are_limited_in_total_and_per_address() {
     server.accepted();
     let mut second = server.client();
     assert!(matches!(server.event(), SocketEvent::Warning(text) if text.contains("max.connections.per.ip")));
-    assert_eq!(second.read(&mut [0]).unwrap(), 0, "it is closed");
+    assert_eq!(second.read(&mut [0]).unwrap(), 0, "the second connection is closed");
 }
 
 #[test]

@@ -37,7 +37,11 @@ fn connect(port: u16) -> TcpStream {
 /// Waits until the server has closed a connection, ignoring any response before that.
 fn wait_until_closed(mut stream: &TcpStream) {
     if let Err(error) = stream.read_to_end(&mut Vec::new()) {
-        assert_eq!(error.kind(), ErrorKind::ConnectionReset, "the server has not closed it: {error}");
+        assert_eq!(
+            error.kind(),
+            ErrorKind::ConnectionReset,
+            "the server did not close the connection: {error}"
+        );
     }
 }
 
@@ -55,7 +59,7 @@ fn drip(port: u16) {
             !ended && stream.write_all(&[byte]).is_ok()
         });
     }
-    assert!(open.is_empty(), "{} sent one byte after the other to the end", open.len());
+    assert!(open.is_empty(), "{} slow connections were never closed", open.len());
 }
 
 #[test]
@@ -98,7 +102,9 @@ fn misbehaving_clients_are_disconnected_and_a_healthy_one_continues() {
     let mut reasons = Vec::new();
     while reasons.len() < (BAD_REQUESTS.len() + 2) * CONNECTIONS_PER_KIND {
         reasons.push(
-            warnings.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("some are missing: {reasons:#?}")),
+            warnings
+                .recv_timeout(TIMEOUT)
+                .unwrap_or_else(|_| panic!("some warnings are missing: {reasons:#?}")),
         );
     }
     let gone = "the peer disconnected, after 5 bytes of a request";

@@ -104,11 +104,11 @@ fn producer(cluster: &Cluster, rate: u64) -> Process {
 fn acknowledged(producer: &Running, more: usize, numbers: &mut SortedSet<u64>) {
     let enough = numbers.len() + more;
     while numbers.len() < enough {
-        match producer.events.recv_timeout(TIMEOUT).expect("messages go on being acknowledged") {
+        match producer.events.recv_timeout(TIMEOUT).expect("messages are still acknowledged") {
             ClientEvent::BatchAcked { records, .. } => {
                 numbers.extend(records.iter().map(|created| created.number))
             }
-            ClientEvent::BatchFailed { error, message, .. } => panic!("given up: {error} {message}"),
+            ClientEvent::BatchFailed { error, message, .. } => panic!("a batch failed: {error} {message}"),
             _ => {}
         }
     }
@@ -249,7 +249,7 @@ fn wait_for_metrics(port: u16, metric: &str, condition: fn(i64) -> bool) -> Stri
         if ["broker-1", "broker-2"].iter().all(|node| condition(value(&page, metric, node))) {
             return page;
         }
-        assert!(started.elapsed() < TIMEOUT, "{metric} in {page}");
+        assert!(started.elapsed() < TIMEOUT, "timed out waiting for {metric} in {page}");
     }
 }
 

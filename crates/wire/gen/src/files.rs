@@ -74,7 +74,7 @@ fn any(messages: &[Message], apis: &[Api]) -> String {
         let lower = kind.to_lowercase();
         let message_for = |api: &Api| {
             let name = format!("{}{kind}", api.name);
-            messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no {name}"))
+            messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no message is named {name}"))
         };
         writeln!(out, "/// Any {lower}.\n#[derive(Clone, Debug, PartialEq)]").unwrap();
         writeln!(out, "pub enum {name}<'a> {{").unwrap();
@@ -125,7 +125,8 @@ pub fn api_table(files: &mut Files, apis: &[Api], messages: &[Message]) {
         .unwrap();
     for api in apis {
         let name = format!("{}Request", api.name);
-        let message = messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no {name}"));
+        let message =
+            messages.iter().find(|m| m.name == name).unwrap_or_else(|| panic!("no message is named {name}"));
         let response = messages
             .iter()
             .find(|m| m.name == format!("{}Response", api.name))

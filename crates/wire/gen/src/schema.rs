@@ -163,7 +163,7 @@ pub fn parse(table: &str) -> Vec<Message> {
         }
         if open.last().expect("a field is indented by at least two spaces").0 < indent {
             let name = last_struct.take().unwrap_or_else(|| panic!("nothing to indent under: {line}"));
-            assert!(message.structs.iter().all(|s| s.name != name), "{name} is described twice");
+            assert!(message.structs.iter().all(|s| s.name != name), "{name} is defined twice");
             message.structs.push(Struct { name, versions: Versions::ALL, fields: Vec::new() });
             open.push((indent, message.structs.len() - 1));
         }
@@ -249,7 +249,7 @@ fn narrow_versions(message: &mut Message) {
             field.nullable = field.nullable.and_then(|n| n.intersect(versions));
             if let Some(name) = field.ty.structure() {
                 let used = message.structs.iter_mut().find(|s| s.name == name);
-                let used = used.unwrap_or_else(|| panic!("{name} of {} is not described", message.name));
+                let used = used.unwrap_or_else(|| panic!("{name} of {} is not defined", message.name));
                 used.versions = if seen.insert(name.to_owned()) {
                     versions
                 } else {
@@ -313,9 +313,9 @@ mod tests {
     Late: uuid  [v9+]
   Again: Part  [tag 1 (v4+)]
 ";
-        let [message] = &parse(table)[..] else { panic!("one message") };
+        let [message] = &parse(table)[..] else { panic!("expected one message") };
         assert_eq!((message.key, message.versions.text(), message.flexible_from), (Some(7), "2-5".into(), 4));
-        let [own, part] = &message.structs[..] else { panic!("two structures") };
+        let [own, part] = &message.structs[..] else { panic!("expected two structs") };
         assert_eq!(own.fields[0].default.as_deref(), Some(""));
         assert_eq!(own.fields[0].nullable.unwrap().text(), "3-5");
         assert_eq!((own.fields[2].tag, own.fields[2].versions.text()), (Some(1), "4-5".into()));

@@ -359,7 +359,7 @@ impl Generator<'_> {
                     Ty::String | Ty::Bytes => {
                         format!("|r| {}", self.read_plain(element, flex, "").trim_end_matches('?'))
                     }
-                    Ty::Array(_) | Ty::Records => panic!("an array of {element:?}"),
+                    Ty::Array(_) | Ty::Records => panic!("arrays of {element:?} are not supported"),
                     fixed => format!("Reader::{}", method(fixed)),
                 };
                 format!("r.array{opt}({flex}, {min_size}, {read})?")
@@ -400,7 +400,7 @@ impl Generator<'_> {
                     }
                 })
                 .sum();
-        assert!(tags + fields > 0, "{} may take no bytes", structure.name);
+        assert!(tags + fields > 0, "{} must encode to at least one byte", structure.name);
         tags + fields
     }
 

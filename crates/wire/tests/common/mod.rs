@@ -56,7 +56,7 @@ pub fn recode(schema: &Schema, version: i16, bytes: &Rope) -> Result<Rope, Round
 }
 
 fn api(schema: &Schema) -> ApiKey {
-    ApiKey::try_from(schema.key).expect("a schema of an API")
+    ApiKey::try_from(schema.key).expect("the schema has a known API key")
 }
 
 fn other(name: &str, version: i16, r: &mut Reader<'_>, w: &mut Writer) -> Result<(), RoundTripError> {
@@ -64,7 +64,7 @@ fn other(name: &str, version: i16, r: &mut Reader<'_>, w: &mut Writer) -> Result
         ($($record:ident)*) => {
             match name {
                 $(stringify!($record) => $record::decode(r, version)?.encode(w, version)?,)*
-                _ => panic!("{name} is missing here"),
+                _ => panic!("{name} is missing from this list of records"),
             }
         };
     }

@@ -144,9 +144,9 @@ mod tests {
             known.keys().copied().collect::<Vec<i32>>()
         };
         assert_eq!(at(100, &[1, 2]), [1, 2]);
-        assert_eq!(at(200, &[2]), [1, 2], "the step in which it heard of it is told now");
+        assert_eq!(at(200, &[2]), [1, 2], "broker 1 stays outdated for one more step");
         assert_eq!(at(1_201, &[2]), [2]);
-        assert_eq!(at(90_000, &[1]), [1, 2], "another value came");
+        assert_eq!(at(90_000, &[1]), [1, 2], "the value changed again");
         assert_eq!(at(92_000, &[]), [1]);
         assert_eq!(at(94_000, &[]), [0; 0]);
     }

@@ -104,13 +104,17 @@ mod tests {
             }
             intervals.on_partition_change(SimTime(ms * 1_000_000), "t", 0, &isr(before), &isr(after));
             assert_eq!(intervals.longest("t", 1, None), None, "another partition");
-            assert_eq!(intervals.longest("t", 0, Some(40)), None, "its marker is still there");
+            assert_eq!(
+                intervals.longest("t", 0, Some(40)),
+                None,
+                "the marker at offset 40 has not been cleaned"
+            );
             assert_eq!(intervals.longest("t", 0, Some(39)), intervals.longest("t", 0, None));
             intervals.longest("t", 0, None)
         };
         assert_eq!(change(100, &[1, 2, 3], &[1, 2], &[(50, 1)]), None);
         assert_eq!(change(200, &[1, 2], &[1], &[]), None);
-        assert_eq!(change(250, &[1], &[1, 2], &[(240, 2)]), None, "its own log");
+        assert_eq!(change(250, &[1], &[1, 2], &[(240, 2)]), None, "the replica cleaned its own log");
         assert_eq!(change(900, &[1, 2], &[1, 2, 3], &[(700, 1)]), Some(600));
     }
 }

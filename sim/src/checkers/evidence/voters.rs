@@ -195,8 +195,8 @@ mod tests {
     #[test]
     fn a_loss_needs_the_vote_of_a_node_that_lost_the_record() {
         assert_eq!(lost(&after(1, FaultKind::Wiped, &[], 4), 9), Some(ExemptionKind::WipedDisk));
-        assert_eq!(lost(&after(1, FaultKind::Wiped, &[], 4), 10), None, "it never had this one");
-        assert_eq!(lost(&after(9, FaultKind::Wiped, &[], 4), 9), None, "it did not vote");
+        assert_eq!(lost(&after(1, FaultKind::Wiped, &[], 4), 10), None, "the node never had this record");
+        assert_eq!(lost(&after(9, FaultKind::Wiped, &[], 4), 9), None, "the wiped node did not vote");
         let fetched_again = [Event::MetadataCommitted { high_watermark: 10 }];
         assert_eq!(lost(&after(1, FaultKind::Wiped, &fetched_again, 4), 9), None);
     }

@@ -113,7 +113,7 @@ mod tests {
         assert!(quorum.take().is_empty());
         quorum.on_event(1, &committed(6));
         quorum.on_event(1, &Event::MetadataTruncated { from: 6, to: 4 });
-        assert_eq!(quorum.take().len(), 1, "another one has lost nothing");
+        assert_eq!(quorum.take().len(), 1, "node 1 did not lose power");
     }
 
     #[test]

@@ -137,7 +137,11 @@ mod tests {
         let voters = [voter(1, 10, 10), voter(2, 10, 4), voter(3, 10, 4)];
         let mut again = appended();
         again.started(2);
-        assert_eq!(again.committed(1, 10, &voters, false), None, "it recovers what it had flushed");
+        assert_eq!(
+            again.committed(1, 10, &voters, false),
+            None,
+            "a restarted voter recovers its flushed records"
+        );
         let mut lost = appended();
         lost.disk_lost(3);
         assert_eq!(lost.committed(1, 10, &voters, false), None);

@@ -79,7 +79,7 @@ mod tests {
             pre_votes.push((3, granted(epoch, 1, false)));
             violated(&pre_votes)
         };
-        assert_eq!(late(11), [""; 0], "whether somebody announced it in epoch 10 is forgotten");
+        assert_eq!(late(11), [""; 0], "the pre-votes of epoch 10 are no longer tracked");
         assert_eq!(late(12), [""; 0]);
         assert_eq!(late(20), ["PreVoteBeforeVote"]);
     }

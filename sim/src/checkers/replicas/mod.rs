@@ -495,6 +495,9 @@ mod tests {
         };
         assert!(!was_unclean(&state(1, &[1, 2], &[1]), &state(2, &[2], &[2])));
         assert!(was_unclean(&state(1, &[1, 2], &[1]), &state(2, &[1, 2], &[2])));
-        assert!(was_unclean(&state(-1, &[1, 2], &[]), &state(2, &[2], &[2])), "nobody vouched for it");
+        assert!(
+            was_unclean(&state(-1, &[1, 2], &[]), &state(2, &[2], &[2])),
+            "without a previous leader there is no handover"
+        );
     }
 }

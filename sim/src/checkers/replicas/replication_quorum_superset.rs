@@ -92,7 +92,11 @@ mod tests {
     fn is_silent_on_a_larger_isr_a_deposed_leader_or_below_min_isr() {
         assert_eq!(compare(&state(&[1, 2, 3], &[]), &leader(&[1, 2], &[1, 2, 3], 2)), None);
         assert_eq!(compare(&state(&[1], &[2]), &leader(&[1], &[1], 2)), None);
-        assert_eq!(compare(&state(&[1, 2], &[4]), &leader(&[1, 2], &[1, 2], 2)), None, "4 is no replica");
+        assert_eq!(
+            compare(&state(&[1, 2], &[4]), &leader(&[1, 2], &[1, 2], 2)),
+            None,
+            "broker 4 is not a replica"
+        );
         let old = LeaderIsr { leader_epoch: 2, ..leader(&[1, 2], &[1, 2], 2) };
         assert_eq!(compare(&state(&[3], &[]), &old), None);
     }

@@ -113,7 +113,7 @@ mod tests {
     fn kill_leaves_no_marker_but_exit_does() {
         let mut killed = after_events(&[ProcEvent::Running, ProcEvent::Killed, ProcEvent::Running]);
         assert!(killed.started(1) && killed.registered(1));
-        assert!(!killed.started(1) && !killed.registered(1), "once");
+        assert!(!killed.started(1) && !killed.registered(1), "the kill is reported only once");
         let exits = ProcEvent::Exited { code: 0 };
         let mut stopped = after_events(&[ProcEvent::Running, ProcEvent::AskedToStop, exits.clone()]);
         assert!(!stopped.started(1) && !stopped.registered(1));

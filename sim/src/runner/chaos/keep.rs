@@ -440,9 +440,9 @@ mod tests {
         let mut stopped = healthy();
         stopped.partitions[0].members.clear();
         stopped.partitions[0].holders = [2].into();
-        assert_eq!(stopped.broken_by(&KEEP, &down(&[2])), None, "a process may die");
+        assert_eq!(stopped.broken_by(&KEEP, &down(&[2])), None, "killing the process is allowed");
         assert!(!stopped.covers(&[2].into()));
-        assert!(stopped.covers(&[3].into()), "it is behind anyway");
+        assert!(stopped.covers(&[3].into()), "broker 3 does not hold the last copy");
         let others = [(1, true), (101, true)];
         others.iter().for_each(|(id, covered)| assert_eq!(healthy().covers(&[*id].into()), *covered));
         assert!(!healthy().covers(&[101, 102].into()));
@@ -457,7 +457,7 @@ mod tests {
         assert_eq!(
             health.broken_by(&KEEP, &separated(&[(101, 103)], 1)),
             None,
-            "102 and 103 are two of three"
+            "102 and 103 still form a majority"
         );
         assert!(health.broken_by(&KEEP, &down(&[103])).is_some());
     }

@@ -198,7 +198,7 @@ mod tests {
             all.retain(|name| *name != "broker-2");
             assert_eq!(all, plan.order(slot, &["broker-1", "broker-3", "broker-4"]));
         }
-        assert_eq!(firsts.len(), 4, "everybody's turn comes");
+        assert_eq!(firsts.len(), 4, "every target comes first in some slot");
     }
 
     #[test]

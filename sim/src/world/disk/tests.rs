@@ -117,7 +117,7 @@ fn files_are_appended_read_truncated_and_listed() {
     port.append(file, &[Bytes::from_static(b"?")]).unwrap();
     port.remove("data/t-0.deleted").unwrap();
     assert!(!port.exists("data/t-0.deleted"));
-    assert_eq!(port.len(file), Ok(6), "an open file stays");
+    assert_eq!(port.len(file), Ok(6), "a removed file stays accessible while it is open");
     port.close(file);
     assert_eq!(fixture.disk.files(), [""; 0]);
 }
@@ -240,7 +240,7 @@ fn the_kernel_writes_back_after_5_to_35_seconds() {
     fixture.advance(31);
     fixture.port().append(file, &[Bytes::from_static(b"three")]).unwrap();
     fixture.power_loss(Unsynced::Lost);
-    assert_eq!(fixture.content("d/a").unwrap(), b"onetwo", "what came later is dirty anew");
+    assert_eq!(fixture.content("d/a").unwrap(), b"onetwo", "data appended after the write-back is lost");
     assert_eq!(fixture.content("d/b").unwrap(), b"b");
     assert_eq!(fixture.disk.used(), 7);
 }
@@ -292,7 +292,7 @@ fn faults_affect_only_their_paths_until_removed() {
     assert_eq!(fixture.port().list("d"), Err(DiskError::Io));
     assert!(!fixture.port().exists("d/a"));
     fixture.disk.remove_faults(&["d".to_owned()]);
-    assert_eq!(fixture.port().list("d"), Err(DiskError::Io), "it lies elsewhere, too");
+    assert_eq!(fixture.port().list("d"), Err(DiskError::Io), "a fault that also covers e is not removed");
     fixture.disk.remove_faults(&["d".to_owned(), "e".to_owned()]);
     let stall = Between::exactly(Nanos::from_millis(3));
     add_fault(&mut fixture, FaultKind::Slow(stall), &[]);
@@ -300,7 +300,7 @@ fn faults_affect_only_their_paths_until_removed() {
     port.append(file, &[Bytes::from_static(b"z")]).unwrap();
     assert_eq!(port.cost, Nanos::from_millis(3));
     port.sync(file);
-    assert_eq!(port.cost, Nanos::from_millis(3), "a process does not wait for a sync");
+    assert_eq!(port.cost, Nanos::from_millis(3), "a sync does not block the process");
     let begun = fixture.now;
     assert_eq!(fixture.complete_syncs(), [Ok(())]);
     assert!(fixture.now.since(begun) > Nanos::from_millis(3));
@@ -376,7 +376,7 @@ fn flipped_bit_is_drawn_from_all_existing_bytes() {
         assert!(bit < 8 && offset < if path == "d/a" { 900 } else { 100 });
         in_b += u32::from(path == "d/b");
         let (path, ..) = fixture.disk.draw_bit(&[], CorruptionTarget::Medium).unwrap();
-        assert_eq!(path, "d/a", "the other never reached the medium");
+        assert_eq!(path, "d/a", "d/b never reached the medium");
     }
     assert!((60..140).contains(&in_b), "{in_b}");
     assert_eq!(fixture.disk.draw_bit(&["d/b".to_owned()], CorruptionTarget::Medium), None);
@@ -414,7 +414,7 @@ fn disk_is_restored_from_an_image() {
     fixture.disk.restore(&mut fixture.chunks, &image).unwrap();
     assert_eq!((fixture.disk.files(), fixture.disk.used()), (vec!["d/a".to_owned()], 3));
     fixture.power_loss(Unsynced::Lost);
-    assert_eq!(fixture.content("d/a").unwrap(), b"old", "it is durable");
+    assert_eq!(fixture.content("d/a").unwrap(), b"old", "a restored image is durable");
 }
 
 #[test]
@@ -466,7 +466,7 @@ fn sync_persists_its_data_despite_a_concurrent_truncation() {
         fixture.power_loss(unsynced);
         fixture.content("d/a").unwrap()
     };
-    assert_eq!(after(Unsynced::Lost), b"twelve bytes", "the cut was not synced");
+    assert_eq!(after(Unsynced::Lost), b"twelve bytes", "the truncation was not synced");
     assert_eq!(after(Unsynced::Kept), b"twelve");
 }
 

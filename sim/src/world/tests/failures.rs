@@ -26,7 +26,7 @@ fn a_livelock_ends_with_the_last_events() {
     let (_, failure) = run(world, async move |sim| {
         sim.start(r).await.unwrap();
         let failure = sim.run_until(at(2)).unwrap_err();
-        assert_eq!(sim.step().unwrap_err(), failure, "a world that failed does not go on");
+        assert_eq!(sim.step().unwrap_err(), failure, "a failed world keeps returning its failure");
         failure
     })
     .unwrap();

@@ -255,7 +255,11 @@ fn connections_are_refused_until_the_server_listens() {
         sim.run_until(at(2)).unwrap();
         let client = client(sim, c);
         let refused = messages(&client.log).iter().filter(|w| **w == "connection refused").count();
-        assert!((3..=6).contains(&refused), "300 to 600 ms of start, tried every 100 ms: {:?}", client.log);
+        assert!(
+            (3..=6).contains(&refused),
+            "startup takes 300 to 600 ms, with a retry every 100 ms: {:?}",
+            client.log
+        );
         assert_eq!(client.log.last().unwrap().1, "connected");
         let started = client.log.last().unwrap().0;
         assert!((SECOND * 3 / 10..SECOND * 8 / 10).contains(&started));
@@ -316,17 +320,20 @@ fn frames_blocked_by_a_cut_arrive_after_the_heal() {
             let (received, answered) = (echo(sim, s).frames.len(), client(sim, c).round_trips.len());
             sim.run_until(at(12)).unwrap();
             let reached = echo(sim, s).frames.len() > received;
-            assert_eq!(reached, direction == Direction::Back, "only what c sends to s is cut with forth");
+            assert_eq!(reached, direction == Direction::Back, "a one-way cut blocks only its own direction");
             assert_eq!(client(sim, c).round_trips.len(), answered);
             sim.world_mut().heal(&hc, &hs, direction);
             sim.run_until(at(40)).unwrap();
             let (client, echo) = (client(sim, c), echo(sim, s));
             assert_eq!(messages(&client.log).last(), Some(&"connected"), "nothing was reset");
             assert!(client.sent > 3_700);
-            assert!(client.round_trips.len() as u64 >= client.sent - 2, "all of it was answered");
+            assert!(
+                client.round_trips.len() as u64 >= client.sent - 2,
+                "all but the latest frames were echoed"
+            );
             assert!(
                 echo.frames.windows(2).all(|w| w[0].0 <= w[1].0 && w[0].1[..8] < w[1].1[..8]),
-                "in order"
+                "frames arrive in order"
             );
         })
         .unwrap();
@@ -349,7 +356,11 @@ fn a_cut_with_reset_breaks_connections_and_new_ones_hang() {
         assert_eq!(client(sim, c).log.len(), log + 1, "the new connection hangs");
         sim.world_mut().heal_everything();
         sim.run_until(at(18)).unwrap();
-        assert_eq!(messages(&client(sim, c).log).last(), Some(&"connected"), "its request was sent again");
+        assert_eq!(
+            messages(&client(sim, c).log).last(),
+            Some(&"connected"),
+            "the connection attempt was retransmitted"
+        );
     })
     .unwrap();
 }
@@ -383,11 +394,11 @@ fn killed_process_resets_connections_but_power_loss_does_not() {
         sim.kill(s).await.unwrap();
         assert_eq!(sim.world().state(s), ProcState::Down);
         assert!(sim.world().machine::<Echo>(s).is_none());
-        assert!(sim.kill(s).await.is_err(), "killing what is down is refused");
+        assert!(sim.kill(s).await.is_err(), "killing a stopped process is rejected");
         sim.run_until(SimTime(2 * SECOND + SECOND / 20)).unwrap();
         assert_eq!(messages(&client(sim, c).log).last(), Some(&"connection reset by peer"));
         sim.start(s).await.unwrap();
-        assert!(sim.start(s).await.is_err(), "starting what runs is refused");
+        assert!(sim.start(s).await.is_err(), "starting a running process is rejected");
         assert_eq!(sim.world().incarnation(s), 2);
         sim.run_until(at(4)).unwrap();
         assert_eq!(messages(&client(sim, c).log).last(), Some(&"connected"));
@@ -432,7 +443,7 @@ fn death_during_a_cut_is_detected_by_the_next_frame() {
         sim.run_until(at(8)).unwrap();
         assert_eq!(messages(&client(sim, c).log).last(), Some(&"connection refused"));
         assert!(messages(&client(sim, c).log).contains(&"connection reset by peer"));
-        assert!(sim.world().connections() <= 1, "only the one that is being tried");
+        assert!(sim.world().connections() <= 1, "only the current connection attempt remains");
     })
     .unwrap();
 }
@@ -450,7 +461,7 @@ fn sender_is_notified_of_backpressure_and_draining() {
         assert_eq!(echo(sim, s).frames.len(), 5, "the connection is paused");
         let (sent, left) = (client(sim, c).sent, client(sim, c).left.clone());
         let fits = super::net::WINDOW as u64 / 10_004;
-        assert_eq!(left.len() as u64, sent - 5 - fits, "each frame that does not fit is told of");
+        assert_eq!(left.len() as u64, sent - 5 - fits, "each frame that does not fit reports backpressure");
         assert!(left.windows(2).all(|w| w[0] < w[1]));
         sim.run_until(at(4)).unwrap();
         assert_eq!(echo(sim, s).frames.len() as u64, client(sim, c).sent);
@@ -661,7 +672,7 @@ fn dying_process_emits_its_last_events_but_sends_no_frames() {
             while echo(sim, s).frames.len() == received {
                 sim.step().unwrap();
             }
-            assert!(sim.world_mut().take_events().is_empty(), "it is still at work");
+            assert!(sim.world_mut().take_events().is_empty(), "the process is still handling the frame");
             match power {
                 true => {
                     let host = sim.world().host("s").unwrap();
@@ -671,7 +682,7 @@ fn dying_process_emits_its_last_events_but_sends_no_frames() {
             }
             let events = sim.world_mut().take_events();
             let events: Vec<bool> = events.iter().map(|h| matches!(h.kind, SimEventKind::Node(_))).collect();
-            assert_eq!(events, [true, false], "what it did, and then its end");
+            assert_eq!(events, [true, false], "the node's last event precedes its exit");
             let answered = client(sim, c).round_trips.len();
             sim.run_until(at(3)).unwrap();
             assert_eq!(client(sim, c).round_trips.len(), answered);

@@ -145,7 +145,7 @@ fn explore(assignor: Assignor, homogeneous: bool, steps: Vec<Step>) {
         group.check(assignor);
         let before = group.targets.clone();
         group.assign(assignor);
-        assert_eq!(group.targets, before, "nothing changed, and yet something moved");
+        assert_eq!(group.targets, before, "the assignment changed although the group did not");
     }
 }
 
@@ -177,7 +177,7 @@ fn uniform_moves_the_minimum_of_partitions() {
     group.assign(Assignor::Uniform);
     let after = group.owners();
     let moved = before.iter().filter(|(at, owner)| after[*at] != **owner).count();
-    assert_eq!(moved, 15, "only those of the one who left");
+    assert_eq!(moved, 15, "only the partitions of the departed member move");
     group.members.insert(Arc::from("m9"), all);
     group.assign(Assignor::Uniform);
     let last = group.owners();

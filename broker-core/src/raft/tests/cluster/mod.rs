@@ -276,7 +276,7 @@ impl Cluster {
         host.disk.mkdir("data").unwrap();
         let mut rng = Rng::seed_from_u64(seed);
         let raft = Raft::open(config, now, &mut host.disk, &StdCodecs, &mut rng);
-        let raft = raft.unwrap_or_else(|error| panic!("{id} does not open: {error}"));
+        let raft = raft.unwrap_or_else(|error| panic!("{id} failed to open: {error}"));
         let process = Process {
             rng,
             timer: None,

@@ -28,7 +28,7 @@ impl Cluster {
             let next = self.queue.first_key_value().map(|(&(at, _), _)| at);
             let next = next
                 .filter(|at| *at <= end)
-                .unwrap_or_else(|| panic!("waits for {what}: {}", self.describe()));
+                .unwrap_or_else(|| panic!("timed out waiting for {what}: {}", self.describe()));
             self.run_for(next.since(self.now));
         }
     }
@@ -70,7 +70,7 @@ impl Cluster {
                     process.timer = None;
                     self.with(host, |process, io| process.raft.process_timer(io));
                     let deadline = self.raft(host).deadline();
-                    assert!(deadline.is_none_or(|at| at > now), "the timer of {host} does not move on");
+                    assert!(deadline.is_none_or(|at| at > now), "the deadline of {host} does not advance");
                 }
             }
             Action::Start { host } => {
@@ -288,7 +288,7 @@ impl Cluster {
         match signal {
             Signal::Committed { base_offset, last_offset, epoch, records, partitions, .. } => {
                 let records = crate::metadata::PartitionRun::merge(records, &partitions);
-                assert_eq!(base_offset, process.applied, "{id} has a gap");
+                assert_eq!(base_offset, process.applied, "{id} has a gap in its committed offsets");
                 assert!(epoch >= process.applied_epoch, "epochs of committed batches ascend");
                 process.applied = last_offset + 1;
                 process.applied_epoch = epoch;
@@ -300,19 +300,26 @@ impl Cluster {
                 assert!(*known == batch, "CommittedMetadataNeverLost: {known:?} and, at {id}, {batch:?}");
             }
             Signal::LoadSnapshot { end_offset, epoch, records, .. } => {
-                assert!(end_offset >= process.applied, "{id} goes back from {}", process.applied);
+                assert!(
+                    end_offset >= process.applied,
+                    "the applied offset of {id} goes back from {}",
+                    process.applied
+                );
                 let before = self.history.committed.range(..end_offset);
                 let known: Vec<_> = before.flat_map(|(_, (_, _, records))| records.iter().cloned()).collect();
-                assert!(records == known, "the snapshot at {end_offset} is not what was committed");
+                assert!(records == known, "the snapshot at {end_offset} differs from the committed records");
                 process.applied = end_offset;
                 process.applied_epoch = epoch;
                 process.state = records.into_iter().map(|record| (-1, record)).collect();
             }
             Signal::LeaderChanged { leader, epoch } => {
-                assert!(epoch >= process.leader.1, "{id} is told of an older epoch");
+                assert!(epoch >= process.leader.1, "{id} signals a leader change with an older epoch");
                 process.leader = (leader, epoch);
                 if leader == Some(id) {
-                    assert!(process.raft.is_leader(), "{id} is told that it leads");
+                    assert!(
+                        process.raft.is_leader(),
+                        "{id} signals its own leadership but is not the leader"
+                    );
                     if self.append_every.is_some() {
                         self.schedule(Nanos::ZERO, Action::Append { host: id });
                     }

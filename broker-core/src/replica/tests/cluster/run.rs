@@ -31,7 +31,7 @@ impl Cluster {
                 }
             }
         }
-        panic!("time does not pass");
+        panic!("livelock: time does not advance");
     }
 
     pub(super) fn schedule(&mut self, actor: Actor, conn: ConnId, delivery: Delivery) {
@@ -124,7 +124,7 @@ impl Cluster {
                 let request = DeleteRecordsRequest::decode(&mut r, version).unwrap();
                 manager.handle_delete_records(ctx, image, token, &request);
             }
-            other => panic!("a request of {other}"),
+            other => panic!("unexpected request: {other}"),
         });
     }
 
@@ -132,7 +132,7 @@ impl Cluster {
         self.with(id, |manager, ctx, image| match call {
             Call::Fetcher(call) => manager.handle_fetch_outcome(ctx, image, call, outcome),
             Call::AlterPartition(call) => manager.handle_alter_partition_outcome(ctx, image, call, outcome),
-            other => panic!("an outcome of {other:?}"),
+            other => panic!("outcome of an unexpected call: {other:?}"),
         });
     }
 

@@ -22,7 +22,7 @@ fn assert_same_output(ours: &str, expected_bytes: &[u8]) {
     }
     assert!(
         ours == expected_bytes,
-        "{} lines of ours, {} of Kafka's",
+        "{} lines printed, {} in Kafka's output",
         ours.lines().count(),
         expected_bytes.lines().count()
     );

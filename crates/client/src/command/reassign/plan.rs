@@ -352,7 +352,7 @@ mod tests {
     fn invalid_files_are_rejected() {
         let error_text = |text: &str| match ReassignmentFile::parse(text).and_then(|parsed| parsed.validate())
         {
-            Ok(_) => panic!("{text} is taken"),
+            Ok(_) => panic!("{text} was accepted"),
             Err(exception) => exception.message_text().to_string(),
         };
         let one = |replicas: &str| format!("{{\"topic\":\"t\",\"partition\":0,\"replicas\":[{replicas}]}}");

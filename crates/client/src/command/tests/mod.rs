@@ -82,7 +82,7 @@ fn run_with(
         }
         fake.run(&mut process, begin.plus_millis(second * 1000));
     }
-    panic!("{line} does not end: {} {}", fake.stdout, fake.stderr);
+    panic!("{line} did not exit: {} {}", fake.stdout, fake.stderr);
 }
 
 fn respond_with<M: Message<'static> + 'static>(fake: &mut FakeCluster, key: ApiKey, response: M) {
@@ -478,7 +478,7 @@ fn console_producer_errors_match_kafka() {
     let (_, stderr, exit) = run_with(&mut fake, keyed, &[], Some("a:b\nnokey\nc:d\n"));
     let text = "org.apache.kafka.common.KafkaException: No key separator found on line number 2: 'nokey'\n";
     assert_eq!((stderr.as_str(), exit), (text, 1));
-    assert_eq!(fake.partitions[0].values(), ["b"], "what was read before is sent");
+    assert_eq!(fake.partitions[0].values(), ["b"], "lines before the error are sent");
 
     let short =
         "--command-property delivery.timeout.ms=4000 --command-property request.timeout.ms=2000 --timeout 0";

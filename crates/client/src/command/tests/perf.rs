@@ -297,5 +297,5 @@ fn detailed_stats_print_one_row_per_interval_with_records() {
     assert_eq!((fields.len(), fields[1], fields[2], fields[4]), (10, "0", "0.0000", "1"), "{out}");
     let late = "WARNING: Exiting before consuming the expected number of records: timeout (100 ms) exceeded. You can use \
                 the --timeout option to increase the timeout.";
-    assert_eq!((*lines.last().unwrap(), exit), (late, 0), "and no row for all of it");
+    assert_eq!((*lines.last().unwrap(), exit), (late, 0), "no summary row follows the warning");
 }

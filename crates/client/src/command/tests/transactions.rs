@@ -130,7 +130,7 @@ fn describes_producers_and_finds_and_aborts_hanging_transactions() {
         &mut fake,
         "kafka-transactions B find-hanging --topic t --partition 0 --max-transaction-timeout 90",
     );
-    assert_eq!((out.lines().count(), exit), (1, 0), "not so long yet");
+    assert_eq!((out.lines().count(), exit), (1, 0), "the transaction is younger than the timeout");
 
     let line = "kafka-transactions B abort --topic t --partition 0 --start-offset";
     let text = "Could not find any open transactions starting at offset 16 on partition t-0\n";
@@ -192,7 +192,7 @@ fn producer_perf_sends_all_records_and_reports_stats() {
     assert_eq!((err.as_str(), exit), ("", 0));
     assert_eq!(fake.partitions[0].end(), 2000);
     let lines: Vec<&str> = out.lines().collect();
-    assert_eq!(lines.len(), 2, "ten seconds: a window and the total: {out}");
+    assert_eq!(lines.len(), 2, "a ten-second run prints one window and the total: {out}");
     assert!(lines[0].contains(" records sent, 200.") && lines[0].ends_with(" ms max latency."), "{out}");
     assert!(lines[1].starts_with("2000 records sent, 200.0"), "{out}");
     assert!(lines[1].contains("(0.02 MB/sec)") && lines[1].contains(" ms 50th, "), "{out}");

@@ -230,7 +230,7 @@ fn rebalance_until_stable(
                     let owner = group.iter().find(|other| other.owned.contains(taken));
                     assert!(
                         owner.is_none_or(|owner| owner.id == member.id),
-                        "{taken} is taken while it is owned"
+                        "{taken} is assigned while another member owns it"
                     );
                 }
             }
@@ -242,7 +242,7 @@ fn rebalance_until_stable(
         }
         assignment = next;
     }
-    panic!("{assignor:?} does not settle");
+    panic!("{assignor:?} does not converge");
 }
 
 fn change(rng: &mut Rng, given: &mut Topics, group: &mut Vec<Member>, equal: bool) {
@@ -280,15 +280,15 @@ fn check_stickiness(given: &Topics, before: &Assignment, after: &Assignment, nam
 }
 
 fn check_partition(given: &Topics, group: &[Member], assignment: &Assignment, name: &str) {
-    assert_eq!(assignment.len(), group.len(), "{name}: everybody is in it");
+    assert_eq!(assignment.len(), group.len(), "{name}: every member is in the assignment");
     let mut all: Vec<&TopicPartition> = assignment.values().flatten().collect();
     let count = all.len();
     all.sort_unstable();
     all.dedup();
-    assert_eq!(all.len(), count, "{name}: nothing twice");
+    assert_eq!(all.len(), count, "{name}: no partition is assigned twice");
     let wanted = |topic: &&Arc<str>| group.iter().any(|member| member.topics.contains(*topic));
     let expected: usize = given.keys().filter(wanted).map(|topic| given[topic].len()).sum();
-    assert_eq!(count, expected, "{name}: everything that anybody wants");
+    assert_eq!(count, expected, "{name}: all partitions of subscribed topics are assigned");
     for member in group {
         let subscribed = |p: &TopicPartition| member.topics.contains(&p.topic);
         assert!(assignment[&member.id].iter().all(subscribed), "{name}: {}", member.id);

@@ -101,11 +101,18 @@ fn rejected_batch_blocks_later_ones_and_order_is_kept() {
     fake.start(&mut shop);
     fake.run(&mut shop, ms(5000));
     assert_all_once(&fake, 50);
-    assert_eq!(identities(&fake), [(1000, 0)], "numbers behind a gap come again, without a new epoch");
+    assert_eq!(
+        identities(&fake),
+        [(1000, 0)],
+        "batches after a sequence gap are retried without a new epoch"
+    );
     let refused = |(_, event): &&(_, ClientEvent)| {
         matches!(event, ClientEvent::BatchRetried { error: "OUT_OF_ORDER_SEQUENCE_NUMBER", .. })
     };
-    assert!(fake.events.iter().filter(refused).count() > 0, "some were in flight behind it");
+    assert!(
+        fake.events.iter().filter(refused).count() > 0,
+        "later batches were in flight behind the rejected one"
+    );
 }
 
 #[test]
@@ -136,7 +143,7 @@ fn log_truncation_bumps_the_epoch_and_renumbers() {
     let values = numbers(&fake.partitions[0].values());
     let lost: Vec<u64> = (0..300).filter(|n| !values.contains(n)).collect();
     assert_eq!(lost, (kept as u64..kept as u64 + 20).collect::<Vec<_>>());
-    assert!(values.is_sorted_by(|a, b| a < b), "none twice, none overtaken: {values:?}");
+    assert!(values.is_sorted_by(|a, b| a < b), "no duplicates and no reordering: {values:?}");
 }
 
 #[test]
@@ -358,7 +365,7 @@ fn check_under_random_faults(size: (&str, &str), linger: (&str, &str), largest: 
         assert!(acked.len() > COUNT / 10, "seed {seed}: {}", acked.len());
         let logs: [Vec<u64>; 2] = [0, 1].map(|p: usize| numbers(&fake.partitions[p].values()));
         for values in &logs {
-            assert!(values.is_sorted_by(|a, b| a < b), "seed {seed}: twice, or overtaken: {values:?}");
+            assert!(values.is_sorted_by(|a, b| a < b), "seed {seed}: duplicated or reordered: {values:?}");
         }
         for (number, offset, partition) in acked {
             assert!(offset < 0 || logs[partition as usize][offset as usize] == number, "seed {seed}");

@@ -234,9 +234,12 @@ fn unsent_batch_expires_as_failed_and_sent_batch_as_indefinite() {
     assert_eq!(reported.iter().map(|&(n, _)| n).collect::<Vec<_>>(), (acked..10).collect::<Vec<_>>());
     assert!(
         reported.iter().any(|&(_, outcome)| outcome == FailureOutcome::Indefinite),
-        "in flight when the broker fell silent"
+        "some records were in flight when the broker stopped responding"
     );
-    assert!(reported.iter().any(|&(_, outcome)| outcome == FailureOutcome::Failed), "never sent");
+    assert!(
+        reported.iter().any(|&(_, outcome)| outcome == FailureOutcome::Failed),
+        "some records were never sent"
+    );
     for (_, _, error, text) in failed {
         assert_eq!(error, "REQUEST_TIMED_OUT");
         assert!(text.contains("record(s) for t-0:40"), "{text}");
@@ -258,12 +261,12 @@ fn follows_leader_hint_without_backoff() {
     fake.run(&mut shop, ms(560));
     let to_new =
         fake.seen.iter().find(|seen| seen.at > before && seen.node == 2 && seen.key == ApiKey::Produce);
-    assert!(to_new.is_some(), "the new leader is sent to within 60 ms");
+    assert!(to_new.is_some(), "a request goes to the new leader within 60 ms");
     fake.run(&mut shop, ms(3000));
     assert_eq!(fake.acked().len(), 100);
     let mut values = numbers(&fake.partitions[0].values());
     values.sort_unstable();
-    assert_eq!(values, (0..100).collect::<Vec<_>>(), "none lost, none twice");
+    assert_eq!(values, (0..100).collect::<Vec<_>>(), "no losses and no duplicates");
 }
 
 #[test]

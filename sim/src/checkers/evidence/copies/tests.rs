@@ -81,7 +81,7 @@ fn an_allowed_election_is_the_cause_while_another_replica_has_the_record() {
     copies.history.elections.extend([allowed, election(2)]);
     assert_eq!(missing(&copies, 2, 15, RULES), None, "nothing allowed this election");
     copies.history.leader_changed(1, 1, 10);
-    assert_eq!(missing(&copies, 1, 5, RULES), None, "an election explains one change of the leader");
+    assert_eq!(missing(&copies, 1, 5, RULES), None, "an election explains only one leader change");
 }
 
 #[test]

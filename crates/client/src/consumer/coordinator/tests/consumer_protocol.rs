@@ -133,7 +133,7 @@ fn joins_acknowledges_commits_with_its_epoch_and_leaves() {
     assert_eq!(script.borrow().committed, SortedMap::from([(0, 2), (1, 0)]));
     assert!(
         fake.seen.iter().any(|seen| seen.key == ApiKey::OffsetCommit && seen.version == 10),
-        "by topic id"
+        "OffsetCommit v10 identifies topics by id"
     );
     fake.stop(&mut billing);
     fake.run(&mut billing, ms(8_000));
@@ -156,7 +156,7 @@ fn revokes_after_committing_and_keeps_other_partitions() {
     script.borrow_mut().inject_errors(ApiKey::OffsetCommit, &[ErrorCode::COORDINATOR_LOAD_IN_PROGRESS]);
     fake.run(&mut billing, ms(7_000));
     assert_eq!(anonymized_history(&fake, &plan)[2..], ["me joined 2", "-0", "+ =1,2"]);
-    assert_eq!(script.borrow().committed[&0], 1, "what is given up was committed before");
+    assert_eq!(script.borrow().committed[&0], 1, "the offset is committed before the partition is revoked");
     assert_eq!(epochs(&plan)[2..], [(1, None), (2, Some(vec![1, 2]))]);
     // Reading of the retained partition was not interrupted.
     assert_eq!(fake.polled(1), vec![(0, 0)]);
@@ -290,7 +290,7 @@ fn broker_side_pattern_is_resolved_by_topic_id() {
     fake.start(&mut app);
     fake.run(&mut app, ms(1_000));
     assert_eq!(plan.borrow().received[0].regex.as_deref(), Some("t.*"));
-    assert_eq!(plan.borrow().received[1].owned, Some(vec![]), "nothing is known by name yet");
+    assert_eq!(plan.borrow().received[1].owned, Some(vec![]), "the topic id is not resolved to a name yet");
     let history = anonymized_history(&fake, &plan);
     assert_eq!(history.last().unwrap(), "+0,1 =0,1", "{history:?}");
 }
@@ -364,7 +364,7 @@ fn survives_corrupt_responses() {
         }
         fake.stop(&mut billing);
         fake.run(&mut billing, ms(80_000));
-        assert!(fake.exit.is_some(), "{protocol} {seed}: it ends");
+        assert!(fake.exit.is_some(), "{protocol} {seed}: the consumer exits");
     }
 }
 
@@ -381,5 +381,9 @@ fn partitions_of_deleted_topic_are_revoked_immediately() {
     plan.borrow_mut().target = Vec::new();
     fake.run(&mut billing, ms(12_000));
     assert_eq!(anonymized_history(&fake, &plan), ["me joined 1", "+0,1 =0,1", "-0,1", "+ ="]);
-    assert_eq!(plan.borrow().received.last().unwrap().owned, Some(vec![]), "and the coordinator knows");
+    assert_eq!(
+        plan.borrow().received.last().unwrap().owned,
+        Some(vec![]),
+        "the revocation is reported to the coordinator"
+    );
 }

@@ -328,21 +328,21 @@ fn joins_reads_auto_commits_and_leaves() {
     fake.run(&mut billing, ms(4_000));
     assert_eq!(assignment_history(&fake), ["billing-1 joined 1", "+0,1,2 =0,1,2"]);
     assert_eq!(fake.polled(1), vec![(0, 0), (1, 1)]);
-    assert_eq!(script.borrow().commits.len(), 0, "auto.commit.interval.ms is not over");
+    assert_eq!(script.borrow().commits.len(), 0, "auto.commit.interval.ms has not elapsed");
     fake.run(&mut billing, ms(8_000));
     assert_eq!(script.borrow().commits.len(), 1);
     assert_eq!(script.borrow().committed, SortedMap::from([(0, 2), (1, 2), (2, 2)]));
-    assert_eq!(script.borrow().heartbeats, 2, "every three seconds");
+    assert_eq!(script.borrow().heartbeats, 2, "one heartbeat every three seconds");
     fake.produce(0, &["shop-2"]);
     fake.run(&mut billing, ms(9_000));
     fake.stop(&mut billing);
     fake.run(&mut billing, ms(10_000));
     assert_eq!(fake.exit, Some(0));
     let script = script.borrow();
-    assert_eq!(script.committed[&0], 3, "closing commits");
+    assert_eq!(script.committed[&0], 3, "offsets are committed on close");
     assert_eq!(script.left, ["the consumer is being closed"]);
     assert_eq!(assignment_history(&fake)[2..], ["-0,1,2"]);
-    assert_eq!(script.joins.len(), 2, "with no member id, then with the one that it was given");
+    assert_eq!(script.joins.len(), 2, "one join without a member id, then one with the assigned id");
     // JoinGroup goes to the broker that FindCoordinator named.
     assert!(fake.seen.iter().filter(|seen| seen.key == ApiKey::JoinGroup).all(|seen| seen.node == 2));
 }
@@ -398,7 +398,7 @@ fn rebalance_commits_revokes_and_assigns() {
     fake.run(&mut billing, ms(6_000));
     assert_eq!(assignment_history(&fake)[2..], ["-0,1,2", "billing-1 joined 2", "+1 =1"]);
     let script = script.borrow();
-    assert_eq!(script.commits[0].0, 1, "before the partitions are gone, as the old generation");
+    assert_eq!(script.commits[0].0, 1, "offsets are committed before the revocation, in the old generation");
     assert_eq!(script.committed, SortedMap::from([(0, 2), (1, 2), (2, 2)]));
     let (_, subscription, reason) = script.joins.last().unwrap();
     assert_eq!((subscription.generation_id, reason.as_str()), (1, "group is already rebalancing"));
@@ -457,7 +457,11 @@ fn leader_reset_before_assigning_rejoins() {
     let received = [ErrorCode::REBALANCE_IN_PROGRESS, ErrorCode::ILLEGAL_GENERATION];
     script.borrow_mut().inject_errors(ApiKey::Heartbeat, &received);
     fake.run(&mut billing, ms(5_000));
-    assert_eq!((script.borrow().generation, script.borrow().syncs.len()), (2, 1), "it waits for metadata");
+    assert_eq!(
+        (script.borrow().generation, script.borrow().syncs.len()),
+        (2, 1),
+        "the assignment waits for metadata"
+    );
     fake.handlers.remove(&ApiKey::Metadata);
     fake.run(&mut billing, ms(30_000));
     assert_eq!(assignment_history(&fake).last().map(String::as_str), Some("+0,1 =0,1"));
@@ -549,7 +553,7 @@ fn dead_coordinator_is_rediscovered() {
     fake.kill(2);
     script.borrow_mut().node = 1;
     fake.run(&mut billing, ms(12_000));
-    assert_eq!(assignment_history(&fake), ["billing-1 joined 1", "+0,1 =0,1"], "the member stays a member");
+    assert_eq!(assignment_history(&fake), ["billing-1 joined 1", "+0,1 =0,1"], "the member does not rejoin");
     assert_eq!(script.borrow().committed[&0], 1);
     assert!(fake.seen.iter().any(|seen| seen.key == ApiKey::Heartbeat && seen.node == 1));
     let lookups = fake.count(ApiKey::FindCoordinator);

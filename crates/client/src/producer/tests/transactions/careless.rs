@@ -95,7 +95,7 @@ fn failed_batch_fails_its_transaction_and_the_next_restarts_sequences() {
         assert_eq!(app.app_state, AppState::Done, "{level}: {:?}", app.errors);
         assert_eq!(app.outcomes, SortedMap::from([(0, false), (1, true), (2, false)]), "{level}");
         let epochs: Vec<i16> = writers(&fake).into_keys().collect();
-        assert!(epochs.contains(&1), "{level}: numbers begin anew in another epoch: {epochs:?}");
+        assert!(epochs.contains(&1), "{level}: sequences restart in a new epoch: {epochs:?}");
         assert_eq!(model.borrow().ends, [false, true, false], "{level}");
     }
 }

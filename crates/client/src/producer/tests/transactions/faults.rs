@@ -65,5 +65,5 @@ fn coordinator_faults_never_stall_the_producer_or_mix_transactions() {
         let committed = app.outcomes.values().filter(|commit| **commit).count();
         assert!(model.ends.iter().filter(|commit| **commit).count() >= committed, "seed {seed}");
     }
-    assert!(done >= 30 && dead > 0, "{done} came to their end, {dead} died");
+    assert!(done >= 30 && dead > 0, "{done} runs finished, {dead} failed fatally");
 }

@@ -189,7 +189,7 @@ impl Machine for App {
                 return;
             }
         }
-        panic!("the application does not come to rest: {:?}", self.app_state);
+        panic!("the application does not finish: {:?}", self.app_state);
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -308,7 +308,7 @@ impl Model {
             }
             ApiKey::TxnOffsetCommit => {
                 let request = TxnOffsetCommitRequest::decode(r, version).unwrap();
-                assert!(version >= 5 || self.open, "offsets of a group that has not joined");
+                assert!(version >= 5 || self.open, "TxnOffsetCommit before v5 needs an open transaction");
                 let code = rejected.unwrap_or_else(|| self.fence(request.producer_epoch));
                 let partition =
                     TxnOffsetCommitResponsePartition { partition_index: 0, error_code: done(code) };
@@ -477,7 +477,7 @@ fn version_1_adds_partitions_and_groups_explicitly() {
     assert_eq!((app.app_state, &app.outcomes), (AppState::Done, &expected(7)));
     let model = model.borrow();
     assert_eq!(model.ends, [true, true, false, true, true, false, true]);
-    assert_eq!(writers(&fake).into_keys().collect::<Vec<_>>(), [0], "the epoch stays");
+    assert_eq!(writers(&fake).into_keys().collect::<Vec<_>>(), [0], "the epoch is not bumped");
     let count = |key| model.calls.iter().filter(|call| call.0 == key).count();
     assert!(count(ApiKey::AddPartitionsToTxn) >= 7);
     assert_eq!((count(ApiKey::AddOffsetsToTxn), count(ApiKey::EndTxn)), (7, 7));
@@ -648,7 +648,7 @@ fn upgrade_to_version_2_bumps_the_epoch() {
     let before = app.transaction;
     fake.run(&mut app, ms(1500));
     assert!(app.transaction > before);
-    assert_eq!(writers(&fake).len(), 1, "who keeps its connections hears of no change");
+    assert_eq!(writers(&fake).len(), 1, "without a reconnect, the producer does not see the feature change");
     let mut broken = false;
     fake.rule = Box::new(move |seen| {
         let breaks = seen.key == ApiKey::Produce && !broken;
@@ -667,5 +667,9 @@ fn upgrade_to_version_2_bumps_the_epoch() {
     assert!(older.iter().all(|call| *call != (ApiKey::EndTxn, 5)));
     assert!(newer.iter().all(|call| call.0 != ApiKey::AddPartitionsToTxn));
     let by_request = older.iter().filter(|call| call.0 == ApiKey::EndTxn).count();
-    assert_eq!(writers(&fake)[&0].len(), by_request, "all of the older flow, and none of the newer");
+    assert_eq!(
+        writers(&fake)[&0].len(),
+        by_request,
+        "epoch 0 has exactly the transactions of the old protocol"
+    );
 }

@@ -249,7 +249,7 @@ impl World {
             ClientEvent::PartitionsRevoked { partitions, .. }
             | ClientEvent::PartitionsLost { partitions, .. } => {
                 let revoked = numbers(partitions);
-                assert!(revoked.is_subset(&process.owned), "what is given up was owned");
+                assert!(revoked.is_subset(&process.owned), "only owned partitions are revoked");
                 process.owned = process.owned.difference(&revoked).copied().collect();
             }
             ClientEvent::ConsumerFailed { error, .. } => panic!("{error}"),
@@ -264,7 +264,7 @@ impl World {
             let process = self.processes[at].as_ref().unwrap();
             all.extend(&process.owned);
             let assigned: SortedSet<i32> = process.consumer.assignment().map(|p| p.partition).collect();
-            assert_eq!(assigned, process.owned, "{name}: events say what is assigned");
+            assert_eq!(assigned, process.owned, "{name}: the events match the assignment");
         }
         all.sort_unstable();
         let everything: Vec<i32> = (0..self.partitions).collect();
@@ -622,7 +622,7 @@ fn run_seed(seed: u64, config: &[(&'static str, &'static str)]) -> usize {
     let joins = world.joins;
     world.run(world.now + Nanos::from_millis(60_000));
     world.check_converged(&name);
-    assert_eq!(world.joins, joins, "{name}: a settled group is left alone");
+    assert_eq!(world.joins, joins, "{name}: a stable group does not rebalance");
     joins
 }
 
@@ -645,5 +645,5 @@ fn ownership_is_exclusive_while_members_join_leave_and_crash() {
             joins += run_seed(seed, &all);
         }
     }
-    assert!(joins > 3000, "{joins}: something happened");
+    assert!(joins > 3000, "too few joins: {joins}");
 }
