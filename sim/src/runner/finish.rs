@@ -1,10 +1,8 @@
 //! The phase after the last step: producers stop, consumers catch up, a reader reads all topics, and the checkers
 //! validate the history.
 
-use reports::condense;
 use wire::sans_io::Nanos;
 
-use super::damage::PartitionKey;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use super::evaluate::View;
 use super::{RunFailure, ScenarioRunner, build, chaos};
@@ -51,7 +49,7 @@ impl ScenarioRunner {
     }
 
     /// Returns the existing topics that the scenario's clients write to or that a program's guarantee names, sorted.
-    fn written_topics(&self) -> Vec<String> {
+    pub(super) fn written_topics(&self) -> Vec<String> {
         let written = self.scenario.clients.iter().filter_map(|client| match &client.kind {
             ClientKind::Producer { topic, .. } | ClientKind::Transactional { to: topic, .. } => Some(topic),
             _ => None,
@@ -89,7 +87,14 @@ impl ScenarioRunner {
         env.refresh(self, &ConditionInputs::consumption(&self.scenario));
         self.stalled_clients = self.consumers_without_progress(env.probe());
         self.stop_clients(env, is_consumer).await?;
+        // A program's results count only once a consumer can read them.
+        if has_delivery {
+            self.await_high_watermarks(env)?;
+        }
         self.final_read(env).await?;
+        if restores {
+            self.await_high_watermarks(env)?;
+        }
         env.check_invariants()
     }
 
@@ -168,73 +173,6 @@ impl ScenarioRunner {
             let partitions = probe.view(self).partitions(to);
             partitions.into_iter().any(|partition| probe.has_open_transaction(self, to, partition))
         })
-    }
-
-    /// Reads all written topics with a `read_committed` client.
-    async fn final_read<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
-        let topics = self.written_topics();
-        if topics.is_empty() {
-            return Ok(());
-        }
-        let reader = env.add_process(build::reader(&self.scenario, &topics, &self.program_topics()));
-        self.observer.register_reader(reader);
-        control(env, reader, ProcessAction::Start).await?;
-        let within = self.scenario.finally.within;
-        // The search starts at the partition that was unread last time, which it usually still is.
-        let mut from = (String::new(), 0);
-        let finished = self.run_until(env, within.0, |runner, probe| {
-            if probe.process_state(reader) == ProcState::Down {
-                return true;
-            }
-            let all = &runner.observer.cluster.partitions;
-            let mut keys = all.range(from.clone()..).chain(all.range(..from.clone())).map(|(key, _)| key);
-            let unread = keys.find(|key| runner.is_unread(probe, &topics, key));
-            unread.inspect(|key| from.clone_from(key)).is_none()
-        })?;
-        env.refresh(self, &ConditionInputs { offsets: true, ..ConditionInputs::metadata() });
-        self.mark_blocked_reads(env.probe());
-        let keys = self.observer.cluster.partitions.keys();
-        let unread: Vec<&PartitionKey> =
-            keys.filter(|key| self.is_unread(env.probe(), &topics, key)).collect();
-        if env.probe().process_state(reader) != ProcState::Down {
-            control(env, reader, ProcessAction::Kill).await?;
-        }
-        if finished || unread.is_empty() || env.probe().is_only_damaged(self) {
-            return Ok(());
-        }
-        let describe = |(topic, partition): &&PartitionKey| {
-            let high = env.probe().view(self).leader_log(topic, *partition).map_or(-1, |(_, high)| high);
-            let position = self.observer.final_read_offset(topic, *partition).unwrap_or(0);
-            format!("{topic}-{partition} (at {position}, the high watermark is {high})")
-        };
-        let partitions = condense::list(unread.iter().map(describe), ", ");
-        Err(RunFailure::Liveness(format!("{partitions} could not be read to the end within {within}")))
-    }
-
-    /// Marks the final read as incomplete wherever an open transaction stopped it below the high watermark.
-    fn mark_blocked_reads(&mut self, probe: &impl ClusterProbe) {
-        let is_blocked = |(topic, partition): &&PartitionKey| {
-            let Some(position) = self.observer.final_read_offset(topic, *partition) else { return false };
-            probe.has_open_transaction(self, topic, *partition)
-                && probe.view(self).leader_log(topic, *partition).is_some_and(|(_, high)| position < high)
-        };
-        let blocked: Vec<PartitionKey> =
-            self.observer.cluster.partitions.keys().filter(is_blocked).cloned().collect();
-        for (topic, partition) in blocked {
-            self.observer.mark_final_read_incomplete(&topic, partition);
-        }
-    }
-
-    /// Returns whether the final read has yet to finish a partition. One without a running leader cannot be read.
-    fn is_unread(
-        &self,
-        probe: &impl ClusterProbe,
-        topics: &[String],
-        (topic, partition): &PartitionKey,
-    ) -> bool {
-        topics.contains(topic)
-            && !self.observer.is_final_read_complete(topic, *partition)
-            && probe.has_running_leader(self, topic, *partition)
     }
 }
 

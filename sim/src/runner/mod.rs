@@ -16,6 +16,7 @@ pub mod evaluate;
 mod expectation;
 mod export;
 mod failure;
+mod final_read;
 mod finish;
 mod finish_programs;
 pub mod group_history;

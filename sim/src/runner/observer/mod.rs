@@ -265,6 +265,16 @@ impl Observer {
         self.checkers.set_final_contents(topic, partition, &log.messages(names), read);
     }
 
+    /// Continues a partition's final read with the records of `log` that it has not reached.
+    pub fn extend_final_read(&mut self, topic: &str, partition: i32, log: &LogContent, names: &Names) {
+        let progress = self.checkers.final_read_progress(topic, partition);
+        let Some(read) = progress.filter(|read| read.end < log.end) else { return };
+        let mut tail = log.messages(names);
+        tail.retain(|record| record.offset >= read.end);
+        let read = FinalRead { end: log.end, complete: log.complete, ..read };
+        self.checkers.set_final_contents(topic, partition, &tail, read);
+    }
+
     /// Returns true if the final reader has read a partition completely.
     pub fn is_final_read_complete(&self, topic: &str, partition: i32) -> bool {
         self.checkers.final_read_progress(topic, partition).is_some_and(|read| read.complete)
