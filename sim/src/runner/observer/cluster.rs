@@ -27,9 +27,20 @@ pub struct ClusterState {
     pub stranded: SortedSet<(String, i32)>,
     /// Groups whose last reported state is `PreparingRebalance`.
     pub rebalancing: SortedSet<String>,
+    /// The highest epoch in which a controller was activated, and that controller.
+    latest_controller: Option<(i32, ProcId)>,
 }
 
 impl ClusterState {
+    /// Returns true for a change that a replaced controller reports after its successor has changed the partition again.
+    /// A paused controller does that when it resumes and handles the fetches that commit its last records.
+    pub(super) fn is_superseded(&self, proc: ProcId, event: &Event) -> bool {
+        let Event::PartitionChanged { partition, after, .. } = event else { return false };
+        let known = || self.partitions.get(&(partition.topic.to_string(), partition.partition));
+        self.latest_controller.is_some_and(|(_, latest)| latest != proc)
+            && known().is_some_and(|known| known.partition_epoch > after.partition_epoch)
+    }
+
     fn commit(&mut self, key: (String, i32), state: &PartitionState, reason: ChangeReason) {
         self.partition_changes += 1;
         self.partitions_version += 1;
@@ -82,7 +93,8 @@ impl Observer {
                 self.cluster.commit(key, after, *reason);
             }
             // The previous controller may have ended before it reported its last commits.
-            Event::ControllerActivated { .. } => {
+            Event::ControllerActivated { epoch, .. } => {
+                self.cluster.latest_controller = self.cluster.latest_controller.max(Some((*epoch, proc)));
                 if let Some(node) = world.node(proc) {
                     self.load_image(world, node.image());
                 }
@@ -132,6 +144,36 @@ impl Observer {
                 for_each_subscriber!(self, |subscriber| subscriber.on_change(&change));
                 self.cluster.partitions.insert(key, state);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_older_state_from_a_replaced_controller_is_superseded() {
+        let state = |partition_epoch| PartitionState {
+            leader: 1,
+            leader_epoch: 0,
+            partition_epoch,
+            replicas: vec![1],
+            isr: vec![1],
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+        };
+        let (replaced, active) = (ProcId(0), ProcId(1));
+        let mut cluster = ClusterState { latest_controller: Some((2, active)), ..ClusterState::default() };
+        cluster.commit(("t".to_owned(), 0), &state(5), ChangeReason::AlterPartition);
+        for (proc, epoch, superseded) in [(replaced, 4, true), (replaced, 5, false), (active, 4, false)] {
+            let event = Event::PartitionChanged {
+                partition: TopicPartition { topic: "t".into(), partition: 0 },
+                before: None,
+                after: Box::new(state(epoch)),
+                reason: ChangeReason::AlterPartition,
+            };
+            assert_eq!(cluster.is_superseded(proc, &event), superseded, "{proc:?}, partition epoch {epoch}");
         }
     }
 }

@@ -93,6 +93,7 @@ impl Observer {
         // Events of the network have no process; the step that causes them writes their timeline entry.
         let Some((proc, process)) = known else { return };
         let of_deleted_topic = match (&sim_event.kind, process.role, world) {
+            (SimEventKind::Node(event), _, Some(_)) if self.cluster.is_superseded(proc, event) => return,
             (SimEventKind::Node(event), Role::Node(id), Some(_)) => self.apply_deletions(id, event),
             (
                 SimEventKind::Node(Event::LogStartOffsetAdvanced { partition, from, to, expired: true }),
