@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 13] = [
+const CRATES: [&str; 14] = [
     "broker-core",
     "crates/client",
     "crates/codecs",
@@ -21,6 +21,7 @@ const CRATES: [&str; 13] = [
     "crates/server",
     "crates/shell",
     "sim",
+    "crates/supervisor",
     "crates/wire",
 ];
 /// Files with other extensions, such as editor backups, are ignored.
