@@ -111,7 +111,7 @@ impl<'a> Test<'a> {
         let (setup, executor) = (self.setup.clone(), self.executor.clone());
         let execute = move |number: u64| {
             let seed = first + number;
-            executor.run(&setup, setup.faults(seed), seed).map_err(|error| (seed, error))
+            executor.run(&setup, setup.faults(seed), seed).map_err(|error| (seed, Box::new(error)))
         };
         let bar = progress_bar(args.json, count);
         bar.tick();
@@ -139,7 +139,9 @@ impl<'a> Test<'a> {
             // A program on real nodes may have received the ^C too.
             (Ok(StopReason::Interrupted), _) => Ok((StopReason::Interrupted, None)),
             (Ok(ended), _) => Ok((ended, failed)),
-            (Err(PoolError::Run((seed, error @ ExecuteError::Simulator(runner::RunError::Crash(_))))), _) => {
+            (Err(PoolError::Run((seed, error))), _)
+                if matches!(*error, ExecuteError::Simulator(runner::RunError::Crash(_))) =>
+            {
                 Err(format!(
                     "error: seed {seed}: {error}\n  = help: this is a bug in Highwater; --print {seed} shows the scenario"
                 ))
