@@ -275,3 +275,24 @@ fn a_deadline_is_extended_only_while_a_commit_for_a_deleted_partition_is_retried
     assert_eq!(run(recreate), Some(LivenessExemption::CommitRetried));
     assert_eq!(run(vec![stable(), cut_off("billing")]), None);
 }
+
+#[test]
+fn a_copier_to_a_compacted_topic_is_exempt_only_at_a_record_without_a_key() {
+    let mut document = json!({
+        "title": "t",
+        "cluster": { "brokers": 3 },
+        "topics": [
+            { "name": "in", "partitions": 1, "replication_factor": 3 },
+            { "name": "out", "partitions": 1, "replication_factor": 3, "config": { "cleanup.policy": "compact" } },
+        ],
+        "clients": {
+            "shop": { "producer": { "topic": "in", "keys": 3, "rate": "20/s" } },
+            "copier": { "transactional": { "from": "in", "to": "out", "group": "billing", "processing": "200ms" } },
+        },
+        "steps": [{ "wait": "6s" }],
+    });
+    assert_eq!(lag_exemption(&document), None);
+    let command = "kafka-verifiable-producer --bootstrap-server broker-1:9092 --topic in --max-messages 1";
+    document["steps"] = json!([{ "command": command }, { "wait": "6s" }]);
+    assert_eq!(lag_exemption(&document), Some(LivenessExemption::NoKeys));
+}

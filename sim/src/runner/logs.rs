@@ -82,6 +82,13 @@ impl LogContent {
         messages
     }
 
+    /// Returns whether a `read_committed` consumer would see a record without a key at or after `offset`.
+    pub fn has_keyless_record_from(&self, offset: i64) -> bool {
+        let mut found = false;
+        self.for_each_record(true, |record| found |= record.offset >= offset && record.key.is_none());
+        found
+    }
+
     fn for_each_record(&self, committed: bool, mut visit: impl FnMut(&wire::batch::Record<'_>)) {
         for stored in self.batches.iter().filter(|stored| !(committed && stored.aborted)) {
             let Ok(records) = stored.batch.records(&StdCodecs, MAX_BATCH_BYTES) else { continue };

@@ -28,6 +28,9 @@ pub(super) fn exemption(name: &str, sim: &SimView<'_>) -> Option<LivenessExempti
         return Some(reason);
     }
     let group = Group { name, view: sim.group_view(name)?, members, sim };
+    if group.members.iter().any(|client| group.is_stuck_at_keyless_record(client)) {
+        return Some(LivenessExemption::NoKeys);
+    }
     for_all(group.partitions().iter().map(|partition| group.partition_exemption(partition, &damage)))
 }
 
@@ -121,6 +124,18 @@ impl Group<'_> {
             all.map(|index| TopicPartition::new(topic.as_str(), index)).collect::<Vec<_>>()
         };
         topics.iter().flat_map(topic_partitions).collect()
+    }
+
+    /// Returns whether a member must still copy a record without a key, such as one of a command, to a compacted topic.
+    /// The broker rejects it, which aborts each transaction that the member begins.
+    fn is_stuck_at_keyless_record(&self, member: &Client) -> bool {
+        let ClientKind::Transactional { from, to, .. } = &member.kind else { return false };
+        is_compacted(to, self.sim)
+            && self.sim.partitions(from).into_iter().any(|index| {
+                let committed = self.view.committed.get(&TopicPartition::new(from.as_str(), index));
+                let log = self.sim.content(from, index);
+                log.is_some_and(|log| log.has_keyless_record_from(committed.copied().unwrap_or(0)))
+            })
     }
 
     /// Returns the `client.id` of the member to which a partition is assigned.
