@@ -1,6 +1,6 @@
 //! The verdict on a user's program, apart from its violations.
 
-/// What a program has done in a run.
+/// The activity of a program in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProgramReport {
     /// The number of times that an instance was started.

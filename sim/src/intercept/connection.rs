@@ -66,7 +66,7 @@ enum Owed {
     Silence(RuleId),
 }
 
-/// What an action leaves of a frame.
+/// The effect of an action on a frame.
 enum Fate {
     Passes(Rope),
     Held(Held),
@@ -281,7 +281,7 @@ impl Connection {
         }
     }
 
-    /// Applies an action to a request or a response. A request without a response also stands in for its response, and
+    /// Applies an action to a request or a response. A request without a response is also treated as its response, and
     /// then always passes: the broker applies it.
     fn apply(&self, rule: RuleId, action: Action, header: Header, frame: Rope, cx: &mut Context<'_>) -> Fate {
         let Header { api, correlation_id, .. } = header;

@@ -152,7 +152,7 @@ impl Expiry {
     }
 }
 
-/// What a connection needs to handle one input.
+/// The context in which a connection handles one input.
 struct Context<'a> {
     now: SimTime,
     shared: &'a mut Shared,

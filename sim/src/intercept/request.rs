@@ -185,7 +185,7 @@ impl FetchSession {
     }
 }
 
-/// What Metadata responses have said. A client learns topic ids from these too, before it can use one.
+/// Data from Metadata responses. A client cannot use a topic id before one of them has carried it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Topics {
     names: SortedMap<Uuid, String>,

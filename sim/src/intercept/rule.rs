@@ -8,7 +8,7 @@ use wire::{ApiKey, ErrorCode};
 use crate::scenario::Duration;
 use crate::world::ProcId;
 
-/// Identifies a rule. Whoever adds the rule chooses it.
+/// Identifies a rule. The caller that adds the rule chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RuleId(pub u32);
 
@@ -43,7 +43,7 @@ pub enum Stage {
     Response,
 }
 
-/// What happens to a request. `P` names processes: a scenario has names, and a rule has ids.
+/// The action on a request. `P` names processes: a scenario has names, and a rule has ids.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action<P = ProcId> {
     /// Loses the frame. The connection is closed if `close` is set, and otherwise delivers nothing from then on.

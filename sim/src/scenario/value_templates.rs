@@ -113,7 +113,7 @@ pub(super) fn inline_files(path: &Path, text: &str) -> Result<String, Diagnostic
     Ok(inlined + &text[copied..])
 }
 
-/// Reads only below `folder`, since somebody else's scenario could otherwise copy any file into a report.
+/// Reads only below `folder`, since a third-party scenario could otherwise copy any file into a report.
 fn read_below(folder: &Path, name: &str) -> Result<Vec<String>, ValueFileError> {
     let file = folder.join(name).canonicalize()?;
     if !file.starts_with(folder.canonicalize()?) {

@@ -1,6 +1,6 @@
 //! Drives the [`Interceptor`] in the simulated world.
 //!
-//! It sits at the brokers' sockets: a request passes it when the broker reads it, and a response when the broker writes
+//! The interceptor is at the brokers' sockets: a request passes it when the broker reads it, and a response when the broker writes
 //! it. Links therefore apply to both as usual, also to an injected error. While no rule acts, frames pass without
 //! taking time, and the digest is that of a run without it.
 
@@ -37,7 +37,7 @@ pub(super) struct Interception {
 struct Socket {
     node: u32,
     conn: ConnId,
-    /// What the node is given as the reason when the connection ends.
+    /// The reason that the node is given when the connection ends.
     error: ConnError,
 }
 

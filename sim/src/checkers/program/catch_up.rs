@@ -183,7 +183,7 @@ impl Wait {
     }
 }
 
-/// Returns the time by which a coordinator has aborted a transaction that nobody ends.
+/// Returns the time by which a coordinator has aborted an abandoned transaction.
 pub fn abort_time(began: SimTime, timeout: Nanos) -> SimTime {
     began + timeout.min(MAX_TIMEOUT) + ABORT_DELAY
 }

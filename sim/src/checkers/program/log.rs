@@ -74,11 +74,11 @@ pub struct SendId {
 pub enum Fate {
     /// The final read found it at this offset.
     Found(i64),
-    /// It was written at this offset, where retention or compaction may have removed it.
+    /// The record was written at this offset, where retention or compaction may have removed it.
     Removed(i64),
     /// The final read cannot show whether it was written.
     Unknown,
-    /// It is not among the committed records.
+    /// The record is not among the committed records.
     Absent,
 }
 

@@ -167,7 +167,7 @@ impl<'a> Field<'a> {
         };
         let length = end - start;
         let is_text = |bytes: &[u8]| bytes.iter().all(|byte| (b' '..=b'~').contains(byte));
-        // Avro doubles the length. If the prefix also fits a longer text as it stands, that is the likelier reading.
+        // Avro doubles the length. If the prefix also fits a longer text without that, that is the likelier reading.
         let avro = prefix == 2 * length && !self.bytes.get(start..start + prefix).is_some_and(is_text);
         let (message_pack, cbor) = (prefix == 0xa0 + length, prefix == 0x60 + length);
         length < 32 && (prefix < 32 && (prefix == length || avro) || message_pack || cbor)

@@ -150,7 +150,7 @@ impl<'a> Case<'a> {
         explanation.allowed_by(exemption).finding(checker, subject, &headline)
     }
 
-    /// Explains a confirmed record that is not in the log. `noun` stands for the record.
+    /// Explains a confirmed record that is not in the log. `noun` names the record.
     pub fn explain_gone(&self, id: SendId, noun: &str) -> Explanation {
         let attempt = self.attempt(id);
         let Attempt { act, broker, partition, acks, .. } = attempt;
