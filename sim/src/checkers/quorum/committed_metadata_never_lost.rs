@@ -13,19 +13,29 @@ use wire::sorted::SortedMap;
 pub struct Committed {
     end: i64,
     epoch: i32,
-    /// The committed end at the close of each earlier epoch. Cleared when a node loses data, because epochs
-    /// may then repeat.
+    /// The committed end at the close of each earlier epoch.
     earlier: SortedMap<i32, i64>,
+    /// The epoch of each node's last candidacy, if no later epoch had committed by then. That excludes epochs which
+    /// repeat because voters have lost their disks.
+    candidates: SortedMap<i32, i32>,
     /// The high watermark that each node knows.
     known: SortedMap<i32, i64>,
 }
 
 impl Committed {
+    /// Records that a node has begun to request votes.
+    pub fn became_candidate(&mut self, node: i32, epoch: i32) {
+        if epoch > self.epoch {
+            self.candidates.insert(node, epoch);
+        }
+    }
+
     /// Checks a node that won an election with a log that ends at `start`.
     pub fn won(&mut self, node: i32, epoch: i32, start: i64) -> Option<Observation> {
         // A delayed vote can elect the leader of an epoch that is already over. That leader needs only the
         // records committed before its epoch.
-        let before = self.earlier.range(..epoch).next_back().filter(|_| epoch < self.epoch);
+        let is_late = self.candidates.remove(&node) == Some(epoch) && epoch < self.epoch;
+        let before = self.earlier.range(..epoch).next_back().filter(|_| is_late);
         if start >= before.map_or(self.end, |(_, end)| *end) {
             return None;
         }
@@ -64,7 +74,6 @@ impl Committed {
     /// Forgets the high watermark of a node that has lost data.
     pub fn forget(&mut self, node: i32) {
         self.known.remove(&node);
-        self.earlier.clear();
     }
 }
 
@@ -72,7 +81,7 @@ impl Committed {
 mod tests {
     use super::super::Quorum;
     use super::super::fixtures::*;
-    use broker_core::event::Event;
+    use broker_core::event::{Event, RaftRole};
 
     #[test]
     fn fires_on_a_winner_that_lacks_committed_metadata() {
@@ -84,17 +93,25 @@ mod tests {
 
     #[test]
     fn late_winner_of_earlier_epoch_needs_only_earlier_commits() {
-        let late = |start| {
-            violated(&[
-                (1, won(1, 0)),
-                (1, committed(5)),
-                (2, won(3, 5)),
-                (2, committed(9)),
-                (3, won(2, start)),
-            ])
+        let violations = |start, candidacy_at| {
+            let mut events = vec![(1, won(1, 0)), (1, committed(5)), (2, won(3, 5)), (2, committed(9))];
+            events.insert(
+                candidacy_at,
+                (3, Event::RaftRoleChanged { role: RaftRole::Candidate, epoch: 2, leader: None }),
+            );
+            let mut quorum = Quorum::default();
+            events.iter().for_each(|(node, event)| quorum.on_event(*node, event));
+            quorum.power_lost(7);
+            quorum.on_event(3, &won(2, start));
+            quorum.take().len()
         };
-        assert_eq!(late(5), [""; 0]);
-        assert_eq!(late(4), ["CommittedMetadataNeverLost"]);
+        assert_eq!(violations(5, 2), 0);
+        assert_eq!(violations(4, 2), 1);
+        assert_eq!(
+            violations(5, 4),
+            1,
+            "an epoch that begins after a later one has committed is a repeated one"
+        );
     }
 
     #[test]

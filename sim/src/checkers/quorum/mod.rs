@@ -60,6 +60,9 @@ impl Quorum {
                 if *role != RaftRole::Leader {
                     self.leader_epochs.ended(node);
                 }
+                if *role == RaftRole::Candidate {
+                    self.committed.became_candidate(node, *epoch);
+                }
                 let observation = leader.and_then(|leader| self.leaders.on_leader(leader, *epoch));
                 self.report(observation);
             }

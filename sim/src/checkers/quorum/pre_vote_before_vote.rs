@@ -36,8 +36,8 @@ impl PreVotes {
         });
         (!has_pre_vote && !forgotten).then(|| {
             Checker::PreVoteBeforeVote.observed(format!(
-                "Node {voter} voted for node {candidate} in epoch {epoch}, but nobody had told node {candidate} in epoch {} \
-                 that it could win.",
+                "Node {voter} voted for node {candidate} in epoch {epoch}, but node {candidate} had received no pre-vote \
+                 in epoch {}.",
                 epoch - 1
             ))
         })
