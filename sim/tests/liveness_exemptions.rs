@@ -287,7 +287,8 @@ fn a_copier_to_a_compacted_topic_is_exempt_only_at_a_record_without_a_key() {
         ],
         "clients": {
             "shop": { "producer": { "topic": "in", "keys": 3, "rate": "20/s" } },
-            "copier": { "transactional": { "from": "in", "to": "out", "group": "billing", "processing": "200ms" } },
+            "copier": { "transactional": { "from": "in", "to": "out", "group": "billing", "processing": "200ms",
+                "config": { "auto.offset.reset": "earliest" } } },
         },
         "steps": [{ "wait": "6s" }],
     });

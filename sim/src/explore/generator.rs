@@ -264,8 +264,9 @@ impl ScenarioGenerator {
     pub fn draw_clients(&mut self) -> Option<Value> {
         let table = schema_values::object_schema(schema_values::scenario(), "clients");
         let (mut all, count) = (Map::new(), 2 + self.rng.below(5));
-        // A transactional client needs two topics.
-        let is_allowed = |kind: &&str| self.topics.len() > 1 || *kind != "transactional";
+        // A transactional client needs two topics, and a program a command of the user's.
+        let is_allowed =
+            |kind: &&str| *kind != "program" && (self.topics.len() > 1 || *kind != "transactional");
         // Transactional clients have the most complex interaction with the cluster, so they get a higher
         // weight.
         let kinds = CLIENT_KINDS.into_iter().chain(["transactional"; 2]);
@@ -424,6 +425,8 @@ impl ScenarioGenerator {
                 json!(self.rng.log_uniform(0, max).max(least))
             }
             (ObjectId::Producer, "partition" | "value") => return omit,
+            // The schedule decides when a client is down.
+            (_, "restart") => return omit,
             (ObjectId::TransactionalClient, "to") => match self.target(earlier_keys.get("from")?.as_str()?) {
                 Some(target) => json!(target),
                 None => return omit,

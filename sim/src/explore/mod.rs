@@ -216,6 +216,7 @@ mod tests {
         ] {
             assert!(seen.contains(word), "{word} is never generated: {seen:?}");
         }
+        assert!(!seen.contains("program"), "a generated scenario runs no program");
         assert!(settings.len() > 150, "{}: {settings:?}", settings.len());
     }
 }
