@@ -16,6 +16,9 @@ use crate::linux::sys::spawn::{MAX_FILES, STACK_BYTES};
 use crate::linux::tracer::{Result, errno};
 use crate::linux::vdso::{BOOT_NANOS, READING_NANOS};
 
+/// The size of the kernel's `struct rusage`. musl's is larger, so `libc::rusage` would overrun the buffer of a glibc program.
+pub(super) const RUSAGE_BYTES: usize = 144;
+
 /// With more processors, runtimes start more threads and spin more, and gain nothing.
 const PROCESSORS: u64 = 2;
 const MEMORY_BYTES: u64 = 4 << 30;
@@ -119,7 +122,7 @@ impl Kernel {
     }
 
     pub(super) fn getrusage(&self, call: &Call) -> Result<Outcome> {
-        let mut usage = [0; size_of::<libc::rusage>() / 8];
+        let mut usage = [0; RUSAGE_BYTES / 8];
         if call.int(0) != libc::RUSAGE_CHILDREN {
             [usage[0], usage[1]] = split(self.busy_nanos, MICROSECOND);
             usage[4] = RESIDENT_BYTES / 1024;

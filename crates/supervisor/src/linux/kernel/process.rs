@@ -360,7 +360,7 @@ impl Kernel {
             self.zombies.remove(index);
         }
         if usage != 0 {
-            call.memory.write(usage, &[0; size_of::<libc::rusage>()])?;
+            call.memory.write(usage, &[0; super::host::RUSAGE_BYTES])?;
         }
         if is_waitid {
             return Signal::from_child(id, status).write(call.memory, call.args[2]).and(SUCCESS);
