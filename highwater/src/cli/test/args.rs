@@ -17,7 +17,7 @@ pub struct TestArgs {
     /// The topic that the program writes, or `stdout` if it prints its results [default with --from: stdout]
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
-    /// What the program promises for each input [default: at_least_once]
+    /// The program's delivery guarantee [default: at_least_once]
     #[arg(long, value_parser = ["at_most_once", "at_least_once", "exactly_once"])]
     pub guarantee: Option<String>,
     /// Also require that the results for each key are in the order of their inputs

@@ -110,7 +110,7 @@ impl FaultKind {
         match self {
             // A write that fails for good leaves a gap, which only a program with one record in flight can avoid.
             FaultKind::RejectedWrite if setup.ordered && !setup.is_exactly_once() => false,
-            // Most libraries read aborted records by default, which is correct where nobody writes transactions.
+            // Most libraries read aborted records by default, which is correct for topics without transactions.
             FaultKind::AbortedInput if !setup.is_exactly_once() || setup.to.is_none() => false,
             _ => self.missing_option(setup).is_none(),
         }
@@ -240,7 +240,7 @@ impl<'a> FaultWriter<'a> {
         self.wait("8s");
     }
 
-    /// A member cannot tell the error from that of another member that joins and leaves at once.
+    /// The error is the same as when another member joins and leaves at once.
     fn rebalance(&mut self) {
         let fenced = json!({ "api": "ConsumerGroupHeartbeat", "do": { "error": "FENCED_MEMBER_EPOCH" } });
         self.intercept("member", fenced);

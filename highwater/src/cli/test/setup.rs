@@ -23,7 +23,7 @@ const DEFAULT_VALUE: &str = r#"{"id":"{message}","key":"{key}","amount":{number}
 /// Enough keys to reach all partitions, and few enough that batches in flight share one, so that reordering shows.
 const KEYS: u32 = 12;
 
-/// What the options say about the program and its test.
+/// The program and its test, as the options define them.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// The program's name as a client.

@@ -1,4 +1,4 @@
-//! What `highwater test` prints: the failure or the pass, and the warnings of all runs.
+//! The output of `highwater test`: the failure or the pass, and the warnings of all runs.
 
 use std::fmt::Write;
 
@@ -19,7 +19,7 @@ const MAX_QUOTED_LINES: usize = 5;
 /// The name for warnings about the run itself, which have none in a report.
 const RUN_WARNING: &str = "run";
 
-/// What the reports of all runs say about the program.
+/// The program's results, summed over all runs.
 #[derive(Debug, Default)]
 pub struct Observations {
     /// The name and text of each kind of warning, and the first seed that had it.
