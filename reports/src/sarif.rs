@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::Verdict;
 use crate::ci::{Failure, Outcome, Suite};
 use crate::plain::sanitize;
 
@@ -14,14 +15,7 @@ pub fn document(suite: &Suite, version: &str) -> Value {
     for case in &suite.cases {
         let (level, remarks) = case.outcome.remarks();
         for remark in remarks {
-            let text = match case.outcome {
-                Outcome::Warned(_) => format!("A program has the risky habit {}", remark.rule),
-                _ => describe(&remark.rule),
-            };
-            rules.insert(
-                remark.rule.as_str(),
-                json!({ "id": remark.rule, "shortDescription": { "text": text } }),
-            );
+            rules.insert(remark.rule.as_str(), rule(&remark.rule, &case.outcome));
             results.push(result(suite, level, remark));
         }
     }
@@ -36,37 +30,85 @@ pub fn document(suite: &Suite, version: &str) -> Value {
     })
 }
 
-fn describe(rule: &str) -> String {
-    match rule {
-        "expectation" => "An expectation of the scenario did not hold".to_owned(),
-        "liveness" => "The cluster did not converge".to_owned(),
-        "nondeterministic" => "Two runs with the same seed diverged".to_owned(),
-        "crash" => "A node stopped on an assertion".to_owned(),
-        "violation" => "The checkers' findings differ from what the scenario expects".to_owned(),
-        "unfinished" => "A sweep ended before all of its runs were complete".to_owned(),
-        "sweep" => "Some runs of a sweep did not pass".to_owned(),
-        checker => format!("The checker {checker} found a violation"),
-    }
+const REPRODUCE: &str = "Run the command after \"Reproduce with\" to see the timeline of the run.";
+
+/// Builds a rule. GitHub shows its description as the title of an alert, and its help below the message.
+fn rule(id: &str, outcome: &Outcome) -> Value {
+    let (title, help) = match (outcome, describe(id)) {
+        (Outcome::Warned(_), _) => (
+            format!("A program has the risky habit {id}"),
+            "The run passed, but another fault can break the guarantee. docs/programs.md lists the warnings.",
+        ),
+        (_, Some((title, help))) => (title.to_owned(), help),
+        (_, None) => (
+            format!("The checker {id} found a violation"),
+            "Run the command after \"Reproduce with\" for the explanation. docs/checkers.md lists the guarantees.",
+        ),
+    };
+    let title = message(&title);
+    json!({ "id": id, "shortDescription": title, "fullDescription": title, "help": message(help) })
+}
+
+/// Returns the title and the help of a rule, or `None` for the name of a checker.
+fn describe(rule: &str) -> Option<(&'static str, &'static str)> {
+    let mut verdicts = Verdict::ALL.into_iter().chain([Verdict::Interrupted]);
+    let Some(verdict) = verdicts.find(|verdict| verdict.name() == rule) else {
+        return match rule {
+            "invalid" => {
+                Some(("The scenario cannot be run", "Correct the file or the option that the message names."))
+            }
+            "unfinished" => Some((
+                "A sweep ended before all of its runs were complete",
+                "Raise --budget, choose fewer seeds, or merge the files of all shards.",
+            )),
+            "sweep" => {
+                Some(("Some runs of a sweep did not pass", "--jsonl lists every run with its verdict."))
+            }
+            _ => None,
+        };
+    };
+    Some(match verdict {
+        Verdict::Pass => ("The run passed", "Nothing needs to be done."),
+        Verdict::Expectation => ("An expectation of the scenario did not hold", REPRODUCE),
+        Verdict::Violation => ("The checkers' findings differ from what the scenario expects", REPRODUCE),
+        Verdict::Liveness => ("The cluster did not converge", REPRODUCE),
+        Verdict::Nondeterministic => {
+            ("Two runs with the same seed diverged", "Compare the files that --trace writes for two runs.")
+        }
+        Verdict::Crash => {
+            ("A node stopped on an assertion", "This is a bug in Highwater. Report it with the seed.")
+        }
+        Verdict::Interrupted => ("The run was interrupted", "Run it again, and let it finish."),
+    })
+}
+
+/// Builds a message. Braces are doubled, because single ones are placeholders (section 3.11.5).
+fn message(text: &str) -> Value {
+    json!({ "text": sanitize(text).replace('{', "{{").replace('}', "}}") })
 }
 
 fn result(suite: &Suite, level: &str, failure: &Failure) -> Value {
     json!({
         "ruleId": failure.rule,
         "level": level,
-        "message": { "text": sanitize(&format!("{}\n{}", failure.message, failure.text())) },
+        "message": message(&format!("{}\n{}", failure.message, failure.text())),
         "locations": [{
             "physicalLocation": {
                 "artifactLocation": { "uri": uri(&suite.file) },
-                "region": { "startLine": failure.line },
+                "region": { "startLine": failure.line.max(1) },
             },
         }],
     })
 }
 
-/// Percent-encodes a path as a relative reference (RFC 3986).
+/// Returns a `file:` URI for an absolute path, and otherwise a relative reference (RFC 3986).
 fn uri(path: &str) -> String {
+    // Code scanning compares the reference with the repository's paths, which have no `.` and no empty segment.
+    let segments: Vec<&str> = path.split('/').filter(|segment| !matches!(*segment, "" | ".")).collect();
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"/-._~".contains(&b);
-    path.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
+    let encode = |b: u8| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") };
+    let encoded: String = segments.join("/").bytes().map(encode).collect();
+    if path.starts_with('/') { format!("file:///{encoded}") } else { encoded }
 }
 
 #[cfg(test)]
@@ -98,6 +140,37 @@ mod tests {
         let location = &run["results"][0]["locations"][0]["physicalLocation"];
         assert_eq!(location["artifactLocation"]["uri"], "scenarios/a.json");
         assert_eq!(location["region"]["startLine"], 12);
-        assert_eq!(super::uri("a b/ä.json"), "a%20b/%C3%A4.json");
+    }
+
+    #[test]
+    fn paths_become_uris() {
+        for (path, uri) in [
+            ("a b/ä.json", "a%20b/%C3%A4.json"),
+            ("./a//b.json", "a/b.json"),
+            ("../c:d.json", "../c%3Ad.json"),
+            ("/home/a b/c.json", "file:///home/a%20b/c.json"),
+            ("//host/c.json", "file:///host/c.json"),
+        ] {
+            assert_eq!(super::uri(path), uri);
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_no_checker_and_has_no_placeholder() {
+        let suite = crate::ci::invalid_scenario_suite("a.json", "error: expected {0} or {", None);
+        let run = &super::document(&suite, "0.1.0")["runs"][0];
+        let rule = &run["tool"]["driver"]["rules"][0];
+        assert_eq!(rule["shortDescription"]["text"], "The scenario cannot be run");
+        assert_eq!(rule["help"]["text"], "Correct the file or the option that the message names.");
+        assert_eq!(run["results"][0]["message"]["text"], "expected {{0}} or {{\nerror: expected {{0}} or {{");
+    }
+
+    #[test]
+    fn only_a_checker_is_described_as_one() {
+        let verdicts = crate::Verdict::ALL.map(crate::Verdict::name);
+        for rule in verdicts.into_iter().chain(["interrupted", "invalid", "unfinished", "sweep"]) {
+            assert!(super::describe(rule).is_some(), "{rule}");
+        }
+        assert_eq!(super::describe("lost-write"), None);
     }
 }
