@@ -16,6 +16,7 @@ import argparse
 import collections
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -39,13 +40,16 @@ def run_shard(
     binary: str, scenario: str, text: bytes | None, options: list[str], index: int, parts: int
 ) -> tuple[int, bytes, str]:
     """Runs one shard on the current machine. Returns its exit code, standard output and standard error."""
-    with tempfile.TemporaryDirectory(prefix="highwater-") as workdir:
+    with tempfile.TemporaryDirectory(prefix="highwater-") as temporary:
+        workdir = pathlib.Path(temporary)
         if text is not None:
-            # Keep the user's file name, because it appears in the commands that reproduce a run.
-            file = pathlib.Path(workdir, scenario.lstrip("/"))
+            # Keep the user's file name, because it appears in the commands that reproduce a run. One more level of
+            # directories for each `..` keeps the file inside the temporary directory.
+            scenario = scenario.lstrip("/")
+            workdir = workdir.joinpath(*["up"] * pathlib.Path(scenario).parts.count(".."))
+            file = workdir / scenario
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_bytes(text)
-            scenario = scenario.lstrip("/")
         command = [binary, "sweep", scenario, *options, "--shard", f"{index}/{parts}", "--jobs", "1", "--jsonl", "-"]
         done = subprocess.run(command, cwd=workdir, capture_output=True, check=False)
         return done.returncode, done.stdout, done.stderr.decode(errors="replace")
@@ -64,7 +68,13 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--retries", type=int, default=5, metavar="N", help="maximum number of retries per shard")
     parser.add_argument("--json", action="store_true", help="print the JSON document of the merged sweep")
     parser.add_argument("options", nargs="*", help="more options of `highwater sweep`, after --: -- --variant none --mutant NAME")
-    return parser.parse_args()
+    args = parser.parse_args()
+    if not shutil.which(args.highwater):
+        parser.error(f"{args.highwater} is not an executable on this machine: give the binary's path with --highwater")
+    if os.sep in args.highwater:
+        # Shards run in another directory.
+        args.highwater = os.path.abspath(args.highwater)
+    return args
 
 
 def log(text: str) -> None:
