@@ -33,7 +33,8 @@ inputs:
   upload:
     description: >-
       true uploads the files and the pages as an artifact, and SARIF to code scanning.
-      The job needs the permission `security-events: write`.
+      The job needs the permission `security-events: write`, and in a private repository also
+      `actions: read` and `contents: read`.
     default: "false"
 
 runs:

@@ -85,7 +85,7 @@ sweep() {
     [ "$this" != 130 ] || break
   done
 
-  output name "$(basename "$JUNIT" .xml)-${GITHUB_JOB:-job}-${JOB_INDEX:-0}"
+  output name "$(report_name "$JUNIT")-${GITHUB_JOB:-job}-${JOB_INDEX:-0}"
   collect sarif "$SARIF" "$reports"/*.sarif
   collect junit "$JUNIT" "$reports"/*.xml
   rm -rf "$reports"
@@ -93,6 +93,15 @@ sweep() {
   find "$PAGES" -type d -empty -delete 2>/dev/null || true
   [ ! -d "$PAGES" ] || output pages "$PAGES"
   return "$code"
+}
+
+# Prints a name for the artifact and the SARIF category. Different paths give different names.
+report_name() {
+  if [[ $1 =~ ^[A-Za-z0-9_.-]+\.xml$ ]]; then
+    printf '%s' "${1%.xml}"
+  else
+    printf '%s-%s' "$(printf '%s' "$(basename -- "$1" .xml)" | tr -c 'A-Za-z0-9_.-' _)" "$(sha256sum <<<"$1" | cut -c 1-8)"
+  fi
 }
 
 # Copies the scenario that `highwater test` wrote for a failed run to the pages, which are uploaded.
