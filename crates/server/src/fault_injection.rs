@@ -1,6 +1,6 @@
-//! Sockets whose traffic is subject to the link faults of a [`Network`].
+//! Sockets whose traffic is subject to the link faults of a [`Network`], and to a [`Tap`].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +10,19 @@ use wire::sans_io::{ConnId, Endpoint};
 
 use crate::clock::Clock;
 use crate::net::{Limits, SocketEvent, Sockets};
-use crate::network::{Links, Network, Traffic};
+use crate::network::{Links, Network, Origin, Traffic};
+use crate::tap::{NodeTap, Tap};
 
 /// The sockets of one node or client, with the traffic that faults are holding back.
 pub(crate) struct FaultInjectingSockets {
     /// For operations that link faults do not affect.
     pub sockets: Sockets,
     pub links: Links,
+    /// Declared after the sockets, so that no connection arrives once it has been dropped.
+    tap: Option<NodeTap>,
+    network: Arc<Network>,
+    /// The outbound connections that were declared to the network as its own.
+    own: BTreeMap<ConnId, Origin>,
     clock: Clock,
     /// Failures of connection attempts that could not be started.
     pending_events: VecDeque<SocketEvent>,
@@ -31,8 +37,14 @@ impl FaultInjectingSockets {
         limits: Limits,
     ) -> io::Result<FaultInjectingSockets> {
         let sockets = Sockets::new(clock, limits)?;
-        let links = Links::new(network, name, &sockets.waker());
-        Ok(FaultInjectingSockets { sockets, links, clock, pending_events: VecDeque::new() })
+        let links = Links::new(network.clone(), name, &sockets.waker());
+        let (own, pending_events) = (BTreeMap::new(), VecDeque::new());
+        Ok(FaultInjectingSockets { sockets, links, tap: None, network, own, clock, pending_events })
+    }
+
+    /// Passes the outside connections of the node with this name and id through a tap.
+    pub(crate) fn add_tap(&mut self, tap: Arc<Tap>, node: (Arc<str>, i32)) {
+        self.tap = Some(NodeTap::new(tap, self.network.clone(), node, &self.sockets));
     }
 
     /// Waits for socket events or until the timeout. New connections get their ids from `ids`.
@@ -42,8 +54,13 @@ impl FaultInjectingSockets {
         ids: &mut dyn FnMut() -> ConnId,
     ) -> io::Result<()> {
         let now = (!self.pending_events.is_empty()).then_some(Duration::ZERO);
-        let held = self.links.deadline().map(|at| self.clock.until(at));
-        self.sockets.wait([timeout, now, held].into_iter().flatten().min(), ids)
+        let held = self.links.deadline().into_iter().chain(self.tap.as_ref().and_then(NodeTap::deadline));
+        let held = held.min().map(|at| self.clock.until(at));
+        self.sockets.wait([timeout, now, held].into_iter().flatten().min(), ids)?;
+        if let Some(tap) = &mut self.tap {
+            tap.refresh(&mut self.sockets);
+        }
+        Ok(())
     }
 
     /// Returns the next event; `None` means that the caller should wait.
@@ -51,7 +68,7 @@ impl FaultInjectingSockets {
         let now = self.clock.mono();
         while let Some((conn, traffic)) = self.links.next(now) {
             match traffic {
-                Traffic::Connect(at) => self.sockets.connect(conn, &at),
+                Traffic::Connect(at) => self.open(conn, &at),
                 Traffic::Sent(frame) => {
                     self.sockets.send(conn, &frame);
                     self.sockets.flush();
@@ -61,10 +78,12 @@ impl FaultInjectingSockets {
             }
         }
         loop {
-            let event = match self.pending_events.pop_front() {
-                Some(event) => event,
-                None => self.sockets.next()?,
-            };
+            let event = self.pending_events.pop_front().or_else(|| self.next_past_tap())?;
+            if let SocketEvent::Closed(conn, _) | SocketEvent::ConnectFailed(conn, _) = &event
+                && let Some(origin) = self.own.remove(conn)
+            {
+                self.network.remove_own(origin);
+            }
             let conn = match &event {
                 SocketEvent::Frame(conn, _)
                 | SocketEvent::Oversized(conn, _)
@@ -73,6 +92,18 @@ impl FaultInjectingSockets {
             };
             if let Some(Traffic::Received(event)) = self.links.pass(now, conn, Traffic::Received(event)) {
                 return Some(self.deliver(event));
+            }
+        }
+    }
+
+    fn next_past_tap(&mut self) -> Option<SocketEvent> {
+        let Some(tap) = &mut self.tap else { return self.sockets.next() };
+        loop {
+            if let Some(event) = tap.next(&mut self.sockets) {
+                return Some(event);
+            }
+            if let Some(event) = tap.on_event(self.sockets.next()?, &mut self.sockets) {
+                return Some(event);
             }
         }
     }
@@ -88,22 +119,47 @@ impl FaultInjectingSockets {
     /// Starts to connect; the result arrives as an event.
     pub(crate) fn connect(&mut self, conn: ConnId, to: Endpoint) {
         match self.links.connect(self.clock.mono(), conn, to) {
-            Ok(Some(at)) => self.sockets.connect(conn, &at),
+            Ok(Some(at)) => self.open(conn, &at),
             Ok(None) => {}
             Err(reason) => self.pending_events.push_back(SocketEvent::ConnectFailed(conn, reason)),
         }
     }
 
+    fn open(&mut self, conn: ConnId, at: &Endpoint) {
+        self.sockets.connect(conn, at);
+        if self.network.has_port(at.port)
+            && let Some(from) = self.sockets.local_address(conn)
+        {
+            let origin = Origin { from, to_port: at.port };
+            self.network.add_own(origin);
+            self.own.insert(conn, origin);
+        }
+    }
+
     /// Queues a frame for the next flush of the sockets.
     pub(crate) fn send(&mut self, conn: ConnId, frame: Rope) {
+        if self.tap.as_mut().is_some_and(|tap| tap.send(conn, &frame, &mut self.sockets)) {
+            return;
+        }
         if let Some(Traffic::Sent(frame)) = self.links.pass(self.clock.mono(), conn, Traffic::Sent(frame)) {
             self.sockets.send(conn, &frame);
         }
     }
 
+    /// Pauses or resumes the delivery of a connection's frames.
+    pub(crate) fn pause(&mut self, conn: ConnId, paused: bool) {
+        if !self.tap.as_mut().is_some_and(|tap| tap.pause(conn, paused, &mut self.sockets)) {
+            self.sockets.pause(conn, paused);
+        }
+    }
+
     /// Closes a connection once its queued data is sent. No further events follow.
     pub(crate) fn close(&mut self, conn: ConnId, reason: &str) {
-        self.links.close(conn);
-        self.sockets.close(conn, reason);
+        if !self.tap.as_mut().is_some_and(|tap| tap.close(conn, reason, &mut self.sockets)) {
+            // The network keeps the origin, because the node may not have read the first request yet.
+            self.own.remove(&conn);
+            self.links.close(conn);
+            self.sockets.close(conn, reason);
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Framing of a byte stream: a four-byte size, then that many bytes.
 
 use bytes::{Buf, Bytes, BytesMut};
+use wire::Rope;
 
 /// Maximum number of bytes reserved ahead for an announced frame, so that a large size prefix alone cannot
 /// cause a large allocation.
@@ -19,6 +20,13 @@ pub fn take_frame(received: &mut BytesMut, limit: usize) -> Result<Option<Bytes>
     }
     received.advance(4);
     Ok(Some(received.split_to(size).freeze()))
+}
+
+/// Prefixes a frame with its size.
+pub fn with_size(frame: Rope) -> Rope {
+    let mut sized = Rope::from(Bytes::copy_from_slice(&(frame.len() as u32).to_be_bytes()));
+    sized.append(frame);
+    sized
 }
 
 #[cfg(test)]

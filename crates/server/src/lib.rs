@@ -6,6 +6,7 @@
 //! - [`single`] runs one node from Kafka's own `server.properties`.
 //! - [`client`] runs a client or a `kafka-*` command.
 //! - [`proxy`] shows and changes the requests of any Kafka client, and applies link faults to them.
+//! - [`tap`] does the same at the sockets of a cluster's brokers, for clients that connect directly.
 //!
 //! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
 //! independent of their environment.
@@ -29,6 +30,7 @@ mod node;
 pub mod proxy;
 pub mod single;
 mod status;
+pub mod tap;
 
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;

@@ -4,6 +4,7 @@
 //! releases it in order once the link is healed, as TCP would. No proxy is needed, and a healthy link costs
 //! only a flag check.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,6 +17,7 @@ use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 
 use crate::net::SocketEvent;
+use crate::tap::ALL_CLIENTS;
 
 /// Fault of a link in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +44,13 @@ struct ListenerAddress {
     address: SocketAddr,
 }
 
+/// Identifies a connection to a node, at both of its ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Origin {
+    pub from: SocketAddr,
+    pub to_port: u16,
+}
+
 type Faults = SortedMap<(String, String), Fault>;
 
 /// The network of a cluster, shared by its nodes and clients.
@@ -53,8 +62,12 @@ pub struct Network {
     /// Keyed by sender and receiver.
     faults: Mutex<Faults>,
     is_broken: AtomicBool,
+    singled_out: Mutex<BTreeSet<String>>,
     /// Wakers of the processes that may be holding back traffic.
     wakers: Mutex<Vec<Weak<Waker>>>,
+    /// The connections made through this network or a copy of it, until their node has read the first request. The
+    /// [`tap`](crate::tap) treats all others as outside connections.
+    own: Arc<Mutex<BTreeSet<Origin>>>,
 }
 
 impl Network {
@@ -73,7 +86,7 @@ impl Network {
     pub fn without(&self, names: &[&str]) -> Network {
         let remaining = self.listeners.iter().filter(|(_, listener)| !names.contains(&&*listener.name));
         let listeners = remaining.map(|(endpoint, listener)| (endpoint.clone(), listener.clone())).collect();
-        Network { listeners, closed: self.closed, ..Network::default() }
+        Network { listeners, closed: self.closed, own: self.own.clone(), ..Network::default() }
     }
 
     /// Returns true if a host name resolves in this network.
@@ -115,7 +128,49 @@ impl Network {
         lock(&self.faults).iter().map(|(link, fault)| (link.clone(), *fault)).collect()
     }
 
-    fn fault(&self, from: &str, to: &str) -> Fault {
+    pub(crate) fn has_faults(&self) -> bool {
+        self.is_broken.load(Ordering::Relaxed)
+    }
+
+    /// Gives an outside client links of its own, which start with the present faults of [`ALL_CLIENTS`]. `host` is its
+    /// [`host_name`](crate::tap::host_name). Later calls for the same client have no effect.
+    pub fn single_out(&self, host: &str) {
+        let mut faults = lock(&self.faults);
+        if !lock(&self.singled_out).insert(host.to_owned()) {
+            return;
+        }
+        let rename = |name: &str| if name == ALL_CLIENTS { host } else { name }.to_owned();
+        let of_all = faults.iter().filter(|((from, to), _)| from == ALL_CLIENTS || to == ALL_CLIENTS);
+        let copies: Vec<_> = of_all.map(|((from, to), fault)| ((rename(from), rename(to)), *fault)).collect();
+        faults.extend(copies);
+        self.publish_faults(faults);
+    }
+
+    pub(crate) fn is_singled_out(&self, host: &str) -> bool {
+        lock(&self.singled_out).contains(host)
+    }
+
+    pub(crate) fn has_port(&self, port: u16) -> bool {
+        self.listeners.values().any(|listener| listener.address.port() == port)
+    }
+
+    pub(crate) fn add_own(&self, origin: Origin) {
+        lock(&self.own).insert(origin);
+    }
+
+    /// Forgets a connection. Returns true if it was made through this network.
+    pub(crate) fn remove_own(&self, origin: Origin) -> bool {
+        lock(&self.own).remove(&origin)
+    }
+
+    /// Forgets the connections to a node that has ended.
+    pub(crate) fn remove_own_to(&self, name: &str) {
+        for listener in self.listeners.values().filter(|listener| *listener.name == *name) {
+            lock(&self.own).retain(|origin| origin.to_port != listener.address.port());
+        }
+    }
+
+    pub(crate) fn fault(&self, from: &str, to: &str) -> Fault {
         lock(&self.faults).get(&(from.to_owned(), to.to_owned())).copied().unwrap_or_default()
     }
 
@@ -126,7 +181,7 @@ impl Network {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // No code under this lock can panic halfway through an update, so poisoning is ignored.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -203,7 +258,7 @@ impl Links {
 
     /// Passes traffic over a connection. Returns it unless a fault holds it back.
     pub(crate) fn pass(&mut self, now: Instant, conn: ConnId, traffic: Traffic) -> Option<Traffic> {
-        if self.held.is_empty() && !self.network.is_broken.load(Ordering::Relaxed) {
+        if self.held.is_empty() && !self.network.has_faults() {
             return Some(traffic);
         }
         let Some(peer) = self.peers.get(&conn) else { return Some(traffic) };

@@ -21,6 +21,7 @@ use crate::metrics::{self, Counters, Sample};
 use crate::net::{BoundPort, Limits, SocketEvent};
 use crate::network::Network;
 use crate::status::{Phase, StatusTable};
+use crate::tap::Tap;
 use crate::{NodeFailure, Observer, lock, seed};
 
 /// Maximum number of socket events handled before timers and syncs are checked again.
@@ -32,8 +33,9 @@ const MAX_EVENTS_PER_ROUND: usize = 256;
 const MAX_FETCH_RESPONSE_BYTES: i32 = 4 << 20;
 
 /// A command from another thread to a node.
-#[derive(Clone, Debug)]
 pub(crate) enum Command {
+    /// Calls a function with the node, even if it is paused.
+    Inspect(Box<dyn FnOnce(&Node) + Send>),
     /// Requests the node's metrics.
     Measure(Sender<Vec<Sample>>),
     /// SIGTERM.
@@ -62,23 +64,35 @@ pub(crate) struct NodeParams {
     pub clock: Clock,
     /// Addresses of the other nodes, and link faults.
     pub network: Arc<Network>,
+    pub tap: Option<Arc<Tap>>,
     pub observer: Option<Observer>,
     /// Whether the node collects counters.
     pub collects_metrics: bool,
 }
 
-pub(crate) struct NodeHandle {
-    commands: Sender<Command>,
+#[derive(Clone)]
+pub(crate) struct CommandSender {
+    sender: Sender<Command>,
     waker: Arc<Waker>,
+}
+
+impl CommandSender {
+    pub(crate) fn send(&self, command: Command) {
+        // The send fails if the node has already terminated, which is fine.
+        if self.sender.send(command).is_ok() {
+            self.waker.wake().ok();
+        }
+    }
+}
+
+pub(crate) struct NodeHandle {
+    pub commands: CommandSender,
     thread: JoinHandle<()>,
 }
 
 impl NodeHandle {
     pub(crate) fn send(&self, command: Command) {
-        // The send fails if the node has already terminated, which is fine.
-        if self.commands.send(command).is_ok() {
-            self.waker.wake().ok();
-        }
+        self.commands.send(command);
     }
 
     /// Requests the node's metrics. A paused node does not respond.
@@ -97,14 +111,17 @@ impl NodeHandle {
 
 /// Starts a node, which reports its phase in the status table.
 pub(crate) fn start(start: NodeParams, status_table: Arc<StatusTable>) -> std::io::Result<NodeHandle> {
-    let net = FaultInjectingSockets::new(
+    let mut net = FaultInjectingSockets::new(
         start.name.clone(),
         start.network.clone(),
         start.clock,
         limits(&start.config),
     )?;
+    if let Some(tap) = &start.tap {
+        net.add_tap(tap.clone(), (start.name.clone(), start.config.node_id));
+    }
     let waker = net.sockets.waker();
-    let (commands, receiver) = channel();
+    let (sender, receiver) = channel();
     let name = start.name.to_string();
     let run = move || {
         let index = start.index;
@@ -115,7 +132,7 @@ pub(crate) fn start(start: NodeParams, status_table: Arc<StatusTable>) -> std::i
         );
     };
     let thread = std::thread::Builder::new().name(name).spawn(run)?;
-    Ok(NodeHandle { commands, waker, thread })
+    Ok(NodeHandle { commands: CommandSender { sender, waker }, thread })
 }
 
 fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
@@ -188,10 +205,11 @@ fn run_node(
                 Command::Kill => return Phase::Down,
                 Command::Stop => driver.handle_input(Input::Shutdown),
                 Command::Resume => {}
+                Command::Inspect(read) => read(&driver.node),
                 Command::Measure(sender) => drop(sender.send(driver.measure())),
                 Command::Pause => {
                     status_table.set(index, Phase::Paused);
-                    match wait_while_paused(receiver) {
+                    match wait_while_paused(receiver, &driver.node) {
                         Some(false) => {}
                         Some(true) => driver.handle_input(Input::Shutdown),
                         None => return Phase::Down,
@@ -236,10 +254,11 @@ fn next_command(receiver: &Receiver<Command>) -> Option<Command> {
 
 /// Blocks while a node is paused. Returns whether SIGTERM arrived meanwhile, which a stopped process handles
 /// when it resumes; `None` if the node is killed.
-fn wait_while_paused(receiver: &Receiver<Command>) -> Option<bool> {
+fn wait_while_paused(receiver: &Receiver<Command>, node: &Node) -> Option<bool> {
     let mut stop = false;
     loop {
         match receiver.recv() {
+            Ok(Command::Inspect(read)) => read(node),
             Ok(Command::Stop) => stop = true,
             Ok(Command::Pause | Command::Measure(_)) => {}
             Ok(Command::Resume) => return Some(stop),
@@ -300,8 +319,8 @@ impl NodeDriver {
             }
         }
         let input = match event {
-            SocketEvent::Accepted { conn, listener, peer } => {
-                Input::Accepted { conn, listener, peer: peer.to_string() }
+            SocketEvent::Accepted { conn, listener, origin } => {
+                Input::Accepted { conn, listener, peer: origin.from.ip().to_string() }
             }
             SocketEvent::Connected(conn) => Input::Connected { conn },
             SocketEvent::ConnectFailed(conn, reason) => Input::ConnectFailed { conn, reason },
@@ -330,8 +349,8 @@ impl NodeDriver {
                     self.net.send(conn, frame);
                 }
                 Output::Connect { conn, to } => self.net.connect(conn, to),
-                Output::Pause { conn } => self.net.sockets.pause(conn, true),
-                Output::Resume { conn } => self.net.sockets.pause(conn, false),
+                Output::Pause { conn } => self.net.pause(conn, true),
+                Output::Resume { conn } => self.net.pause(conn, false),
                 Output::Close { conn, reason } => {
                     if let Some(counters) = &mut self.counters {
                         counters.on_closed(conn);

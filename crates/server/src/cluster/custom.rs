@@ -17,6 +17,7 @@ use crate::disk::{FileDisk, SyncMode};
 use crate::net::{BoundPort, bind};
 use crate::network::Network;
 use crate::status::StatusTable;
+use crate::tap::Tap;
 use crate::{Observer, StorageError, UpError, seed};
 
 /// A node and its configuration.
@@ -60,6 +61,7 @@ impl Cluster {
                 root,
                 synced_lengths: Arc::default(),
                 running: Mutex::new(None),
+                commands: Mutex::new(None),
             });
             all_bound.push(bound);
         }
@@ -68,6 +70,7 @@ impl Cluster {
             members,
             clock,
             network: Arc::new(Network::closed(addresses)),
+            tap: Arc::new(Tap::new(clock)),
             observer,
             collects_metrics: false,
             dir,

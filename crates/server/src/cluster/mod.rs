@@ -2,6 +2,7 @@
 //! restarted.
 
 mod custom;
+mod inspect;
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -24,8 +25,9 @@ use crate::layout::{self, Layout, PlannedNode};
 use crate::metrics::{Sample, Source};
 use crate::net::{BoundPort, bind};
 use crate::network::Network;
-use crate::node::{Command, NodeHandle, NodeParams, start};
+use crate::node::{Command, CommandSender, NodeHandle, NodeParams, start};
 use crate::status::{Phase, StatusTable};
+use crate::tap::Tap;
 use crate::{NodeError, Observer, StorageError, UpError, lock, seed};
 pub use custom::NodeSpec;
 
@@ -83,6 +85,8 @@ struct Member {
     root: PathBuf,
     synced_lengths: Arc<SyncedLengths>,
     running: Mutex<Option<NodeHandle>>,
+    /// Reaches the latest incarnation while `running` is locked.
+    commands: Mutex<Option<CommandSender>>,
 }
 
 /// A running cluster. Dropping it kills its nodes.
@@ -91,6 +95,7 @@ pub struct Cluster {
     status_table: Arc<StatusTable>,
     clock: Clock,
     network: Arc<Network>,
+    tap: Arc<Tap>,
     observer: Option<Observer>,
     collects_metrics: bool,
     dir: PathBuf,
@@ -133,6 +138,7 @@ impl Cluster {
         let cluster = Cluster {
             status_table: Arc::new(StatusTable::new(members.len())),
             network: Arc::new(Network::new(members.iter().flat_map(listener_addresses))),
+            tap: Arc::new(Tap::new(clock)),
             members,
             clock,
             observer: spec.observer,
@@ -163,6 +169,11 @@ impl Cluster {
     /// Returns the network between the nodes.
     pub fn network(&self) -> &Arc<Network> {
         &self.network
+    }
+
+    /// Returns the tap on the connections of outside clients.
+    pub fn tap(&self) -> &Arc<Tap> {
+        &self.tap
     }
 
     /// Returns the data directory.
@@ -342,10 +353,13 @@ impl Cluster {
                 .collect(),
             clock: self.clock,
             network: self.network.clone(),
+            tap: Some(self.tap.clone()),
             observer: self.observer.clone(),
             collects_metrics: self.collects_metrics,
         };
-        start(params, self.status_table.clone())
+        let node = start(params, self.status_table.clone())?;
+        *crate::network::lock(&self.members[index].commands) = Some(node.commands.clone());
+        Ok(node)
     }
 }
 
@@ -456,6 +470,7 @@ fn members(
             root: "/".into(),
             synced_lengths: Arc::default(),
             running: Mutex::new(None),
+            commands: Mutex::new(None),
         })
     };
     nodes().map(member).collect()

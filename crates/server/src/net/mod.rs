@@ -27,6 +27,7 @@ use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos};
 
 use crate::clock::Clock;
 use crate::framing::take_frame;
+use crate::network::Origin;
 use conn::{Conn, ReadResult, conn_error};
 use dns::Resolver;
 pub use dns::{literal_address, resolves};
@@ -63,7 +64,7 @@ impl Default for Limits {
 #[derive(Clone, Debug)]
 pub enum SocketEvent {
     /// An inbound connection was accepted.
-    Accepted { conn: ConnId, listener: Listener, peer: IpAddr },
+    Accepted { conn: ConnId, listener: Listener, origin: Origin },
     /// An outbound connection was established.
     Connected(ConnId),
     /// An outbound connection could not be established.
@@ -306,16 +307,24 @@ impl Sockets {
     pub fn close(&mut self, id: ConnId, reason: &str) {
         let now = self.clock.mono();
         self.resolving.remove(&id);
-        self.warn_of_partial_request(id, reason);
+        self.stop_reading(id, reason);
         let Some(conn) = self.conns.get_mut(&id) else { return };
         if conn.close_deadline.is_none() {
-            (conn.ignores_input, conn.close_deadline) = (true, Some(now + LINGER));
+            conn.close_deadline = Some(now + LINGER);
             self.lingering += 1;
         }
         if conn.connecting {
             self.drop_conn(id);
         } else {
             self.flush_conn(id);
+        }
+    }
+
+    /// Ignores a connection's further input, in advance of [`Sockets::close`].
+    pub fn stop_reading(&mut self, id: ConnId, reason: &str) {
+        self.warn_of_partial_request(id, reason);
+        if let Some(conn) = self.conns.get_mut(&id) {
+            conn.ignores_input = true;
         }
     }
 

@@ -9,6 +9,7 @@ use wire::sans_io::{ConnId, Endpoint, Nanos};
 
 use super::conn::Conn;
 use super::{FIRST_LISTENER_TOKEN, SocketEvent, Sockets, literal_address};
+use crate::network::Origin;
 
 /// Delay before accepting again after an error.
 const ACCEPT_RETRY_DELAY: Nanos = Nanos::from_millis(500);
@@ -45,6 +46,7 @@ pub fn bind(endpoint: &Endpoint) -> io::Result<BoundPort> {
 /// One listening socket.
 pub(super) struct Port {
     socket: mio::net::TcpListener,
+    number: u16,
     listener: Listener,
     frame_limit: usize,
     open: bool,
@@ -60,7 +62,14 @@ impl Sockets {
             let mut socket = mio::net::TcpListener::from_std(socket);
             let token = Token(FIRST_LISTENER_TOKEN - self.ports.len());
             self.poll.registry().register(&mut socket, token, Interest::READABLE)?;
-            self.ports.push(Port { socket, listener, frame_limit, open: false, waiting: false });
+            self.ports.push(Port {
+                socket,
+                number: bound.port,
+                listener,
+                frame_limit,
+                open: false,
+                waiting: false,
+            });
         }
         Ok(())
     }
@@ -95,7 +104,7 @@ impl Sockets {
         for at in 0..self.ports.len() {
             while self.ports[at].open && self.ports[at].waiting && !self.is_full() {
                 match self.ports[at].socket.accept() {
-                    Ok((stream, peer)) => self.admit(at, stream, peer.ip(), ids),
+                    Ok((stream, peer)) => self.admit(at, stream, peer, ids),
                     Err(e) if e.kind() == ErrorKind::WouldBlock => self.ports[at].waiting = false,
                     Err(e) if matches!(e.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionAborted) => {}
                     Err(error) => {
@@ -114,9 +123,10 @@ impl Sockets {
         &mut self,
         port: usize,
         stream: mio::net::TcpStream,
-        peer: IpAddr,
+        from: SocketAddr,
         ids: &mut dyn FnMut() -> ConnId,
     ) {
+        let (peer, origin) = (from.ip(), Origin { from, to_port: self.ports[port].number });
         let count = self.addresses.get(&peer).copied().unwrap_or(0);
         if count >= self.limits.per_address {
             let text =
@@ -130,7 +140,7 @@ impl Sockets {
                 .pending_events
                 .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
         }
-        self.pending_events.push_back(SocketEvent::Accepted { conn, listener, peer });
+        self.pending_events.push_back(SocketEvent::Accepted { conn, listener, origin });
     }
 
     /// Takes over a connection that another listener has accepted. No [`SocketEvent::Accepted`] follows.
@@ -143,9 +153,8 @@ impl Sockets {
         self.register(conn, mio::net::TcpStream::from_std(stream), peer, frame_limit)
     }
 
-    /// Returns the port at which a connection was accepted.
-    pub fn local_port(&self, conn: ConnId) -> Option<u16> {
-        Some(self.conns.get(&conn)?.stream.local_addr().ok()?.port())
+    pub fn local_address(&self, conn: ConnId) -> Option<SocketAddr> {
+        self.conns.get(&conn)?.stream.local_addr().ok()
     }
 
     fn register(

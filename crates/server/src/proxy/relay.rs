@@ -9,7 +9,6 @@ use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use broker_core::io::Listener;
-use bytes::Bytes;
 use mio::Waker;
 use wire::frame::RequestHeader;
 use wire::sans_io::{ConnError, ConnId, Instant};
@@ -18,6 +17,7 @@ use wire::{ApiKey, Reader, Rope};
 
 use super::{ClientSpec, Command, Filter, Input, Observation, Output, ProxyError, addresses};
 use crate::clock::Clock;
+use crate::framing::with_size;
 use crate::net::{BoundPort, Limits, SocketEvent, Sockets};
 use crate::network::{Links, Traffic};
 
@@ -171,10 +171,7 @@ impl Relay {
 
     fn on_socket_event(&mut self, now: Instant, event: SocketEvent) -> Result<(), ProxyError> {
         match event {
-            SocketEvent::Accepted { conn, .. } => match self.sockets.local_port(conn) {
-                Some(port) => self.accept(conn, port),
-                None => self.sockets.close(conn, ""),
-            },
+            SocketEvent::Accepted { conn, origin, .. } => self.accept(conn, origin.to_port),
             SocketEvent::Frame(id, frame) if is_client_side(id) => self.on_request(now, id, frame)?,
             SocketEvent::Frame(id, frame) => self.handle(Input::Response { conn: client_side(id), frame }),
             SocketEvent::Closed(id, _) | SocketEvent::Oversized(id, _) if is_client_side(id) => {
@@ -368,10 +365,4 @@ fn client_side(id: ConnId) -> ConnId {
 
 fn broker_side(id: ConnId) -> ConnId {
     ConnId(id.0 + 1)
-}
-
-fn with_size(frame: Rope) -> Rope {
-    let mut sized = Rope::from(Bytes::copy_from_slice(&(frame.len() as u32).to_be_bytes()));
-    sized.append(frame);
-    sized
 }

@@ -171,6 +171,7 @@ impl SingleNode {
             ports,
             clock: Clock::default(),
             network: Arc::default(),
+            tap: None,
             observer,
             collects_metrics,
         };
