@@ -4,6 +4,7 @@
 
 mod command_line;
 mod course;
+mod descriptors;
 mod docs;
 mod environments;
 mod files_and_output;

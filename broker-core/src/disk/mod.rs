@@ -5,6 +5,8 @@
 //! `Input::Synced`. The core itself defers any action that depends on a write being durable.
 //!
 //! Paths are relative to the host's root, `/`-separated, without a leading slash: `data/purchases-0/00….log`.
+//! A driver whose root is that of the machine may add the slash to the configured directories, so that messages name
+//! them as the user did.
 
 pub mod mem;
 
@@ -64,6 +66,23 @@ pub trait Disk {
 
     /// Appends `len` bytes from `offset` to `out`, sharing the cached chunks. [`DiskError::Eof`] if the file is shorter.
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError>;
+
+    /// Like [`Disk::read`], for bytes that go into a response of this input unseen. A driver that sends files directly
+    /// may append placeholders of the right length. They must be moved into the frame whole, or be dropped.
+    fn read_to_send(
+        &mut self,
+        file: FileId,
+        offset: u64,
+        len: usize,
+        out: &mut Rope,
+    ) -> Result<(), DiskError> {
+        self.read(file, offset, len, out)
+    }
+
+    /// Replaces the placeholders of [`Disk::read_to_send`] with their bytes.
+    fn load(&mut self, _bytes: &mut Rope) -> Result<(), DiskError> {
+        Ok(())
+    }
 
     /// Copies `out.len()` bytes from `offset`. Intended for small reads such as headers. Fails with
     /// [`DiskError::Eof`] if the file is shorter.

@@ -29,13 +29,14 @@ impl Log {
         min_one: bool,
     ) -> Result<FetchData, ReadError> {
         let mut records = Rope::new();
-        let start = self.read_into(disk, offset..up_to, max_bytes, min_one, &mut records)?;
+        let start = self.read_into::<false>(disk, offset..up_to, max_bytes, min_one, &mut records)?;
         Ok(FetchData { records, start })
     }
 
-    /// Like [`Log::read`], but appends to `records`. Returns the location of the start offset.
+    /// Like [`Log::read`], but appends to `records`. Returns the location of the start offset. With `TO_SEND`,
+    /// the records are subject to the rules of [`Disk::read_to_send`].
     #[inline]
-    pub fn read_into(
+    pub fn read_into<const TO_SEND: bool>(
         &self,
         disk: &mut dyn Disk,
         offsets: Range<i64>,
@@ -51,11 +52,10 @@ impl Log {
             && offsets.end >= self.next_offset
             && last.size as usize <= max_bytes
         {
-            disk.read(active.log, u64::from(last.position), last.size as usize, records)
-                .map_err(ReadError::Disk)?;
+            read_records(disk, active, last.position..last.end(), TO_SEND, records)?;
             return Ok(OffsetMetadata { offset, segment_base: active.base, position: last.position });
         }
-        self.read_general(disk, offsets, max_bytes, min_one, records)
+        self.read_general(disk, offsets, max_bytes, min_one, TO_SEND, records)
     }
 
     #[inline(never)]
@@ -65,6 +65,7 @@ impl Log {
         offsets: Range<i64>,
         max_bytes: usize,
         min_one: bool,
+        to_send: bool,
         records: &mut Rope,
     ) -> Result<OffsetMetadata, ReadError> {
         let Range { start: offset, end: up_to } = offsets;
@@ -79,8 +80,7 @@ impl Log {
         if end == start.position && min_one {
             end = start.position + first.size;
         }
-        let len = (end - start.position) as usize;
-        disk.read(segment.log, u64::from(start.position), len, records).map_err(ReadError::Disk)?;
+        read_records(disk, segment, start.position..end, to_send, records)?;
         Ok(start)
     }
 
@@ -243,6 +243,22 @@ impl Log {
             position = at + size as u32;
         }
     }
+}
+
+#[inline(always)]
+fn read_records(
+    disk: &mut dyn Disk,
+    segment: &Segment,
+    positions: Range<u32>,
+    to_send: bool,
+    records: &mut Rope,
+) -> Result<(), ReadError> {
+    let (offset, len) = (u64::from(positions.start), (positions.end - positions.start) as usize);
+    let result = match to_send {
+        true => disk.read_to_send(segment.log, offset, len, records),
+        false => disk.read(segment.log, offset, len, records),
+    };
+    result.map_err(ReadError::Disk)
 }
 
 /// The batch that holds an offset.

@@ -21,6 +21,7 @@ use super::session::{
     SessionRequest, TopicKey, TopicRef,
 };
 use crate::ctx::Ctx;
+use crate::disk::{Disk, DiskError};
 use crate::event::Event;
 use crate::log::{EpochEnd, Log, ReadError};
 use crate::metadata::MetadataImage;
@@ -466,14 +467,17 @@ impl ReplicaManager {
             (requested.fetch_offset, read.visible_end(op.isolation, log_end_offset, ctx.config.mutants));
         if from != up_to || from < read.log_start_offset {
             let bytes = requested.max_bytes.min(limit).max(0) as usize;
-            match log.read_into(ctx.disk, from..up_to, bytes, min_one, &mut read.records) {
+            match log.read_into::<true>(ctx.disk, from..up_to, bytes, min_one, &mut read.records) {
                 Ok(start) => {
                     read.in_older_segment = from < up_to && start.segment_base < log.active_segment_base()
                 }
                 Err(error) => return Err(self.on_read_error(ctx, ix, error).into()),
             }
-            if op.isolation == Isolation::LastStableOffset && !read.records.is_empty() {
-                read.aborted = aborted_transactions(log, from, &read.records);
+            if op.isolation == Isolation::LastStableOffset
+                && !read.records.is_empty()
+                && let Err(error) = add_aborted_transactions(ctx.disk, log, from, read)
+            {
+                return Err(self.on_read_error(ctx, ix, ReadError::Disk(error)).into());
             }
         }
         if let Some(follower) = follower
@@ -653,18 +657,25 @@ fn divergence(log: &Log, requested: &PartitionFetch) -> Result<Option<EpochEnd>,
     Ok(diverges.then_some(end))
 }
 
-/// Returns the aborted transactions that may overlap `records`.
+/// Adds the aborted transactions that may overlap the records of a read.
 #[inline(never)]
-fn aborted_transactions(log: &Log, from: i64, records: &Rope) -> Vec<AbortedTransaction> {
+fn add_aborted_transactions(
+    disk: &mut dyn Disk,
+    log: &Log,
+    from: i64,
+    read: &mut PartitionRead,
+) -> Result<(), DiskError> {
     if !log.has_aborted_transactions(from) {
-        return Vec::new();
+        return Ok(());
     }
-    let last = wire::batch::HeaderIter::new(records).map_while(Result::ok).last();
+    disk.load(&mut read.records)?;
+    let last = wire::batch::HeaderIter::new(&read.records).map_while(Result::ok).last();
     let up_to = last.map_or(from, |(_, header)| header.next_offset());
     let aborted = log.aborted_transactions(from, up_to);
     let to_response = |txn: wire::records::AbortedTxn| AbortedTransaction {
         producer_id: txn.producer_id,
         first_offset: txn.first_offset,
     };
-    aborted.into_iter().map(to_response).collect()
+    read.aborted = aborted.into_iter().map(to_response).collect();
+    Ok(())
 }

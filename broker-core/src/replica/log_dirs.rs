@@ -29,7 +29,7 @@ impl ReplicaManager {
         let mut response = DescribeLogDirsResponse::default();
         for (dir, path, online) in self.log_dirs() {
             let mut result = DescribeLogDirsResult {
-                log_dir: Cow::Owned(alloc::format!("/{path}")),
+                log_dir: Cow::Owned(alloc::format!("/{}", path.trim_start_matches('/'))),
                 ..DescribeLogDirsResult::default()
             };
             if !online {

@@ -129,7 +129,7 @@ impl ClientDriver {
     /// Creates a driver for a named client in the network of a cluster.
     pub fn in_network(name: Arc<str>, clock: Clock, network: Arc<Network>) -> io::Result<ClientDriver> {
         // A client accepts responses of any size.
-        let limits = Limits { memory: usize::MAX, ..Limits::default() };
+        let limits = Limits { memory: usize::MAX };
         let net = FaultInjectingSockets::new(name, network, clock, limits)?;
         let (sender, control) = channel();
         let (feed, stdin) = sync_channel(STDIN_QUEUE_LEN);

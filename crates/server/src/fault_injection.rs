@@ -5,10 +5,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::disk::Disk as _;
 use wire::Rope;
 use wire::sans_io::{ConnId, Endpoint};
 
 use crate::clock::Clock;
+use crate::disk::FileDisk;
 use crate::net::{Limits, SocketEvent, Sockets};
 use crate::network::{Links, Network, Origin, Traffic};
 use crate::tap::{NodeTap, Tap};
@@ -143,6 +145,22 @@ impl FaultInjectingSockets {
         }
         if let Some(Traffic::Sent(frame)) = self.links.pass(self.clock.mono(), conn, Traffic::Sent(frame)) {
             self.sockets.send(conn, &frame);
+        }
+    }
+
+    /// Like [`FaultInjectingSockets::send`], for a response with placeholders of this disk.
+    pub(crate) fn send_from_disk(&mut self, conn: ConnId, mut frame: Rope, disk: &mut FileDisk) {
+        // The faults of a link between nodes are applied by the side that sends the requests.
+        let result = if self.tap.as_mut().is_none_or(|tap| tap.skip_response(conn)) {
+            self.sockets.send_with(conn, |socket| match socket {
+                Some(socket) => disk.send(&frame, socket),
+                None => disk.load(&mut frame).map(|()| frame),
+            })
+        } else {
+            disk.load(&mut frame).map(|()| self.send(conn, frame))
+        };
+        if let Err(error) = result {
+            self.sockets.abort(conn, &format!("the records of its response cannot be read: {error}"));
         }
     }
 

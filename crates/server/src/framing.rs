@@ -19,7 +19,16 @@ pub fn take_frame(received: &mut BytesMut, limit: usize) -> Result<Option<Bytes>
         return Ok(None);
     }
     received.advance(4);
-    Ok(Some(received.split_to(size).freeze()))
+    let frame = received.split_to(size).freeze();
+    // The rest would keep the whole buffer alive while its connection waits. Small frames that follow each other are
+    // taken first, so that moving the rest takes linear time in all.
+    let is_next_complete = received
+        .first_chunk::<4>()
+        .is_some_and(|size| u32::from_be_bytes(*size) as usize <= received.len() - 4);
+    if !is_next_complete || size > received.len() {
+        *received = BytesMut::from(&received[..]);
+    }
+    Ok(Some(frame))
 }
 
 /// Prefixes a frame with its size.
@@ -69,6 +78,16 @@ mod tests {
             let mut received = BytesMut::from(&bytes[..]);
             while let Ok(Some(_)) = take_frame(&mut received, 100 << 20) {}
             prop_assert!(received.capacity() <= 2 * (MAX_RESERVE + 64));
+        }
+    }
+
+    #[test]
+    fn buffer_of_a_frame_is_not_kept_for_what_follows() {
+        for rest in [&[][..], &[0, 0], &[0, 0, 0, 9, 1], &[0, 0, 0, 1, 1]] {
+            let mut received = BytesMut::from(&[&[0, 1, 0, 0][..], &[7; 1 << 16], rest].concat()[..]);
+            let frame = take_frame(&mut received, 1 << 20).unwrap().unwrap();
+            assert!(frame.is_unique());
+            assert_eq!(received, rest);
         }
     }
 

@@ -17,6 +17,7 @@ pub mod client;
 mod clock;
 mod cluster;
 pub mod control;
+mod descriptors;
 mod disk;
 mod error;
 mod fault_injection;
@@ -70,6 +71,11 @@ pub enum UpError {
         /// Port of the last node.
         last: usize,
     },
+    /// The process may open too few files for a cluster of this size.
+    #[error(
+        "this process may open only {limit} files, and {nodes} nodes need {needed}: raise the limit on open files with `ulimit -n`"
+    )]
+    TooFewDescriptors { limit: usize, nodes: usize, needed: usize },
     /// The directory cannot be read or written.
     #[error("cannot use the directory {}: {error}", dir.display())]
     Dir { dir: PathBuf, error: io::Error },

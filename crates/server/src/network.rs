@@ -150,6 +150,10 @@ impl Network {
         lock(&self.singled_out).contains(host)
     }
 
+    pub(crate) fn node_count(&self) -> usize {
+        self.listeners.values().map(|listener| &listener.name).collect::<BTreeSet<_>>().len()
+    }
+
     pub(crate) fn has_port(&self, port: u16) -> bool {
         self.listeners.values().any(|listener| listener.address.port() == port)
     }

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::JoinHandle;
+use std::time::Instant;
 
+use broker_core::config::Dynamic;
 use broker_core::config::NodeConfig;
 use broker_core::event::Event;
 use broker_core::io::{Input, Listener, Output, Outputs};
@@ -15,10 +17,11 @@ use codecs::StdCodecs;
 use mio::Waker;
 
 use crate::clock::Clock;
+use crate::descriptors::Budget;
 use crate::disk::{self, FileDisk, SyncMode, SyncedLengths};
 use crate::fault_injection::FaultInjectingSockets;
 use crate::metrics::{self, Counters, Sample};
-use crate::net::{BoundPort, Limits, SocketEvent};
+use crate::net::{BoundPort, ConnectionLimits, Limits, SocketEvent};
 use crate::network::Network;
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
@@ -28,8 +31,8 @@ use crate::{NodeFailure, Observer, lock, seed};
 const MAX_EVENTS_PER_ROUND: usize = 256;
 
 /// Maximum number of record bytes in a response to a consumer (but at least one batch), regardless of what it
-/// requests. The records are read into memory, which blocks the node, and stay there until the consumer reads
-/// them.
+/// requests. The records that its socket does not take at once are read into memory, which blocks the node, and
+/// stay there until the consumer reads them.
 const MAX_FETCH_RESPONSE_BYTES: i32 = 4 << 20;
 
 /// A command from another thread to a node.
@@ -115,7 +118,7 @@ pub(crate) fn start(start: NodeParams, status_table: Arc<StatusTable>) -> std::i
         start.name.clone(),
         start.network.clone(),
         start.clock,
-        limits(&start.config),
+        Limits::default(),
     )?;
     if let Some(tap) = &start.tap {
         net.add_tap(tap.clone(), (start.name.clone(), start.config.node_id));
@@ -142,17 +145,6 @@ fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
         .unwrap_or_else(|| "a panic".to_owned())
 }
 
-/// Returns the connection limits from `server.properties`.
-fn limits(config: &NodeConfig) -> Limits {
-    let number = |name: &str| config.given.get(name).and_then(|text| text.trim().parse().ok());
-    let all = Limits::default();
-    Limits {
-        connections: number("max.connections").unwrap_or(all.connections),
-        per_address: number("max.connections.per.ip").unwrap_or(all.per_address),
-        ..all
-    }
-}
-
 /// Runs a node until it terminates, and returns its final phase. All its resources are released by then.
 fn run_node(
     start: NodeParams,
@@ -171,20 +163,28 @@ fn run_node(
         clock,
         observer,
         collects_metrics,
+        network,
         ..
     } = start;
     config.replica.client_fetch_max_bytes =
         config.replica.client_fetch_max_bytes.min(MAX_FETCH_RESPONSE_BYTES);
+    if root == Path::new("/") {
+        for dir in config.log_dirs.iter_mut().chain([&mut config.metadata.dir]) {
+            dir.insert(0, '/');
+        }
+    }
     let waker = net.sockets.waker();
     let wake = Arc::new(move || {
         // Otherwise the node would notice the completed sync only with its next input.
         waker.wake().ok();
     });
     let failed = |error: std::io::Error| Phase::Failed(NodeFailure::Start(error.into()));
-    let mut disk = match FileDisk::new(&root, sync_mode, synced_lengths, wake) {
+    let budget = Budget::share(network.node_count());
+    let mut disk = match FileDisk::with_budget(&root, sync_mode, budget, synced_lengths, wake) {
         Ok(disk) => disk,
         Err(error) => return failed(error),
     };
+    disk.enable_placeholders();
     let (node, _locks) = match open(config, &root, clock, &mut disk) {
         Ok(opened) => opened,
         Err(reason) => return Phase::Failed(reason),
@@ -197,7 +197,18 @@ fn run_node(
     let mut out = Outputs::new(0);
     out.events_wanted = observer.is_some() || collects_metrics;
     let counters = collects_metrics.then(Counters::default);
-    let mut driver = NodeDriver { name, node, disk, net, out, clock, observer, counters, ended: None };
+    let mut driver = NodeDriver {
+        name,
+        node,
+        disk,
+        net,
+        out,
+        clock,
+        observer,
+        counters,
+        limits_offset: None,
+        ended: None,
+    };
     loop {
         driver.poll_once();
         while let (None, Some(command)) = (&driver.ended, next_command(receiver)) {
@@ -285,13 +296,21 @@ struct NodeDriver {
     clock: Clock,
     observer: Option<Observer>,
     counters: Option<Counters>,
+    /// The offset of the metadata from which the connection limits were last read.
+    limits_offset: Option<i64>,
     ended: Option<Phase>,
 }
 
 impl NodeDriver {
     /// Waits for events and handles them.
     fn poll_once(&mut self) {
-        let timeout = self.node.deadline().map(|at| self.clock.until(at));
+        self.update_limits();
+        let disk_timeout = self.disk.deadline().map(|at| at.saturating_duration_since(Instant::now()));
+        if disk_timeout.is_some_and(|left| left.is_zero()) {
+            self.disk.on_timer();
+        }
+        let timeout =
+            self.node.deadline().map(|at| self.clock.until(at)).into_iter().chain(disk_timeout).min();
         if let Err(error) = self.net.wait(timeout, &mut || self.out.next_conn()) {
             self.ended = Some(Phase::Failed(NodeFailure::Poll(error.into())));
         }
@@ -304,6 +323,14 @@ impl NodeDriver {
         for _ in 0..MAX_EVENTS_PER_ROUND {
             let Some(event) = self.net.next() else { break };
             self.on_socket_event(event);
+        }
+    }
+
+    fn update_limits(&mut self) {
+        let (config, image) = (self.node.config(), self.node.image());
+        if self.limits_offset.replace(image.offset) != Some(image.offset) {
+            let dynamic = Dynamic::for_broker(&image.configs, config.node_id);
+            self.net.sockets.set_connection_limits(ConnectionLimits::of_node(config, dynamic));
         }
     }
 
@@ -346,7 +373,10 @@ impl NodeDriver {
                     if let Some(counters) = &mut self.counters {
                         counters.on_frame_sent(conn, &frame, self.node.image());
                     }
-                    self.net.send(conn, frame);
+                    match self.disk.has_placeholders(&frame) {
+                        true => self.net.send_from_disk(conn, frame, &mut self.disk),
+                        false => self.net.send(conn, frame),
+                    }
                 }
                 Output::Connect { conn, to } => self.net.connect(conn, to),
                 Output::Pause { conn } => self.net.pause(conn, true),
@@ -368,6 +398,7 @@ impl NodeDriver {
             }
         }
         self.out.items = items;
+        self.disk.end_input();
         self.net.sockets.flush();
         for text in self.disk.take_error_messages() {
             self.observe(&Event::Warning { text });

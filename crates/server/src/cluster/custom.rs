@@ -11,14 +11,14 @@ use broker_core::node::{NewCluster, Node};
 use codecs::StdCodecs;
 use wire::sans_io::Endpoint;
 
-use super::{Cluster, Member, directory, raise_file_limit};
+use super::{Cluster, Member, directory};
 use crate::clock::Clock;
 use crate::disk::{FileDisk, SyncMode};
 use crate::net::{BoundPort, bind};
 use crate::network::Network;
 use crate::status::StatusTable;
 use crate::tap::Tap;
-use crate::{Observer, StorageError, UpError, seed};
+use crate::{Observer, StorageError, UpError, descriptors, seed};
 
 /// A node and its configuration.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ impl Cluster {
         clock: Clock,
         observer: Option<Observer>,
     ) -> Result<Cluster, UpError> {
-        raise_file_limit();
+        descriptors::prepare_for(nodes.len())?;
         let (dir, temporary) = directory(None)?;
         let (mut members, mut all_bound, mut addresses) = (Vec::new(), Vec::new(), Vec::new());
         for node in nodes {

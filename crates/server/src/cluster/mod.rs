@@ -28,7 +28,7 @@ use crate::network::Network;
 use crate::node::{Command, CommandSender, NodeHandle, NodeParams, start};
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
-use crate::{NodeError, Observer, StorageError, UpError, lock, seed};
+use crate::{NodeError, Observer, StorageError, UpError, descriptors, lock, seed};
 pub use custom::NodeSpec;
 
 /// Time that a broker gets to hand over its leadership before it is killed.
@@ -118,11 +118,11 @@ pub struct NodeStatus {
 impl Cluster {
     /// Starts all nodes. All validation happens before anything is written.
     pub fn up(spec: ClusterSpec) -> Result<Cluster, UpError> {
-        raise_file_limit();
         if let Some(name) = MANAGED_SETTINGS.iter().find(|name| spec.settings.contains_key(**name)) {
             return Err(UpError::ManagedSetting(name));
         }
         let layout = layout::plan(spec.dir.as_deref(), spec.brokers, spec.controllers)?;
+        descriptors::prepare_for(layout.nodes.len())?;
         let bound = bind_all(&layout, spec.port)?;
         let ports: Vec<u16> = bound.iter().map(|bound| bound.port).collect();
         let (dir, temporary) = directory(spec.dir.as_deref())?;
@@ -396,14 +396,6 @@ impl Drop for Cluster {
             }
         }
     }
-}
-
-/// Raises the open file limit to its maximum, since each replica keeps several files open.
-pub(crate) fn raise_file_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    // If this fails, continue with the current limit.
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).ok();
 }
 
 fn bind_all(layout: &Layout, first: u16) -> Result<Vec<BoundPort>, UpError> {

@@ -1,8 +1,11 @@
 //! A node's open files and their descriptor cache.
 //!
-//! A node keeps three files open per replica and may have thousands of replicas, but a process gets only a
-//! few thousand descriptors. The least recently used descriptors are therefore closed, and reopened by path
+//! A node keeps three files open per replica and may have thousands of replicas, but a process may get only a
+//! few hundred descriptors. The least recently used descriptors are therefore closed, and reopened by path
 //! on demand.
+//!
+//! The operating system may forget a failed write-back once a file has no descriptor. So a file with unsynced data is
+//! closed only when the budget leaves no choice, and is synced first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
@@ -12,11 +15,12 @@ use std::sync::Arc;
 
 use broker_core::disk::FileId;
 
-/// Maximum number of descriptors per node.
-const MAX_DESCRIPTORS: usize = 1000;
-/// A node keeps descriptors for half of its open files, but at least this many: two of a replica's three
-/// files are rarely used indexes.
-const MIN_DESCRIPTORS: usize = 100;
+use super::SyncMode;
+use crate::descriptors::{self, Budget};
+
+/// A node keeps descriptors for half of its open files, within these bounds and its budget: two of a replica's three
+/// files are rarely used indexes. Files with unsynced data may exceed the bounds.
+const USUAL_DESCRIPTORS: (usize, usize) = (100, 1000);
 
 struct OpenFile {
     path: String,
@@ -25,39 +29,59 @@ struct OpenFile {
     used: bool,
     /// True if the path no longer refers to this file, so that its descriptor cannot be reopened.
     pinned: bool,
+    /// True if the file was changed after its last sync began, and must be durable.
+    dirty: bool,
+    /// The failure of the sync before an eviction.
+    sync_error: Option<io::Error>,
+    /// `None` if it is not known, as after a failed write.
+    len: Option<u64>,
+}
+
+/// The files whose descriptors may be closed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Eviction {
+    Clean,
+    Any,
 }
 
 /// All files that one node has open.
 pub(super) struct Files {
     root: PathBuf,
+    sync_mode: SyncMode,
+    pub(super) budget: Budget,
     all: BTreeMap<u64, OpenFile>,
     by_path: BTreeSet<(String, u64)>,
     next: u64,
     descriptors: usize,
-    pub(super) max_descriptors: usize,
+    /// The number of descriptors that the last eviction left open.
+    kept: usize,
 }
 
 pub(crate) fn resolve_path(root: &Path, path: &str) -> PathBuf {
     root.join(path.trim_start_matches('/'))
 }
 
-fn open(root: &Path, path: &str, create: bool) -> io::Result<File> {
-    OpenOptions::new().read(true).append(true).create(create).open(resolve_path(root, path))
-}
-
 impl Files {
-    pub(super) fn new(root: PathBuf) -> Files {
+    pub(super) fn new(root: PathBuf, sync_mode: SyncMode, budget: Budget) -> Files {
         let (all, by_path) = (BTreeMap::new(), BTreeSet::new());
-        Files { root, all, by_path, next: 0, descriptors: 0, max_descriptors: MAX_DESCRIPTORS }
+        Files { root, sync_mode, budget, all, by_path, next: 0, descriptors: 0, kept: 0 }
     }
 
     pub(super) fn open(&mut self, path: &str, create: bool) -> io::Result<FileId> {
-        let descriptor = Some(Arc::new(open(&self.root, path, create)?));
+        let descriptor = Some(self.open_descriptor(path, create)?);
         self.next += 1;
         self.by_path.insert((path.to_owned(), self.next));
-        self.all.insert(self.next, OpenFile { path: path.to_owned(), descriptor, used: true, pinned: false });
-        self.descriptors += 1;
-        self.evict(self.next);
+        let path = path.to_owned();
+        let file = OpenFile {
+            path,
+            descriptor,
+            used: true,
+            pinned: false,
+            dirty: false,
+            sync_error: None,
+            len: None,
+        };
+        self.all.insert(self.next, file);
         Ok(FileId(self.next))
     }
 
@@ -69,41 +93,115 @@ impl Files {
 
     /// Returns the descriptor of an open file, reopening it if necessary.
     pub(super) fn get(&mut self, file: FileId) -> io::Result<Arc<File>> {
-        let known = self.all.get_mut(&file.0).expect("the file id refers to an open file of this node");
+        let known = self.known(file);
         known.used = true;
         if let Some(descriptor) = &known.descriptor {
             return Ok(descriptor.clone());
         }
-        let descriptor = Arc::new(open(&self.root, &known.path, false)?);
-        known.descriptor = Some(descriptor.clone());
-        self.descriptors += 1;
-        self.evict(file.0);
+        let path = known.path.clone();
+        let descriptor = self.open_descriptor(&path, false)?;
+        self.known(file).descriptor = Some(descriptor.clone());
         Ok(descriptor)
     }
 
-    /// Closes the least recently used descriptors if there are too many, but never that of `keep`.
-    fn evict(&mut self, keep: u64) {
-        let max_descriptors = self.max_descriptors.min(MIN_DESCRIPTORS.max(self.all.len() / 2));
-        if self.descriptors <= max_descriptors {
-            return;
+    /// Like [`Files::get`], for a change of the file. Its length is unknown until [`Files::set_len`].
+    pub(super) fn get_to_write(&mut self, file: FileId) -> io::Result<Arc<File>> {
+        let (descriptor, is_durable) = (self.get(file)?, self.sync_mode == SyncMode::Fsync);
+        let known = self.known(file);
+        (known.dirty, known.len) = (is_durable, None);
+        Ok(descriptor)
+    }
+
+    /// Like [`Files::get`], for a sync that keeps the descriptor until it is done. Fails if an earlier sync has.
+    pub(super) fn get_to_sync(&mut self, file: FileId) -> io::Result<Arc<File>> {
+        let descriptor = self.get(file)?;
+        let known = self.known(file);
+        known.dirty = false;
+        known.sync_error.take().map_or(Ok(descriptor), Err)
+    }
+
+    /// Returns the length of a file that only this node writes.
+    pub(super) fn len(&mut self, file: FileId) -> io::Result<u64> {
+        if let Some(len) = self.known(file).len {
+            return Ok(len);
         }
+        let len = self.get(file)?.metadata()?.len();
+        self.set_len(file, len);
+        Ok(len)
+    }
+
+    pub(super) fn set_len(&mut self, file: FileId, len: u64) {
+        self.known(file).len = Some(len);
+    }
+
+    pub(super) fn path(&mut self, file: FileId) -> &str {
+        &self.known(file).path
+    }
+
+    fn known(&mut self, file: FileId) -> &mut OpenFile {
+        self.all.get_mut(&file.0).expect("the file id refers to an open file of this node")
+    }
+
+    /// Runs an operation that needs descriptors, and closes all others if the process has none left.
+    pub(super) fn with_free_descriptors<T>(
+        &mut self,
+        operation: impl Fn() -> io::Result<T>,
+    ) -> io::Result<T> {
+        operation().or_else(|error| {
+            if !descriptors::are_exhausted(&error) {
+                return Err(error);
+            }
+            self.evict(0, Eviction::Any);
+            descriptors::retry(operation)
+        })
+    }
+
+    /// Opens and counts a descriptor, which the caller must store.
+    fn open_descriptor(&mut self, path: &str, create: bool) -> io::Result<Arc<File>> {
+        let path = resolve_path(&self.root, path);
+        let file = self.with_free_descriptors(|| {
+            OpenOptions::new().read(true).append(true).create(create).open(&path)
+        })?;
+        self.descriptors += 1;
+        let usual = (self.all.len() / 2).clamp(USUAL_DESCRIPTORS.0, USUAL_DESCRIPTORS.1);
         // Evict several at once, since each pass scans all files.
-        let target = max_descriptors - max_descriptors / 4;
+        if self.budget.is_from_reserve(&file) {
+            self.evict(0, Eviction::Any);
+        } else if self.descriptors > self.budget.files {
+            self.evict(self.budget.files - self.budget.files / 4, Eviction::Any);
+        } else if self.descriptors > usual.max(self.kept + self.kept / 4) {
+            self.evict(usual - usual / 4, Eviction::Clean);
+        }
+        Ok(Arc::new(file))
+    }
+
+    /// Closes the least recently used descriptors until `target` are left.
+    fn evict(&mut self, target: usize, eviction: Eviction) {
         // Second-chance eviction: a recently used file is skipped once.
-        for _ in 0..2 {
-            for (_, file) in self.all.iter_mut().filter(|(id, file)| **id != keep && !file.pinned) {
+        let passes = [Eviction::Clean, Eviction::Clean, eviction];
+        for pass in passes {
+            let candidates = self.all.values_mut().filter(|file| !file.pinned && file.descriptor.is_some());
+            for file in candidates {
                 if self.descriptors <= target {
-                    return;
+                    break;
                 }
-                if !std::mem::take(&mut file.used) && file.descriptor.take().is_some() {
-                    self.descriptors -= 1;
+                if std::mem::take(&mut file.used) || file.dirty && pass == Eviction::Clean {
+                    continue;
                 }
+                if let Some(descriptor) = file.descriptor.take()
+                    && std::mem::take(&mut file.dirty)
+                    && let Err(error) = descriptor.sync_data()
+                {
+                    file.sync_error = Some(error);
+                }
+                self.descriptors -= 1;
             }
         }
+        self.kept = self.descriptors;
     }
 
     /// Returns the open files at or below a path.
-    fn below(&self, path: &str) -> Vec<u64> {
+    pub(super) fn below(&self, path: &str) -> Vec<u64> {
         let dir = format!("{path}/");
         let itself = self.by_path.range((path.to_owned(), 0)..=(path.to_owned(), u64::MAX));
         let inside = self.by_path.range((dir.clone(), 0)..).take_while(|(path, _)| path.starts_with(&dir));
@@ -138,6 +236,10 @@ mod tests {
 
     use super::*;
 
+    fn budget(files: usize) -> Budget {
+        Budget { files, ..Budget::share(1) }
+    }
+
     fn read(files: &mut Files, file: FileId) -> u8 {
         let mut byte = [0];
         files.get(file).unwrap().read_exact_at(&mut byte, 0).unwrap();
@@ -148,10 +250,10 @@ mod tests {
     fn more_files_can_be_open_than_descriptors() {
         let home = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(home.path().join("a")).unwrap();
-        let mut files = Files { max_descriptors: 3, ..Files::new(home.path().to_owned()) };
+        let mut files = Files::new(home.path().to_owned(), SyncMode::Fsync, budget(3));
         let all: Vec<FileId> = (0..10).map(|n| files.open(&format!("a/{n}"), true).unwrap()).collect();
         for (n, file) in (0..).zip(&all) {
-            files.get(*file).unwrap().write_all(&[n]).unwrap();
+            files.get_to_write(*file).unwrap().write_all(&[n]).unwrap();
             assert!(files.descriptors <= 3);
         }
         std::fs::rename(home.path().join("a"), home.path().join("b")).unwrap();
@@ -166,9 +268,34 @@ mod tests {
     }
 
     #[test]
+    fn unsynced_file_keeps_its_descriptor_while_others_can_be_closed() {
+        let home = tempfile::tempdir().unwrap();
+        let mut files = Files::new(home.path().to_owned(), SyncMode::Fsync, budget(4));
+        let written = files.open("written", true).unwrap();
+        let descriptor = Arc::downgrade(&files.get_to_write(written).unwrap());
+        (0..20).for_each(|n| _ = files.open(&format!("before-{n}"), true).unwrap());
+        assert!(descriptor.upgrade().is_some());
+        files.get_to_sync(written).unwrap();
+        (0..20).for_each(|n| _ = files.open(&format!("after-{n}"), true).unwrap());
+        assert!(descriptor.upgrade().is_none());
+    }
+
+    /// Linux cannot sync `/dev/null`.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn failed_sync_before_an_eviction_fails_the_next_sync() {
+        let mut files = Files::new("/dev".into(), SyncMode::Fsync, budget(1));
+        let written = files.open("null", false).unwrap();
+        files.get_to_write(written).unwrap();
+        files.open("null", false).unwrap();
+        assert_eq!(files.descriptors, 1);
+        assert!(files.get_to_sync(written).is_err());
+    }
+
+    #[test]
     fn a_replica_costs_less_than_two_descriptors() {
         let home = tempfile::tempdir().unwrap();
-        let mut files = Files::new(home.path().to_owned());
+        let mut files = Files::new(home.path().to_owned(), SyncMode::Fsync, budget(10_000));
         let replicas = 200;
         for replica in 0..replicas {
             for file in ["log", "index", "timeindex"] {

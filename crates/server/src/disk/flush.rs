@@ -1,29 +1,28 @@
 //! Background threads that make writes durable.
 //!
 //! A thread takes all queued requests and executes them as a group: first the contents of replaced files,
-//! then their renames, then the directories. The main cost is the file system's journal, which is then
-//! written once for the group: 200 replaced files took 1,100 ms one by one and 25 ms together (ext4 on a
-//! virtual disk).
+//! then their renames, then the directories. The main cost is the file system's journal, whose
+//! commits are shared by the files that are synced at the same time, so a group is synced by several threads.
+//! `syncfs` would be faster still, but it waits for the data of other programs and does not report whose write failed.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use broker_core::disk::Ticket;
 use bytes::Bytes;
 
 use super::synced_lengths::SyncedLengths;
+use crate::descriptors::retry;
+use crate::network::lock;
 
-/// Number of files from which the whole file system is synced instead of each file.
-const SYNCFS_THRESHOLD: usize = 8;
-/// Maximum number of requests per group, which bounds the latency of the first.
-const MAX_BATCH: usize = 4096;
+/// Maximum number of threads that sync one group.
+const MAX_THREADS: usize = 32;
 
 /// Whether writes are synced to the storage device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,9 +70,11 @@ pub(super) struct Flusher {
 }
 
 impl Flusher {
+    /// Starts a thread that executes up to `max_batch` requests together, and opens at most that many files for them.
     pub(super) fn spawn(
         name: &str,
         sync_mode: SyncMode,
+        max_batch: usize,
         synced_lengths: Arc<SyncedLengths>,
         done: Sender<FlushResult>,
         wake: Arc<dyn Fn() + Send + Sync>,
@@ -81,7 +82,7 @@ impl Flusher {
         let (requests, waiting) = channel();
         let stopped = Arc::new(AtomicBool::new(false));
         let flag = stopped.clone();
-        let work = move || work(sync_mode, &synced_lengths, &waiting, &flag, &done, &*wake);
+        let work = move || work(sync_mode, max_batch, &synced_lengths, &waiting, &flag, &done, &*wake);
         let thread = std::thread::Builder::new().name(name.to_owned()).spawn(work)?;
         Ok(Flusher { requests: Some(requests), stopped, thread: Some(thread) })
     }
@@ -106,6 +107,7 @@ impl Drop for Flusher {
 
 fn work(
     sync_mode: SyncMode,
+    max_batch: usize,
     synced_lengths: &SyncedLengths,
     waiting: &Receiver<Request>,
     stopped: &AtomicBool,
@@ -117,7 +119,7 @@ fn work(
             return;
         }
         let batch: Vec<Request> =
-            std::iter::once(first).chain(waiting.try_iter().take(MAX_BATCH - 1)).collect();
+            std::iter::once(first).chain(waiting.try_iter().take(max_batch - 1)).collect();
         let results = flush(&batch, sync_mode, synced_lengths);
         for (request, result) in batch.into_iter().zip(results) {
             let completion = FlushResult { ticket: request.ticket, key: request.key, result };
@@ -153,8 +155,10 @@ fn flush(batch: &[Request], sync_mode: SyncMode, synced_lengths: &SyncedLengths)
     // Record the lengths first, since data written during the sync may not be covered by it.
     let before: Vec<_> = files.iter().map(|(index, file)| (*index, file.metadata())).collect();
     if sync_mode == SyncMode::Fsync {
-        sync(&files, &mut results);
+        let files = files.iter().map(|(index, file)| (*index, Arc::as_ptr(file).addr(), &**file));
+        sync_each(files, MAX_THREADS, File::sync_all, &mut results);
     }
+    drop(files);
     for (_, meta) in before.iter().filter(|(index, _)| results[*index].is_ok()) {
         // If the length is unknown, the previous durable length stays.
         meta.iter().for_each(|meta| synced_lengths.on_synced(meta));
@@ -176,7 +180,9 @@ fn flush(batch: &[Request], sync_mode: SyncMode, synced_lengths: &SyncedLengths)
         );
     }
     if sync_mode == SyncMode::Fsync {
-        sync_dirs(&dirs, &mut results);
+        let sync_dir = |dir: &Path| retry(|| File::open(dir))?.sync_all();
+        let dirs = dirs.into_iter().map(|(index, dir)| (index, dir, dir));
+        sync_each(dirs, MAX_THREADS.min(batch.len()), sync_dir, &mut results);
     }
     // A superseded replacement gets the result of the one that superseded it.
     for (index, path, _) in replaced(batch) {
@@ -202,68 +208,55 @@ pub(super) fn temporary(path: &Path) -> PathBuf {
 }
 
 fn write(path: &Path, content: &[u8]) -> io::Result<File> {
-    let mut file = File::create(path)?;
+    let mut file = retry(|| File::create(path))?;
     file.write_all(content)?;
     Ok(file)
 }
 
-/// Opens each directory once and syncs it for all requests that need it.
-fn sync_dirs(dirs: &[(usize, &Path)], results: &mut Results) {
-    let mut opened: BTreeMap<&Path, Result<Arc<File>, Arc<io::Error>>> = BTreeMap::new();
-    let mut files = Vec::new();
-    for &(index, dir) in dirs {
-        match opened.entry(dir).or_insert_with(|| File::open(dir).map(Arc::new).map_err(Arc::new)) {
-            Ok(file) => files.push((index, file.clone())),
-            Err(error) => results[index] = Err(error.clone()),
-        }
+/// Syncs targets concurrently. Each comes with the index of a request and with a key, and is synced once for all
+/// requests with that key.
+fn sync_each<'a, K: Ord, T: Sync + ?Sized + 'a>(
+    targets: impl Iterator<Item = (usize, K, &'a T)>,
+    max_threads: usize,
+    sync: impl Fn(&T) -> io::Result<()> + Sync,
+    results: &mut Results,
+) {
+    let mut by_key: BTreeMap<K, (&T, Vec<usize>)> = BTreeMap::new();
+    for (index, key, target) in targets {
+        by_key.entry(key).or_insert_with(|| (target, Vec::new())).1.push(index);
     }
-    sync(&files, results);
+    let targets: Vec<_> = by_key.into_values().collect();
+    let (next, results) = (AtomicUsize::new(0), Mutex::new(results));
+    let work = || {
+        while let Some((target, requests)) = targets.get(next.fetch_add(1, Ordering::Relaxed)) {
+            if let Err(error) = sync(target).map_err(Arc::new) {
+                requests.iter().for_each(|index| lock(&results)[*index] = Err(error.clone()));
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        for _ in 1..max_threads.min(targets.len()) {
+            // The other threads do the work of one that cannot be started.
+            std::thread::Builder::new().name("sync".into()).spawn_scoped(scope, work).ok();
+        }
+        work();
+    });
 }
 
-/// Open files, keyed by address, with the indexes of the requests for each.
-type RequestsByFile<'a> = BTreeMap<*const File, (&'a Arc<File>, Vec<usize>)>;
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Syncs each file once for all its requests; many files of one file system are synced together.
-fn sync(files: &[(usize, Arc<File>)], results: &mut Results) {
-    let mut systems: BTreeMap<u64, RequestsByFile<'_>> = BTreeMap::new();
-    for (index, file) in files {
-        match file.metadata() {
-            Ok(meta) => {
-                let files = systems.entry(meta.dev()).or_default();
-                files.entry(Arc::as_ptr(file)).or_insert_with(|| (file, Vec::new())).1.push(*index);
-            }
-            Err(error) => results[*index] = Err(Arc::new(error)),
-        }
-    }
-    for files in systems.into_values() {
-        let together = if files.len() >= SYNCFS_THRESHOLD {
-            sync_file_system(
-                files.values().next().expect("the length check above implies at least one file").0,
-            )
-        } else {
-            None
+    #[test]
+    fn failed_sync_fails_only_the_requests_for_its_file() {
+        let (mut results, calls): (Results, _) = (vec![Ok(()); 40], AtomicUsize::new(0));
+        let files: Vec<usize> = (0..20).collect();
+        let sync = |file: &usize| {
+            calls.fetch_add(1, Ordering::Relaxed);
+            if *file == 7 { Err(io::ErrorKind::Other.into()) } else { Ok(()) }
         };
-        for (file, requesters) in files.into_values() {
-            let result = match &together {
-                Some(result) => result.clone(),
-                None => file.sync_all().map_err(Arc::new),
-            };
-            if let Err(error) = result {
-                for index in requesters {
-                    results[index] = Err(error.clone());
-                }
-            }
-        }
+        sync_each((0..40).map(|index| (index, index % 20, &files[index % 20])), 4, sync, &mut results);
+        let failed: Vec<usize> = (0..40).filter(|index| results[*index].is_err()).collect();
+        assert_eq!((failed, calls.into_inner()), (vec![7, 27], 20));
     }
-}
-
-/// Syncs the whole file system of a file, if the operating system supports that.
-#[cfg(target_os = "linux")]
-fn sync_file_system(file: &File) -> Option<Result<(), Arc<io::Error>>> {
-    Some(rustix::fs::syncfs(file).map_err(|e| Arc::new(e.into())))
-}
-
-#[cfg(not(target_os = "linux"))]
-fn sync_file_system(_: &File) -> Option<Result<(), Arc<io::Error>>> {
-    None
 }

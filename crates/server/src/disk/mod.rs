@@ -4,9 +4,16 @@
 //! contents, and one for small files and directory entries, so that a vote does not wait for a gigabyte
 //! segment. Replacing a file takes a few milliseconds; its name is visible immediately, and opening it blocks
 //! until the replacement is done.
+//!
+//! An append usually costs one system call, and its replication none: index entries are [`delayed`], and the [`recent`]
+//! appends stay in memory. Large reads for a response are [sent](send) from the file.
 
+mod delayed;
 mod files;
 mod flush;
+mod placeholders;
+mod recent;
+mod send;
 mod synced_lengths;
 #[cfg(test)]
 mod tests;
@@ -25,10 +32,14 @@ use rustix::buffer::spare_capacity;
 use rustix::io::Errno;
 use wire::Rope;
 
+use crate::descriptors::{Budget, are_exhausted};
+use delayed::Delayed;
 use files::Files;
 pub(crate) use files::resolve_path;
 pub use flush::SyncMode;
 use flush::{FlushResult, Flusher, Job, Request};
+use placeholders::Placeholders;
+use recent::RecentAppends;
 pub use synced_lengths::SyncedLengths;
 
 /// Maximum number of buffers per vectored write.
@@ -38,7 +49,13 @@ const MAX_IO_SLICES: usize = 64;
 pub struct FileDisk {
     root: PathBuf,
     files: Files,
+    delayed: Delayed,
+    recent: RecentAppends,
+    placeholders: Placeholders,
+    uses_placeholders: bool,
     next_ticket: u64,
+    /// Syncs of files in progress, each of which holds a descriptor.
+    file_syncs: BTreeSet<Ticket>,
     /// Directories whose own entries may not be durable yet.
     new_dirs: BTreeSet<String>,
     /// File replacements and directory syncs in progress, by path.
@@ -63,23 +80,37 @@ impl FileDisk {
         synced_lengths: Arc<SyncedLengths>,
         wake: Arc<dyn Fn() + Send + Sync>,
     ) -> io::Result<FileDisk> {
+        FileDisk::with_budget(root, sync_mode, Budget::share(1), synced_lengths, wake)
+    }
+
+    /// Like [`FileDisk::new`], for a node that shares its process with others.
+    pub(crate) fn with_budget(
+        root: impl Into<PathBuf>,
+        sync_mode: SyncMode,
+        budget: Budget,
+        synced_lengths: Arc<SyncedLengths>,
+        wake: Arc<dyn Fn() + Send + Sync>,
+    ) -> io::Result<FileDisk> {
         let (sender, done) = channel();
+        let flusher = |name| {
+            let (lengths, max_batch) = (synced_lengths.clone(), budget.files_per_flush());
+            Flusher::spawn(name, sync_mode, max_batch, lengths, sender.clone(), wake.clone())
+        };
         let root = root.into();
         Ok(FileDisk {
-            files: Files::new(root.clone()),
+            files: Files::new(root.clone(), sync_mode, budget),
             root,
+            delayed: Delayed::default(),
+            recent: RecentAppends::default(),
+            placeholders: Placeholders::default(),
+            uses_placeholders: false,
+            file_syncs: BTreeSet::new(),
             next_ticket: 0,
             new_dirs: BTreeSet::new(),
             replacing: BTreeMap::new(),
             dir_syncs: BTreeMap::new(),
-            contents: Flusher::spawn(
-                "sync-logs",
-                sync_mode,
-                synced_lengths.clone(),
-                sender.clone(),
-                wake.clone(),
-            )?,
-            names: Flusher::spawn("sync-names", sync_mode, synced_lengths.clone(), sender, wake.clone())?,
+            contents: flusher("sync-logs")?,
+            names: flusher("sync-names")?,
             done,
             wake,
             synced_lengths,
@@ -130,10 +161,27 @@ impl FileDisk {
         self.files.get(file).map_err(|e| self.convert_error("open", &e))
     }
 
+    fn read_bytes(&mut self, file: FileId, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        let bytes = read(&*self.file(file)?, offset, len).map_err(|e| self.convert_error("read", &e))?;
+        Ok(bytes.into())
+    }
+
+    /// Appends to a file at once, and returns the offset of the new bytes.
+    fn write(&mut self, file: FileId, pieces: &[Bytes]) -> Result<u64, DiskError> {
+        let written = self.files.len(file).and_then(|offset| {
+            append(&*self.files.get_to_write(file)?, pieces)?;
+            Ok(offset)
+        });
+        let offset = written.map_err(|e| self.convert_error("append", &e))?;
+        self.files.set_len(file, offset + pieces.iter().map(|piece| piece.len() as u64).sum::<u64>());
+        Ok(offset)
+    }
+
     fn convert_error(&mut self, operation: &str, error: &io::Error) -> DiskError {
         let known = error_kind(error);
         if known == DiskError::Io || known == DiskError::Full {
-            self.error_messages.push(format!("{operation}: {error}"));
+            let advice = if are_exhausted(error) { "; raise the limit with `ulimit -n`" } else { "" };
+            self.error_messages.push(format!("{operation}: {error}{advice}"));
         }
         known
     }
@@ -144,6 +192,7 @@ impl FileDisk {
     }
 
     fn on_flush_completed(&mut self, done: FlushResult) {
+        self.file_syncs.remove(&done.ticket);
         if let Some(key) = &done.key {
             for in_progress in [&mut self.replacing, &mut self.dir_syncs] {
                 if in_progress.get(key) == Some(&done.ticket) {
@@ -265,6 +314,9 @@ fn names(dir: &Path) -> io::Result<Vec<String>> {
 impl Disk for FileDisk {
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
         self.wait_for_replace(path);
+        if delayed::is_index(path) {
+            self.files.below(path).into_iter().try_for_each(|other| self.write_delayed(FileId(other)))?;
+        }
         let opened = self.files.open(path, create).map_err(|e| self.convert_error(path, &e))?;
         let known = self.files.get(opened).and_then(|file| self.synced_lengths.on_opened(&file));
         known.map_err(|e| self.convert_error(path, &e))?;
@@ -272,13 +324,17 @@ impl Disk for FileDisk {
     }
 
     fn close(&mut self, file: FileId) {
+        self.detach_placeholders(file);
+        // The failure is logged. The file was not synced, so recovery rebuilds it.
+        self.write_delayed(file).ok();
+        self.delayed.remove(file);
         self.files.close(file);
     }
 
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        let mut created = String::new();
+        let mut created = String::from(if path.starts_with('/') { "/" } else { "" });
         for name in path.split('/').filter(|name| !name.is_empty()) {
-            if !created.is_empty() {
+            if !created.is_empty() && !created.ends_with('/') {
                 created.push('/');
             }
             created.push_str(name);
@@ -296,7 +352,9 @@ impl Disk for FileDisk {
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
         // Do not wait for replacements: opening thousands of logs, each of which writes a small file, would
         // block thousands of times.
-        let mut names = names(&self.path(path)).map_err(|e| self.convert_error(path, &e))?;
+        let dir = self.path(path);
+        let mut names =
+            self.files.with_free_descriptors(|| names(&dir)).map_err(|e| self.convert_error(path, &e))?;
         for name in self.pending_names(path) {
             let temporary = flush::temporary(Path::new(&name));
             names.retain(|existing| Path::new(existing) != temporary);
@@ -324,34 +382,66 @@ impl Disk for FileDisk {
         self.wait_for_subtree(path);
         self.files.pin(path);
         let full = self.path(path);
-        let removed = fs::symlink_metadata(&full)
-            .and_then(|meta| if meta.is_dir() { fs::remove_dir_all(&full) } else { fs::remove_file(&full) });
+        let removed = fs::symlink_metadata(&full).and_then(|meta| match meta.is_dir() {
+            true => self.files.with_free_descriptors(|| fs::remove_dir_all(&full)),
+            false => fs::remove_file(&full),
+        });
         removed.map_err(|e| self.convert_error(path, &e))
     }
 
     fn len(&mut self, file: FileId) -> Result<u64, DiskError> {
+        self.write_delayed(file)?;
         self.file(file)?.metadata().map(|meta| meta.len()).map_err(|e| self.convert_error("fstat", &e))
     }
 
     fn read(&mut self, file: FileId, offset: u64, len: usize, out: &mut Rope) -> Result<(), DiskError> {
+        self.write_delayed(file)?;
         // A length read from a corrupt file must not cause a large allocation.
         if len > 1 << 16 && self.len(file)?.saturating_sub(offset) < len as u64 {
             return Err(DiskError::Eof);
         }
-        let file = self.file(file)?;
-        let bytes = read(&file, offset, len).map_err(|e| self.convert_error("read", &e))?;
-        out.push(bytes.into());
+        out.push(self.read_bytes(file, offset, len)?);
+        Ok(())
+    }
+
+    fn read_to_send(
+        &mut self,
+        file: FileId,
+        offset: u64,
+        len: usize,
+        out: &mut Rope,
+    ) -> Result<(), DiskError> {
+        if self.files.len(file).is_ok_and(|file_len| file_len.saturating_sub(offset) >= len as u64) {
+            if self.uses_placeholders && self.placeholders.add(file, offset, len, out) {
+                return Ok(());
+            }
+            if let Some(recent) = self.recent.read(file, offset, len) {
+                out.append(recent);
+                return Ok(());
+            }
+        }
+        self.read(file, offset, len, out)
+    }
+
+    fn load(&mut self, bytes: &mut Rope) -> Result<(), DiskError> {
+        *bytes = self.load_pieces(bytes.pieces(), 0)?;
         Ok(())
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, out: &mut [u8]) -> Result<(), DiskError> {
+        self.write_delayed(file)?;
         let read = self.file(file)?.read_exact_at(out, offset);
         read.map_err(|e| self.convert_error("read", &e))
     }
 
     fn append(&mut self, file: FileId, pieces: &[Bytes]) -> Result<(), DiskError> {
-        let file = self.file(file)?;
-        append(&file, pieces).map_err(|e| self.convert_error("append", &e))
+        self.delayed.start_timer();
+        if delayed::is_index(self.files.path(file)) {
+            return self.append_later(file, pieces);
+        }
+        let offset = self.write(file, pieces)?;
+        self.recent.push(file, offset, pieces);
+        Ok(())
     }
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
@@ -359,8 +449,12 @@ impl Disk for FileDisk {
         if self.len(file)? <= len {
             return Ok(());
         }
-        let file = self.file(file)?;
-        let truncated = file.set_len(len).and_then(|()| self.synced_lengths.on_truncated(&file));
+        self.detach_placeholders(file);
+        self.recent = RecentAppends::default();
+        let truncated = self.files.get_to_write(file).and_then(|file| {
+            file.set_len(len)?;
+            self.synced_lengths.on_truncated(&file)
+        });
         truncated.map_err(|e| self.convert_error("truncate", &e))
     }
 
@@ -376,11 +470,18 @@ impl Disk for FileDisk {
 
     fn sync(&mut self, file: FileId) -> Ticket {
         let ticket = self.ticket();
-        match self.files.get(file) {
-            Ok(file) => self.contents.request(Request { ticket, key: None, job: Job::File(file) }),
+        while self.file_syncs.len() >= self.files.budget.files.div_ceil(2) {
+            self.wait();
+        }
+        let written = self.write_delayed(file);
+        match written.and_then(|()| self.files.get_to_sync(file).map_err(|e| self.convert_error("sync", &e)))
+        {
+            Ok(file) => {
+                self.file_syncs.insert(ticket);
+                self.contents.request(Request { ticket, key: None, job: Job::File(file) });
+            }
             Err(error) => {
-                let failed = self.convert_error("sync", &error);
-                self.completed.push_back((ticket, Err(failed)));
+                self.completed.push_back((ticket, Err(error)));
                 (self.wake)();
             }
         }

@@ -6,9 +6,11 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
+
+use crate::descriptors::retry;
 
 /// Device and inode, which identify a file regardless of its name.
 type Inode = (u64, u64);
@@ -19,6 +21,17 @@ pub struct SyncedLengths(Mutex<BTreeMap<Inode, u64>>);
 
 fn inode(meta: &Metadata) -> Inode {
     (meta.dev(), meta.ino())
+}
+
+/// Truncates a file without changing its pages in the cache, which a client's socket may still share after `sendfile`.
+/// A truncation within a page would fill the rest of it with zeros.
+fn truncate(path: &Path, len: u64) -> io::Result<()> {
+    const LARGEST_PAGE: u64 = 2 << 20;
+    let file = retry(|| OpenOptions::new().read(true).write(true).open(path))?;
+    let (boundary, mut kept) = (len - len % LARGEST_PAGE, vec![0; (len % LARGEST_PAGE) as usize]);
+    file.read_exact_at(&mut kept, boundary)?;
+    file.set_len(boundary)?;
+    file.write_all_at(&kept, boundary)
 }
 
 impl SyncedLengths {
@@ -54,7 +67,7 @@ impl SyncedLengths {
 
     /// Truncates all files below a directory to their durable length. No writer may be active.
     pub(crate) fn lose_power(&self, dir: &Path) -> io::Result<()> {
-        for entry in fs::read_dir(dir)? {
+        for entry in retry(|| fs::read_dir(dir))? {
             let entry = entry?;
             let meta = entry.metadata()?;
             if meta.is_dir() {
@@ -62,7 +75,7 @@ impl SyncedLengths {
             } else if let Some(durable) = self.with(|durable| durable.get(&inode(&meta)).copied())
                 && durable < meta.len()
             {
-                OpenOptions::new().write(true).open(entry.path())?.set_len(durable)?;
+                truncate(&entry.path(), durable)?;
             }
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! Tests that real files behave like the in-memory disk on which the core is tested.
 
+use std::io::Read;
 use std::time::{Duration, Instant};
 
 use broker_core::disk::mem::MemDisk;
@@ -10,7 +11,7 @@ use super::*;
 fn disk(root: &Path) -> FileDisk {
     let mut disk = FileDisk::new(root, SyncMode::Fsync, Arc::default(), Arc::new(|| {})).unwrap();
     // Forces descriptors to be closed and reopened all the time.
-    disk.files.max_descriptors = 1;
+    disk.files.budget.files = 1;
     disk
 }
 
@@ -29,7 +30,7 @@ enum Operation {
 
 fn operations() -> impl Strategy<Value = Vec<Operation>> {
     let dir = || prop::sample::select(vec!["d", "d/t-0", "d/t-1", "e"]);
-    let file = || prop::sample::select(vec!["d/f", "d/t-0/f", "d/t-0/g", "e/f"]);
+    let file = || prop::sample::select(vec!["d/f", "d/t-0/f", "d/t-0/0.index", "e/f"]);
     let any_path = || prop::sample::select(vec!["d", "d/t-0", "d/t-1", "e", "d/f", "d/t-0/f", "e/f"]);
     let act = prop_oneof![
         dir().prop_map(Operation::Mkdir),
@@ -181,4 +182,113 @@ fn power_loss_keeps_only_synced_data() {
     synced_lengths.lose_power(home.path()).unwrap();
     let left = |path| fs::read_to_string(home.path().join(path)).unwrap();
     assert_eq!(["synced", "truncated", "never", "replaced"].map(left), ["0123456789", "0123", "", "all"]);
+}
+
+#[test]
+fn index_entries_are_written_together_and_are_never_missed() {
+    let home = tempfile::tempdir().unwrap();
+    let mut disk = disk(home.path());
+    let index = disk.open("0.timeindex", true).unwrap();
+    let written = || fs::metadata(home.path().join("0.timeindex")).unwrap().len();
+    let append = |disk: &mut FileDisk| disk.append(index, &[Bytes::from_static(b"twelve bytes")]).unwrap();
+    append(&mut disk);
+    append(&mut disk);
+    assert_eq!(written(), 0);
+    disk.read_at(index, 12, &mut [0; 12]).unwrap();
+    append(&mut disk);
+    let ticket = disk.sync(index);
+    disk.wait_for(&[ticket]).unwrap();
+    assert_eq!(written(), 36);
+    append(&mut disk);
+    assert!(disk.deadline().is_some());
+    disk.on_timer();
+    assert_eq!((written(), disk.deadline()), (48, None));
+    append(&mut disk);
+    assert_eq!(disk.read_file("0.timeindex").unwrap().len(), 60);
+    append(&mut disk);
+    drop(disk);
+    assert_eq!(written(), 72);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn failed_write_of_delayed_entries_fails_the_sync() {
+    let home = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink("/dev/full", home.path().join("0.index")).unwrap();
+    let mut disk = disk(home.path());
+    let index = disk.open("0.index", false).unwrap();
+    disk.append(index, &[Bytes::from_static(b"an entry")]).unwrap();
+    disk.on_timer();
+    let ticket = disk.sync(index);
+    assert_eq!(disk.wait_for(&[ticket]), Err(DiskError::Full));
+}
+
+fn numbered(len: usize, seed: u8) -> Bytes {
+    let cycle: Vec<u8> = (0..251).map(|n| n ^ seed).collect();
+    Bytes::from(cycle.repeat(len.div_ceil(251))).slice(..len)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
+    /// A read to send gives what the file held at that time, from recent appends, the file or placeholders.
+    #[test]
+    fn read_to_send_is_unaffected_by_later_changes(
+        steps in prop::collection::vec((0..2usize, 0..4u8, 0..150_000usize, any::<prop::sample::Index>()), 1..30),
+    ) {
+        let home = tempfile::tempdir().unwrap();
+        let mut disk = FileDisk::new(home.path(), SyncMode::None, Arc::default(), Arc::new(|| {})).unwrap();
+        disk.enable_placeholders();
+        let mut files = ["a", "b"].map(|path| (disk.open(path, true).unwrap(), Vec::new()));
+        let (mut read, mut expected) = (Rope::new(), Vec::new());
+        for (seed, (which, action, len, position)) in (0..).zip(steps) {
+            let (file, content) = &mut files[which];
+            let position = position.index(content.len() + 1);
+            if action == 0 {
+                disk.truncate(*file, position as u64).unwrap();
+                content.truncate(position);
+                continue;
+            }
+            let pieces = [numbered(len % 61, seed), numbered(len, seed)];
+            disk.append(*file, &pieces).unwrap();
+            content.extend_from_slice(&pieces.concat());
+            let end = content.len().min(position + len * usize::from(action));
+            disk.read_to_send(*file, position as u64, end - position, &mut read).unwrap();
+            expected.extend_from_slice(&content[position..end]);
+        }
+        disk.close(files[0].0);
+        disk.remove("a").unwrap();
+        disk.load(&mut read).unwrap();
+        disk.end_input();
+        prop_assert!(read.to_bytes() == expected);
+    }
+}
+
+#[test]
+fn what_the_socket_does_not_take_is_returned_as_bytes() {
+    let home = tempfile::tempdir().unwrap();
+    let (lengths, content) = (Arc::new(SyncedLengths::default()), numbered(24 << 20, 0));
+    let mut disk = FileDisk::new(home.path(), SyncMode::None, lengths.clone(), Arc::new(|| {})).unwrap();
+    disk.enable_placeholders();
+    let file = disk.open("0.log", true).unwrap();
+    disk.append(file, &[content.slice(..100)]).unwrap();
+    let ticket = disk.sync(file);
+    disk.wait_for(&[ticket]).unwrap();
+    disk.append(file, &[content.slice(100..)]).unwrap();
+    let mut frame = Rope::from(Bytes::from_static(b"head"));
+    disk.read_to_send(file, 5, content.len() - 5, &mut frame).unwrap();
+    frame.push(Bytes::from_static(b"tail"));
+    assert_eq!(disk.has_placeholders(&frame), cfg!(target_os = "linux"));
+
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let socket = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    let rest = disk.send(&frame, &mio::net::TcpStream::from_std(socket)).unwrap();
+    assert!(!rest.is_empty() && rest.len() < frame.len() - 4 && !disk.has_placeholders(&rest));
+    drop((frame, disk));
+    // The bytes in the socket are still those of the file's pages.
+    lengths.lose_power(home.path()).unwrap();
+    assert!(fs::read(home.path().join("0.log")).unwrap() == content[..100]);
+    let mut received = Vec::new();
+    listener.accept().unwrap().0.read_to_end(&mut received).unwrap();
+    assert!([&received[..], &rest.to_bytes()].concat() == [b"head", &content[5..], b"tail"].concat());
 }

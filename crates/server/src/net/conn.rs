@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
+use broker_core::io::Listener;
 use bytes::{Buf, Bytes, BytesMut};
 use mio::net::TcpStream;
 use wire::Rope;
@@ -27,8 +28,10 @@ pub(super) struct Conn {
     pub stream: TcpStream,
     /// True while an outbound connection is being established.
     pub connecting: bool,
-    /// Peer address of an accepted connection; `None` for an outbound one.
-    pub from: Option<IpAddr>,
+    /// The addresses to try if this attempt fails.
+    pub other_addresses: Vec<SocketAddr>,
+    /// Listener and peer address of an accepted connection; `None` for an outbound one.
+    pub from: Option<(Listener, IpAddr)>,
     pub frame_limit: usize,
     pub received: BytesMut,
     pub unsent: VecDeque<Bytes>,
@@ -55,10 +58,16 @@ pub(super) struct Conn {
 }
 
 impl Conn {
-    pub(super) fn new(stream: TcpStream, from: Option<IpAddr>, frame_limit: usize, now: Instant) -> Conn {
+    pub(super) fn new(
+        stream: TcpStream,
+        from: Option<(Listener, IpAddr)>,
+        frame_limit: usize,
+        now: Instant,
+    ) -> Conn {
         Conn {
             stream,
             connecting: from.is_none(),
+            other_addresses: Vec::new(),
             from,
             frame_limit,
             received: BytesMut::new(),
@@ -140,6 +149,13 @@ impl Conn {
     pub(super) fn buffered_bytes(&self) -> usize {
         self.received.len() + self.unsent_bytes
     }
+}
+
+/// Disables Nagle's algorithm, and lets the operating system detect a dead peer, as Kafka does.
+pub(super) fn configure(stream: &TcpStream) {
+    // The socket also works if these fail.
+    stream.set_nodelay(true).ok();
+    socket2::SockRef::from(stream).set_keepalive(true).ok();
 }
 
 /// Converts an operating system error to the core's error type.

@@ -9,12 +9,13 @@
 mod conn;
 mod dns;
 mod ports;
+mod quotas;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,13 +27,16 @@ use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos};
 
 use crate::clock::Clock;
+use crate::descriptors::Budget;
 use crate::framing::take_frame;
 use crate::network::Origin;
-use conn::{Conn, ReadResult, conn_error};
+use conn::{Conn, ReadResult, configure, conn_error};
 use dns::Resolver;
 pub use dns::{literal_address, resolves};
 use ports::Port;
 pub use ports::{BoundPort, bind};
+pub use quotas::ConnectionLimits;
+use quotas::Quotas;
 
 const WAKER: Token = Token(usize::MAX);
 /// Listener tokens count down from here, and connection tokens up from 1.
@@ -45,10 +49,6 @@ const EVICTION_THRESHOLD: usize = 64 << 10;
 /// Limits on the resources that peers can consume.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// `max.connections`.
-    pub connections: usize,
-    /// `max.connections.per.ip`.
-    pub per_address: usize,
     /// Maximum number of bytes buffered by all connections, in both directions. Beyond it, the connection
     /// that has been inactive for longest is closed.
     pub memory: usize,
@@ -56,7 +56,7 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { connections: usize::MAX, per_address: usize::MAX, memory: 256 << 20 }
+        Limits { memory: 256 << 20 }
     }
 }
 
@@ -97,9 +97,8 @@ pub struct Sockets {
     limits: Limits,
     ports: Vec<Port>,
     conns: BTreeMap<ConnId, Conn>,
-    /// Number of accepted connections per peer address.
-    addresses: BTreeMap<IpAddr, usize>,
-    accepted: usize,
+    quotas: Quotas,
+    descriptors: Budget,
     /// Time at which to retry after `accept` has failed.
     retry_at: Option<Instant>,
     /// Connections whose host is being looked up.
@@ -130,8 +129,8 @@ impl Sockets {
             limits,
             ports: Vec::new(),
             conns: BTreeMap::new(),
-            addresses: BTreeMap::new(),
-            accepted: 0,
+            quotas: Quotas::default(),
+            descriptors: Budget::share(1),
             retry_at: None,
             resolving: BTreeSet::new(),
             ready: VecDeque::new(),
@@ -176,14 +175,15 @@ impl Sockets {
                 Token(id) => self.on_readiness(ConnId(id as u64), readiness),
             }
         }
-        while let Some((conn, address)) = self.resolver.next() {
+        while let Some((conn, addresses)) = self.resolver.next() {
             // The node may have closed the connection meanwhile.
             if self.resolving.remove(&conn) {
-                self.connect_to(conn, address.ok_or(ConnError::UnknownHost));
+                self.connect_to(conn, addresses, ConnError::UnknownHost);
             }
         }
         self.sweep();
         self.accept(ids);
+        self.close_excess();
         Ok(())
     }
 
@@ -234,7 +234,7 @@ impl Sockets {
     /// Starts to connect; the result arrives as an event.
     pub fn connect(&mut self, conn: ConnId, to: &Endpoint) {
         match literal_address(to) {
-            Some(address) => self.connect_to(conn, Ok(address)),
+            Some(address) => self.connect_to(conn, vec![address], ConnError::UnknownHost),
             None => {
                 self.resolving.insert(conn);
                 self.resolver.start(conn, to.clone());
@@ -242,19 +242,26 @@ impl Sockets {
         }
     }
 
-    fn connect_to(&mut self, id: ConnId, address: Result<SocketAddr, ConnError>) {
-        let stream = address.and_then(|address| {
-            let mut stream = TcpStream::connect(address).map_err(|e| conn_error(&e))?;
-            let interest = Interest::READABLE | Interest::WRITABLE;
-            let registered = self.poll.registry().register(&mut stream, Token(id.0 as usize), interest);
-            registered.map(|()| stream).map_err(|e| conn_error(&e))
-        });
-        match stream {
-            Ok(stream) => {
-                self.conns.insert(id, Conn::new(stream, None, i32::MAX as usize, self.clock.mono()));
+    /// Connects to the first of these addresses that accepts. If there is none, the attempt fails with the reason of
+    /// the last one, or with `reason`.
+    fn connect_to(&mut self, id: ConnId, mut addresses: Vec<SocketAddr>, mut reason: ConnError) {
+        while !addresses.is_empty() {
+            let address = addresses.remove(0);
+            self.resolver.on_attempt(address);
+            let stream = TcpStream::connect(address).and_then(|mut stream| {
+                let interest = Interest::READABLE | Interest::WRITABLE;
+                self.poll.registry().register(&mut stream, Token(id.0 as usize), interest).map(|()| stream)
+            });
+            match stream {
+                Ok(stream) => {
+                    let conn = Conn::new(stream, None, i32::MAX as usize, self.clock.mono());
+                    self.conns.insert(id, Conn { other_addresses: addresses, ..conn });
+                    return;
+                }
+                Err(error) => reason = conn_error(&error),
             }
-            Err(reason) => self.pending_events.push_back(SocketEvent::ConnectFailed(id, reason)),
         }
+        self.pending_events.push_back(SocketEvent::ConnectFailed(id, reason));
     }
 
     /// Queues a frame for the next [`Sockets::flush`].
@@ -263,6 +270,33 @@ impl Sockets {
         let Some(conn) = self.conns.get_mut(&id).filter(|conn| conn.close_deadline.is_none()) else { return };
         conn.send(frame);
         self.to_flush.push(id);
+    }
+
+    /// Lets `write` send the start of a frame itself if no data is queued, and queues what it returns.
+    pub fn send_with<E>(
+        &mut self,
+        id: ConnId,
+        write: impl FnOnce(Option<&TcpStream>) -> Result<Rope, E>,
+    ) -> Result<(), E> {
+        let Some(conn) = self.conns.get_mut(&id).filter(|conn| conn.close_deadline.is_none()) else {
+            return Ok(());
+        };
+        conn.last_active = self.clock.mono();
+        let rest = write(Some(&conn.stream).filter(|_| conn.unsent_bytes == 0 && !conn.connecting))?;
+        self.send(id, &rest);
+        Ok(())
+    }
+
+    /// Closes a connection at once, with a warning and a [`SocketEvent::Closed`].
+    pub fn abort(&mut self, id: ConnId, reason: &str) {
+        let Some(conn) = self.conns.get(&id) else { return };
+        if conn.close_deadline.is_none() {
+            let peer = conn.from.map_or_else(|| "a peer".to_owned(), |(_, peer)| peer.to_string());
+            self.pending_events
+                .push_back(SocketEvent::Warning(format!("closed the connection from {peer}: {reason}")));
+            self.pending_events.push_back(SocketEvent::Closed(id, ConnError::TimedOut));
+        }
+        self.drop_conn(id);
     }
 
     /// Writes the queued frames to the sockets.
@@ -331,7 +365,7 @@ impl Sockets {
     /// Warns if the peer has sent only part of a request.
     fn warn_of_partial_request(&mut self, id: ConnId, reason: &str) {
         let Some(conn) = self.conns.get(&id).filter(|conn| !conn.ignores_input) else { return };
-        if let (Some(peer), received @ 1..) = (conn.from, conn.received.len()) {
+        if let (Some((_, peer)), received @ 1..) = (conn.from, conn.received.len()) {
             let text =
                 format!("closed the connection from {peer}: {reason}, after {received} bytes of a request");
             self.pending_events.push_back(SocketEvent::Warning(text));
@@ -351,16 +385,16 @@ impl Sockets {
         let Some(conn) = self.conns.get_mut(&id) else { return };
         if conn.connecting {
             match (conn.stream.take_error(), conn.stream.peer_addr()) {
-                (Ok(None), Ok(_)) => {
+                (Ok(None), Ok(address)) => {
+                    self.resolver.on_connected(address);
                     conn.connecting = false;
-                    // Disable Nagle's algorithm for small requests; the socket also works if this fails.
-                    conn.stream.set_nodelay(true).ok();
+                    configure(&conn.stream);
                     self.pending_events.push_back(SocketEvent::Connected(id));
                 }
                 (Ok(Some(error)) | Err(error), _) => {
+                    let addresses = std::mem::take(&mut conn.other_addresses);
                     self.drop_conn(id);
-                    self.pending_events.push_back(SocketEvent::ConnectFailed(id, conn_error(&error)));
-                    return;
+                    return self.connect_to(id, addresses, conn_error(&error));
                 }
                 // Still connecting.
                 (Ok(None), Err(_)) => return,
@@ -380,14 +414,8 @@ impl Sockets {
         let Some(conn) = self.conns.remove(&id) else { return };
         self.buffered_bytes -= conn.charged_bytes;
         self.lingering -= usize::from(conn.close_deadline.is_some());
-        if let Some(from) = conn.from
-            && let Some(count) = self.addresses.get_mut(&from)
-        {
-            *count -= 1;
-            self.accepted -= 1;
-            if *count == 0 {
-                self.addresses.remove(&from);
-            }
+        if let Some((listener, peer)) = conn.from {
+            self.quotas.remove(listener, peer);
         }
     }
 
@@ -401,19 +429,12 @@ impl Sockets {
         while self.buffered_bytes > self.limits.memory {
             let large = self.conns.iter().filter(|(_, conn)| conn.charged_bytes > EVICTION_THRESHOLD);
             let Some((&stale, conn)) = large.min_by_key(|(_, conn)| conn.last_active) else { return };
-            let (unread, peer) = (conn.unsent_bytes, conn.from);
-            let (charged, closed_by_node) = (conn.charged_bytes, conn.close_deadline.is_some());
-            self.drop_conn(stale);
-            if !closed_by_node {
-                let peer = peer.map_or_else(|| "a peer".to_owned(), |peer| peer.to_string());
-                let problem =
-                    if unread > 0 { "did not read its responses" } else { "did not finish its request" };
-                let text = format!(
-                    "closed the connection from {peer}: it {problem}, and {charged} bytes were buffered"
-                );
-                self.pending_events.push_back(SocketEvent::Warning(text));
-                self.pending_events.push_back(SocketEvent::Closed(stale, ConnError::TimedOut));
-            }
+            let problem = if conn.unsent_bytes > 0 {
+                "did not read its responses"
+            } else {
+                "did not finish its request"
+            };
+            self.abort(stale, &format!("it {problem}, and {} bytes were buffered", conn.charged_bytes));
         }
     }
 

@@ -7,12 +7,14 @@ use broker_core::io::Listener;
 use mio::{Interest, Token};
 use wire::sans_io::{ConnId, Endpoint, Nanos};
 
-use super::conn::Conn;
-use super::{FIRST_LISTENER_TOKEN, SocketEvent, Sockets, literal_address};
+use super::conn::{Conn, configure};
+use super::{ConnectionLimits, FIRST_LISTENER_TOKEN, SocketEvent, Sockets, literal_address};
+use crate::descriptors::are_exhausted;
 use crate::network::Origin;
 
 /// Delay before accepting again after an error.
 const ACCEPT_RETRY_DELAY: Nanos = Nanos::from_millis(500);
+const FREE_PORT_RETRIES: u32 = 20;
 
 /// A bound port that is not served yet; incoming connections wait in its backlog.
 #[derive(Debug)]
@@ -25,6 +27,17 @@ pub struct BoundPort {
 
 /// Binds a port. `localhost` means 127.0.0.1 and, if available, ::1, since clients may try either first.
 pub fn bind(endpoint: &Endpoint) -> io::Result<BoundPort> {
+    // A port that is free at 127.0.0.1 may be in use at ::1.
+    for _ in 0..if endpoint.port == 0 { FREE_PORT_RETRIES } else { 0 } {
+        match bind_once(endpoint) {
+            Err(error) if error.kind() == ErrorKind::AddrInUse => {}
+            result => return result,
+        }
+    }
+    bind_once(endpoint)
+}
+
+fn bind_once(endpoint: &Endpoint) -> io::Result<BoundPort> {
     let address = match literal_address(endpoint) {
         Some(address) => address,
         None => return Err(io::Error::new(ErrorKind::InvalidInput, "not an address of this machine")),
@@ -88,11 +101,33 @@ impl Sockets {
 
     /// Returns true if a pending connection could be accepted now.
     pub(super) fn can_accept(&self) -> bool {
-        !self.is_full() && self.ports.iter().any(|port| port.open && port.waiting)
+        self.ports.iter().any(|port| self.can_accept_at(port))
     }
 
-    fn is_full(&self) -> bool {
-        self.accepted >= self.limits.connections
+    fn can_accept_at(&self, port: &Port) -> bool {
+        port.open && port.waiting && self.retry_at.is_none() && self.quotas.has_room(port.listener)
+    }
+
+    /// Changes the limits, also for the connections that exist.
+    pub fn set_connection_limits(&mut self, limits: ConnectionLimits) {
+        for host in self.quotas.set_limits(limits) {
+            let text = format!(
+                "the host {host:?} in max.connections.per.ip.overrides does not resolve: correct its name"
+            );
+            self.pending_events.push_back(SocketEvent::Warning(text));
+        }
+        self.close_excess();
+    }
+
+    /// Closes the least recently active connections while there are more than `max.connections`.
+    pub(super) fn close_excess(&mut self) {
+        while self.quotas.is_any_exceeded() {
+            let is_excess =
+                |conn: &Conn| conn.from.is_some_and(|(listener, _)| self.quotas.is_exceeded(listener));
+            let excess = self.conns.iter().filter(|(_, conn)| is_excess(conn));
+            let Some((&stale, _)) = excess.min_by_key(|(_, conn)| conn.last_active) else { return };
+            self.abort(stale, "there are more than max.connections, and it was inactive for longest");
+        }
     }
 
     /// Accepts pending connections up to the connection limit.
@@ -102,21 +137,29 @@ impl Sockets {
             self.ports.iter_mut().for_each(|port| port.waiting = true);
         }
         for at in 0..self.ports.len() {
-            while self.ports[at].open && self.ports[at].waiting && !self.is_full() {
+            while self.can_accept_at(&self.ports[at]) {
                 match self.ports[at].socket.accept() {
+                    Ok((stream, _)) if self.descriptors.is_from_reserve(&stream) => self.back_off(None),
                     Ok((stream, peer)) => self.admit(at, stream, peer, ids),
                     Err(e) if e.kind() == ErrorKind::WouldBlock => self.ports[at].waiting = false,
                     Err(e) if matches!(e.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionAborted) => {}
-                    Err(error) => {
-                        // Most likely no descriptors are left.
-                        self.ports[at].waiting = false;
-                        self.retry_at = Some(self.clock.mono() + ACCEPT_RETRY_DELAY);
-                        self.pending_events
-                            .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
-                    }
+                    Err(error) => self.back_off(Some(error)),
                 }
             }
         }
+    }
+
+    /// Stops accepting for a while after an error, or because the remaining descriptors are needed for files.
+    fn back_off(&mut self, error: Option<io::Error>) {
+        self.retry_at = Some(self.clock.mono() + ACCEPT_RETRY_DELAY);
+        let reason = match error.filter(|error| !are_exhausted(error)) {
+            Some(error) => error.to_string(),
+            None => format!(
+                "the process is at its limit of {} open files; raise it with `ulimit -n`",
+                self.descriptors.limit
+            ),
+        };
+        self.pending_events.push_back(SocketEvent::Warning(format!("cannot accept a connection: {reason}")));
     }
 
     fn admit(
@@ -126,16 +169,17 @@ impl Sockets {
         from: SocketAddr,
         ids: &mut dyn FnMut() -> ConnId,
     ) {
-        let (peer, origin) = (from.ip(), Origin { from, to_port: self.ports[port].number });
-        let count = self.addresses.get(&peer).copied().unwrap_or(0);
-        if count >= self.limits.per_address {
+        let Port { listener, frame_limit, number, .. } = self.ports[port];
+        // A listener for both families shows an IPv4 peer as an IPv6 address.
+        let peer = from.ip().to_canonical();
+        let origin = Origin { from: SocketAddr::new(peer, from.port()), to_port: number };
+        if let Some(count) = self.quotas.count_at_limit(listener, peer) {
             let text =
                 format!("refused a connection from {peer}: it already has {count} (max.connections.per.ip)");
             return self.pending_events.push_back(SocketEvent::Warning(text));
         }
-        let (conn, Port { listener, frame_limit, .. }) = (ids(), &self.ports[port]);
-        let listener = *listener;
-        if let Err(error) = self.register(conn, stream, peer, *frame_limit) {
+        let conn = ids();
+        if let Err(error) = self.register(conn, stream, (listener, peer), frame_limit) {
             return self
                 .pending_events
                 .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
@@ -145,12 +189,12 @@ impl Sockets {
 
     /// Takes over a connection that another listener has accepted. No [`SocketEvent::Accepted`] follows.
     pub fn adopt(&mut self, conn: ConnId, stream: TcpStream, frame_limit: usize) -> io::Result<()> {
-        if self.is_full() {
+        if !self.quotas.has_room(Listener::Broker) {
             return Err(ErrorKind::ConnectionRefused.into());
         }
         stream.set_nonblocking(true)?;
         let peer = stream.peer_addr()?.ip();
-        self.register(conn, mio::net::TcpStream::from_std(stream), peer, frame_limit)
+        self.register(conn, mio::net::TcpStream::from_std(stream), (Listener::Broker, peer), frame_limit)
     }
 
     pub fn local_address(&self, conn: ConnId) -> Option<SocketAddr> {
@@ -161,16 +205,14 @@ impl Sockets {
         &mut self,
         conn: ConnId,
         mut stream: mio::net::TcpStream,
-        peer: IpAddr,
+        (listener, peer): (Listener, IpAddr),
         frame_limit: usize,
     ) -> io::Result<()> {
         let interest = Interest::READABLE | Interest::WRITABLE;
         self.poll.registry().register(&mut stream, Token(conn.0 as usize), interest)?;
-        // Disable Nagle's algorithm for responses; the socket also works if this fails.
-        stream.set_nodelay(true).ok();
-        *self.addresses.entry(peer).or_default() += 1;
-        self.accepted += 1;
-        self.conns.insert(conn, Conn::new(stream, Some(peer), frame_limit, self.clock.mono()));
+        configure(&stream);
+        self.quotas.add(listener, peer);
+        self.conns.insert(conn, Conn::new(stream, Some((listener, peer)), frame_limit, self.clock.mono()));
         Ok(())
     }
 }

@@ -18,7 +18,7 @@ use wire::{ApiKey, Reader, Rope};
 use super::{ClientSpec, Command, Filter, Input, Observation, Output, ProxyError, addresses};
 use crate::clock::Clock;
 use crate::framing::with_size;
-use crate::net::{BoundPort, Limits, SocketEvent, Sockets};
+use crate::net::{BoundPort, ConnectionLimits, Limits, SocketEvent, Sockets};
 use crate::network::{Links, Traffic};
 
 /// The default of `socket.request.max.bytes`.
@@ -70,9 +70,14 @@ pub(super) struct Relay {
 
 impl Relay {
     pub(super) fn new(clock: Clock, filter: Box<dyn Filter>) -> io::Result<Relay> {
+        let mut sockets = Sockets::new(clock, Limits::default())?;
+        sockets.set_connection_limits(ConnectionLimits {
+            total: MAX_CONNECTIONS,
+            ..ConnectionLimits::default()
+        });
         Ok(Relay {
             clock,
-            sockets: Sockets::new(clock, Limits { connections: MAX_CONNECTIONS, ..Limits::default() })?,
+            sockets,
             filter,
             clients: BTreeMap::new(),
             ports: BTreeMap::new(),

@@ -17,7 +17,7 @@ use wire::Uuid;
 use wire::sorted::SortedMap;
 
 use crate::clock::Clock;
-use crate::cluster::{raise_file_limit, random_uuid};
+use crate::cluster::random_uuid;
 use crate::disk::{FileDisk, SyncMode};
 use crate::metrics::{Sample, Source};
 use crate::net::{bind, literal_address};
@@ -145,7 +145,7 @@ impl SingleNode {
         if !insecure {
             properties.check_listeners()?;
         }
-        raise_file_limit();
+        crate::descriptors::raise_limit();
         let config = properties.config;
         // Check first, because the core would create the directory.
         let metadata = Path::new("/").join(&config.metadata.dir);

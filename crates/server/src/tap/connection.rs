@@ -136,6 +136,20 @@ impl Connection {
         self.transmit(Direction::ToClient, Item::Frame(frame), cx);
     }
 
+    /// Accounts for the node's next response and returns true if nothing would see it or hold it back, so that the
+    /// caller can write it to the socket.
+    pub fn skip_response(&mut self, cx: &Context) -> bool {
+        let can_skip = self.direct > 0
+            && self.owed.front().is_some_and(|owed| !owed.is_observed)
+            && self.responses.items.is_empty()
+            && self.fault(Direction::ToClient, cx) == Fault::default();
+        if can_skip {
+            self.direct -= 1;
+            self.owed.pop_front();
+        }
+        can_skip
+    }
+
     pub fn on_node_closed(&mut self, cx: &Context) {
         self.close_node_side();
         match self.is_in_filter {

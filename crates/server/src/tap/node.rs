@@ -24,7 +24,7 @@ pub(crate) struct NodeTap {
     held: BTreeSet<ConnId>,
     /// No held item is due before this time.
     held_until: Option<Instant>,
-    /// The outside connections that may have an input for the node.
+    /// The outside connections that may have an input for the node, or may be able to advance.
     ready: VecDeque<ConnId>,
 }
 
@@ -104,10 +104,11 @@ impl NodeTap {
     pub(crate) fn next(&mut self, sockets: &mut Sockets) -> Option<SocketEvent> {
         loop {
             let conn = self.ready.pop_front()?;
-            if let Some(event) = self.outside.get_mut(&conn).and_then(Connection::next_for_node) {
-                self.update(conn, sockets, |_, _| {});
-                sockets.flush();
-                return Some(event);
+            let mut event = None;
+            self.update(conn, sockets, |outside, _| event = outside.next_for_node());
+            sockets.flush();
+            if event.is_some() {
+                return event;
             }
         }
     }
@@ -115,6 +116,14 @@ impl NodeTap {
     /// Takes a frame with its size prefix from the node, or returns false if the connection is not an outside one.
     pub(crate) fn send(&mut self, conn: ConnId, frame: &Rope, sockets: &mut Sockets) -> bool {
         self.update(conn, sockets, |outside, cx| outside.on_response(frame.slice(4, frame.len() - 4), cx))
+    }
+
+    /// Returns true if the caller may write the node's next response to the socket, in place of [`NodeTap::send`].
+    pub(crate) fn skip_response(&mut self, conn: ConnId) -> bool {
+        let Some(outside) = self.outside.get_mut(&conn) else { return true };
+        // A request may be waiting for this response, and must not get its own before the caller has written it.
+        self.ready.push_back(conn);
+        outside.skip_response(&self.cx)
     }
 
     /// Takes the node's close, or returns false if the connection is not an outside one.

@@ -2,6 +2,7 @@
 
 mod fetch_size;
 mod hostile;
+mod sockets;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
