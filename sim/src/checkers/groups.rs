@@ -83,6 +83,8 @@ pub struct Groups {
     /// The running processes that may reset or delete offsets, each with the group that it names; `None`
     /// means any group.
     resetting: SortedMap<ProcId, Option<Arc<str>>>,
+    /// The groups that such processes have named so far.
+    ever_reset: SortedSet<Option<Arc<str>>>,
     /// The group and the group.instance.id of each static member's process.
     instances: SortedMap<usize, (String, String)>,
     /// The time of the current event.
@@ -114,6 +116,13 @@ impl Groups {
     /// commits arbitrary offsets.
     pub fn check_only(&mut self, groups: impl IntoIterator<Item = Arc<str>>) {
         self.checked = Some(groups.into_iter().collect());
+    }
+
+    /// Returns whether no simulated client or command can have committed offsets of a group.
+    pub fn is_left_to_programs(&self, group: &str) -> bool {
+        let may_be_it = |named: &Option<Arc<str>>| named.as_deref().is_none_or(|named| named == group);
+        self.checked.as_ref().is_some_and(|checked| !checked.iter().any(|name| **name == *group))
+            && !self.ever_reset.iter().any(may_be_it)
     }
 
     /// Records the group.instance.id of a client's process, if it has one.
@@ -328,6 +337,7 @@ impl Groups {
     pub fn on_reset_start(&mut self, process: ProcId, group: Option<&str>) {
         let group: Option<Arc<str>> = group.map(Arc::from);
         self.exactly_once.forget(group.as_ref());
+        self.ever_reset.insert(group.clone());
         self.resetting.insert(process, group);
     }
 

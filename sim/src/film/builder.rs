@@ -263,6 +263,11 @@ impl FilmBuilder {
             .push(Fact { line: Some(line), ..Fact::new(at, None, FactKind::Violation { number: 0 }) });
     }
 
+    /// Attributes the next timeline line to an event that has no fact of its own.
+    pub(super) fn set_current_event(&mut self, proc: u32, name: &'static str) {
+        (self.open_fact, self.current_event) = (None, (Some(proc), None, name));
+    }
+
     /// Clears the current event, so that later timeline lines are not attributed to it.
     pub fn clear_current_event(&mut self) {
         (self.open_fact, self.current_event) = (None, (None, None, ""));
@@ -294,6 +299,20 @@ impl FilmBuilder {
                 message.fate = Fate::Lost;
             }
         }
+        let film = &mut self.film;
+        (film.frames, film.contents) = world.take_capture().into_frames();
+        let host = |proc| (world.host_name(proc).clone(), world.address(proc).to_owned());
+        film.hosts = world.procs().map(|proc| host(world.host_of(proc))).collect();
+        film.processes = world.procs().map(|proc| world.name(proc).clone()).collect();
+        self.complete(world.now(), subjects)
+    }
+
+    /// Derives the facts and causes that need the whole recording.
+    pub(super) fn complete<'a>(
+        self,
+        end: crate::world::SimTime,
+        subjects: impl Iterator<Item = &'a Subject>,
+    ) -> Film {
         let index = |subject: &Subject| match subject {
             Subject::Partition(topic, partition) => {
                 self.partition_indexes.get(&TopicPartition::new(topic.as_str(), *partition)).copied()
@@ -303,11 +322,7 @@ impl FilmBuilder {
         let subjects = subjects.map(index).collect();
         let mut film = self.film;
         film.subjects = subjects;
-        film.end = world.now();
-        (film.frames, film.contents) = world.take_capture().into_frames();
-        let host = |proc| (world.host_name(proc).clone(), world.address(proc).to_owned());
-        film.hosts = world.procs().map(|proc| host(world.host_of(proc))).collect();
-        film.processes = world.procs().map(|proc| world.name(proc).clone()).collect();
+        film.end = end;
         film.messages = self.messages.0;
         film.add_stalls();
         film.number_violations();

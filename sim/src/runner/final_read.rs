@@ -17,7 +17,7 @@ impl ScenarioRunner {
         if topics.is_empty() {
             return Ok(());
         }
-        let reader = env.add_process(build::reader(&self.scenario, &topics, &self.program_topics()));
+        let reader = env.add_process(build::reader(&self.scenario, &topics, &self.topics_read_in_full()));
         self.observer.register_reader(reader);
         control(env, reader, ProcessAction::Start).await?;
         let within = self.scenario.finally.within;

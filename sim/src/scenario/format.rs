@@ -380,6 +380,11 @@ const DELIVERY: Schema = Schema::Object(&Object {
             Schema::Bool,
             "If true, the results for each key must be in the order of their inputs. Default: false.",
         ),
+        opt(
+            "only",
+            Schema::Text,
+            "A regular expression. Only the inputs whose value contains a match need a result. Default: all inputs.",
+        ),
     ],
 });
 

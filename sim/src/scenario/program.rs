@@ -85,6 +85,28 @@ pub struct Delivery {
     pub guarantee: Guarantee,
     /// Requires that the results for each key appear in the order of their inputs.
     pub ordered: bool,
+    /// Selects the inputs that need a result. Without it, all do.
+    pub only: Option<InputFilter>,
+}
+
+/// A regular expression that is searched for in the value of an input.
+#[derive(Clone, Debug)]
+pub struct InputFilter(regex::bytes::Regex);
+
+impl InputFilter {
+    pub fn new(pattern: &str) -> Result<InputFilter, regex::Error> {
+        regex::bytes::Regex::new(pattern).map(InputFilter)
+    }
+
+    pub fn matches(&self, value: &[u8]) -> bool {
+        self.0.is_match(value)
+    }
+}
+
+impl PartialEq for InputFilter {
+    fn eq(&self, other: &InputFilter) -> bool {
+        self.0.as_str() == other.0.as_str()
+    }
 }
 
 /// The place where a program's results appear.
@@ -99,6 +121,19 @@ pub enum Guarantee {
     AtMostOnce,
     AtLeastOnce,
     ExactlyOnce,
+}
+
+impl Guarantee {
+    pub const ALL: [Guarantee; 3] = [Guarantee::AtMostOnce, Guarantee::AtLeastOnce, Guarantee::ExactlyOnce];
+
+    /// Returns the name in a scenario and in a report.
+    pub fn name(self) -> &'static str {
+        match self {
+            Guarantee::AtMostOnce => "at_most_once",
+            Guarantee::AtLeastOnce => "at_least_once",
+            Guarantee::ExactlyOnce => "exactly_once",
+        }
+    }
 }
 
 /// The user's permission to run programs, with what they need from this machine. It is no part of a scenario file.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use sim::scenario::program::InputFilter;
 
 use super::faults::FaultKind;
 use crate::cli::ci::CiArgs;
@@ -23,6 +24,9 @@ pub struct TestArgs {
     /// Also require that the results for each key are in the order of their inputs
     #[arg(long, requires = "from")]
     pub ordered: bool,
+    /// Require a result only for the inputs whose value contains a match of this regular expression
+    #[arg(long, value_name = "REGEX", requires = "from", value_parser = parse_filter)]
+    pub only: Option<String>,
     /// Number of processes of the program
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10))]
     pub instances: u32,
@@ -91,6 +95,10 @@ impl TestArgs {
     pub fn json_on_stdout(&self) -> bool {
         self.json || self.jsonl.as_ref().is_some_and(|path| path.as_os_str() == "-")
     }
+}
+
+fn parse_filter(text: &str) -> Result<String, String> {
+    InputFilter::new(text).map(|_| text.to_owned()).map_err(|error| error.to_string())
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {

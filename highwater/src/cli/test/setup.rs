@@ -36,6 +36,7 @@ pub struct Setup {
     /// Not empty.
     pub kinds: Vec<FaultKind>,
     guarantee: String,
+    only: Option<String>,
     command: Vec<String>,
     env: Map<String, Value>,
     values: Vec<String>,
@@ -84,6 +85,7 @@ impl Setup {
             instances: args.instances,
             kinds: Vec::new(),
             guarantee: args.guarantee.clone().unwrap_or_else(|| "at_least_once".to_owned()),
+            only: args.only.clone(),
             command: args.command.clone(),
             env: args.env.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect(),
             values,
@@ -214,6 +216,9 @@ impl Setup {
         if self.ordered {
             program["delivery"]["ordered"] = true.into();
         }
+        if let Some(only) = &self.only {
+            program["delivery"]["only"] = only.as_str().into();
+        }
         json!({ "program": program })
     }
 }
@@ -288,7 +293,7 @@ mod tests {
             "",
             "--to b",
             "--from a",
-            "--from a --to b --ordered",
+            "--from a --to b --ordered --only k[0-5]",
             "--from a --to b --guarantee exactly_once --instances 3",
         ];
         for options in all {

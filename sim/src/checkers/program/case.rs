@@ -74,14 +74,16 @@ impl ProgramFinding {
         }
     }
 
-    /// Adds this finding to a list, or to the count of its like.
-    pub(super) fn add_to(self, findings: &mut Vec<ProgramFinding>) {
+    /// Returns whether both have the same checker, subject and cause.
+    pub(super) fn is_like(&self, other: &ProgramFinding) -> bool {
         let kind =
             |f: &ProgramFinding| (f.violation.checker, f.mistake(), f.exemption.as_ref().map(|e| e.kind));
-        let is_like = |other: &&mut ProgramFinding| {
-            kind(other) == kind(&self) && other.violation.subject == self.violation.subject
-        };
-        match findings.iter_mut().find(is_like) {
+        kind(other) == kind(self) && other.violation.subject == self.violation.subject
+    }
+
+    /// Adds this finding to a list, or to the count of its like.
+    pub(super) fn add_to(self, findings: &mut Vec<ProgramFinding>) {
+        match findings.iter_mut().find(|other| other.is_like(&self)) {
             Some(known) => known.count += self.count,
             None => findings.push(self),
         }

@@ -42,6 +42,8 @@ pub enum Ending {
     /// No instance runs or will be restarted.
     NotRunning,
     ClusterUnavailable,
+    /// The clients are outside ones, and go on while they are checked.
+    Ongoing,
 }
 
 /// The state of the cluster and of a program's processes at one time.
@@ -149,7 +151,7 @@ impl Wait {
             if situation.ends.iter().any(|(at, end)| journal.input.partition(*at).first_unfetched() < *end) {
                 return false;
             }
-            let mut fetched = journal.input.fetched.keys().map(|(message, ..)| *message);
+            let mut fetched = journal.input.required().map(|(message, ..)| *message);
             self.unresolved = self.unresolved.filter(lacks_result).or_else(|| fetched.rfind(lacks_result));
             if self.unresolved.is_some() {
                 return false;
@@ -231,14 +233,14 @@ fn has_backlog(journals: &[Journal], index: usize, situation: &Situation) -> boo
     let is_open = |(message, at, offset): &(Message, i32, i64)| {
         !is_passed(at, *offset) && (journal.forbids_duplicates() || !has_result(journals, index, *message))
     };
-    situation.ends.iter().any(is_unfetched) || journal.input.fetched.keys().any(is_open)
+    situation.ends.iter().any(is_unfetched) || journal.input.required().any(is_open)
 }
 
 /// Returns whether no partition has inputs that the program has yet to be given, for the first time or again.
 fn is_drained(journals: &[Journal], index: usize, situation: &Situation, is_long_quiet: bool) -> bool {
     let journal = &journals[index];
     let mut last_inputs: BTreeMap<i32, (i64, Message)> = BTreeMap::new();
-    for (message, partition, offset) in journal.input.fetched.keys() {
+    for (message, partition, offset) in journal.input.required() {
         let last = last_inputs.entry(*partition).or_insert((*offset, *message));
         *last = (*last).max((*offset, *message));
     }

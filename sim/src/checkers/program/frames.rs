@@ -1,6 +1,6 @@
 //! Reduces the requests and responses of a program, in any version, to the facts that the verdict needs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::WholeRecord;
@@ -57,6 +57,10 @@ pub enum Request {
         max_poll_interval_ms: i32,
     },
     Leave,
+    /// OffsetFetch for one group.
+    OffsetFetch(Arc<str>),
+    /// ApiVersions, with the name of the client's library. It is empty before version 3.
+    Software(String),
     Other,
 }
 
@@ -93,6 +97,34 @@ pub struct FetchedPartition {
     pub batches: Rope,
 }
 
+impl FetchedPartition {
+    /// Returns the batches that a consumer passes on: no markers, and with `read_committed` no aborted records.
+    pub fn visible_batches(&self, read_committed: bool) -> impl Iterator<Item = Batch> {
+        let (mut aborted, mut aborting) = (self.aborted.iter().peekable(), BTreeSet::new());
+        Batches::new(&self.batches).map_while(Result::ok).filter(move |batch| {
+            let header = &batch.header;
+            while let Some((_, producer_id)) = aborted.next_if(|(first, _)| *first < batch_end(header)) {
+                aborting.insert(*producer_id);
+            }
+            if header.is_control() {
+                aborting.remove(&header.producer_id);
+                return false;
+            }
+            !(read_committed && header.is_transactional() && aborting.contains(&header.producer_id))
+        })
+    }
+
+    /// Returns the offset after the last batch.
+    pub fn end(&self) -> Option<i64> {
+        Batches::new(&self.batches).map_while(Result::ok).map(|batch| batch_end(&batch.header)).max()
+    }
+}
+
+/// Returns the offset after a batch, whose header may be nonsense.
+pub fn batch_end(header: &BatchHeader) -> i64 {
+    header.base_offset.saturating_add(i64::from(header.last_offset_delta) + 1)
+}
+
 /// Returns the records of a batch, up to the first malformed one.
 pub fn whole_records(batch: &Batch) -> Vec<WholeRecord> {
     let Ok(records) = batch.records(&StdCodecs, MAX_BATCH_BYTES) else { return Vec::new() };
@@ -102,7 +134,9 @@ pub fn whole_records(batch: &Batch) -> Vec<WholeRecord> {
 /// Decodes frames. It learns the ids of topics from Metadata responses, as the program does.
 #[derive(Clone, Debug, Default)]
 pub struct Decoder {
-    topics: BTreeMap<Uuid, Arc<str>>,
+    pub topics: BTreeMap<Uuid, Arc<str>>,
+    /// The topics that are left out of all requests and responses.
+    pub hidden: BTreeSet<Arc<str>>,
 }
 
 impl Decoder {
@@ -119,6 +153,8 @@ impl Decoder {
             | Fetch
             | ListOffsets
             | OffsetCommit
+            | OffsetFetch
+            | ApiVersions
             | TxnOffsetCommit
             | InitProducerId
             | EndTxn
@@ -180,6 +216,13 @@ impl Decoder {
                 },
                 None => Request::Other,
             },
+            // Versions up to 7 have one group, and later ones a list.
+            AnyRequest::OffsetFetch(request) => match &request.groups[..] {
+                [] => Request::OffsetFetch((*request.group_id).into()),
+                [group] => Request::OffsetFetch((*group.group_id).into()),
+                _ => Request::Other,
+            },
+            AnyRequest::ApiVersions(request) => Request::Software(request.client_software_name.to_string()),
             AnyRequest::EndTxn(request) => Request::EndTxn {
                 transactional_id: request.transactional_id.to_string(),
                 commit: request.committed,
@@ -342,11 +385,15 @@ impl Decoder {
         without_errors(answers)
     }
 
-    /// Returns `None` for a topic id that no Metadata response had.
+    /// Returns `None` for a hidden topic, and for a topic id that no Metadata response had.
     fn partition(&self, name: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
         let topic = if name.is_empty() { self.topics.get(&id)?.clone() } else { name.into() };
-        Some(TopicPartition { topic, partition })
+        (!self.hidden.contains(&topic)).then_some(TopicPartition { topic, partition })
     }
+}
+
+pub fn api(request: &Rope) -> Option<ApiKey> {
+    ApiKey::from_i16(Reader::new(request).i16().ok()?)
 }
 
 /// Returns the correlation id of a response.

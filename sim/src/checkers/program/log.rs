@@ -1,6 +1,6 @@
 //! The committed records that the final reader found, and the Produce request that wrote each of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use client::WholeRecord;
 use wire::{ErrorCode, TopicPartition};
@@ -9,6 +9,7 @@ use super::ClusterEvidence;
 use super::journal::{Answer, Attempt, Journal, SentRecord, fingerprint, key_hash, quotation};
 use super::names::MessageNames;
 use crate::checkers::history::Message;
+use crate::world::SimTime;
 
 #[derive(Clone, Debug, Default)]
 pub struct FinalLog(BTreeMap<TopicPartition, BTreeMap<i64, LogRecord>>);
@@ -16,13 +17,15 @@ pub struct FinalLog(BTreeMap<TopicPartition, BTreeMap<i64, LogRecord>>);
 #[derive(Clone, Debug)]
 pub struct LogRecord {
     pub fingerprint: u64,
-    create_time: Option<i64>,
+    pub create_time: Option<i64>,
     /// The key's hash, and its beginning as text.
     pub key: Option<(u64, String)>,
     /// The messages that the record names as a result.
     pub names: Vec<Message>,
     /// The messages that the record is as an input.
     pub identity: Vec<Message>,
+    /// The programs that need no result for it, because of their `only`.
+    pub filtered_by: Vec<usize>,
 }
 
 impl LogRecord {
@@ -33,13 +36,24 @@ impl LogRecord {
 }
 
 impl FinalLog {
-    pub fn add(&mut self, names: &MessageNames, partition: &TopicPartition, record: &WholeRecord) {
+    pub fn add(
+        &mut self,
+        names: &MessageNames,
+        journals: &[Journal],
+        partition: &TopicPartition,
+        record: &WholeRecord,
+    ) {
+        let filters = |index: &usize| {
+            let input = &journals[*index].input;
+            input.topic.as_ref() == Some(&partition.topic) && input.filters(&record.value)
+        };
         let entry = LogRecord {
             fingerprint: fingerprint(record),
             create_time: record.create_time,
             key: key_hash(record).map(|hash| (hash, quotation(&record.key))),
             names: names.in_result(record),
             identity: names.in_input(record),
+            filtered_by: (0..journals.len()).filter(filters).collect(),
         };
         self.0.entry(partition.clone()).or_default().insert(record.offset, entry);
     }
@@ -100,6 +114,26 @@ pub fn sends(
     })
 }
 
+pub fn all_sends(journals: &[Journal]) -> impl Iterator<Item = (SendId, &Attempt, &SentRecord)> {
+    journals.iter().enumerate().flat_map(|(index, journal)| sends(index, journal))
+}
+
+/// A broker's statement that a record is at an offset: the response to a Produce or to a Fetch request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Acknowledgement {
+    pub partition: TopicPartition,
+    pub offset: i64,
+    pub broker: i32,
+    /// The time of the response.
+    pub at: SimTime,
+}
+
+pub fn acknowledgement(id: SendId, attempt: &Attempt) -> Option<Acknowledgement> {
+    let Answer::Acked { at, .. } = attempt.answer else { return None };
+    let (partition, offset) = (attempt.partition.clone(), acked_offset(id, attempt)?);
+    Some(Acknowledgement { partition, offset, broker: attempt.broker, at: at.time })
+}
+
 /// Returns the offset at which a record was acknowledged.
 pub fn acked_offset(id: SendId, attempt: &Attempt) -> Option<i64> {
     match attempt.answer {
@@ -108,48 +142,23 @@ pub fn acked_offset(id: SendId, attempt: &Attempt) -> Option<i64> {
     }
 }
 
+/// The offset of the last record with each key, by partition.
+type LastOfKey<'a> = BTreeMap<(&'a TopicPartition, Option<u64>), i64>;
+
 impl Placement {
     pub fn new(journals: &[Journal], log: &FinalLog, cluster: &dyn ClusterEvidence) -> Placement {
         let mut placement = Placement::default();
-        let all = journals.iter().enumerate().flat_map(|(index, journal)| sends(index, journal));
-        // The sends whose offset no response has, by partition and fingerprint.
-        let mut unplaced: BTreeMap<(&TopicPartition, u64), Vec<_>> = BTreeMap::new();
-        let mut last_of_key = BTreeMap::new();
-        for (id, attempt, sent) in all.clone() {
-            let Some(offset) = acked_offset(id, attempt) else {
-                let doubt = doubt(&journals[id.journal], attempt);
-                unplaced.entry((&attempt.partition, sent.fingerprint)).or_default().push((doubt, id, sent));
-                continue;
-            };
-            last_of_key.insert((&attempt.partition, sent.key), offset);
-            if log.get(&attempt.partition, offset).is_some_and(|record| record.is(sent)) {
-                placement.tie(id, &attempt.partition, offset);
-            }
-        }
-        unplaced.values_mut().for_each(|sends| sends.sort_by_key(|(doubt, id, _)| (*doubt, *id)));
-        for (partition, records) in &log.0 {
-            for (offset, record) in records {
-                let last = last_of_key
-                    .entry((partition, record.key.as_ref().map(|(hash, _)| *hash)))
-                    .or_insert(*offset);
-                *last = (*last).max(*offset);
-                if placement.origin(partition, *offset).is_none()
-                    && let Some(sends) = unplaced.get_mut(&(partition, record.fingerprint))
-                    && let Some(position) = sends.iter().position(|(.., sent)| record.is(sent))
-                {
-                    placement.tie(sends.remove(position).1, partition, *offset);
-                }
-            }
-        }
+        let last_of_key = placement.tie_all(journals, log, cluster);
         let compacted: BTreeSet<&str> =
             log.0.keys().map(|at| &*at.topic).filter(|topic| cluster.may_compact(topic)).collect();
-        for (id, attempt, sent) in all {
+        for (id, attempt, sent) in all_sends(journals) {
             let partition = &attempt.partition;
             let may_be_replaced = sent.key.is_some() && compacted.contains(&*partition.topic);
             let is_replaced = |offset: i64| {
-                may_be_replaced
-                    && log.get(partition, offset).is_none()
-                    && last_of_key.get(&(partition, sent.key)) > Some(&offset)
+                let is_superseded =
+                    may_be_replaced && last_of_key.get(&(partition, sent.key)) > Some(&offset);
+                log.get(partition, offset).is_none()
+                    && (is_superseded || cluster.was_cleaned(partition, offset))
             };
             let is_confirmed = journals[id.journal].output.is_confirmed(attempt);
             placement.fates.entry(id).or_insert_with(|| {
@@ -172,6 +181,56 @@ impl Placement {
             });
         }
         placement
+    }
+
+    /// Finds the sends that are in the log: by their acknowledged offsets, and the rest by their content.
+    fn tie_all<'a>(
+        &mut self,
+        journals: &'a [Journal],
+        log: &'a FinalLog,
+        cluster: &dyn ClusterEvidence,
+    ) -> LastOfKey<'a> {
+        let (mut last_of_key, mut unplaced) = (LastOfKey::new(), Vec::new());
+        for (id, attempt, sent) in all_sends(journals) {
+            let partition = &attempt.partition;
+            let Some(ack) = acknowledgement(id, attempt) else {
+                unplaced.push((doubt(&journals[id.journal], attempt), id, partition, sent));
+                continue;
+            };
+            last_of_key.insert((partition, sent.key), ack.offset);
+            // An equal record may have taken the offset since, or retention may have passed it.
+            if cluster.was_dropped(&ack) {
+                self.fates.insert(id, Fate::Absent);
+            } else if log.get(partition, ack.offset).is_some_and(|record| record.is(sent)) {
+                self.tie(id, partition, ack.offset);
+            }
+        }
+        unplaced.sort_by_key(|(doubt, id, ..)| (*doubt, *id));
+        // A record whose timestamp the broker has replaced matches a send with any timestamp, so each send is listed twice.
+        let mut candidates: BTreeMap<_, VecDeque<SendId>> = BTreeMap::new();
+        for (_, id, partition, sent) in unplaced {
+            for time in [None, sent.create_time] {
+                candidates.entry((partition, sent.fingerprint, time)).or_default().push_back(id);
+            }
+        }
+        for (partition, records) in &log.0 {
+            let written = cluster.observed_offsets(partition);
+            for (offset, record) in records {
+                let key = record.key.as_ref().map(|(hash, _)| *hash);
+                let last = last_of_key.entry((partition, key)).or_insert(*offset);
+                *last = (*last).max(*offset);
+                if written.contains(offset)
+                    && self.origin(partition, *offset).is_none()
+                    && let Some(sends) =
+                        candidates.get_mut(&(partition, record.fingerprint, record.create_time))
+                    && let Some(id) =
+                        std::iter::from_fn(|| sends.pop_front()).find(|id| !self.fates.contains_key(id))
+                {
+                    self.tie(id, partition, *offset);
+                }
+            }
+        }
+        last_of_key
     }
 
     fn tie(&mut self, id: SendId, partition: &TopicPartition, offset: i64) {

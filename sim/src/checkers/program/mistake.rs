@@ -29,6 +29,8 @@ pub enum Mistake {
     PollInterval,
     /// The program was still working when the time was over.
     Slow,
+    /// An outside client has not reached an input yet.
+    Behind,
     /// The cluster is the cause, and not the program.
     Cluster,
     /// The frames prove no cause.
@@ -77,6 +79,7 @@ impl Mistake {
             Mistake::Exited => "Keep the program running, or give its client the key \"restart\".",
             Mistake::PollInterval => "Process fewer records between polls, or raise max.poll.interval.ms.",
             Mistake::Slow => "Raise finally.within if it needs more time.",
+            Mistake::Behind => "Raise \"within\" if it needs more time.",
             Mistake::Cluster | Mistake::Unknown => return None,
         })
     }

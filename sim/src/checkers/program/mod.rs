@@ -4,44 +4,55 @@
 //!    committed, sent and printed. `names` finds the inputs that a result belongs to.
 //! 2. After the faults, `catch_up` decides how long each program runs on.
 //! 3. The final reader reads the topics, and `log` ties its records to the requests that wrote them.
-//! 4. `writes` checks the client history, `delivery` checks the guarantee, and `warnings` names risky habits.
+//! 4. `writes`, `reads` and `commits` check the client history, `delivery` checks the guarantee, and `warnings` names
+//!    risky habits. `operations` lists the history for other tools.
+//!
+//! [`outside`] gives the same verdict on the outside clients of a real cluster, whose inputs `ids` identifies.
 //!
 //! All inputs are events, so the verdict is the same on real nodes. An explanation states only what the journal has for
 //! that very message. A Fetch response proves that the client received a record, and not that the application saw it.
 
 mod case;
 mod catch_up;
+mod commits;
 mod delivery;
 mod frames;
+mod ids;
 mod journal;
 mod log;
 mod mistake;
 mod names;
+mod operations;
+pub mod outside;
+mod reads;
 #[cfg(test)]
 mod tests;
 mod warnings;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use client::WholeRecord;
-use reports::{DeliveryReport, ProgramReport};
+use reports::ProgramReport;
 use wire::TopicPartition;
 use wire::sans_io::Nanos;
 
 use super::evidence::Exemption;
 use super::history::FinalRead;
-use crate::scenario::program::{Delivery, Guarantee};
+use crate::scenario::program::Delivery;
 use crate::world::{SimEventKind, SimTime};
 use case::Case;
 pub use case::ProgramFinding;
 pub use catch_up::{Ending, Situation, Wait};
 pub use journal::{Effects, Write};
 use journal::{Journal, Shared};
+pub use log::Acknowledgement;
 use log::{FinalLog, Placement};
 pub use mistake::Mistake;
 use names::MessageNames;
+pub use operations::{Operations, Outcome, PollOperation, RecordId, SendOperation};
 use writes::Anomaly;
 
 /// The time between SIGTERM and SIGKILL at the end of a run. It is the default of Kubernetes.
@@ -72,6 +83,36 @@ pub trait ClusterEvidence {
 
     /// Returns why a leader may have appended a batch of an idempotent producer twice.
     fn forgotten_producer(&self, partition: &TopicPartition, producer_id: i64) -> Option<Exemption>;
+
+    /// Returns why the transaction of the record at an offset may have had two outcomes.
+    fn changed_outcome(&self, _partition: &TopicPartition, _offset: i64) -> Option<Exemption> {
+        None
+    }
+
+    /// Returns whether the frames have every commit of a group, and a loss of its offsets would have evidence.
+    fn sees_all_commits(&self, _group: &str) -> bool {
+        true
+    }
+
+    /// Returns the offsets that were written while the frames were observed.
+    fn observed_offsets(&self, _partition: &TopicPartition) -> Range<i64> {
+        0..i64::MAX
+    }
+
+    /// Returns true if compaction is known to have passed an offset.
+    fn was_cleaned(&self, _partition: &TopicPartition, _offset: i64) -> bool {
+        false
+    }
+
+    /// Returns true if a later leader is known to have lacked a record.
+    fn was_dropped(&self, _record: &Acknowledgement) -> bool {
+        false
+    }
+
+    /// Returns the sentences that say how a record was lost, each after a space.
+    fn cause_of_loss(&self, _record: &Acknowledgement) -> String {
+        String::new()
+    }
 }
 
 /// The journals of all programs of a scenario.
@@ -100,9 +141,13 @@ impl Programs {
     /// `producers` are the names of the simulated producers' processes. A program is identified by its index in
     /// `programs`, which has the name and the guarantee of each.
     pub fn new(producers: Vec<String>, programs: Vec<(String, Option<Delivery>)>) -> Programs {
+        Programs::with_names(MessageNames::new(producers), programs)
+    }
+
+    fn with_names(names: MessageNames, programs: Vec<(String, Option<Delivery>)>) -> Programs {
         Programs {
             journals: programs.into_iter().map(|(name, delivery)| Journal::new(name, delivery)).collect(),
-            shared: Shared::new(MessageNames::new(producers)),
+            shared: Shared::new(names),
             log: FinalLog::default(),
             endings: BTreeMap::new(),
         }
@@ -122,7 +167,7 @@ impl Programs {
 
     /// Records a record that the final reader has found.
     pub fn on_final_record(&mut self, partition: &TopicPartition, record: &WholeRecord) {
-        self.log.add(&self.shared.names, partition, record);
+        self.log.add(&self.shared.names, &self.journals, partition, record);
     }
 
     /// Returns the topics that the final reader must read: those of guarantees, and those that programs wrote to.
@@ -134,6 +179,11 @@ impl Programs {
         }
         topics.retain(|topic| !topic.starts_with("__"));
         topics
+    }
+
+    /// Returns the topics that programs have fetched from.
+    pub fn fetched_topics(&self) -> BTreeSet<&str> {
+        self.journals.iter().flat_map(|journal| &journal.reads.topics).map(|topic| &**topic).collect()
     }
 
     /// Returns the reason to stop waiting for a program, if there is one.
@@ -155,13 +205,30 @@ impl Programs {
         ends.chain([catch_up::abort_time(now, Nanos::ZERO)]).max()
     }
 
+    /// Returns the evidence about each program that has run.
+    fn cases<'a>(
+        &'a self,
+        placement: &'a Placement,
+        cluster: &'a dyn ClusterEvidence,
+    ) -> impl Iterator<Item = Case<'a>> {
+        let (journals, names, log) = (&self.journals[..], &self.shared.names, &self.log);
+        let started = journals.iter().enumerate().filter(|(_, journal)| !journal.runs.is_empty());
+        started.map(move |(index, journal)| Case { journals, index, journal, names, log, placement, cluster })
+    }
+
+    /// Lists the sends and the fetches of all programs, after the final read.
+    pub fn operations(&self, cluster: &dyn ClusterEvidence) -> Operations {
+        let placement = Placement::new(&self.journals, &self.log, cluster);
+        Operations::of(&self.cases(&placement, cluster).collect::<Vec<_>>())
+    }
+
     /// Judges all programs, after the final read.
     pub fn judge(&self, cluster: &dyn ClusterEvidence) -> ProgramVerdict {
-        let (journals, names, log) = (&self.journals[..], &self.shared.names, &self.log);
-        let placement = &Placement::new(journals, log, cluster);
+        let placement = Placement::new(&self.journals, &self.log, cluster);
+        let cases: Vec<Case<'_>> = self.cases(&placement, cluster).collect();
         let (mut verdict, mut history) = (ProgramVerdict::default(), Vec::new());
-        for (index, journal) in journals.iter().enumerate().filter(|(_, journal)| !journal.runs.is_empty()) {
-            let case = Case { journals, index, journal, names, log, placement, cluster };
+        for case in &cases {
+            let Case { index, journal, .. } = *case;
             for anomaly in case.write_anomalies(false) {
                 case.history_finding(anomaly).add_to(&mut history);
                 let process = &journal.runs[case.attempt(anomaly.send()).act.run].process;
@@ -173,29 +240,18 @@ impl Programs {
             if let Some((delivery, (ending, ends))) = journal.delivery.as_ref().zip(self.endings.get(&index))
             {
                 let mut judgement = case.judge(delivery, *ending, ends);
-                judgement.findings.sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
                 verdict.findings.append(&mut judgement.findings);
+                (report.delivery, abandoned) = (Some(judgement.report(delivery)), judgement.abandoned);
                 verdict.problems.extend(judgement.problem);
-                abandoned = judgement.abandoned;
-                report.delivery = Some(DeliveryReport {
-                    guarantee: guarantee_name(delivery.guarantee),
-                    inputs: judgement.inputs,
-                    processed: judgement.processed,
-                    duplicates: judgement.duplicates,
-                });
             }
             (report.starts, report.warnings) = (journal.runs.len() as u64, case.warnings(abandoned));
             verdict.reports.insert(journal.name.clone(), report);
         }
+        let of_reads = reads::anomalies(&cases).into_iter().map(|anomaly| anomaly.finding);
+        of_reads
+            .chain(self.shared.commits.findings(cluster))
+            .for_each(|finding| finding.add_to(&mut history));
         verdict.findings.append(&mut history);
         verdict
-    }
-}
-
-fn guarantee_name(guarantee: Guarantee) -> &'static str {
-    match guarantee {
-        Guarantee::AtMostOnce => "at_most_once",
-        Guarantee::AtLeastOnce => "at_least_once",
-        Guarantee::ExactlyOnce => "exactly_once",
     }
 }

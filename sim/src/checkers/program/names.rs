@@ -1,36 +1,70 @@
 //! Finds the names of messages in a program's results, which may be text, JSON or binary.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
 
 use client::WholeRecord;
 use client::workload::MESSAGE_HEADER;
 
+use wire::TopicPartition;
+
+use super::ids::{InputIds, excerpt};
 use crate::checkers::history::Message;
 
-/// Finds names of the form `PRODUCER-N`, in upper or lower case.
+/// Finds names of the form `PRODUCER-N`, in upper or lower case, or else the ids of outside clients' records.
 #[derive(Clone, Debug)]
 pub struct MessageNames {
     producers: Vec<String>,
+    outside: Option<Arc<InputIds>>,
 }
 
 impl MessageNames {
     /// `producers` is in the order of [`Message::client`].
     pub fn new(producers: Vec<String>) -> MessageNames {
-        MessageNames { producers }
+        MessageNames { producers, outside: None }
+    }
+
+    pub fn outside(ids: InputIds) -> MessageNames {
+        MessageNames { producers: Vec::new(), outside: Some(Arc::new(ids)) }
+    }
+
+    /// Returns `None` unless the clients are outside ones.
+    pub fn ids(&self) -> Option<&InputIds> {
+        self.outside.as_deref()
+    }
+
+    /// Returns the text by which a report identifies a record of an outside client.
+    pub fn excerpt(&self, record: &WholeRecord) -> Option<Box<str>> {
+        (self.outside.is_some() && !record.value.is_empty()).then(|| excerpt(&record.value).into())
+    }
+
+    /// Returns whether an input needs a result of its own, even if an equal input has one.
+    pub fn is_distinct(&self, partition: &TopicPartition, offset: i64) -> bool {
+        self.ids().is_some_and(|ids| ids.is_distinct(partition, offset))
     }
 
     pub fn format(&self, message: Message) -> String {
+        if let Some(ids) = self.ids() {
+            return ids.format(message);
+        }
         let producer = self.producers.get(message.client as usize).map_or("?", String::as_str);
         format!("{producer}-{}", message.number)
     }
 
     /// Returns the messages that a result names in its value, its key or the values of its headers.
     pub fn in_result(&self, record: &WholeRecord) -> Vec<Message> {
-        self.in_fields(fields(record))
+        match self.ids() {
+            Some(ids) => ids.in_result(record),
+            None => self.in_fields(fields(record)),
+        }
     }
 
     /// Returns the messages that an input is. If it has a producer's header, other names in it are only content.
     pub fn in_input(&self, record: &WholeRecord) -> Vec<Message> {
+        if let Some(ids) = self.ids() {
+            return ids.in_input(record).into_iter().collect();
+        }
         match record.headers.iter().find(|(key, _)| key == MESSAGE_HEADER) {
             Some((_, value)) => self.in_fields([value.as_slice()]),
             None => self.in_result(record),
@@ -84,22 +118,32 @@ pub fn fields(record: &WholeRecord) -> impl Iterator<Item = &[u8]> {
     [record.value.as_slice(), record.key.as_slice()].into_iter().chain(headers)
 }
 
-/// Finds the ids that a program has stated, as whole words.
-pub struct StatedIds<'a> {
-    ids: BTreeMap<&'a [u8], usize>,
-    lengths: BTreeSet<usize>,
-}
+/// Finds known ids as whole words.
+#[derive(Clone, Debug, Default)]
+pub struct Words(BTreeMap<Arc<[u8]>, usize>);
 
-impl<'a> StatedIds<'a> {
-    pub fn new(ids: impl IntoIterator<Item = &'a str>) -> StatedIds<'a> {
-        let ids: BTreeMap<&[u8], usize> = ids.into_iter().map(str::as_bytes).zip(0..).collect();
-        StatedIds { lengths: ids.keys().map(|id| id.len()).collect(), ids }
+impl Words {
+    pub fn new<'a>(ids: impl IntoIterator<Item = &'a str>) -> Words {
+        Words(ids.into_iter().map(|id| id.as_bytes().into()).zip(0..).collect())
+    }
+
+    /// Adds an id, unless it is known.
+    pub fn insert(&mut self, id: Arc<[u8]>, index: usize) {
+        self.0.entry(id).or_insert(index);
+    }
+
+    pub fn get(&self, id: &[u8]) -> Option<usize> {
+        self.0.get(id).copied()
     }
 
     /// Returns the indexes of the ids in a record, sorted and each once.
     pub fn in_record(&self, record: &WholeRecord) -> Vec<usize> {
+        self.in_fields(fields(record))
+    }
+
+    pub fn in_fields<'a>(&self, fields: impl IntoIterator<Item = &'a [u8]>) -> Vec<usize> {
         let mut found = Vec::new();
-        for bytes in fields(record) {
+        for bytes in fields {
             let (field, mut start) = (Field::new(bytes), 0);
             while start < bytes.len() {
                 let longest = self.longest_at(&field, start);
@@ -114,18 +158,33 @@ impl<'a> StatedIds<'a> {
 
     /// Returns the index and the end of the longest id that begins at `start`.
     fn longest_at(&self, field: &Field<'_>, start: usize) -> Option<(usize, usize)> {
-        if field.bytes[start].is_ascii_whitespace() || !(field.is_binary || field.begins_word(start)) {
+        let is_alphanumeric = |at: usize| field.bytes.get(at).is_some_and(u8::is_ascii_alphanumeric);
+        let begins_word = !is_alphanumeric(start) || field.begins_word(start);
+        if !(field.is_binary || begins_word) {
             return None;
         }
-        let matches = self.lengths.iter().rev().filter_map(|length| {
-            let end = start + length;
-            Some((*self.ids.get(field.bytes.get(start..end)?)?, end))
-        });
-        let is_word = |end: usize| {
-            field.begins_word(start) && !field.bytes.get(end).is_some_and(u8::is_ascii_alphanumeric)
-        };
-        (matches.clone().find(|(_, end)| field.has_length_prefix(start, *end)))
-            .or_else(|| matches.clone().find(|(_, end)| is_word(*end)))
+        let matches = || self.prefixes(&field.bytes[start..]).map(|(index, length)| (index, start + length));
+        let is_word = |end: usize| begins_word && !(is_alphanumeric(end - 1) && is_alphanumeric(end));
+        (field.is_binary.then(|| matches().find(|(_, end)| field.has_length_prefix(start, *end))).flatten())
+            .or_else(|| matches().find(|(_, end)| is_word(*end)))
+    }
+
+    /// Returns the index and the length of each id with which `text` begins, the longest first.
+    fn prefixes<'a>(&'a self, mut text: &'a [u8]) -> impl Iterator<Item = (usize, usize)> + 'a {
+        std::iter::from_fn(move || {
+            while !text.is_empty() {
+                // No prefix of the text is longer than what the text shares with the id that sorts just before it.
+                let (id, index) =
+                    self.0.range::<[u8], _>((Bound::Unbounded, Bound::Included(text))).next_back()?;
+                let shared = id.iter().zip(text).take_while(|(one, other)| one == other).count();
+                if shared == id.len() {
+                    text = &text[..shared.checked_sub(1)?];
+                    return Some((*index, shared));
+                }
+                text = &text[..shared];
+            }
+            None
+        })
     }
 }
 
@@ -223,7 +282,7 @@ mod tests {
 
     #[test]
     fn stated_ids_are_whole_words() {
-        let ids = StatedIds::new(["a-1", "a-12", "a-1-2", "1"]);
+        let ids = Words::new(["a-1", "a-12", "a-1-2", "1"]);
         let cases: &[(&[u8], &[usize])] =
             &[(b"a-12", &[1]), (b"[a-1,a-1-2]", &[0, 2]), (b"ba-12 a-123", &[]), (b"\x03a-12\x01", &[0])];
         for (value, expected) in cases {
@@ -239,7 +298,7 @@ mod tests {
             let name = format!("shop-{number}");
             let field = [&before[..], b"\"", name.as_bytes(), b"\"", &after[..]].concat();
             prop_assert!(found(&field).contains(&name));
-            prop_assert_eq!(StatedIds::new([name.as_str()]).in_record(&record(&field)), [0]);
+            prop_assert_eq!(Words::new([name.as_str()]).in_record(&record(&field)), [0]);
         }
     }
 }

@@ -1,11 +1,11 @@
 //! The anomalies of the client history that a program's Produce requests prove by themselves: an acknowledged record is
 //! gone, or a retry wrote a record twice or behind a later one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::case::{Case, Explanation, ProgramFinding};
 use super::journal::{Answer, Attempt, Stamp};
-use super::log::{Fate, SendId, acked_offset};
+use super::log::{Fate, SendId, acked_offset, acknowledgement};
 use super::mistake::Mistake;
 use crate::checkers::evidence::Exemption;
 use crate::checkers::{Checker, ExemptionKind, Subject};
@@ -15,8 +15,9 @@ pub enum Anomaly {
     Gone(SendId),
     /// Both sends are in the log, at these offsets.
     Repeated([(SendId, i64); 2]),
-    /// `older` was first sent before `newer`, and is behind it in the log.
+    /// `older` was first sent, as `first_try`, before `newer`, and is behind it in the log.
     Overtaken {
+        first_try: SendId,
         older: (SendId, i64),
         newer: (SendId, i64),
     },
@@ -32,34 +33,56 @@ impl Anomaly {
     }
 }
 
-/// Identifies a record across the retries of its batch: by run, partition, fingerprint and timestamp.
-type Identity<'a> = (usize, &'a wire::TopicPartition, u64, Option<i64>);
-
 impl<'a> Case<'a> {
-    fn identity(&self, id: SendId) -> Identity<'a> {
-        let (attempt, record) = (self.attempt(id), self.record(id));
-        (attempt.act.run, &attempt.partition, record.fingerprint, record.create_time)
+    /// Returns the sends of each record: its first attempt, and the retries. They are in the order of the first ones.
+    ///
+    /// Equal content does not make a retry, since a client may send one value any number of times.
+    pub fn records(&self) -> Vec<Vec<SendId>> {
+        let (mut records, mut sends) = (Vec::<Vec<SendId>>::new(), self.sends().collect::<Vec<_>>());
+        // The latest of many retries takes the index of an earlier one.
+        sends.sort_by_key(|(id, attempt, _)| (attempt.act.at, *id));
+        // The records whose last attempt has no acknowledgement, with that attempt.
+        let mut failed: BTreeMap<_, VecDeque<(usize, &Attempt)>> = BTreeMap::new();
+        for (id, attempt, sent) in sends {
+            let time = sent.create_time.filter(|_| !attempt.restamps);
+            let identity = (attempt.act.run, &attempt.partition, attempt.transaction, sent.fingerprint, time);
+            let retried = failed.get_mut(&identity).and_then(|equal| {
+                equal.front().filter(|(_, last)| last.had_failed_before(attempt))?;
+                equal.pop_front()
+            });
+            let index = retried.map_or(records.len(), |(index, _)| index);
+            match records.get_mut(index) {
+                Some(record) => record.push(id),
+                None => records.push(vec![id]),
+            }
+            if attempt.acks != 0 && !attempt.answer.is_acked() {
+                failed.entry(identity).or_default().push_back((index, attempt));
+            }
+        }
+        records
     }
 
     /// Returns the anomalies of the program's records. With `by_key`, only records with the same key are in an order.
     pub fn write_anomalies(&self, by_key: bool) -> Vec<Anomaly> {
-        let mut copies: BTreeMap<Identity<'_>, Vec<SendId>> = BTreeMap::new();
-        self.sends().for_each(|(id, ..)| copies.entry(self.identity(id)).or_default().push(id));
         let (mut anomalies, mut written) = (Vec::new(), Vec::new());
-        for sends in copies.values() {
+        for sends in self.records() {
             let found = sends.iter().filter_map(|id| match self.placement.fate(*id) {
-                Fate::Found(offset) => Some((*id, offset)),
+                Fate::Found(offset) | Fate::Removed(offset) => Some((*id, offset)),
                 _ => None,
             });
             let found: Vec<(SendId, i64)> = found.collect();
-            let retried = found.windows(2).filter(|pair| self.is_retry(pair[0].0, pair[1].0));
-            anomalies.extend(retried.map(|pair| Anomaly::Repeated([pair[0], pair[1]])));
+            // With another sequence number, the application has sent the record again, and may have meant to.
+            let is_retry = |pair: &&[(SendId, i64)]| {
+                pair[0].1 != pair[1].1 && self.attempt(pair[0].0).sequence == self.attempt(pair[1].0).sequence
+            };
+            anomalies
+                .extend(found.windows(2).filter(is_retry).map(|pair| Anomaly::Repeated([pair[0], pair[1]])));
             match found.iter().min_by_key(|(_, offset)| *offset) {
                 Some(first) => written.push((sends[0], *first)),
-                None => anomalies.extend(self.gone(sends).map(Anomaly::Gone)),
+                // Whether a failed attempt was written may be unknown. The acknowledged one is lost all the same.
+                None => anomalies.extend(self.gone(&sends[sends.len() - 1..]).map(Anomaly::Gone)),
             }
         }
-        written.sort_unstable();
         // For each run, partition and key: the highest offset among the records that were first sent earlier.
         let (mut highest, mut reported) = (BTreeMap::new(), BTreeSet::new());
         for (first_try, newer) in written {
@@ -68,18 +91,15 @@ impl<'a> Case<'a> {
                 *highest.entry((attempt.act.run, &attempt.partition, key)).or_insert((first_try, newer));
             if newer.1 >= older.1 {
                 highest.insert((attempt.act.run, &attempt.partition, key), (first_try, newer));
-            } else if older_try != older.0 && self.is_retry(older_try, older.0) && reported.insert(older) {
-                anomalies.push(Anomaly::Overtaken { older, newer });
+            } else if older_try != older.0
+                && self.attempt(older_try).sequence.is_none()
+                && reported.insert(older)
+            {
+                anomalies.push(Anomaly::Overtaken { first_try: older_try, older, newer });
             }
         }
         anomalies.sort_by_key(|anomaly| anomaly.send());
         anomalies
-    }
-
-    /// Returns whether `again` follows a failure of `first`, without idempotence. The record must be the same.
-    fn is_retry(&self, first: SendId, again: SendId) -> bool {
-        let (one, other) = (self.attempt(first), self.attempt(again));
-        first.attempt != again.attempt && has_failed(one, other.act.at) && one.sequence.is_none()
     }
 
     /// Returns the last of these sends that was confirmed, if none of them can be in the log.
@@ -95,39 +115,46 @@ impl<'a> Case<'a> {
 
     /// Returns the name of a record for the beginning of a sentence.
     pub fn label(&self, id: SendId) -> String {
-        match self.record(id).names.first() {
-            Some(message) => {
-                format!("The record of {} for {}", self.journal.name, self.names.format(*message))
-            }
-            None => format!("A record of {}", self.journal.name),
+        let (record, client) = (self.record(id), &self.journal.name);
+        match (record.names.first(), &record.excerpt) {
+            (Some(message), _) => format!("The record of {client} for {}", self.names.format(*message)),
+            (None, Some(value)) => format!("The record \"{value}\" of {client}"),
+            (None, None) => format!("A record of {client}"),
         }
     }
 
     /// Returns the first sentence and the explanation of an anomaly.
     pub fn explain_write(&self, anomaly: Anomaly) -> (String, Explanation) {
-        let (label, partition) = (self.label(anomaly.send()), &self.attempt(anomaly.send()).partition);
+        let (label, attempt) = (self.label(anomaly.send()), self.attempt(anomaly.send()));
+        let partition = &attempt.partition;
         match anomaly {
             Anomaly::Gone(id) => (format!("{label} is lost."), self.explain_gone(id, "it")),
             Anomaly::Repeated([(first, one), (again, other)]) => {
                 let headline = format!("{label} is in {partition} twice, at offsets {one} and {other}.");
-                (headline, Mistake::RetryWithoutIdempotence.because(self.retry_facts(first, again, "it")))
+                let explanation = match attempt.sequence {
+                    Some((producer_id, ..)) => self.explain_appended_again(attempt, producer_id),
+                    None => Mistake::RetryWithoutIdempotence.because(self.retry_facts(first, again, "it")),
+                };
+                (headline, explanation)
             }
-            Anomaly::Overtaken { older: (older, offset), newer: (_, newer_offset) } => {
+            Anomaly::Overtaken { first_try, older: (older, offset), newer: (_, newer_offset) } => {
                 let headline = format!(
                     "{label} is at offset {offset} of {partition}, behind a record that was sent later and is at offset {newer_offset}."
                 );
-                let first =
-                    self.sends().map(|(id, ..)| id).find(|id| self.identity(*id) == self.identity(older));
-                (
-                    headline,
-                    Mistake::RetryWithoutIdempotence.because(self.retry_facts(
-                        first.unwrap_or(older),
-                        older,
-                        "it",
-                    )),
-                )
+                (headline, Mistake::RetryWithoutIdempotence.because(self.retry_facts(first_try, older, "it")))
             }
         }
+    }
+
+    /// Explains a batch of an idempotent producer that is in the log twice.
+    pub fn explain_appended_again(&self, attempt: &Attempt, producer_id: i64) -> Explanation {
+        let facts = format!(
+            "{} retried its batch with the same sequence number, and the cluster appended it again.",
+            self.who(attempt.act.run)
+        );
+        Mistake::Cluster
+            .because(facts)
+            .allowed_by(self.cluster.forgotten_producer(&attempt.partition, producer_id))
     }
 
     /// Returns the finding of the client history, which is exempt if the program's own settings allow it.
@@ -143,6 +170,9 @@ impl<'a> Case<'a> {
                 (Checker::LostWrite, Some(kind.because(format!("{who} sent it with {kind}."))))
             }
             Anomaly::Gone(_) => (Checker::LostWrite, explanation.exemption.clone()),
+            Anomaly::Repeated(_) if attempt.sequence.is_some() => {
+                (Checker::Duplicate, explanation.exemption.clone())
+            }
             Anomaly::Repeated(_) => (Checker::Duplicate, retried()),
             Anomaly::Overtaken { .. } => (Checker::NonmonotonicSend, retried()),
         };
@@ -155,16 +185,17 @@ impl<'a> Case<'a> {
         let attempt = self.attempt(id);
         let Attempt { act, broker, partition, acks, .. } = attempt;
         let who = self.who(act.run);
-        let (Answer::Acked { at, .. }, Some(offset)) = (attempt.answer, acked_offset(id, attempt)) else {
+        let Some(ack) = acknowledgement(id, attempt) else {
             let at = self.time(act.at);
             return Mistake::WeakAcks.because(format!(
                 "{who} sent {noun} to broker-{broker} at {at} with acks=0, and {partition} does not have it."
             ));
         };
-        let acks_text = if *acks == 1 { "acks=1" } else { "acks=all" };
+        let (acks_text, offset) = (if *acks == 1 { "acks=1" } else { "acks=all" }, ack.offset);
         let facts = format!(
-            "{who} sent {noun} with {acks_text}. broker-{broker} acknowledged it as offset {offset} of {partition} at {}, and it is no longer there.",
-            self.time(at)
+            "{who} sent {noun} with {acks_text}. broker-{broker} acknowledged it as offset {offset} of {partition} at {}, and it is no longer there.{}",
+            self.cluster.format_time(ack.at),
+            self.cluster.cause_of_loss(&ack)
         );
         let exemption =
             self.cluster.loss(partition, offset, act.at.time).or_else(|| self.ended_by_late_request(attempt));

@@ -106,4 +106,15 @@ impl ClusterEvidence for FinalEvidence<'_> {
             Some(kind.because(finding.evidence.clone()?))
         })
     }
+
+    fn changed_outcome(&self, partition: &TopicPartition, offset: i64) -> Option<Exemption> {
+        self.checkers.view(&partition.topic, partition.partition).loss_after(offset)
+    }
+
+    fn sees_all_commits(&self, group: &str) -> bool {
+        let is_hostile = |client: &crate::scenario::Client| matches!(client.kind, ClientKind::Hostile { .. });
+        self.checkers.real_nodes.is_none()
+            && self.checkers.groups.is_left_to_programs(group)
+            && !self.scenario.clients.iter().any(is_hostile)
+    }
 }

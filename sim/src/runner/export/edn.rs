@@ -6,14 +6,18 @@ use client::MessageId;
 
 use super::{Entry, Export, Mop, Payload, Process, Role, Value};
 use crate::checkers::jepsen::{F, Kind};
+use crate::checkers::program::Operations;
 
 impl Export {
     /// Renders the history with times relative to `origin`. Operations that are still open are completed
-    /// first.
-    pub fn into_edn(mut self, origin: u64) -> String {
+    /// first. `programs` is required if the scenario has any.
+    pub fn into_edn(mut self, origin: u64, programs: Option<&Operations>) -> String {
         let now = self.entries.last().map_or(origin, |entry| entry.at);
         for client_index in self.clients.keys().copied().collect::<Vec<_>>() {
             self.close(now, client_index);
+        }
+        if let Some(operations) = programs {
+            self.add_programs(operations, now);
         }
         let numbers = self.entries.iter().flat_map(|entry| match &entry.payload {
             Payload::Mops(mops) => mops.as_slice(),
@@ -55,7 +59,10 @@ impl Export {
         let count = self.producers.len();
         for (index, name) in self.producers.iter().enumerate() {
             let value = if count == 1 { "N".to_owned() } else { format!("{count} * N + {index}") };
-            let _ = writeln!(text, "; value {value}: message {}-N", line(name));
+            let _ = match self.program_processes.iter().any(|(program, _)| program == name) {
+                true => writeln!(text, "; value {value}: the N-th record that {} sent", line(name)),
+                false => writeln!(text, "; value {value}: message {}-N", line(name)),
+            };
         }
         if self.copies.values().any(|copies| *copies > 1) {
             let _ = writeln!(
@@ -65,6 +72,14 @@ impl Export {
         }
         for client in self.clients.values().filter(|client| !client.processes.is_empty()) {
             let _ = writeln!(text, "; {}: {}", client.name, ranges(&client.processes));
+        }
+        for (name, processes) in &self.program_processes {
+            let _ = writeln!(
+                text,
+                "; {}, one for each send, transaction and fetch: {}",
+                line(name),
+                ranges(processes)
+            );
         }
         if let Some(reader) = self.reader {
             let _ = writeln!(text, "; the reader of everything at the end: process {reader}");

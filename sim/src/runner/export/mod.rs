@@ -14,6 +14,7 @@
 //! Nothing is recorded unless the export was requested.
 
 mod edn;
+mod programs;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,7 +114,12 @@ struct ClientState {
 #[derive(Clone, Debug)]
 pub struct Export {
     title: String,
+    /// The simulated producers, and at the end also the processes of programs that have sent records.
     producers: Vec<String>,
+    /// If true, polls keep their foreign records until the end, when those of programs are known.
+    has_programs: bool,
+    /// The Jepsen processes of each process of a program.
+    program_processes: Vec<(String, Vec<Process>)>,
     /// Topic and partition of each key.
     keys: Vec<(String, i32)>,
     key_index: BTreeMap<(String, i32), usize>,
@@ -143,6 +149,8 @@ impl Export {
         let mut export = Export {
             title: format!("{}{variant}, seed {seed}", scenario.name),
             producers: scenario.producer_names(),
+            has_programs: scenario.programs().next().is_some(),
+            program_processes: Vec::new(),
             keys: Vec::new(),
             key_index: BTreeMap::new(),
             written: BTreeSet::new(),
@@ -377,7 +385,10 @@ impl Export {
 
     fn part(&mut self, polled: &Polled) -> (usize, Vec<(i64, MessageId)>) {
         let key = self.key(&polled.partition.topic, polled.partition.partition);
-        let recognized = polled.records.iter().filter(|record| record.message.client != MessageId::FOREIGN);
+        let recognized = polled
+            .records
+            .iter()
+            .filter(|record| self.has_programs || record.message.client != MessageId::FOREIGN);
         let recognized: Vec<(i64, MessageId)> =
             recognized.map(|record| (record.offset, record.message)).collect();
         self.foreign += (polled.records.len() - recognized.len()) as u64;

@@ -186,7 +186,12 @@ impl Observer {
 
     /// Returns the clients' history as EDN, if it was recorded.
     pub fn take_history(&mut self) -> Option<String> {
-        self.export.take().map(|export| export.into_edn(self.origin.0))
+        let export = self.export.take()?;
+        let programs = self
+            .verdicts
+            .as_ref()
+            .map(|verdicts| verdicts.programs.operations(&self.evidence(&verdicts.scenario)));
+        Some(export.into_edn(self.origin.0, programs.as_ref()))
     }
 
     /// Returns the statistics of a client or of one of its processes.

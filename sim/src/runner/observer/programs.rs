@@ -18,6 +18,7 @@ use crate::world::{SimEventKind, SimTime};
 #[derive(Clone)]
 pub struct ProgramVerdicts {
     pub programs: Programs,
+    pub(super) scenario: Arc<Scenario>,
     /// The index of each process's program, in the order of [`Scenario::programs`].
     indexes: BTreeMap<Arc<str>, usize>,
     /// Empty until the end of the run.
@@ -33,7 +34,12 @@ impl ProgramVerdicts {
             indexes.extend(client.processes().into_iter().map(|process| (process.into(), index)));
         }
         let programs = Programs::new(scenario.producer_names(), programs);
-        Some(Box::new(ProgramVerdicts { programs, indexes, reports: BTreeMap::new() }))
+        Some(Box::new(ProgramVerdicts {
+            programs,
+            scenario: Arc::new(scenario.clone()),
+            indexes,
+            reports: BTreeMap::new(),
+        }))
     }
 }
 
@@ -88,13 +94,17 @@ fn watch(
 }
 
 impl Observer {
-    /// Judges the programs after the final read. Returns the reasons why guarantees could not be checked.
-    pub fn check_programs(&mut self, scenario: &Scenario, at: SimTime) -> Vec<String> {
-        let Some(verdicts) = &mut self.verdicts else { return Vec::new() };
+    pub(super) fn evidence<'a>(&'a self, scenario: &'a Scenario) -> FinalEvidence<'a> {
         let partitions =
             self.cluster.partitions.keys().map(|(topic, index)| TopicPartition::new(topic.as_str(), *index));
-        let evidence = FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() };
-        let verdict = verdicts.programs.judge(&evidence);
+        FinalEvidence { checkers: &self.checkers, scenario, partitions: partitions.collect() }
+    }
+
+    /// Judges the programs after the final read. Returns the reasons why guarantees could not be checked.
+    pub fn check_programs(&mut self, scenario: &Scenario, at: SimTime) -> Vec<String> {
+        let verdict =
+            self.verdicts.as_ref().map(|verdicts| verdicts.programs.judge(&self.evidence(scenario)));
+        let Some((verdicts, verdict)) = self.verdicts.as_mut().zip(verdict) else { return Vec::new() };
         verdicts.reports = verdict.reports;
         for process in self.roles.iter().flatten() {
             if let (Role::Client(role), Some((lost, duplicated))) =

@@ -4,7 +4,9 @@ use wire::sorted::SortedMap;
 
 use crate::diagnostic::Diagnostic;
 use crate::scenario::names::Names;
-use crate::scenario::program::{DIR_VARIABLE, Delivery, Guarantee, INSTANCE_VARIABLE, Program, Sink};
+use crate::scenario::program::{
+    DIR_VARIABLE, Delivery, Guarantee, INSTANCE_VARIABLE, InputFilter, Program, Sink,
+};
 use crate::scenario::read;
 use crate::scenario::tree::Tree;
 use crate::scenario::values::scalar_to_string;
@@ -73,7 +75,17 @@ fn delivery(tree: &Tree) -> Result<Delivery, Diagnostic> {
         _ => Guarantee::AtLeastOnce,
     };
     let ordered = tree.field("ordered").and_then(Tree::boolean).unwrap_or(false);
-    Ok(Delivery { from, to: sink, guarantee, ordered })
+    if let Some(only) = tree.field("only").filter(|_| from.is_none()) {
+        return Err(Diagnostic::new(only.span.clone(), "\"only\" selects inputs, and there are none")
+            .help("name the input topic in \"from\""));
+    }
+    Ok(Delivery { from, to: sink, guarantee, ordered, only: tree.optional("only", input_filter)? })
+}
+
+fn input_filter(tree: &Tree) -> Result<InputFilter, Diagnostic> {
+    InputFilter::new(read::text(tree)?).map_err(|error| {
+        Diagnostic::new(tree.span.clone(), "this is not a regular expression").help(error.to_string())
+    })
 }
 
 /// Checks the names of the topics in a program's `delivery`.

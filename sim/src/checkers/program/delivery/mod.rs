@@ -1,5 +1,6 @@
 //! Checks a program's guarantee: ties each result to the inputs that it names, and counts.
 
+mod copies;
 mod missing;
 mod order;
 mod producer;
@@ -9,6 +10,7 @@ mod stall;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use reports::DeliveryReport;
 use wire::TopicPartition;
 
 use super::case::{Case, ProgramFinding};
@@ -35,6 +37,13 @@ pub struct Judgement {
     pub abandoned: u64,
 }
 
+impl Judgement {
+    pub fn report(&self, delivery: &Delivery) -> DeliveryReport {
+        let Judgement { inputs, processed, duplicates, .. } = *self;
+        DeliveryReport { guarantee: delivery.guarantee.name(), inputs, processed, duplicates }
+    }
+}
+
 /// A message at its first place in the input topic.
 #[derive(Clone, Debug)]
 struct Input<'a> {
@@ -44,8 +53,13 @@ struct Input<'a> {
     key: Option<&'a (u64, String)>,
     /// The number of times that the message is in the topic. Each copy may have a result.
     copies: usize,
-    /// False if the message has left the topic before the program had to process it.
+    /// False if the delivery's `only` leaves the message out, or if it has left the topic before the program had to
+    /// process it.
     needs_result: bool,
+    /// The number of copies that each need a result of their own. It is 0 where equal ids are one message.
+    distinct: u64,
+    /// False if the report does not count the message: it is left out by `only`, or is from before the observation.
+    is_counted: bool,
 }
 
 /// A record in the result topic, or a printed line.
@@ -93,18 +107,33 @@ impl<'a> Case<'a> {
         if let Some(problem) = self.unreadable(delivery) {
             return Judgement { problem: Some(problem), ..Judgement::default() };
         }
-        let Some(from) = &delivery.from else {
-            let topic = self.journal.result_topic().expect("printed results have an input topic");
-            return self.judge_producer(delivery, topic);
+        let mut judgement = match (&delivery.from, self.journal.result_topic()) {
+            (Some(from), _) => self.judge_consumer(delivery, from, ending, ends),
+            (None, topic) => {
+                self.judge_producer(delivery, topic.expect("printed results have an input topic"))
+            }
         };
+        judgement.findings.sort_by_key(|finding| (finding.violation.checker, finding.mistake()));
+        judgement
+    }
+
+    fn judge_consumer(
+        &self,
+        delivery: &Delivery,
+        from: &str,
+        ending: Ending,
+        ends: &BTreeMap<i32, i64>,
+    ) -> Judgement {
         let (inputs, traces) = (self.inputs(from, ends), self.result_traces());
-        let mut judgement = Judgement { inputs: inputs.len() as u64, ..Judgement::default() };
+        let mut judgement = Judgement::default();
         for input in &inputs {
-            let trace = traces.of(&input.message);
-            judgement.processed += u64::from(trace.count > 0);
+            let (trace, expected) = (traces.of(&input.message), input.distinct.max(input.is_counted.into()));
+            judgement.inputs += expected;
+            judgement.processed += trace.count.min(expected);
             judgement.duplicates += trace.count.saturating_sub(input.copies as u64);
         }
         let pending = self.check_missing(&inputs, &traces, ending, &mut judgement.findings);
+        self.check_copies(&inputs, &traces, &mut judgement.findings);
         let aborted = self.check_aborted(from, &inputs, &traces, &mut judgement.findings);
         if self.journal.forbids_duplicates() {
             let rest = inputs.iter().filter(|input| !aborted.contains(&input.message));
@@ -120,19 +149,27 @@ impl<'a> Case<'a> {
         judgement
     }
 
-    /// Returns the inputs in the order of their partitions and offsets.
-    fn inputs(&self, from: &str, ends: &BTreeMap<i32, i64>) -> Vec<Input<'a>> {
+    /// Returns every copy of every input, with `copies` still 1.
+    fn input_records(&self, from: &str) -> Vec<Input<'a>> {
         let mut all = Vec::new();
         for (partition, offset, record) in self.log.records(from) {
-            let input = |message| Input {
-                message,
-                partition: partition.clone(),
-                offset,
-                key: record.key.as_ref(),
-                copies: 1,
-                needs_result: true,
-            };
-            all.extend(record.identity.iter().copied().map(input));
+            let is_selected = !record.filtered_by.contains(&self.index);
+            let is_old = offset < self.cluster.observed_offsets(partition).start;
+            for &message in &record.identity {
+                let is_fetched =
+                    || self.journal.input.fetched.contains_key(&(message, partition.partition, offset));
+                let needs_result = is_selected && (!is_old || is_fetched());
+                all.push(Input {
+                    message,
+                    partition: partition.clone(),
+                    offset,
+                    key: record.key.as_ref(),
+                    copies: 1,
+                    needs_result,
+                    distinct: u64::from(is_selected && !is_old && self.names.is_distinct(partition, offset)),
+                    is_counted: needs_result,
+                });
+            }
         }
         // Retention or compaction may have removed an input after the program had fetched it.
         let compacted = self.cluster.may_compact(from);
@@ -145,28 +182,45 @@ impl<'a> Case<'a> {
             let is_present =
                 self.log.get(&partition, offset).is_some_and(|record| record.identity.contains(&message));
             if !is_present && !fetched.dirty && (is_removed || is_lost()) {
-                let is_lost = is_lost();
-                let mut input =
-                    Input { message, partition, offset, key: None, copies: 1, needs_result: false };
-                let commit = self.commit_beyond(&input).filter(|_| !is_lost);
+                let (is_lost, is_counted) = (is_lost(), !fetched.is_filtered);
+                let mut input = Input {
+                    message,
+                    partition,
+                    offset,
+                    key: None,
+                    copies: 1,
+                    needs_result: false,
+                    distinct: 0,
+                    is_counted,
+                };
+                let commit = self.commit_beyond(&input).filter(|_| !is_lost && is_counted);
                 input.needs_result =
                     commit.is_some_and(|commit| fetched.acts.iter().any(|act| act.run == commit.act.run));
                 all.push(input);
             }
         }
-        all.sort_by_key(|input| (input.partition.partition, input.offset));
+        all
+    }
+
+    /// Returns the inputs in the order of their partitions and offsets.
+    fn inputs(&self, from: &str, ends: &BTreeMap<i32, i64>) -> Vec<Input<'a>> {
+        let mut all = self.input_records(from);
+        let is_late =
+            |input: &Input<'_>| ends.get(&input.partition.partition).is_some_and(|end| input.offset >= *end);
+        all.sort_by_key(|input| (is_late(input), input.partition.partition, input.offset));
         let (mut inputs, mut positions) = (Vec::<Input<'_>>::new(), BTreeMap::<Message, usize>::new());
         for input in all {
             match positions.get(&input.message) {
+                Some(first) if is_late(&input) => inputs[*first].copies += 1,
                 Some(first) => {
                     let first = &mut inputs[*first];
-                    let copies = first.copies + 1;
+                    let (copies, distinct) = (first.copies + 1, first.distinct + input.distinct);
                     if input.needs_result && !first.needs_result {
                         *first = input;
                     }
-                    first.copies = copies;
+                    (first.copies, first.distinct) = (copies, distinct);
                 }
-                None if ends.get(&input.partition.partition).is_some_and(|end| input.offset >= *end) => {}
+                None if is_late(&input) => {}
                 None => {
                     positions.insert(input.message, inputs.len());
                     inputs.push(input);
@@ -279,7 +333,7 @@ impl<'a> Case<'a> {
                     || self.jump_over(input).is_some()
                     || self.has_begun_beyond(input)
                     || is_overtaken
-                        && matches!(ending, Ending::TimedOut { .. })
+                        && matches!(ending, Ending::TimedOut { .. } | Ending::Ongoing)
                         && partition.commits.is_empty();
                 if !self.journal.forbids_loss() {
                     pending.extend((!is_left_behind && !is_overtaken).then_some(input));
@@ -306,6 +360,9 @@ impl<'a> Case<'a> {
         for (index, (start, end)) in
             input.partitions.iter().filter_map(|(index, at)| Some((index, at.deleted?)))
         {
+            if end <= self.cluster.observed_offsets(&TopicPartition::new(&**topic, *index)).start {
+                continue;
+            }
             let headline = format!(
                 "Offsets {start} to {} of {topic}-{index} were deleted, and {name} had not fetched them.",
                 end - 1

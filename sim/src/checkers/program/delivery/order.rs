@@ -27,7 +27,8 @@ impl Case<'_> {
     ) {
         // For each input partition, key and result partition: the input whose first result is the last so far.
         let mut latest: BTreeMap<_, (&Input<'_>, &Outcome)> = BTreeMap::new();
-        for input in inputs {
+        // A result for equal inputs may belong to any of them.
+        for input in inputs.iter().filter(|input| input.copies == 1 || self.names.ids().is_none()) {
             let trace = traces.of(&input.message);
             let first =
                 trace.results.iter().min_by_key(|result| position(result)).filter(|_| !trace.is_uncertain);

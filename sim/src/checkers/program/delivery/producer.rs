@@ -11,7 +11,7 @@ use crate::checkers::program::case::{Case, Explanation, ProgramFinding};
 use crate::checkers::program::journal::Act;
 use crate::checkers::program::log::Fate;
 use crate::checkers::program::mistake::Mistake;
-use crate::checkers::program::names::StatedIds;
+use crate::checkers::program::names::Words;
 use crate::checkers::program::writes::Anomaly;
 use crate::scenario::program::Delivery;
 
@@ -69,7 +69,7 @@ impl Case<'_> {
 
     fn check_statements(&self, topic: &str) -> Judgement {
         let output = &self.journal.output;
-        let ids = StatedIds::new(output.stated.keys().map(String::as_str));
+        let ids = Words::new(output.stated.keys().map(String::as_str));
         let named: BTreeMap<u64, Vec<usize>> =
             output.contents.iter().map(|(hash, record)| (*hash, ids.in_record(record))).collect();
         let traces =

@@ -149,15 +149,7 @@ impl<'a> Case<'a> {
             return None;
         }
         if let Some((producer_id, ..)) = one.sequence.filter(|sequence| other.sequence == Some(*sequence)) {
-            let facts = format!(
-                "{} retried its batch with the same sequence number, and the cluster appended it again.",
-                self.who(one.act.run)
-            );
-            return Some(
-                Mistake::Cluster
-                    .because(facts)
-                    .allowed_by(self.cluster.forgotten_producer(&one.partition, producer_id)),
-            );
+            return Some(self.explain_appended_again(one, producer_id));
         }
         let is_same_record = self.record(first).fingerprint == self.record(second).fingerprint
             && self.record(first).create_time == self.record(second).create_time;

@@ -29,7 +29,15 @@ impl Case<'_> {
         judgement: &Judgement,
     ) -> Option<String> {
         let (name, from, input) = (&self.journal.name, delivery.from.as_ref()?, &self.journal.input);
-        let Some(first) = inputs.first() else {
+        if delivery.only.is_some() && !inputs.is_empty() && judgement.inputs == 0 {
+            return Some(format!(
+                "\"only\" matches no value in {from}, so the delivery of {name} was not checked. Correct the pattern"
+            ));
+        }
+        if self.names.ids().is_some() {
+            return self.wrong_outside_setup(delivery, inputs, traces);
+        }
+        let Some(first) = inputs.iter().find(|input| input.is_counted) else {
             return Some(format!(
                 "{from} has no committed message of a simulated producer, so the delivery of {name} was not checked. Add a producer for it, or correct \"from\""
             ));
@@ -79,6 +87,37 @@ impl Case<'_> {
         Some(format!(
             "{name} fetched from {from}, but nothing {place} contains the name of an input, such as {example}{others}{last_words}"
         ))
+    }
+
+    fn wrong_outside_setup(
+        &self,
+        delivery: &Delivery,
+        inputs: &[Input<'_>],
+        traces: &Traces<Message>,
+    ) -> Option<String> {
+        let (from, to) = (delivery.from.as_ref()?, self.journal.result_topic()?);
+        let Some(first) = inputs.iter().find(|input| input.is_counted) else {
+            return Some(format!(
+                "no committed record with a value was written to {from} or fetched from it, so the delivery to {to} was not checked"
+            ));
+        };
+        if delivery.ordered && inputs.iter().all(|input| input.key.is_none()) {
+            return Some(format!(
+                "the delivery to {to} is ordered by key, but no record in {from} has a key"
+            ));
+        }
+        if inputs.iter().any(|input| traces.0.contains_key(&input.message)) {
+            return None;
+        }
+        if let Some(sample) = &self.journal.output.sample {
+            return Some(format!(
+                "no result in {to} contains the id of an input, such as {}; the first is \"{sample}\". Say with \"id\" which part of an input its result contains",
+                self.names.format(first.message)
+            ));
+        }
+        let is_fetched =
+            self.journal.input.partitions.values().any(|partition| partition.last_request.is_some());
+        (!is_fetched).then(|| format!("no outside client has fetched from {from} or written to {to}, so the delivery was not checked"))
     }
 
     /// Returns a sentence, after a full stop, that lists the topics that the program wrote to, or an empty string.

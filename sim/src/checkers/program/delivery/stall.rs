@@ -41,6 +41,10 @@ impl Case<'_> {
                     format!("{name} had not caught up {waited} s after all faults were healed: {left}.");
                 (headline, self.explain_stall(first, traces, until))
             }
+            Ending::Ongoing => (
+                format!("{name} has not caught up: {left}."),
+                Mistake::Behind.because(self.stall_facts(first, traces)),
+            ),
             Ending::NotRunning => {
                 let last = self
                     .own_exits()

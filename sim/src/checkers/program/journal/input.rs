@@ -8,7 +8,8 @@ use wire::{ErrorCode, TopicPartition};
 
 use super::{Act, Answer, MAX_REPEATS, RunId, Shared, Stamp};
 use crate::checkers::history::Message;
-use crate::checkers::program::frames::{FetchedPartition, whole_records};
+use crate::checkers::program::frames::{FetchedPartition, batch_end, whole_records};
+use crate::scenario::program::{Delivery, InputFilter};
 
 /// The timestamps with which ListOffsets asks for the end and the start of a log.
 const LATEST: i64 = -1;
@@ -19,6 +20,7 @@ const MAX_OTHER_TOPICS: usize = 8;
 #[derive(Clone, Debug)]
 pub struct Input {
     pub topic: Option<Arc<str>>,
+    only: Option<InputFilter>,
     pub partitions: BTreeMap<i32, InputPartition>,
     /// The records that Fetch responses had, by message, partition and offset. A client may have discarded one before
     /// the application saw it. Aborted records that a `read_committed` client must skip are left out.
@@ -37,6 +39,8 @@ pub struct Fetched {
     pub count: u64,
     /// Whether the record is transactional and was fetched with `read_uncommitted`.
     pub dirty: bool,
+    /// Whether the delivery's `only` leaves the record out.
+    pub is_filtered: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -114,7 +118,7 @@ struct Lookup {
 #[derive(Clone, Debug)]
 pub struct OpenFetch {
     broker: i32,
-    read_committed: bool,
+    pub read_committed: bool,
     offsets: Vec<(i32, i64)>,
 }
 
@@ -152,9 +156,10 @@ impl InputPartition {
 }
 
 impl Input {
-    pub(super) fn new(topic: Option<&str>) -> Input {
+    pub(super) fn new(delivery: Option<&Delivery>) -> Input {
         Input {
-            topic: topic.map(Arc::from),
+            topic: delivery.and_then(|delivery| delivery.from.as_deref()).map(Arc::from),
+            only: delivery.and_then(|delivery| delivery.only.clone()),
             partitions: BTreeMap::new(),
             fetched: BTreeMap::new(),
             other_topics: BTreeSet::new(),
@@ -170,6 +175,16 @@ impl Input {
     /// Returns the offset up to which a run has fetched a partition, or has skipped it.
     pub fn reach(&self, run: RunId, partition: i32) -> Option<i64> {
         self.readers.get(&(run, partition))?.reach
+    }
+
+    /// Returns whether the delivery's `only` leaves out an input with this value.
+    pub fn filters(&self, value: &[u8]) -> bool {
+        self.only.as_ref().is_some_and(|only| !only.matches(value))
+    }
+
+    /// Returns the message, the partition and the offset of each fetched record that needs a result.
+    pub fn required(&self) -> impl DoubleEndedIterator<Item = &(Message, i32, i64)> {
+        self.fetched.iter().filter(|(_, fetched)| !fetched.is_filtered).map(|(place, _)| place)
     }
 
     /// Returns the fetched records that are this message, with their partitions and offsets.
@@ -278,27 +293,16 @@ impl Input {
         read_committed: bool,
         data: &FetchedPartition,
     ) -> i64 {
-        let (mut aborted, mut aborting, mut end) = (data.aborted.iter().peekable(), BTreeSet::new(), from);
-        for batch in Batches::new(&data.batches).map_while(Result::ok) {
+        for batch in data.visible_batches(read_committed) {
             let header = batch.header;
-            end = end.max(header.base_offset.saturating_add(i64::from(header.last_offset_delta) + 1));
-            while let Some((_, producer_id)) = aborted.next_if(|(first, _)| *first < end) {
-                aborting.insert(*producer_id);
-            }
-            if header.is_control() {
-                aborting.remove(&header.producer_id);
-                continue;
-            }
-            if read_committed && header.is_transactional() && aborting.contains(&header.producer_id) {
-                continue;
-            }
-            self.reader(act.run, index).last_record = Some(end - 1);
+            self.reader(act.run, index).last_record = Some(batch_end(&header).max(from).saturating_sub(1));
             let dirty = header.is_transactional() && !read_committed;
             if dirty {
                 self.first_dirty_read.get_or_insert(act);
             }
             for record in whole_records(&batch).iter().filter(|record| record.offset >= from) {
                 shared.effects.received += 1;
+                let is_filtered = self.filters(&record.value);
                 for message in shared.names.in_input(record) {
                     let fetched = self.fetched.entry((message, index, record.offset)).or_default();
                     if fetched.acts.len() == MAX_REPEATS {
@@ -307,10 +311,11 @@ impl Input {
                     fetched.acts.push(act);
                     fetched.count += 1;
                     fetched.dirty |= dirty;
+                    fetched.is_filtered = is_filtered;
                 }
             }
         }
-        end
+        data.end().map_or(from, |end| end.max(from))
     }
 
     pub(super) fn on_listed(

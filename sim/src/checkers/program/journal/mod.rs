@@ -5,13 +5,15 @@
 
 mod input;
 mod output;
+mod reads;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use wire::sans_io::{ConnId, Nanos};
 use wire::{ApiKey, ErrorCode, Rope, TopicPartition};
 
+use super::commits::Commits;
 use super::frames::{self, Decoder, Header, Request, Response};
 use super::names::MessageNames;
 use crate::checkers::history::Message;
@@ -20,6 +22,7 @@ use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
 pub use input::{Commit, Fetched, Input, Jump, JumpReason};
 use output::Transaction;
 pub use output::{Attempt, Output, SentRecord, fingerprint, key_hash};
+pub use reads::{Read, ReadRecord, Reads};
 
 /// The number of repetitions of one thing that are kept.
 const MAX_REPEATS: usize = 8;
@@ -45,6 +48,15 @@ pub type RunId = usize;
 pub struct Act {
     pub run: RunId,
     pub at: Stamp,
+}
+
+/// A request and its response.
+#[derive(Clone, Copy, Debug)]
+pub struct Exchange {
+    pub sent: Stamp,
+    pub answered: Act,
+    pub broker: i32,
+    pub conn: ConnId,
 }
 
 /// The answer to a request, for one partition.
@@ -85,6 +97,8 @@ pub struct Run {
     /// The time at which the run left its group at least `max_poll_interval` after an assignment, until it joins again.
     left_late: Option<Stamp>,
     open: BTreeMap<(ConnId, i32), OpenRequest>,
+    /// The connections of libraries that keep the timestamp of a record when they retry it.
+    keep_timestamps: BTreeSet<ConnId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +112,8 @@ pub struct End {
 #[derive(Clone, Debug)]
 struct OpenRequest {
     header: Header,
-    sent: SimTime,
+    sent: Stamp,
+    broker: i32,
     awaits: Awaits,
 }
 
@@ -108,8 +123,14 @@ enum Awaits {
     Produce(Vec<usize>),
     Fetch(input::OpenFetch),
     ListOffsets(Vec<(TopicPartition, i64)>),
-    /// The index of the commit in each input partition.
-    Commit(Vec<(i32, usize)>),
+    Commit {
+        /// The index of the commit in each input partition.
+        indexes: Vec<(i32, usize)>,
+        group: Arc<str>,
+        /// Empty in a transaction, where the response does not make them visible.
+        offsets: Vec<(TopicPartition, i64)>,
+    },
+    OffsetFetch(Arc<str>),
     EndTxn {
         transaction: usize,
         commit: bool,
@@ -144,7 +165,8 @@ pub struct Write {
 #[derive(Clone, Debug)]
 pub struct Shared {
     pub names: MessageNames,
-    decoder: Decoder,
+    pub decoder: Decoder,
+    pub commits: Commits,
     /// The stamp of the current event.
     now: Stamp,
     effects: Effects,
@@ -152,7 +174,8 @@ pub struct Shared {
 
 impl Shared {
     pub fn new(names: MessageNames) -> Shared {
-        Shared { names, decoder: Decoder::default(), now: Stamp::default(), effects: Effects::default() }
+        let (decoder, commits) = (Decoder::default(), Commits::default());
+        Shared { names, decoder, commits, now: Stamp::default(), effects: Effects::default() }
     }
 
     /// Begins the next event.
@@ -172,6 +195,7 @@ pub struct Journal {
     pub latest: BTreeMap<Arc<str>, RunId>,
     pub input: Input,
     pub output: Output,
+    pub reads: Reads,
     /// The number of times that an instance left its group after `max.poll.interval.ms` and joined again, and the
     /// last of them.
     pub poll_timeouts: Option<(u64, Act)>,
@@ -185,7 +209,8 @@ impl Journal {
     pub fn new(name: String, delivery: Option<Delivery>) -> Journal {
         Journal {
             name,
-            input: Input::new(delivery.as_ref().and_then(|delivery| delivery.from.as_deref())),
+            input: Input::new(delivery.as_ref()),
+            reads: Reads::default(),
             output: Output::new(delivery.as_ref()),
             delivery,
             runs: Vec::new(),
@@ -219,7 +244,7 @@ impl Journal {
     /// Returns the API and the time of each request that waits for its response.
     pub fn open_requests(&self) -> impl Iterator<Item = (ApiKey, SimTime)> {
         let open = self.latest.values().flat_map(|run| self.runs[*run].open.values());
-        open.map(|request| (request.header.api, request.sent))
+        open.map(|request| (request.header.api, request.sent.time))
     }
 
     /// Returns whether a commit has taken effect.
@@ -280,9 +305,7 @@ impl Journal {
             SimEventKind::Program(ProgramEvent::Response { conn, frame }) => {
                 self.on_response(shared, act, *conn, frame);
             }
-            SimEventKind::Program(ProgramEvent::Closed { conn }) => {
-                self.runs[run].open.retain(|(other, _), _| other != conn);
-            }
+            SimEventKind::Program(ProgramEvent::Closed { conn }) => self.on_closed(act, *conn),
             _ => {}
         }
         std::mem::take(&mut shared.effects)
@@ -302,6 +325,18 @@ impl Journal {
             last_assignment: None,
             left_late: None,
             open: BTreeMap::new(),
+            keep_timestamps: BTreeSet::new(),
+        });
+    }
+
+    fn on_closed(&mut self, act: Act, conn: ConnId) {
+        let run = &mut self.runs[act.run];
+        run.keep_timestamps.remove(&conn);
+        run.open.retain(|(other, _), request| {
+            if let (true, Awaits::Produce(attempts)) = (*other == conn, &request.awaits) {
+                attempts.iter().for_each(|index| self.output.attempts[*index].abandoned = Some(act.at));
+            }
+            *other != conn
         });
     }
 
@@ -328,7 +363,8 @@ impl Journal {
         let Some((header, request)) = shared.decoder.request(frame) else { return };
         let awaits = match request {
             Request::Produce { acks, transactional_id, batches } => {
-                let request = output::Produce { act, broker, acks, transactional_id };
+                let restamps = !self.runs[act.run].keep_timestamps.contains(&conn);
+                let request = output::Produce { act, broker, conn, restamps, acks, transactional_id };
                 let attempts: Vec<usize> =
                     batches.into_iter().map(|batch| self.output.on_batch(shared, &request, batch)).collect();
                 self.last_activity = act.at.time;
@@ -339,12 +375,23 @@ impl Journal {
             }
             Request::Fetch { read_committed, offsets } => {
                 self.runs[act.run].last_fetch = Some(act.at);
+                self.reads.on_fetch(&offsets);
                 Awaits::Fetch(self.input.on_fetch(act, broker, read_committed, &offsets))
             }
             Request::ListOffsets(timestamps) => Awaits::ListOffsets(timestamps),
-            Request::Commit { group, transactional_id, offsets } => {
+            Request::Commit { group, transactional_id, mut offsets } => {
                 let transaction = transactional_id.map(|id| self.output.open_transaction(act, &id));
-                Awaits::Commit(self.input.on_commit(act, &group, transaction, &offsets))
+                let indexes = self.input.on_commit(act, &group, transaction, &offsets);
+                shared.commits.on_request(&group, &offsets);
+                offsets.retain(|_| transaction.is_none());
+                Awaits::Commit { indexes, group, offsets }
+            }
+            Request::OffsetFetch(group) => Awaits::OffsetFetch(group),
+            Request::Software(name) => {
+                // Sarama, and KafkaJS and kafka-go, which give no name, read the clock when they build a request.
+                let keeps_timestamps = !name.is_empty() && !name.contains("sarama");
+                self.runs[act.run].keep_timestamps.extend(keeps_timestamps.then_some(conn));
+                Awaits::Other
             }
             Request::InitTransactions { transactional_id, timeout_ms } => {
                 self.output.on_init(act, transactional_id, millis(timeout_ms));
@@ -368,7 +415,7 @@ impl Journal {
         if open.len() >= MAX_OPEN_REQUESTS {
             open.pop_first();
         }
-        open.insert((conn, header.correlation_id), OpenRequest { header, sent: act.at.time, awaits });
+        open.insert((conn, header.correlation_id), OpenRequest { header, sent: act.at, broker, awaits });
     }
 
     fn on_join(&mut self, id: RunId, session_timeout: Option<Nanos>, max_poll_interval: Nanos) {
@@ -391,8 +438,9 @@ impl Journal {
 
     fn on_response(&mut self, shared: &mut Shared, act: Act, conn: ConnId, frame: &Rope) {
         let open = frames::correlation_id(frame).and_then(|id| self.runs[act.run].open.remove(&(conn, id)));
-        let Some(OpenRequest { header, awaits, .. }) = open else { return };
+        let Some(OpenRequest { header, sent, broker, awaits }) = open else { return };
         let Some(response) = shared.decoder.response(header, frame) else { return };
+        let exchange = Exchange { sent, answered: act, broker, conn };
         match (awaits, response) {
             (Awaits::Produce(attempts), Response::Produce(answers)) => {
                 self.output.on_answers(shared, &attempts, &answers);
@@ -400,6 +448,7 @@ impl Journal {
             (Awaits::Fetch(fetch), Response::Fetch(partitions)) => {
                 for partition in &partitions {
                     self.input.on_fetched(shared, act, &fetch, partition);
+                    self.reads.on_fetched(&shared.names, exchange, fetch.read_committed, partition);
                 }
                 if shared.effects.received > 0 {
                     self.last_activity = act.at.time;
@@ -408,13 +457,17 @@ impl Journal {
             (Awaits::ListOffsets(timestamps), Response::ListOffsets(offsets)) => {
                 self.input.on_listed(act, &timestamps, &offsets);
             }
-            (Awaits::Commit(commits), Response::Commit(errors)) => {
-                self.input.on_committed(act, &commits, &errors)
+            (Awaits::Commit { indexes, group, offsets }, Response::Commit(errors)) => {
+                self.input.on_committed(act, &indexes, &errors);
+                shared.commits.on_response(&self.runs[act.run].process, exchange, &group, &offsets, &errors);
             }
             (Awaits::EndTxn { transaction, commit }, Response::EndTxn(error)) => {
                 self.output.on_end_answer(shared, transaction, commit, error);
             }
-            (_, Response::OffsetFetch(offsets)) => {
+            (awaits, Response::OffsetFetch(offsets)) => {
+                if let Awaits::OffsetFetch(group) = awaits {
+                    shared.commits.on_fetched(&self.runs[act.run].process, exchange, &group, &offsets);
+                }
                 for (partition, offset) in &offsets {
                     self.on_committed_offset(shared, act, partition, *offset);
                 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::WholeRecord;
-use wire::sans_io::Nanos;
+use wire::sans_io::{ConnId, Nanos};
 use wire::{ErrorCode, TopicPartition};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -18,6 +18,8 @@ use crate::scenario::program::{Delivery, Sink};
 const STATEMENT: &str = "highwater: sent ";
 /// The length of a stated id, in bytes. A line with a longer one is malformed.
 const MAX_ID_BYTES: usize = 256;
+/// The shortest time after which a client is taken to have given up a request on a connection that is still open.
+const MIN_REQUEST_TIMEOUT: Nanos = Nanos::from_millis(1_000);
 
 #[derive(Clone, Debug, Default)]
 pub struct Output {
@@ -52,6 +54,9 @@ pub struct Output {
 pub struct Attempt {
     pub act: Act,
     pub broker: i32,
+    conn: ConnId,
+    /// Whether the client's library may give a record a new timestamp when it retries it.
+    pub restamps: bool,
     pub partition: TopicPartition,
     pub acks: i16,
     /// The producer id, its epoch and the base sequence; `None` without idempotence.
@@ -60,6 +65,22 @@ pub struct Attempt {
     pub transaction: Option<usize>,
     pub records: Vec<SentRecord>,
     pub answer: Answer,
+    /// The time at which the connection was closed, if the request had no response by then.
+    pub abandoned: Option<Stamp>,
+}
+
+impl Attempt {
+    /// Returns whether the client can have known that this attempt had failed when it sent `later`. Of two requests
+    /// that are merely in flight together, neither is a retry.
+    pub fn had_failed_before(&self, later: &Attempt) -> bool {
+        if self.acks == 0 || self.answer.is_acked() || later.act.at <= self.act.at {
+            return false;
+        }
+        // A broker that was paused sees the end of one connection and the request on the next in any order.
+        matches!(self.answer, Answer::Error { at, .. } if at < later.act.at)
+            || self.abandoned.is_some_and(|at| at < later.act.at || self.conn != later.conn)
+            || self.act.at.time + MIN_REQUEST_TIMEOUT <= later.act.at.time
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -68,6 +89,8 @@ pub struct SentRecord {
     pub create_time: Option<i64>,
     pub key: Option<u64>,
     pub names: Vec<Message>,
+    /// The beginning of the value, where records have no names.
+    pub excerpt: Option<Box<str>>,
 }
 
 #[derive(Clone, Debug)]
@@ -88,6 +111,8 @@ pub struct Transaction {
     pub unanswered_ends: u32,
     /// `Some(true)` if it is known to be committed, and `Some(false)` if aborted.
     pub outcome: Option<bool>,
+    /// The time at which the outcome became known.
+    pub decided: Option<Stamp>,
 }
 
 impl Transaction {
@@ -100,6 +125,8 @@ impl Transaction {
 pub struct Produce {
     pub act: Act,
     pub broker: i32,
+    pub conn: ConnId,
+    pub restamps: bool,
     pub acks: i16,
     pub transactional_id: Option<String>,
 }
@@ -178,11 +205,23 @@ impl Output {
         let names = records.iter().flat_map(|record| record.names.iter().copied()).collect();
         let topic = partition.topic.clone();
         shared.effects.writes.push(Write { topic, is_transactional: transaction.is_some(), names });
-        let (broker, acks) = (request.broker, request.acks);
-        let attempt =
-            Attempt { act, broker, partition, acks, sequence, transaction, records, answer: Answer::None };
+        let Produce { broker, conn, restamps, acks, .. } = *request;
+        let (answer, abandoned) = (Answer::None, None);
+        let attempt = Attempt {
+            act,
+            broker,
+            conn,
+            restamps,
+            partition,
+            acks,
+            sequence,
+            transaction,
+            records,
+            answer,
+            abandoned,
+        };
 
-        let is_retry = |(_, last): &(usize, usize)| !self.attempts[*last].answer.is_acked() && acks != 0;
+        let is_retry = |(_, last): &(usize, usize)| self.attempts[*last].had_failed_before(&attempt);
         let (tries, last) = self.repeats.get(&(act.run, content)).copied().filter(is_retry).unwrap_or((0, 0));
         shared.effects.sent += if tries == 0 { count } else { 0 };
         // An attempt without an answer keeps its place, since the answer may still come.
@@ -209,6 +248,7 @@ impl Output {
             create_time: record.create_time,
             key: key_hash(&record),
             names: shared.names.in_result(&record),
+            excerpt: shared.names.excerpt(&record),
         };
         let is_stated = self.stated_topic.as_deref() == Some(&*partition.topic);
         if is_stated || matches!(&self.sink, Some(Sink::Topic(topic)) if **topic == *partition.topic) {
@@ -244,7 +284,7 @@ impl Output {
         }
     }
 
-    /// Effects the records of an attempt as durable, if they now are.
+    /// Counts the records of an attempt as durable, if they now are.
     fn confirm(&mut self, shared: &mut Shared, index: usize) {
         let attempt = &self.attempts[index];
         if self.is_confirmed(attempt) {
@@ -289,6 +329,7 @@ impl Output {
             abort_requested: None,
             unanswered_ends: 0,
             outcome: None,
+            decided: None,
         });
         self.transactions.len() - 1
     }
@@ -332,7 +373,7 @@ impl Output {
         if transaction.outcome.is_some() {
             return;
         }
-        transaction.outcome = Some(committed);
+        (transaction.outcome, transaction.decided) = (Some(committed), Some(shared.now));
         shared.effects.committed += u64::from(committed);
         shared.effects.aborted += u64::from(!committed);
         for attempt in std::mem::take(&mut transaction.attempts) {

@@ -56,6 +56,11 @@ pub struct Lab {
     correlation_id: i32,
     inputs: i64,
     aborted_input: Option<i64>,
+    /// The offset at which the final read finds another input than the one that was fetched.
+    replaced_input: Option<i64>,
+    broker: i32,
+    /// The name in the ApiVersions request before each Produce request.
+    library: Option<String>,
     /// The result topic. An entry is `None` if its record is aborted or gone.
     log: Vec<Option<WholeRecord>>,
     transaction: Vec<(usize, WholeRecord)>,
@@ -82,6 +87,9 @@ impl Lab {
             correlation_id: 0,
             inputs,
             aborted_input: None,
+            replaced_input: None,
+            broker: 1,
+            library: None,
             log: Vec::new(),
             transaction: Vec::new(),
         };
@@ -101,6 +109,9 @@ impl Lab {
                 self.settings.extend(settings.iter().map(|word| (*word).to_owned()))
             }
             ["abort-input", offset] => self.aborted_input = Some(number(offset)),
+            ["replace-input", offset] => self.replaced_input = Some(number(offset)),
+            ["broker", id] => self.broker = number(id) as i32,
+            ["library", name] => self.library = Some(name.to_owned()),
             ["wait", seconds] => self.now = self.now + Nanos::from_secs(number(seconds) as u64),
             ["start"] => self.start(),
             ["kill"] => self.end(ProcEvent::Killed),
@@ -155,7 +166,7 @@ impl Lab {
     fn exchange(&mut self, request: AnyRequest<'_>, response: Option<AnyResponse<'_>>) {
         let versions = request.key().info().versions;
         let version = match (self.dialect, &request) {
-            (Dialect::New, _) => versions.max,
+            (Dialect::New, _) | (_, AnyRequest::ApiVersions(_)) => versions.max,
             (Dialect::Old, AnyRequest::Produce(_)) => 3,
             (Dialect::Old, _) => versions.min.max(2).min(versions.max),
         };
@@ -163,7 +174,7 @@ impl Lab {
         let (conn, unframed) = (ConnId(1), |frame: Rope| frame.slice(4, frame.len() - 4));
         let frame =
             unframed(encode_any_request(version, self.correlation_id, Some("billing"), &request).unwrap());
-        self.emit(SimEventKind::Program(ProgramEvent::Request { conn, broker: 1, frame }));
+        self.emit(SimEventKind::Program(ProgramEvent::Request { conn, broker: self.broker, frame }));
         let frame =
             response.map(|response| encode_any_response(version, self.correlation_id, &response).unwrap());
         self.emit(SimEventKind::Program(match frame {
@@ -172,9 +183,14 @@ impl Lab {
         }));
     }
 
+    /// With `set clock`, each record has the time at which it is sent.
+    fn timestamp(&self) -> i64 {
+        if self.has("clock") { (self.now.0 / 1_000_000) as i64 } else { 0 }
+    }
+
     fn batch(&self, value: &str, options: BatchOptions) -> bytes::Bytes {
         let mut builder = BatchBuilder::new();
-        builder.append(0, Some(b"k"), Some(value.as_bytes()), &[]);
+        builder.append(self.timestamp(), Some(b"k"), Some(value.as_bytes()), &[]);
         let compression = if self.dialect == Dialect::New { Compression::Lz4 } else { Compression::None };
         builder.finish(&StdCodecs, &BatchOptions { compression, ..options }).unwrap()
     }
@@ -201,7 +217,7 @@ impl Lab {
                 BatchOptions { base_offset, transactional, producer_id: 9, ..BatchOptions::default() };
             records.push(self.batch(&format!("shop-{base_offset}"), options));
         }
-        let aborted = self.aborted_input.filter(|_| read_committed);
+        let aborted = self.aborted_input.filter(|_| read_committed && !self.has("unlisted"));
         let aborted = aborted.map(|first_offset| vec![AbortedTransaction { producer_id: 9, first_offset }]);
         let partitions = vec![with!(PartitionData { records: Some(records), aborted_transactions: aborted })];
         let topic = with!(FetchableTopicResponse {
@@ -218,6 +234,11 @@ impl Lab {
         use {produce_request::*, produce_response::*};
         let value =
             value.parse::<u32>().map_or_else(|_| value.to_owned(), |n| format!(r#"{{"order":"shop-{n}"}}"#));
+        if let Some(name) = self.library.clone() {
+            let request =
+                AnyRequest::ApiVersions(with!(ApiVersionsRequest { client_software_name: name.into() }));
+            self.exchange(request, Some(AnyResponse::ApiVersions(ApiVersionsResponse::default())));
+        }
         let (transactional, offset) = (self.has("transactional"), self.log.len());
         let producer_id = if self.has("not-idempotent") { -1 } else { 7 };
         let options = BatchOptions {
@@ -240,7 +261,8 @@ impl Lab {
         let transactional_id = transactional.then_some("id".into());
         let request =
             with!(ProduceRequest { acks: acks, transactional_id: transactional_id, topic_data: vec![topic] });
-        let written = matches!(fate, "acked" | "written").then(|| record(offset as i64, &value));
+        let written = matches!(fate, "acked" | "written")
+            .then(|| WholeRecord { create_time: Some(self.timestamp()), ..record(offset as i64, &value) });
         self.log.push(written.clone().filter(|_| !transactional));
         self.transaction.extend(written.filter(|_| transactional).map(|written| (offset, written)));
         let answers = vec![with!(PartitionProduceResponse {
@@ -332,10 +354,14 @@ impl Lab {
                 groups: vec![with!(OffsetFetchResponseGroup { topics: vec![topic] })]
             })
         };
-        self.exchange(
-            AnyRequest::OffsetFetch(OffsetFetchRequest::default()),
-            Some(AnyResponse::OffsetFetch(response)),
-        );
+        let request = match self.dialect {
+            Dialect::Old => with!(OffsetFetchRequest { group_id: "g".into() }),
+            Dialect::New => {
+                let group = with!(offset_fetch_request::OffsetFetchRequestGroup { group_id: "g".into() });
+                with!(OffsetFetchRequest { groups: vec![group] })
+            }
+        };
+        self.exchange(AnyRequest::OffsetFetch(request), Some(AnyResponse::OffsetFetch(response)));
     }
 
     fn latest(&mut self, offset: i64) {
@@ -391,10 +417,12 @@ impl Lab {
     pub fn judge(mut self) -> ProgramVerdict {
         self.wait();
         for offset in (0..self.inputs).filter(|offset| Some(*offset) != self.aborted_input) {
-            self.programs.on_final_record(
-                &TopicPartition::new("orders", 0),
-                &record(offset, &format!("shop-{offset}")),
-            );
+            let value = if Some(offset) == self.replaced_input {
+                "other".to_owned()
+            } else {
+                format!("shop-{offset}")
+            };
+            self.programs.on_final_record(&TopicPartition::new("orders", 0), &record(offset, &value));
         }
         for record in self.log.iter().flatten() {
             self.programs.on_final_record(&TopicPartition::new("invoices", 0), record);

@@ -7,7 +7,7 @@ use wire::Rope;
 
 use super::{Ending, Mistake, ProgramVerdict};
 use crate::checkers::Detail;
-use crate::scenario::program::{Delivery, Guarantee, Sink};
+use crate::scenario::program::{Delivery, Guarantee, InputFilter, Sink};
 use crate::world::{ProgramEvent, SimEventKind, SimTime};
 use lab::{Dialect, Lab};
 
@@ -22,6 +22,7 @@ fn delivery(words: &str) -> Delivery {
             .find(|(word, _)| words.contains(word))
             .map_or(Guarantee::AtLeastOnce, |found| found.1),
         ordered: words.contains("ordered"),
+        only: words.split_once("only=").map(|(_, pattern)| InputFilter::new(pattern).unwrap()),
     }
 }
 
@@ -59,6 +60,10 @@ fn correct_programs_are_not_accused() {
             "print highwater: sent a-1; send a-1; send a-12; print highwater: sent a-12; send a-2 lost; kill",
         ),
         ("exactly producer", "send ping; send ping"),
+        // This library would have kept the timestamp in a retry.
+        ("exactly producer", "set clock; library librdkafka; send ping written; send ping"),
+        ("exactly only=-1$", "fetch 0 2; send 1; commit 2"),
+        ("exactly only=-0$", "fetch 0 2; send 0; send 1; commit 2"),
     ];
     for (guarantee, script) in cases {
         for verdict in verdicts(guarantee, script) {
@@ -273,6 +278,13 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         Mistake::Exited,
         "billing exited at 0.3 s, and was not started again.",
     ),
+    (
+        "only=-1$",
+        "fetch 0 2; send 0; commit 2",
+        "missing-result",
+        Mistake::Unknown,
+        "shop-1 was never processed.",
+    ),
     ("most", "fetch 0 1; commit 1; send 0", "no-progress", Mistake::Unknown, "It never fetched shop-1."),
     (
         "producer",
@@ -370,6 +382,65 @@ fn what_settings_allow_is_exempt() {
 }
 
 #[test]
+fn the_frames_are_a_client_history() {
+    let sent = "fetch 0 2; send 0; send 1";
+    let cases: &[(&str, &str, &[&str])] = &[
+        (
+            "most",
+            "set acks=1; fetch 0 2; send x; send x gone; send x gone; send 0; send 1",
+            &["lost-write: acks=1 (2)"],
+        ),
+        (
+            "most",
+            &format!("set not-idempotent; {sent}; send x; send x written; send x; send x"),
+            &["duplicate: retries without idempotence (1)"],
+        ),
+        (
+            "most",
+            &format!("set not-idempotent; {sent}; set clock; library sarama; send x written; send x"),
+            &["duplicate: retries without idempotence (1)"],
+        ),
+        (
+            "most",
+            &format!("set not-idempotent; {sent}; set clock; library librdkafka; send x written; send x"),
+            &[],
+        ),
+        ("", &format!("{sent}; fetch 0 1; fetch 1 2; fetch 0 2"), &[]),
+        ("", &format!("{sent}; replace-input 1"), &["inconsistent-offsets: broken (1)"]),
+        ("", "set unlisted; abort-input 0; fetch 0 2; fetch 0 2; send 1", &["G1a: broken (1)"]),
+        (
+            "",
+            "set read-uncommitted; abort-input 0; fetch 0 2; send 1",
+            &["G1a: isolation.level=read_uncommitted (1)"],
+        ),
+        ("", &format!("{sent}; commit 1; commit 2; resume 1"), &["CommittedOffsetMonotonic: broken (1)"]),
+        (
+            "",
+            &format!("set unclean; {sent}; commit 1; commit 2; broker 2; resume 1; commit 2"),
+            &["CommittedOffsetMonotonic: unclean election (1)"],
+        ),
+        // A former coordinator, a rewind, and a request that arrives late.
+        ("", &format!("{sent}; commit 1; commit 2; broker 2; resume 1; commit 2 NOT_COORDINATOR"), &[]),
+        ("", &format!("{sent}; commit 1; commit 2; commit 1; resume 1"), &[]),
+        ("", &format!("{sent}; commit 1 unanswered; commit 1; commit 2; resume 1"), &[]),
+    ];
+    for (guarantee, script, expected) in cases {
+        for verdict in verdicts(guarantee, script) {
+            let findings = verdict.findings.iter().map(|finding| {
+                let reason = finding.exemption.as_ref().map_or("broken", |exemption| exemption.kind.label());
+                format!("{}: {reason} ({})", finding.violation.checker, finding.count)
+            });
+            assert_eq!(findings.collect::<Vec<_>>(), *expected, "{script}");
+            let warnings = &verdict.reports["billing"].warnings;
+            assert_eq!(
+                warnings.iter().any(|w| w.name == "read-uncommitted"),
+                script.contains("read-uncommitted")
+            );
+        }
+    }
+}
+
+#[test]
 fn a_wrong_setup_is_a_problem_and_no_finding() {
     let cases = [
         ("most", "fetch 0 2; send done; commit 2", "the first is \"done\""),
@@ -382,6 +453,7 @@ fn a_wrong_setup_is_a_problem_and_no_finding() {
         ("most", "fetch 0 2; commit 2", "nothing in invoices contains the name of an input"),
         ("", "print hello", "billing never fetched from orders"),
         ("", "set unreadable; fetch 0 2; send 0", "orders-0 could not be read to its end"),
+        ("only=refund", "fetch 0 2; send 0; commit 2", "\"only\" matches no value in orders"),
         ("producer", "print hello", "billing sent no record to invoices"),
         ("producer", "send a; print highwater: sent b", "contains an id that it stated, such as b"),
         ("producer", "send a; print highwater: sent a b", "expected \"highwater: sent ID\""),
@@ -411,7 +483,6 @@ fn risky_habits_are_warnings() {
             "offsets-outside-transaction",
         ),
         ("", "resume -1; latest 0; fetch 0 2; send 0; send 1", "starts-at-latest"),
-        ("", "set read-uncommitted; abort-input 0; fetch 0 2; send 1", "read-uncommitted"),
         ("", "set acks=1; fetch 0 2; send 0; send 1", "weak-acks"),
         ("ordered", "set not-idempotent; fetch 0 2; send 0; send 1", "no-idempotence"),
         ("producer", "send a INVALID_RECORD; send b", "not-sent-again"),
@@ -431,6 +502,8 @@ fn risky_habits_are_warnings() {
 fn the_wait_ends_as_early_as_is_sound() {
     let cases = [
         ("", "fetch 0 2; send 0; send 1", true, 0),
+        ("only=-0$", "fetch 0 2; send 0", true, 0),
+        ("exactly only=-0$", "fetch 0 2; send 0; commit 2", true, 0),
         ("exactly", "fetch 0 2; send 0; send 1; commit 2", true, 0),
         ("exactly", "fetch 0 2; send 0; send 1", true, 2),
         // The next instance may repeat both results once the session of the first has expired.

@@ -112,6 +112,11 @@ impl<'a> PartitionView<'a> {
             .or_else(|| self.missing_without_drop(offset, None))
     }
 
+    /// Returns why committed records beyond `offset` may be gone, such as the marker of the transaction there.
+    pub(in crate::checkers::suite) fn loss_after(self, offset: i64) -> Option<Exemption> {
+        self.committed_loss(|dropped| dropped.offsets.end > offset)
+    }
+
     /// Returns why a record that a client saw at `offset` may no longer be there.
     fn record_gone(self, offset: i64, message: Option<Message>) -> Option<Exemption> {
         let mut drops = self.drops().filter(|dropped| dropped.offsets.contains(&offset));

@@ -1,0 +1,77 @@
+//! The part of a journal about the records that Fetch responses had, in any topic.
+//!
+//! Libraries prefetch, discard and seek, so neither the order of these records nor their repetition means anything. Each
+//! is kept once, as a broker's statement about one offset.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use wire::TopicPartition;
+
+use super::{Exchange, fingerprint};
+use crate::checkers::history::Message;
+use crate::checkers::program::frames::{FetchedPartition, whole_records};
+use crate::checkers::program::names::MessageNames;
+
+#[derive(Clone, Debug, Default)]
+pub struct Reads {
+    /// The topics that Fetch requests have named.
+    pub topics: BTreeSet<Arc<str>>,
+    pub all: Vec<Read>,
+    /// The offset, the fingerprint and the isolation level of each record in `all`.
+    known: BTreeMap<TopicPartition, BTreeSet<(i64, u64, bool)>>,
+}
+
+/// Records that follow each other in one response, and that no earlier response had.
+#[derive(Clone, Debug)]
+pub struct Read {
+    pub exchange: Exchange,
+    pub partition: TopicPartition,
+    pub read_committed: bool,
+    /// Not empty.
+    pub records: Vec<ReadRecord>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ReadRecord {
+    pub offset: i64,
+    pub fingerprint: u64,
+    pub create_time: Option<i64>,
+    pub is_transactional: bool,
+    /// The message that the record is, if it is exactly one.
+    pub name: Option<Message>,
+}
+
+impl Reads {
+    pub(super) fn on_fetch(&mut self, offsets: &[(TopicPartition, i64)]) {
+        self.topics.extend(offsets.iter().map(|(partition, _)| partition.topic.clone()));
+    }
+
+    pub(super) fn on_fetched(
+        &mut self,
+        names: &MessageNames,
+        exchange: Exchange,
+        read_committed: bool,
+        data: &FetchedPartition,
+    ) {
+        if data.error.is_error() || data.batches.is_empty() {
+            return;
+        }
+        let (known, mut continues) = (self.known.entry(data.partition.clone()).or_default(), false);
+        for batch in data.visible_batches(read_committed) {
+            for record in whole_records(&batch) {
+                let (offset, fingerprint) = (record.offset, fingerprint(&record));
+                let is_new = known.insert((offset, fingerprint, read_committed));
+                if is_new && !continues {
+                    let partition = data.partition.clone();
+                    self.all.push(Read { exchange, partition, read_committed, records: Vec::new() });
+                }
+                continues = is_new;
+                let Some(read) = self.all.last_mut().filter(|_| is_new) else { continue };
+                let name = if let [name] = names.in_input(&record)[..] { Some(name) } else { None };
+                let (create_time, is_transactional) = (record.create_time, batch.header.is_transactional());
+                read.records.push(ReadRecord { offset, fingerprint, create_time, is_transactional, name });
+            }
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Lists what the frames of programs show as operations, for a history file, a film or statistics.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use wire::{ErrorCode, TopicPartition};
+
+use super::case::Case;
+use super::journal::{Answer, Attempt, Read};
+use super::log::{Fate, SendId, acked_offset};
+use crate::checkers::history::Message;
+use crate::world::SimTime;
+
+#[derive(Clone, Debug, Default)]
+pub struct Operations {
+    pub sends: Vec<SendOperation>,
+    pub polls: Vec<PollOperation>,
+}
+
+/// One record, from its first attempt to the outcome of its last one or of its transaction.
+#[derive(Clone, Debug)]
+pub struct SendOperation {
+    pub process: Arc<str>,
+    pub partition: TopicPartition,
+    pub sent: SimTime,
+    /// `None` if the client has received no outcome.
+    pub completed: Option<SimTime>,
+    pub outcome: Outcome,
+    /// The error of the last attempt that had one.
+    pub error: Option<ErrorCode>,
+    /// The offset in the acknowledgement.
+    pub offset: Option<i64>,
+    /// The offsets at which the final read found the record.
+    pub found_at: Vec<i64>,
+    /// Whether the record was acknowledged at an offset, and is gone.
+    pub is_lost: bool,
+    /// Equal for the records of one transaction.
+    pub transaction: Option<(usize, usize)>,
+    /// The messages that the record names.
+    pub names: Vec<Message>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The record was acknowledged, or sent with `acks=0`, and its transaction was committed.
+    Acknowledged,
+    /// Every attempt was refused before the append, or the transaction was aborted.
+    Failed,
+    Indefinite,
+}
+
+/// Records that follow each other in a Fetch response, and that the program had not fetched before.
+#[derive(Clone, Debug)]
+pub struct PollOperation {
+    pub process: Arc<str>,
+    pub partition: TopicPartition,
+    pub sent: SimTime,
+    pub received: SimTime,
+    pub records: Vec<(i64, RecordId)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordId {
+    /// An index into [`Operations::sends`].
+    Sent(usize),
+    /// A message of a simulated producer, or a copy of it.
+    Message(Message),
+    Foreign,
+}
+
+impl Operations {
+    pub(super) fn of(cases: &[Case<'_>]) -> Operations {
+        let mut operations = Operations::default();
+        // The send at each offset by its content, and the last send with each content for those without an offset.
+        let (mut placed, mut unplaced) = (BTreeMap::new(), BTreeMap::new());
+        for case in cases {
+            for sends in case.records() {
+                let (send, index) = (case.send_operation(&sends), operations.sends.len());
+                for id in sends {
+                    let (attempt, record) = (case.attempt(id), case.record(id));
+                    let offset = acked_offset(id, attempt).or(case.found_at(id));
+                    match offset {
+                        Some(offset) => {
+                            placed.insert((&attempt.partition, offset, record.fingerprint), index)
+                        }
+                        None => unplaced
+                            .insert((&attempt.partition, record.create_time, record.fingerprint), index),
+                    };
+                }
+                operations.sends.push(send);
+            }
+        }
+        for case in cases {
+            for Read { exchange, partition, records, .. } in &case.journal.reads.all {
+                let records = records.iter().map(|record| {
+                    let sent = (placed.get(&(partition, record.offset, record.fingerprint)))
+                        .or_else(|| unplaced.get(&(partition, record.create_time, record.fingerprint)));
+                    let id = sent.map(|index| RecordId::Sent(*index)).or(record.name.map(RecordId::Message));
+                    (record.offset, id.unwrap_or(RecordId::Foreign))
+                });
+                operations.polls.push(PollOperation {
+                    process: case.journal.runs[exchange.answered.run].process.clone(),
+                    partition: partition.clone(),
+                    sent: exchange.sent.time,
+                    received: exchange.answered.at.time,
+                    records: records.collect(),
+                });
+            }
+        }
+        operations
+    }
+}
+
+impl Case<'_> {
+    fn found_at(&self, id: SendId) -> Option<i64> {
+        if let Fate::Found(offset) = self.placement.fate(id) { Some(offset) } else { None }
+    }
+
+    fn send_operation(&self, sends: &[SendId]) -> SendOperation {
+        let (first, id) = (self.attempt(sends[0]), sends[sends.len() - 1]);
+        let (last, attempts) = (self.attempt(id), sends.iter().map(|id| self.attempt(*id)));
+        let (outcome, completed) = match (last.transaction, last.answer) {
+            (Some(index), _) => {
+                let transaction = &self.journal.output.transactions[index];
+                let outcome = match transaction.outcome {
+                    Some(true) if last.answer.is_acked() => Outcome::Acknowledged,
+                    Some(false) => Outcome::Failed,
+                    _ => Outcome::Indefinite,
+                };
+                (outcome, transaction.decided)
+            }
+            (None, Answer::Acked { at, .. }) => (Outcome::Acknowledged, Some(at)),
+            (None, Answer::None) if last.acks == 0 => (Outcome::Acknowledged, Some(last.act.at)),
+            (None, Answer::None) => (Outcome::Indefinite, last.abandoned),
+            (None, Answer::Error { at, .. }) if attempts.clone().all(was_refused) => {
+                (Outcome::Failed, Some(at))
+            }
+            (None, Answer::Error { at, .. }) => (Outcome::Indefinite, Some(at)),
+        };
+        let error = attempts.rev().find_map(|attempt| match attempt.answer {
+            Answer::Error { error, .. } => Some(error),
+            _ => None,
+        });
+        let found_at: Vec<i64> = sends.iter().filter_map(|id| self.found_at(*id)).collect();
+        let offset = acked_offset(id, last);
+        SendOperation {
+            process: self.journal.runs[first.act.run].process.clone(),
+            partition: first.partition.clone(),
+            sent: first.act.at.time,
+            completed: completed.map(|at| at.time),
+            outcome,
+            error,
+            offset,
+            is_lost: found_at.is_empty() && offset.is_some() && self.gone(&[id]).is_some(),
+            found_at,
+            transaction: first.transaction.map(|index| (self.index, index)),
+            names: self.record(id).names.clone(),
+        }
+    }
+}
+
+/// Returns whether a broker gives the error of an attempt only before it appends the batch.
+fn was_refused(attempt: &Attempt) -> bool {
+    let Answer::Error { error, .. } = attempt.answer else { return false };
+    [
+        ErrorCode::NOT_ENOUGH_REPLICAS,
+        ErrorCode::MESSAGE_TOO_LARGE,
+        ErrorCode::RECORD_LIST_TOO_LARGE,
+        ErrorCode::INVALID_RECORD,
+        ErrorCode::INVALID_TIMESTAMP,
+        ErrorCode::CORRUPT_MESSAGE,
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+    ]
+    .contains(&error)
+}

@@ -1,0 +1,366 @@
+//! The verdict on the outside clients of a real cluster, from their recorded frames and the logs.
+//!
+//! Nothing is known about their processes, so all connections with one `client.id` are one program that never ends.
+//! No setting exempts a lost or repeated write: the user asks whether it happened.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use client::WholeRecord;
+use reports::{ProgramReport, ProgramWarning, condense};
+use wire::{ApiKey, TopicPartition, Uuid};
+
+use super::case::{Case, ProgramFinding};
+use super::frames::{self, Decoder, Request};
+pub use super::ids::{IdSource, IdSourceError};
+use super::ids::{InputIds, excerpt};
+use super::log::{Acknowledgement, Placement, acknowledgement};
+use super::mistake::Mistake;
+use super::names::MessageNames;
+use super::writes::Anomaly;
+use super::{ClusterEvidence, Ending, Operations, Programs, reads};
+use crate::checkers::Checker;
+use crate::scenario::program::{Delivery, Guarantee, InputFilter, Sink};
+use crate::world::{ProcEvent, ProgramEvent, SimEventKind, SimTime};
+
+/// An entry of a recording.
+#[derive(Clone, Copy, Debug)]
+pub struct Traffic<'a> {
+    pub at: SimTime,
+    /// The `client.id`.
+    pub client: &'a Arc<str>,
+    pub event: &'a ProgramEvent,
+}
+
+/// The frames of all outside clients, and the topics that they concern.
+#[derive(Clone, Debug, Default)]
+pub struct Recorded<'a> {
+    pub traffic: Vec<Traffic<'a>>,
+    pub topic_names: BTreeMap<Uuid, Arc<str>>,
+    /// The topics that were deleted, with the time at which one of that name existed again. Earlier frames are ignored.
+    pub deleted: BTreeMap<Arc<str>, Option<SimTime>>,
+}
+
+/// The records of a partition, without markers and aborted records.
+#[derive(Clone, Debug, Default)]
+pub struct PartitionRecords {
+    pub committed: Vec<WholeRecord>,
+    /// The records of open transactions.
+    pub undecided: Vec<WholeRecord>,
+}
+
+pub type Logs = BTreeMap<TopicPartition, PartitionRecords>;
+
+/// A guarantee between two topics.
+#[derive(Clone, Debug)]
+pub struct OutsideDelivery {
+    pub from: String,
+    pub to: String,
+    pub guarantee: Guarantee,
+    pub ordered: bool,
+    pub only: Option<InputFilter>,
+    /// Without one, the id is the value, and equal inputs need a result each.
+    pub id: Option<IdSource>,
+    /// The only place of the id in a result.
+    pub result_id: Option<IdSource>,
+}
+
+/// A finding, with what a report needs to look up the events behind its first occurrence.
+#[derive(Clone, Debug)]
+pub struct OutsideFinding {
+    pub finding: ProgramFinding,
+    pub clue: Clue,
+}
+
+#[derive(Clone, Debug)]
+pub enum Clue {
+    /// This record is no longer in the log.
+    Gone(Acknowledgement),
+    /// A client sent a batch at both times.
+    Retried {
+        client: Arc<str>,
+        broker: i32,
+        first: SimTime,
+        again: SimTime,
+    },
+    None,
+}
+
+/// The verdict on the writes, fetches and commits of all clients.
+#[derive(Clone, Debug, Default)]
+pub struct ClientsVerdict {
+    pub findings: Vec<OutsideFinding>,
+    pub warnings: Vec<String>,
+    pub operations: Operations,
+    /// The offsets of the second copies that retries have written, with their clients.
+    pub retries: BTreeMap<(TopicPartition, i64), Arc<str>>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct DeliveryVerdict {
+    pub findings: Vec<ProgramFinding>,
+    /// The reason why the guarantee could not be checked.
+    pub problem: Option<String>,
+    pub report: ProgramReport,
+}
+
+/// The journals of the outside clients, one for each `client.id`.
+pub struct OutsideClients<'a> {
+    recorded: &'a Recorded<'a>,
+    programs: Programs,
+    /// The `client.id` of each journal.
+    clients: Vec<&'a Arc<str>>,
+}
+
+/// Returns the name of a client in a report.
+pub fn display_name(client_id: &str) -> String {
+    if client_id.is_empty() { "(no client.id)".to_owned() } else { excerpt(client_id.as_bytes()) }
+}
+
+impl Recorded<'_> {
+    /// Passes the frames to the journals. `journal_of` returns the journal of a client, or `None` to leave it out.
+    fn replay(&self, programs: &mut Programs, journal_of: impl Fn(&Arc<str>) -> Option<usize>) {
+        let names: Vec<Arc<str>> =
+            programs.journals.iter().map(|journal| journal.name.as_str().into()).collect();
+        for (index, name) in names.iter().enumerate() {
+            programs.on_event(
+                index,
+                name,
+                SimTime::ZERO,
+                &SimEventKind::Proc(ProcEvent::Started { incarnation: 1 }),
+            );
+        }
+        programs.shared.decoder = self.decoder();
+        for Traffic { at, client, event } in &self.traffic {
+            let Some(index) = journal_of(client) else { continue };
+            self.reveal(&mut programs.shared.decoder, *at);
+            programs.on_event(index, &names[index], *at, &SimEventKind::Program((*event).clone()));
+        }
+    }
+
+    fn decoder(&self) -> Decoder {
+        Decoder { topics: self.topic_names.clone(), hidden: self.deleted.keys().cloned().collect() }
+    }
+
+    /// Stops hiding the deleted topics that exist again at this time.
+    fn reveal(&self, decoder: &mut Decoder, now: SimTime) {
+        decoder.hidden.retain(|topic| self.deleted[topic].is_none_or(|recreated| now < recreated));
+    }
+
+    /// Returns whether any client has sent a Produce request.
+    pub fn has_writes(&self) -> bool {
+        self.traffic.iter().any(|traffic| {
+            matches!(traffic.event, ProgramEvent::Request { frame, .. } if frames::api(frame) == Some(ApiKey::Produce))
+        })
+    }
+
+    /// Calls `visit` with each record that was sent to a topic, whatever became of it.
+    fn for_each_sent(&self, topic: &str, mut visit: impl FnMut(&WholeRecord)) {
+        let decoder = Decoder { topics: self.topic_names.clone(), ..Decoder::default() };
+        for traffic in &self.traffic {
+            if let ProgramEvent::Request { frame, .. } = traffic.event
+                && frames::api(frame) == Some(ApiKey::Produce)
+                && let Some((_, Request::Produce { batches, .. })) = decoder.request(frame)
+            {
+                let batches = batches.iter().filter(|batch| *batch.partition.topic == *topic);
+                batches.flat_map(|batch| &batch.records).for_each(&mut visit);
+            }
+        }
+    }
+}
+
+impl<'a> OutsideClients<'a> {
+    pub fn new(recorded: &'a Recorded<'a>) -> OutsideClients<'a> {
+        let clients: BTreeSet<&Arc<str>> = recorded.traffic.iter().map(|traffic| traffic.client).collect();
+        let clients: Vec<&Arc<str>> = clients.into_iter().collect();
+        let journals = clients.iter().map(|client| (display_name(client), None)).collect();
+        let mut programs = Programs::with_names(MessageNames::outside(InputIds::default()), journals);
+        recorded.replay(&mut programs, |client| clients.binary_search(&client).ok());
+        OutsideClients { recorded, programs, clients }
+    }
+
+    /// Returns the topics that clients have written to or fetched from.
+    pub fn topics(&self) -> BTreeSet<Arc<str>> {
+        let journals = self.programs.journals.iter();
+        let written = journals
+            .clone()
+            .flat_map(|journal| &journal.output.attempts)
+            .map(|attempt| &attempt.partition.topic);
+        written.chain(journals.flat_map(|journal| &journal.reads.topics)).cloned().collect()
+    }
+
+    /// Judges the writes, fetches and commits. It takes the logs in, so it is called once.
+    pub fn judge(&mut self, logs: &Logs, cluster: &dyn ClusterEvidence) -> ClientsVerdict {
+        for (partition, records) in logs {
+            let all = records.committed.iter().chain(&records.undecided);
+            all.for_each(|record| self.programs.on_final_record(partition, record));
+        }
+        let placement = Placement::new(&self.programs.journals, &self.programs.log, cluster);
+        let cases: Vec<Case<'_>> = self.programs.cases(&placement, cluster).collect();
+        let mut verdict = ClientsVerdict { operations: Operations::of(&cases), ..ClientsVerdict::default() };
+        for case in &cases {
+            verdict.add_writes(case, self.clients[case.index]);
+        }
+        // The reuse of a lost write's offset is the same event as that loss, unless a consumer has seen the record.
+        for anomaly in reads::anomalies(&cases).into_iter().filter(|anomaly| anomaly.was_fetched) {
+            match anomaly.finding.violation.checker {
+                Checker::AbortedRead => verdict.add(anomaly.finding, Clue::None),
+                _ => verdict
+                    .add(ProgramFinding { exemption: None, ..anomaly.finding }, Clue::Gone(anomaly.record)),
+            }
+        }
+        for finding in self.programs.shared.commits.findings(cluster) {
+            verdict.add(finding, Clue::None);
+        }
+        verdict
+    }
+
+    /// Judges a guarantee. The inputs from the offsets `ends` on need no result yet.
+    pub fn judge_delivery(
+        &self,
+        delivery: &OutsideDelivery,
+        logs: &Logs,
+        cluster: &dyn ClusterEvidence,
+        clients: &ClientsVerdict,
+        ends: &BTreeMap<i32, i64>,
+    ) -> DeliveryVerdict {
+        let OutsideDelivery { from, to, guarantee, ordered, only, .. } = delivery.clone();
+        let ids = match self.input_ids(delivery, logs, cluster, clients) {
+            Ok(ids) => ids,
+            Err(problem) => return DeliveryVerdict { problem: Some(problem), ..DeliveryVerdict::default() },
+        };
+        let service = self.service(&from, &to);
+        let name = service.iter().map(|client| display_name(client)).collect::<Vec<_>>();
+        let name = if name.is_empty() { "the service".to_owned() } else { condense::list(name.iter(), "/") };
+        let checked =
+            Delivery { from: Some(from.clone()), to: Sink::Topic(to.clone()), guarantee, ordered, only };
+        let mut programs =
+            Programs::with_names(MessageNames::outside(ids), vec![(name, Some(checked.clone()))]);
+        self.recorded.replay(&mut programs, |client| service.contains(&client).then_some(0));
+        for (partition, records) in logs.iter().filter(|(at, _)| *at.topic == *from || *at.topic == *to) {
+            records.committed.iter().for_each(|record| programs.on_final_record(partition, record));
+        }
+        let placement = Placement::new(&programs.journals, &programs.log, cluster);
+        let case = programs.cases(&placement, cluster).next().expect("the replay starts each journal");
+        let judgement = case.judge(&checked, Ending::Ongoing, ends);
+        let warnings = case.warnings(0).into_iter().chain(case.ambiguous_ids(delivery)).collect();
+        let report = ProgramReport { starts: 1, delivery: Some(judgement.report(&checked)), warnings };
+        DeliveryVerdict { findings: judgement.findings, problem: judgement.problem, report }
+    }
+
+    /// Returns the clients whose frames explain a delivery. A client that only reads `from` is one of them only if no
+    /// writer of `to` reads it: it may be the test that checks its own input.
+    fn service(&self, from: &str, to: &str) -> Vec<&'a Arc<str>> {
+        let journals = &self.programs.journals;
+        let reads = |index: &usize| journals[*index].reads.topics.contains(from);
+        let writes =
+            |index: &usize| journals[*index].output.attempts.iter().any(|at| *at.partition.topic == *to);
+        let is_one_client = (0..journals.len()).any(|index| reads(&index) && writes(&index));
+        let members = (0..journals.len()).filter(|index| writes(index) || !is_one_client && reads(index));
+        members.map(|index| self.clients[index]).collect()
+    }
+
+    /// Collects the ids of all inputs, or describes an input that needs a result and has no id.
+    fn input_ids(
+        &self,
+        delivery: &OutsideDelivery,
+        logs: &Logs,
+        cluster: &dyn ClusterEvidence,
+        clients: &ClientsVerdict,
+    ) -> Result<InputIds, String> {
+        let retries = clients.retries.keys().cloned().collect();
+        let mut ids = InputIds::new(delivery.id.clone(), delivery.result_id.clone(), retries);
+        for (partition, records) in logs.iter().filter(|(at, _)| *at.topic == *delivery.from) {
+            let first_new = cluster.observed_offsets(partition).start;
+            for record @ WholeRecord { offset, value, .. } in &records.committed {
+                let is_selected = || delivery.only.as_ref().is_none_or(|only| only.matches(value));
+                if !ids.add(record) && *offset >= first_new && !value.is_empty() && is_selected() {
+                    return Err(format!(
+                        "the input \"{}\" at offset {offset} of {partition} has no id, so the delivery to {} was not checked. Correct \"id\", or leave such inputs out with \"only\"",
+                        excerpt(value),
+                        delivery.to
+                    ));
+                }
+            }
+        }
+        // An input that was aborted, lost or deleted may have a result too.
+        self.recorded.for_each_sent(&delivery.from, |record| _ = ids.add(record));
+        Ok(ids)
+    }
+}
+
+impl ClientsVerdict {
+    fn add_writes(&mut self, case: &Case<'_>, client: &Arc<str>) {
+        let mut unacknowledged = 0;
+        for anomaly in case.write_anomalies(false) {
+            let attempt = case.attempt(anomaly.send());
+            let (checker, clue) = match (anomaly, acknowledgement(anomaly.send(), attempt)) {
+                (Anomaly::Gone(_), Some(ack)) => (Checker::LostWrite, Clue::Gone(ack)),
+                (Anomaly::Gone(_), None) => {
+                    unacknowledged += 1;
+                    continue;
+                }
+                (Anomaly::Repeated([_, (again, offset)]), _) => {
+                    self.retries.insert((attempt.partition.clone(), offset), client.clone());
+                    let (first, again) = (attempt.act.at.time, case.attempt(again).act.at.time);
+                    (
+                        Checker::Duplicate,
+                        Clue::Retried { client: client.clone(), broker: attempt.broker, first, again },
+                    )
+                }
+                // The producers that share a client.id have no order among them.
+                (Anomaly::Overtaken { .. }, _) => continue,
+            };
+            let (headline, mut explanation) = case.explain_write(anomaly);
+            if checker == Checker::LostWrite && attempt.acks == 1 {
+                explanation.mistake = Mistake::WeakAcks;
+            }
+            self.add(
+                explanation.allowed_by(None).finding(checker, reads::subject(&attempt.partition), &headline),
+                clue,
+            );
+        }
+        if unacknowledged > 0 {
+            self.warnings.push(format!(
+                "the logs lack {unacknowledged} of the records that {} sent with acks=0. No broker acknowledges such records",
+                case.journal.name
+            ));
+        }
+    }
+
+    fn add(&mut self, finding: ProgramFinding, clue: Clue) {
+        match self.findings.iter_mut().find(|known| known.finding.is_like(&finding)) {
+            Some(known) => known.finding.count += finding.count,
+            None => self.findings.push(OutsideFinding { finding, clue }),
+        }
+    }
+}
+
+impl Case<'_> {
+    /// Warns of ids that may tie a result to the wrong input.
+    fn ambiguous_ids(&self, delivery: &OutsideDelivery) -> Option<ProgramWarning> {
+        let mut results = self.log.records(&delivery.to).filter(|_| delivery.result_id.is_none());
+        let several = results.find_map(|(partition, offset, record)| {
+            let [one, other, ..] = record.names[..] else { return None };
+            let (one, other) = (self.names.format(one), self.names.format(other));
+            Some(format!(
+                "The result at offset {offset} of {partition} contains both {one} and {other}, and counts for both. If that is chance, name the \"result_id\"."
+            ))
+        });
+        let (mut seen, inputs) =
+            (BTreeSet::new(), self.log.records(&delivery.from).filter(|_| delivery.id.is_some()));
+        let mut ids =
+            inputs.flat_map(|(.., record)| record.identity.iter().map(|id| (*id, record.fingerprint)));
+        let shared = ids.find(|(id, content)| {
+            seen.insert((*id, *content)) && seen.range((*id, 0)..=(*id, u64::MAX)).count() > 1
+        });
+        let shared = shared.map(|(id, _)| {
+            format!(
+                "Different records in {} have the id {}, and one result counts for all of them.",
+                delivery.from,
+                self.names.format(id)
+            )
+        });
+        several.or(shared).map(|text| ProgramWarning { name: "ambiguous-id", text })
+    }
+}

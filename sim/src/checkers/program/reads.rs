@@ -1,0 +1,181 @@
+//! The anomalies of the client history that concern what an offset holds: `inconsistent-offsets` and `G1a`.
+//!
+//! Acknowledgements, Fetch responses and the final read each state which record is at an offset. These statements must
+//! agree, whatever a library or an application has done with them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wire::TopicPartition;
+
+use super::case::{Case, ProgramFinding};
+use super::journal::{Answer, Read, ReadRecord, Stamp};
+use super::log::{Acknowledgement, acknowledgement};
+use super::mistake::Mistake;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::history::Message;
+use crate::checkers::{Checker, ExemptionKind, Subject};
+use crate::world::SimTime;
+
+pub struct ReadAnomaly {
+    pub finding: ProgramFinding,
+    /// The statement that turned out to be wrong.
+    pub record: Acknowledgement,
+    /// Whether a consumer has received that record.
+    pub was_fetched: bool,
+}
+
+/// A response that placed a record at an offset.
+#[derive(Clone, Copy)]
+struct Statement<'a> {
+    at: Stamp,
+    who: &'a str,
+    broker: i32,
+    fingerprint: u64,
+    create_time: Option<i64>,
+    name: Option<Message>,
+    /// The `acks` of a Produce request, or `None` for a Fetch.
+    acks: Option<i16>,
+}
+
+impl Statement<'_> {
+    /// A timestamp is `None` if the broker has replaced it.
+    fn differs_from(&self, fingerprint: u64, create_time: Option<i64>) -> bool {
+        self.fingerprint != fingerprint
+            || self.create_time.zip(create_time).is_some_and(|(one, other)| one != other)
+    }
+
+    fn weak_acks(&self) -> Option<Exemption> {
+        (self.acks == Some(1))
+            .then(|| ExemptionKind::AcksOne.because(format!("{} sent it with acks=1.", self.who)))
+    }
+}
+
+/// Returns the anomalies of all programs, at most one of each kind for an offset.
+pub fn anomalies(cases: &[Case<'_>]) -> Vec<ReadAnomaly> {
+    let Some(any) = cases.first() else { return Vec::new() };
+    let mut statements: Vec<_> = cases.iter().flat_map(Case::statements).collect();
+    statements.sort_by_key(|(partition, offset, statement)| (*partition, *offset, statement.at));
+    let by_offset = statements.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1));
+    let mut anomalies: Vec<ReadAnomaly> =
+        by_offset.filter_map(|same| any.inconsistent_offset(same)).collect();
+    let mut reported = BTreeMap::<_, BTreeSet<_>>::new();
+    for case in cases {
+        for read in &case.journal.reads.all {
+            let reported = reported.entry((&read.partition, read.read_committed)).or_default();
+            let aborted = read.records.iter().filter_map(|record| case.aborted_read(read, record));
+            anomalies.extend(aborted.filter(|anomaly| reported.insert(anomaly.record.offset)));
+        }
+    }
+    anomalies
+}
+
+impl<'a> Case<'a> {
+    fn statements(&self) -> Vec<(&'a TopicPartition, i64, Statement<'a>)> {
+        let mut all = Vec::new();
+        for (id, attempt, sent) in self.sends() {
+            let (Some(ack), Answer::Acked { at, .. }) = (acknowledgement(id, attempt), attempt.answer) else {
+                continue;
+            };
+            let statement = Statement {
+                at,
+                who: self.who(attempt.act.run),
+                broker: attempt.broker,
+                fingerprint: sent.fingerprint,
+                create_time: sent.create_time,
+                name: None,
+                acks: Some(attempt.acks),
+            };
+            all.push((&attempt.partition, ack.offset, statement));
+        }
+        for Read { exchange, partition, records, .. } in &self.journal.reads.all {
+            let (at, who, broker) = (exchange.answered.at, self.who(exchange.answered.run), exchange.broker);
+            all.extend(records.iter().map(
+                |&ReadRecord { offset, fingerprint, create_time, name, .. }| {
+                    (
+                        partition,
+                        offset,
+                        Statement { at, who, broker, fingerprint, create_time, name, acks: None },
+                    )
+                },
+            ));
+        }
+        all
+    }
+
+    /// Compares the statements about one offset, in the order of their times, with each other and with the log.
+    fn inconsistent_offset(&self, same: &[(&TopicPartition, i64, Statement<'_>)]) -> Option<ReadAnomaly> {
+        let (partition, offset, _) = same[0];
+        let statements = same.iter().map(|(.., statement)| statement);
+        // The log has the last word. A leader that was replaced may respond later than its successor.
+        let (last, logged) = (statements.clone().next_back()?, self.log.get(partition, offset));
+        let (fingerprint, create_time) = logged
+            .map_or((last.fingerprint, last.create_time), |record| (record.fingerprint, record.create_time));
+        let wrong = statements.filter(|statement| statement.differs_from(fingerprint, create_time));
+        let fetched = wrong.clone().find(|statement| statement.acks.is_none());
+        let first = fetched.or(wrong.clone().next())?;
+        let later = match logged {
+            Some(_) => "The log has another record there now.".to_owned(),
+            None => format!(
+                "At {}, broker-{} named another record there to {}.",
+                self.time(last.at),
+                last.broker,
+                last.who
+            ),
+        };
+        let record =
+            Acknowledgement { partition: partition.clone(), offset, broker: first.broker, at: first.at.time };
+        let (who, broker, at) = (first.who, first.broker, self.time(first.at));
+        let noun = first.name.map_or_else(|| "a record".to_owned(), |name| self.names.format(name));
+        let earlier = match fetched {
+            Some(_) => format!("{who} fetched {noun} there from broker-{broker} at {at}."),
+            None => format!("broker-{broker} acknowledged a record of {who} there at {at}."),
+        };
+        // A record that was fetched was committed, so its producer's acks are no excuse.
+        let is_uncommitted = fetched.is_none() && wrong.clone().all(|statement| statement.acks == Some(1));
+        let exemption = (self.cluster.loss(partition, offset, SimTime::ZERO))
+            .or_else(|| first.weak_acks().filter(|_| is_uncommitted))
+            .or_else(|| last.weak_acks().filter(|_| logged.is_none()));
+        let facts = format!("{earlier} {later}{}", self.cluster.cause_of_loss(&record));
+        let headline = format!("Offset {offset} of {partition} held two records.");
+        let explanation = Mistake::Cluster.because(facts).allowed_by(exemption);
+        let finding = explanation.finding(Checker::InconsistentOffsets, subject(partition), &headline);
+        Some(ReadAnomaly { finding, record, was_fetched: fetched.is_some() })
+    }
+
+    /// Reports a fetched record that is within the final read, and is not among the committed records.
+    fn aborted_read(&self, read: &Read, record: &ReadRecord) -> Option<ReadAnomaly> {
+        let (partition, offset, Read { exchange, .. }) = (&read.partition, record.offset, read);
+        if !record.is_transactional || self.log.get(partition, offset).is_some() {
+            return None;
+        }
+        let is_read =
+            self.cluster.final_read(partition).is_some_and(|read| (read.start..read.end).contains(&offset));
+        let (broker, at) = (exchange.broker, exchange.answered.at);
+        let fetched = Acknowledgement { partition: partition.clone(), offset, broker, at: at.time };
+        if !is_read || self.cluster.may_compact(&partition.topic) || self.cluster.was_dropped(&fetched) {
+            return None;
+        }
+        let who = self.who(exchange.answered.run);
+        let (level, exemption) = if read.read_committed {
+            let loss = self.cluster.loss(partition, offset, SimTime::ZERO);
+            ("read_committed", loss.or_else(|| self.cluster.changed_outcome(partition, offset)))
+        } else {
+            let evidence = format!("{who} has isolation.level=read_uncommitted.");
+            ("read_uncommitted", Some(ExemptionKind::ReadsUncommitted.because(evidence)))
+        };
+        let headline =
+            format!("The transaction of the record at offset {offset} of {partition} was aborted.");
+        let facts = format!(
+            "{who} fetched it from broker-{broker} at {}, with isolation.level={level}.",
+            self.time(at)
+        );
+        let mistake = if read.read_committed { Mistake::Cluster } else { Mistake::ReadUncommitted };
+        let explanation = mistake.because(facts).allowed_by(exemption);
+        let finding = explanation.finding(Checker::AbortedRead, subject(partition), &headline);
+        Some(ReadAnomaly { finding, record: fetched, was_fetched: true })
+    }
+}
+
+pub fn subject(partition: &TopicPartition) -> Subject {
+    Subject::Partition(partition.topic.to_string(), partition.partition)
+}
