@@ -23,6 +23,7 @@ mod process_group;
 mod processes;
 mod program;
 mod segments;
+pub mod session;
 mod snapshot;
 mod traffic;
 mod view;

@@ -1,0 +1,214 @@
+//! What the logs and the nodes' events prove about the partitions, for the verdict on the clients.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use reports::condense;
+use sim::checkers::evidence::Exemption;
+use sim::checkers::history::FinalRead;
+use sim::checkers::program::outside::{Logs, PartitionRecords};
+use sim::checkers::program::{Acknowledgement, ClusterEvidence};
+use sim::world::SimTime;
+use wire::TopicPartition;
+use wire::sans_io::Nanos;
+
+use super::causes::{Causes, format_time};
+use super::history::{ClusterHistory, Liveness, PartitionHistory};
+use super::logs::ReplicaLog;
+use super::recording::Entry;
+
+pub(super) struct Evidence<'a> {
+    history: &'a ClusterHistory,
+    causes: Causes<'a>,
+    /// `None` for a partition whose files could not be read.
+    read: BTreeMap<TopicPartition, Option<ReadPartition>>,
+}
+
+/// The facts about the log that was read for a partition.
+#[derive(Default)]
+struct ReadPartition {
+    broker: i32,
+    offsets: Range<i64>,
+    /// The first offset of the oldest open transaction, or the log end offset.
+    stable_end: i64,
+    /// The offsets that were written between the first start of the nodes and the end of the recording.
+    observed: Range<i64>,
+    cleaned: i64,
+    epochs: Vec<(Range<i64>, i32)>,
+}
+
+impl<'a> Evidence<'a> {
+    pub(super) fn new(history: &'a ClusterHistory, entries: &'a [Arc<Entry>]) -> Evidence<'a> {
+        Evidence { history, causes: Causes::new(history, entries), read: BTreeMap::new() }
+    }
+
+    /// Reads the partitions of a topic. Unless `is_whole`, segments from before the first start are left out.
+    pub(super) fn read_topic(
+        &mut self,
+        dir: &Path,
+        liveness: &Liveness,
+        topic: &str,
+        is_whole: bool,
+        logs: &mut Logs,
+    ) {
+        let history = self.history;
+        for (partition, known) in history.topic(topic) {
+            let brokers =
+                known.acting_leader(liveness).map_or_else(|| known.candidates(), |leader| [leader].into());
+            let from = if is_whole { 0 } else { known.first_new_offset() };
+            let read = |broker: i32| match known.replicas.get(&broker) {
+                // The directory may not exist yet, or be that of a deleted topic.
+                None => Some((broker, ReplicaLog::default())),
+                Some(replica) if replica.end == 0 => Some((broker, ReplicaLog::default())),
+                Some(_) => {
+                    let dir = dir.join(history.node_name(broker)).join(partition.to_string());
+                    Some((broker, ReplicaLog::read(&dir, from).ok()?))
+                }
+            };
+            // Without a leader, a record is not lost while any broker that can be elected has it.
+            let newest = brokers.into_iter().filter_map(read).max_by_key(|(_, log)| log.position());
+            let (facts, records) = newest.map(|(broker, log)| self.split(known, broker, log)).unzip();
+            self.read.insert(partition.clone(), facts);
+            logs.insert(partition.clone(), records.unwrap_or_default());
+        }
+    }
+
+    fn split(
+        &self,
+        known: &PartitionHistory,
+        broker: i32,
+        log: ReplicaLog,
+    ) -> (ReadPartition, PartitionRecords) {
+        let ReplicaLog { offsets, epochs, committed, open } = log;
+        let observed = known.first_new_offset()..known.replicas.get(&broker).map_or(0, |replica| replica.end);
+        let mut records = PartitionRecords { committed, undecided: Vec::new() };
+        for (producer_id, transaction) in open {
+            // A client learns that its transaction is committed before the markers are written.
+            let is_committed = self.history.committing.contains(&producer_id);
+            for record in transaction {
+                let is_committed = is_committed && record.offset < observed.end;
+                if is_committed { &mut records.committed } else { &mut records.undecided }.push(record);
+            }
+        }
+        let stable_end = records.undecided.iter().map(|record| record.offset).min().unwrap_or(offsets.end);
+        (ReadPartition { broker, offsets, stable_end, observed, cleaned: 0, epochs }, records)
+    }
+
+    /// Applies what retention and compaction had done by the time of `later`, which is after the logs were read.
+    /// Returns false if a leader or a topic has changed by then.
+    pub(super) fn catch_up(&mut self, later: &ClusterHistory, logs: &mut Logs) -> bool {
+        let mut is_unchanged = later.deleted == self.history.deleted;
+        for (partition, read) in &mut self.read {
+            let Some((read, now)) = read.as_mut().zip(later.partitions.get(partition)) else { continue };
+            is_unchanged &= now.leaders == self.history.partitions[partition].leaders;
+            // A follower that was behind has copied what its leader had left of the log.
+            read.cleaned = now.replicas.values().map(|replica| replica.cleaned).max().unwrap_or(0);
+            let start =
+                now.replicas.get(&read.broker).map_or(0, |replica| replica.start).max(read.offsets.start);
+            read.offsets = start..read.offsets.end.max(start);
+            if let Some(records) = logs.get_mut(partition) {
+                records.committed.retain(|record| record.offset >= start);
+            }
+        }
+        is_unchanged
+    }
+
+    fn partition(&self, partition: &TopicPartition) -> Option<&ReadPartition> {
+        self.read.get(partition)?.as_ref()
+    }
+
+    pub(super) fn log_ends(&self) -> BTreeMap<TopicPartition, i64> {
+        self.read.iter().filter_map(|(at, read)| Some((at.clone(), read.as_ref()?.offsets.end))).collect()
+    }
+
+    /// Returns the log end offset of each partition of a topic.
+    pub(super) fn ends(&self, topic: &str) -> BTreeMap<i32, i64> {
+        let partitions = self.history.topic(topic);
+        partitions.filter_map(|(at, _)| Some((at.partition, self.partition(at)?.offsets.end))).collect()
+    }
+
+    /// Names the partitions whose records may still be lost by an election that has not taken place.
+    pub(super) fn warnings(&self, liveness: &Liveness) -> Vec<String> {
+        let undecided = self.read.keys().filter(|at| self.history.partitions[*at].is_undecided(liveness));
+        let undecided: Vec<&TopicPartition> = undecided.collect();
+        let list = condense::list(undecided.iter(), ", ");
+        let text = format!(
+            "no leader was elected for {list}. The longest log was checked, and the next leader may lack records of it"
+        );
+        (!undecided.is_empty()).then_some(text).into_iter().collect()
+    }
+}
+
+/// Nothing that the cluster does is exempt: the user asks whether records were lost, and not whether Kafka may lose them.
+impl ClusterEvidence for Evidence<'_> {
+    fn format_time(&self, time: SimTime) -> String {
+        format_time(time)
+    }
+
+    fn output_delay(&self) -> Nanos {
+        Nanos::ZERO
+    }
+
+    fn final_read(&self, partition: &TopicPartition) -> Option<FinalRead> {
+        Some(match self.read.get(partition)? {
+            Some(read) => FinalRead { start: read.offsets.start, end: read.stable_end, complete: true },
+            None => FinalRead { start: 0, end: 0, complete: false },
+        })
+    }
+
+    fn unread_partition(&self, topic: &str) -> Option<TopicPartition> {
+        self.history.topic(topic).map(|(at, _)| at).find(|at| self.partition(at).is_none()).cloned()
+    }
+
+    fn may_compact(&self, topic: &str) -> bool {
+        self.history.topic(topic).any(|(at, _)| self.partition(at).is_some_and(|read| read.cleaned > 0))
+    }
+
+    fn has_simulated_writer(&self, _: &str) -> bool {
+        false
+    }
+
+    fn loss(&self, _: &TopicPartition, _: i64, _: SimTime) -> Option<Exemption> {
+        None
+    }
+
+    fn offsets_loss(&self, _: &str, _: SimTime) -> Option<Exemption> {
+        None
+    }
+
+    fn forgotten_producer(&self, _: &TopicPartition, _: i64) -> Option<Exemption> {
+        None
+    }
+
+    fn sees_all_commits(&self, _: &str) -> bool {
+        !self.history.has_commands
+    }
+
+    fn observed_offsets(&self, partition: &TopicPartition) -> Range<i64> {
+        self.partition(partition).map_or(0..0, |read| read.observed.clone())
+    }
+
+    fn was_cleaned(&self, partition: &TopicPartition, offset: i64) -> bool {
+        self.partition(partition).is_some_and(|read| offset < read.cleaned)
+    }
+
+    fn was_dropped(&self, record: &Acknowledgement) -> bool {
+        let Some((known, read)) =
+            self.history.partitions.get(&record.partition).zip(self.partition(&record.partition))
+        else {
+            return false;
+        };
+        // A second unclean election can bring the record back.
+        let is_back = || {
+            let epoch = read.epochs.iter().find(|(offsets, _)| offsets.contains(&record.offset));
+            epoch.zip(known.term_of(record)).is_some_and(|((_, epoch), term)| *epoch <= term.epoch)
+        };
+        known.leader_without(record).is_some() && !is_back()
+    }
+
+    fn cause_of_loss(&self, record: &Acknowledgement) -> String {
+        self.causes.of_loss(record)
+    }
+}

@@ -1,0 +1,210 @@
+//! The verdict on everything that the outside clients of a session have done so far.
+//!
+//! A check sends no request and changes nothing. It works in rounds:
+//!
+//! 1. It takes the [`Recording`] as it is. `history` derives the leaders from the nodes' events, and the check waits for
+//!    an election whose outcome decides what a log holds.
+//! 2. `logs` reads the leaders' files, which now have every record that the recording shows as acknowledged.
+//! 3. [`sim::checkers::program::outside`] compares the frames with the logs, and `causes` names the steps behind a finding.
+//! 4. If results are still missing and there is time left, another round follows. Otherwise `report` writes the result.
+
+mod causes;
+mod error;
+mod evidence;
+mod history;
+mod logs;
+mod options;
+mod recording;
+mod report;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use reports::RunReport;
+use server::Cluster;
+use sim::checkers::Checker;
+use sim::checkers::program::ClusterEvidence;
+use sim::checkers::program::outside::{
+    ClientsVerdict, DeliveryVerdict, Logs, OutsideClients, OutsideDelivery,
+};
+use sim::scenario::Scenario;
+
+pub use error::CheckError;
+use evidence::Evidence;
+use history::{ClusterHistory, Liveness};
+pub use options::CheckOptions;
+use recording::Entry;
+pub use recording::Recording;
+
+/// The longest wait for an election. With Kafka's defaults, one follows 9 s after a broker's last heartbeat.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+#[derive(Clone, Debug)]
+pub struct CheckOutcome {
+    pub report: RunReport,
+    /// The film as JSON, if [`CheckOptions::html`] is set.
+    pub film: Option<String>,
+}
+
+/// The result of one round.
+struct Round {
+    clients: ClientsVerdict,
+    /// In the order of [`CheckOptions::delivery`].
+    deliveries: Vec<DeliveryVerdict>,
+    /// The reasons why something could not be checked.
+    problems: Vec<String>,
+    warnings: Vec<String>,
+    /// The log end offset of each partition that was read.
+    log_ends: BTreeMap<wire::TopicPartition, i64>,
+}
+
+/// A check in progress.
+struct Check<'a> {
+    recording: &'a Recording,
+    cluster: &'a Cluster,
+    scenario: &'a Scenario,
+    options: &'a CheckOptions,
+    is_interrupted: &'a dyn Fn() -> bool,
+    entries: Vec<Arc<Entry>>,
+    history: ClusterHistory,
+    /// For each delivery: the end offsets of its input in the first round. A pipeline that keeps running never has
+    /// results for all later inputs.
+    input_ends: BTreeMap<usize, BTreeMap<i32, i64>>,
+}
+
+/// Judges the recording of a cluster. `scenario` declares its nodes, and `unmet` are further reasons to fail.
+///
+/// This blocks for as long as an election or [`CheckOptions::within`] takes, or until `is_interrupted` returns true.
+pub fn check(
+    recording: &Recording,
+    cluster: &Cluster,
+    scenario: &Scenario,
+    options: &CheckOptions,
+    unmet: &[String],
+    is_interrupted: &dyn Fn() -> bool,
+) -> Result<CheckOutcome, CheckError> {
+    let (entries, history, input_ends) = (Vec::new(), ClusterHistory::new(scenario), BTreeMap::new());
+    let mut check =
+        Check { recording, cluster, scenario, options, is_interrupted, entries, history, input_ends };
+    let mut round = check.run_rounds()?;
+    round.problems.extend_from_slice(unmet);
+    Ok(report::write(&check, round))
+}
+
+impl Round {
+    /// Returns whether the clients may still change the verdict on a delivery for the better.
+    fn is_incomplete(&self) -> bool {
+        self.deliveries.iter().any(|delivery| {
+            let mut findings = delivery.findings.iter().filter(|finding| finding.exemption.is_none());
+            delivery.problem.is_some()
+                || findings.any(|found| {
+                    matches!(found.violation.checker, Checker::MissingResult | Checker::NoProgress)
+                })
+        })
+    }
+}
+
+impl Check<'_> {
+    fn run_rounds(&mut self) -> Result<Round, CheckError> {
+        let election_deadline = Instant::now() + ELECTION_TIMEOUT;
+        let mut first_round = None;
+        loop {
+            self.await_elections(election_deadline)?;
+            let started = Instant::now();
+            let (mut round, is_consistent) = self.run_round()?;
+            let is_over = first_round.get_or_insert(started).elapsed() >= self.options.within;
+            if is_consistent && (is_over || !round.is_incomplete()) {
+                return Ok(round);
+            }
+            if !is_consistent && is_over && started > election_deadline {
+                (round.clients.findings, round.deliveries) = (Vec::new(), Vec::new());
+                round.problems.push(
+                    "leaders or topics changed whenever the logs were read, so nothing was checked"
+                        .to_owned(),
+                );
+                return Ok(round);
+            }
+            // The clients need the processor more than the next round does.
+            self.sleep(started.elapsed().clamp(POLL_INTERVAL, Duration::from_secs(1)))?;
+        }
+    }
+
+    fn await_elections(&mut self, deadline: Instant) -> Result<(), CheckError> {
+        loop {
+            let liveness = Liveness::of(self.cluster, self.scenario);
+            let new = self.recording.entries(self.entries.len())?;
+            new.iter().for_each(|entry| self.history.apply(entry));
+            self.entries.extend(new);
+            if !self.history.awaits_election(&liveness) || Instant::now() >= deadline {
+                return Ok(());
+            }
+            self.sleep(POLL_INTERVAL)?;
+        }
+    }
+
+    fn sleep(&self, duration: Duration) -> Result<(), CheckError> {
+        let end = Instant::now() + duration;
+        while !(self.is_interrupted)() {
+            let Some(left) = end.checked_duration_since(Instant::now()) else { return Ok(()) };
+            std::thread::sleep(left.min(POLL_INTERVAL));
+        }
+        Err(CheckError::Interrupted)
+    }
+
+    /// Returns the verdict, and false if a leader or a topic has changed while the logs were read.
+    fn run_round(&mut self) -> Result<(Round, bool), CheckError> {
+        let recorded = self.history.recorded(&self.entries);
+        let mut clients = OutsideClients::new(&recorded);
+        let deliveries = &self.options.delivery;
+        // Results are read before inputs, so that the input of every result is known.
+        let whole = deliveries
+            .iter()
+            .map(|delivery| &*delivery.to)
+            .chain(deliveries.iter().map(|delivery| &*delivery.from));
+        let (whole, touched): (Vec<&str>, _) = (whole.collect(), clients.topics());
+        let others = touched.iter().map(|topic| &**topic).filter(|topic| !whole.contains(topic));
+        let liveness = Liveness::of(self.cluster, self.scenario);
+        let mut evidence = Evidence::new(&self.history, &self.entries);
+        let mut logs = Logs::new();
+        for (topic, is_whole) in
+            others.map(|topic| (topic, false)).chain(whole.iter().map(|topic| (*topic, true)))
+        {
+            evidence.read_topic(self.cluster.dir(), &liveness, topic, is_whole, &mut logs);
+        }
+        let mut later = self.history.clone();
+        self.recording.entries(self.entries.len())?.iter().for_each(|entry| later.apply(entry));
+        let is_consistent = evidence.catch_up(&later, &mut logs);
+
+        let verdict = clients.judge(&logs, &evidence);
+        let judge = |(index, delivery): (usize, &OutsideDelivery)| {
+            if let Some(topic) =
+                [&delivery.from, &delivery.to].into_iter().find(|topic| !self.history.has_topic(topic))
+            {
+                let problem =
+                    Some(format!("the topic {topic} does not exist, so the delivery was not checked"));
+                return DeliveryVerdict { problem, ..DeliveryVerdict::default() };
+            }
+            let ends = self.input_ends.entry(index).or_insert_with(|| evidence.ends(&delivery.from));
+            clients.judge_delivery(delivery, &logs, &evidence, &verdict, ends)
+        };
+        let deliveries: Vec<DeliveryVerdict> = deliveries.iter().enumerate().map(judge).collect();
+        let unread = touched.iter().filter_map(|topic| evidence.unread_partition(topic));
+        let mut problems: Vec<String> =
+            unread.map(|at| format!("the log of {at} could not be read, so it was not checked")).collect();
+        if !recorded.has_writes() && verdict.operations.polls.is_empty() {
+            problems
+                .push("no outside client has sent or fetched a record, so nothing was checked".to_owned());
+        }
+        let deleted = recorded
+            .deleted
+            .keys()
+            .map(|topic| format!("what happened in {topic} before its deletion was not checked"));
+        let warnings = evidence.warnings(&liveness).into_iter().chain(deleted).collect();
+        Ok((
+            Round { clients: verdict, deliveries, problems, warnings, log_ends: evidence.log_ends() },
+            is_consistent,
+        ))
+    }
+}

@@ -1,0 +1,308 @@
+//! Writes the result of a check as the report and the film of a run.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reports::{
+    CHECKER, ClientReport, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone,
+    Verdict, ViolationReport, condense,
+};
+use server::{NodeFailure, Phase};
+use sim::checkers::Detail;
+use sim::checkers::program::outside::{Clue, OutsideFinding, display_name};
+use sim::checkers::program::{Outcome, ProgramFinding};
+use sim::film::LiveFilm;
+use sim::film::document::FilmMetadata;
+use sim::runner::narrator;
+use sim::scenario::program::Program;
+use sim::scenario::{Client, ClientKind, Scenario};
+use sim::world::{ProcEvent, SimEventKind, SimTime};
+
+use super::causes::{Causes, seconds};
+use super::recording::{Entry, EntryKind};
+use super::{Check, CheckOutcome, Round};
+
+const TITLE: &str = "What outside clients have done";
+
+pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
+    let (now, causes) = (check.recording.now(), Causes::new(&check.history, &check.entries));
+    let findings = take_findings(check, &mut round, &causes);
+    let mut timeline = Timeline::new(check);
+    check.entries.iter().for_each(|entry| timeline.add(entry));
+    findings.iter().for_each(|found| timeline.add_finding(now, &found.finding));
+    let (verdict, reason) = verdict(check, &round, &findings);
+    let report = RunReport {
+        scenario: "check".to_owned(),
+        variant: None,
+        title: TITLE.to_owned(),
+        about: None,
+        seed: 0,
+        digest: String::new(),
+        verdict,
+        reason,
+        virtual_seconds: seconds(now),
+        wall_seconds: seconds(now),
+        events: check.entries.len() as u64,
+        frames: 0,
+        frame_bytes: 0,
+        steps: Vec::new(),
+        violations: findings.iter().map(|found| violation(found, now, &causes)).collect(),
+        clients: clients(&round),
+        programs: deliveries(check, &round),
+        groups: BTreeMap::new(),
+        options: sim::runner::effective_options(check.scenario),
+        timeline: timeline.entries,
+        partitions: partitions(check, &round),
+        coverage: Default::default(),
+        warnings: round.warnings.iter().chain(&round.clients.warnings).cloned().collect(),
+        reproduce: "highwater ctl check".to_owned(),
+        schedule: Vec::new(),
+    };
+    let film = timeline.film.map(|film| {
+        let film = film.finish(
+            now,
+            &round.clients.operations,
+            findings.iter().map(|found| &found.finding.violation.subject),
+        );
+        let scenario = &with_clients(check.scenario, &film.processes);
+        let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
+        film.to_json(&FilmMetadata { program, scenario, text: "", set: &[], report: &report })
+    });
+    CheckOutcome { report, film }
+}
+
+/// Returns the findings, those of deliveries first. The allowed ones become warnings.
+fn take_findings(check: &Check<'_>, round: &mut Round, causes: &Causes<'_>) -> Vec<OutsideFinding> {
+    let of_deliveries =
+        round.deliveries.iter_mut().flat_map(|delivery| std::mem::take(&mut delivery.findings));
+    let mut findings: Vec<_> =
+        of_deliveries.map(|finding| OutsideFinding { finding, clue: Clue::None }).collect();
+    for mut found in std::mem::take(&mut round.clients.findings) {
+        let ProgramFinding { violation, count, .. } = &mut found.finding;
+        if let (Clue::Retried { client, first, again, .. }, Detail::Program { summary, .. }) =
+            (&found.clue, &mut violation.detail)
+        {
+            let cause = causes.of_retry(client, *first..=*again);
+            violation.text.insert_str(summary.len(), &cause);
+            summary.push_str(&cause);
+        }
+        if check.options.allow.contains(&violation.checker) {
+            round.warnings.push(format!(
+                "allowed: {} on {} ({count} in all). {}",
+                violation.checker, violation.subject, violation.text
+            ));
+        } else {
+            findings.push(found);
+        }
+    }
+    findings
+}
+
+fn verdict(check: &Check<'_>, round: &Round, findings: &[OutsideFinding]) -> (Verdict, Option<String>) {
+    let crash = check.cluster.status().into_iter().find_map(|node| match node.phase {
+        Phase::Failed(failure @ NodeFailure::Assertion(_)) => Some(format!("{}: {failure}", node.name)),
+        _ => None,
+    });
+    let broken =
+        findings.iter().find(|found| found.finding.exemption.is_none()).map(|found| &found.finding.violation);
+    let broken = broken.map(|violation| match &violation.detail {
+        Detail::Program { summary, .. } => summary.clone(),
+        _ => violation.text.clone(),
+    });
+    let problems =
+        round.deliveries.iter().filter_map(|delivery| delivery.problem.as_ref()).chain(&round.problems);
+    let problems: Vec<&String> = problems.collect();
+    let problems = (!problems.is_empty()).then(|| condense::list(problems.iter(), "; "));
+    match (crash, broken, problems) {
+        (Some(crash), ..) => (Verdict::Crash, Some(crash)),
+        (_, Some(broken), Some(problems)) => {
+            (Verdict::Violation, Some(format!("{broken}\nBesides, {problems}")))
+        }
+        (_, Some(broken), None) => (Verdict::Violation, Some(broken)),
+        (_, _, Some(problems)) => (Verdict::Expectation, Some(problems)),
+        (None, None, None) => (Verdict::Pass, None),
+    }
+}
+
+fn violation(
+    OutsideFinding { finding, clue }: &OutsideFinding,
+    now: SimTime,
+    causes: &Causes<'_>,
+) -> ViolationReport {
+    let (ProgramFinding { violation, exemption, count }, rows) = (finding, causes.key_events(clue));
+    ViolationReport {
+        name: violation.checker.name().to_owned(),
+        guaranteed: exemption.is_none(),
+        reason: exemption.as_ref().map(|exemption| exemption.kind.label().to_owned()),
+        evidence: exemption.as_ref().map(|exemption| exemption.evidence.clone()),
+        at_seconds: seconds(now),
+        subject: violation.subject.to_string(),
+        explanation: violation.text.clone(),
+        count: *count,
+        analysis: (!rows.is_empty()).then_some(ExplanationReport { rows, remedy: None }),
+    }
+}
+
+/// Returns the statistics of the clients that have sent or fetched records.
+fn clients(round: &Round) -> BTreeMap<String, ClientReport> {
+    let (operations, mut clients) =
+        (&round.clients.operations, BTreeMap::<&str, (ClientReport, Vec<f64>)>::new());
+    for send in &operations.sends {
+        let (client, latencies) = clients.entry(&send.process).or_default();
+        client.sent += 1;
+        client.lost += u64::from(send.is_lost);
+        match send.outcome {
+            Outcome::Acknowledged => client.acked += 1,
+            Outcome::Failed => client.failed += 1,
+            Outcome::Indefinite => client.indefinite += 1,
+        }
+        let acked = send.completed.filter(|_| send.outcome == Outcome::Acknowledged && send.offset.is_some());
+        latencies.extend(acked.map(|at| at.since(send.sent).0 as f64 / 1e6));
+        if let Some(error) = send.error {
+            client.last_error = Some(error.name().to_owned());
+        }
+    }
+    for poll in &operations.polls {
+        clients.entry(&poll.process).or_default().0.received += poll.records.len() as u64;
+    }
+    for client in round.clients.retries.values() {
+        clients
+            .get_mut(display_name(client).as_str())
+            .into_iter()
+            .for_each(|(client, _)| client.duplicated += 1);
+    }
+    let finish = |(name, (client, mut latencies)): (&str, (ClientReport, Vec<f64>))| {
+        latencies.sort_by(f64::total_cmp);
+        let latency_ms = latencies
+            .len()
+            .checked_sub(1)
+            .map(|last| [50, 99, 100].map(|percent| latencies[last * percent / 100]));
+        (name.to_owned(), ClientReport { latency_ms, ..client })
+    };
+    clients.into_iter().map(finish).collect()
+}
+
+/// Returns the counts and the warnings of each delivery, by a name such as `orders to invoices`.
+fn deliveries(check: &Check<'_>, round: &Round) -> BTreeMap<String, ProgramReport> {
+    let mut reports = BTreeMap::new();
+    for (number, (delivery, verdict)) in (1..).zip(check.options.delivery.iter().zip(&round.deliveries)) {
+        let name = format!("{} to {}", delivery.from, delivery.to);
+        let name = if reports.contains_key(&name) { format!("{name} ({number})") } else { name };
+        reports.insert(name, verdict.report.clone());
+    }
+    reports
+}
+
+fn partitions(check: &Check<'_>, round: &Round) -> Vec<PartitionReport> {
+    let reports = check.history.partitions.iter().filter_map(|(partition, known)| {
+        let state = known.state.as_ref()?;
+        let leader = known.replicas.get(&state.leader);
+        Some(PartitionReport {
+            partition: partition.to_string(),
+            leader: (state.leader >= 0).then_some(state.leader),
+            leader_epoch: state.leader_epoch,
+            replicas: state.replicas.clone(),
+            isr: state.isr.clone(),
+            elr: state.elr.clone(),
+            log_end: round.log_ends.get(partition).copied().or(leader.map(|replica| replica.end)),
+            high_watermark: leader.map(|replica| replica.high_watermark),
+        })
+    });
+    reports.collect()
+}
+
+/// Returns the scenario for the film, in which each process that is no node is a program.
+fn with_clients(scenario: &Scenario, processes: &[Arc<str>]) -> Scenario {
+    let client = |name: &Arc<str>| Client {
+        name: name.to_string(),
+        config: Default::default(),
+        starts_later: false,
+        restart: None,
+        instances: 1,
+        rack: None,
+        kind: ClientKind::Program(Box::new(Program {
+            command: Vec::new(),
+            dir: None,
+            env: Default::default(),
+            delivery: None,
+        })),
+    };
+    let clients = processes[scenario.cluster.nodes.len()..].iter().map(client).collect();
+    Scenario { name: "check".to_owned(), title: TITLE.to_owned(), clients, ..scenario.clone() }
+}
+
+/// The timeline, and the film that refers to its entries.
+struct Timeline {
+    entries: Vec<TimelineEntry>,
+    film: Option<LiveFilm>,
+    /// False until the first step or request. The start of the cluster is not shown.
+    has_begun: bool,
+}
+
+impl Timeline {
+    fn new(check: &Check<'_>) -> Timeline {
+        let nodes = check.scenario.cluster.nodes.iter().map(|node| (&*node.name, node.id));
+        let film = check.options.html.then(|| LiveFilm::new(nodes));
+        Timeline { entries: Vec::new(), film, has_begun: false }
+    }
+
+    fn add(&mut self, Entry { at, kind }: &Entry) {
+        let (at, index) = (*at, self.entries.len());
+        self.has_begun |= matches!(kind, EntryKind::Traffic { .. } | EntryKind::Step { .. });
+        match kind {
+            EntryKind::Traffic { client, event } => {
+                self.film.iter_mut().for_each(|film| film.on_traffic(at, &display_name(client), event));
+            }
+            EntryKind::Step { verb, text } => {
+                self.push(at, "step", text.clone(), Tone::Step);
+                self.film.iter_mut().for_each(|film| film.step(at, *verb, index));
+            }
+            EntryKind::Hit { client, text } => {
+                let name = display_name(client);
+                self.push(at, &name, text.clone(), Tone::Bad);
+                self.film.iter_mut().for_each(|film| film.hit(at, &name, index));
+            }
+            EntryKind::Process { node, event } => {
+                let is_fault = matches!(
+                    event,
+                    ProcEvent::Killed | ProcEvent::PowerLost { .. } | ProcEvent::Halted { .. }
+                );
+                let line = (event.to_string(), if is_fault { Tone::Bad } else { Tone::Plain });
+                let line = (!matches!(event, ProcEvent::Started { .. })).then_some(line);
+                self.add_event(at, node, || SimEventKind::Proc(event.clone()), line);
+            }
+            EntryKind::Node { node, event } => {
+                let is_shown =
+                    narrator::event_name(event).is_some() && narrator::internal_change(event).is_none();
+                let line = narrator::node_event(event).filter(|_| is_shown);
+                self.add_event(at, node, || SimEventKind::Node(event.clone()), line);
+            }
+        }
+    }
+
+    fn add_event(
+        &mut self,
+        at: SimTime,
+        node: &str,
+        event: impl Fn() -> SimEventKind,
+        line: Option<(String, Tone)>,
+    ) {
+        self.film.iter_mut().for_each(|film| film.on_event(at, node, event()));
+        if let Some((text, tone)) = line.filter(|_| self.has_begun) {
+            let index = self.entries.len();
+            self.push(at, node, text, tone);
+            self.film.iter_mut().for_each(|film| film.line(at, tone, index));
+        }
+    }
+
+    fn add_finding(&mut self, at: SimTime, ProgramFinding { violation, exemption, .. }: &ProgramFinding) {
+        let (index, suffix) =
+            (self.entries.len(), if exemption.is_none() { ", guarantee broken" } else { "" });
+        self.push(at, CHECKER, format!("{} on {}{suffix}", violation.checker, violation.subject), Tone::Bad);
+        self.film.iter_mut().for_each(|film| film.violation(at, index));
+    }
+
+    fn push(&mut self, at: SimTime, actor: &str, text: String, tone: Tone) {
+        self.entries.push(TimelineEntry { at_seconds: seconds(at), actor: actor.to_owned(), text, tone });
+    }
+}

@@ -1,0 +1,3 @@
+//! A cluster that outside clients use.
+
+pub mod check;
