@@ -118,6 +118,9 @@ pub enum NodeError {
     /// The node to be started is not down.
     #[error("{0} is already running")]
     AlreadyRunning(String),
+    /// The cluster has been closed.
+    #[error("the cluster is shutting down")]
+    Closed,
     /// A paused node cannot shut down in order.
     #[error("{0} is paused and cannot shut down: resume it first, or kill it")]
     Paused(String),

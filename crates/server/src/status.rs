@@ -3,7 +3,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use crate::NodeFailure;
@@ -48,18 +48,30 @@ impl fmt::Display for Phase {
     }
 }
 
+/// Receives the index of a node that has failed, and the reason.
+type FailureObserver = Box<dyn Fn(usize, &NodeFailure) + Send + Sync>;
+
 /// The phases of all nodes.
-#[derive(Debug)]
 pub(crate) struct StatusTable {
     phases: Mutex<Vec<Phase>>,
     changed: Condvar,
     interrupted: AtomicBool,
+    failure_observer: OnceLock<FailureObserver>,
 }
 
 impl StatusTable {
     pub(crate) fn new(nodes: usize) -> StatusTable {
         let phases = Mutex::new(vec![Phase::Down; nodes]);
-        StatusTable { phases, changed: Condvar::new(), interrupted: AtomicBool::new(false) }
+        StatusTable {
+            phases,
+            changed: Condvar::new(),
+            interrupted: AtomicBool::new(false),
+            failure_observer: OnceLock::new(),
+        }
+    }
+
+    pub(crate) fn on_failure(&self, observer: FailureObserver) {
+        assert!(self.failure_observer.set(observer).is_ok(), "failures have one observer");
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Phase>> {
@@ -69,9 +81,14 @@ impl StatusTable {
 
     pub(crate) fn set(&self, index: usize, phase: Phase) {
         let mut phases = self.lock();
-        if phases[index] != phase {
-            phases[index] = phase;
-            self.changed.notify_all();
+        if phases[index] == phase {
+            return;
+        }
+        phases[index] = phase.clone();
+        self.changed.notify_all();
+        drop(phases);
+        if let (Phase::Failed(failure), Some(observer)) = (&phase, self.failure_observer.get()) {
+            observer(index, failure);
         }
     }
 

@@ -7,6 +7,7 @@ use broker_core::event::Event;
 use server::Phase;
 use server::single::{self, InitialVoters, Properties, SingleNode};
 
+use super::printer::{self, Printer};
 use super::{out, up};
 
 const FAILED: u8 = 1;
@@ -70,7 +71,12 @@ pub fn broker(args: &BrokerArgs) -> u8 {
         Ok(port) => port,
         Err(message) => return fail(&message),
     };
-    let observer = Some(Arc::new(log_event) as _);
+    let printer = match Printer::start() {
+        Ok(printer) => printer,
+        Err(message) => return fail(&message),
+    };
+    let log = printer.clone();
+    let observer = Some(Arc::new(move |_: &str, event: &Event| log_event(&log, event)) as _);
     let node = match SingleNode::start(properties, args.insecure_listen, observer, args.metrics.is_some()) {
         Ok(node) => Arc::new(node),
         Err(message) => return fail(&message),
@@ -84,18 +90,23 @@ pub fn broker(args: &BrokerArgs) -> u8 {
         out::eprintln(&format!("warning: ^C will not shut the node down gracefully: {error}"));
     }
     if node.wait_ready() == Phase::Running {
-        out::print("ready; ^C stops it\n");
+        printer.print(out::print, "ready; ^C stops it\n".to_owned());
     }
-    match node.wait_ended() {
-        Phase::Failed(message) => fail(&message),
+    let code = match node.wait_ended() {
+        Phase::Failed(message) => {
+            printer.print(out::eprintln, format!("error: {message}"));
+            FAILED
+        }
         _ => 0,
-    }
+    };
+    printer.flush(if code == 0 { printer::LOG_TIMEOUT } else { printer::ERROR_TIMEOUT });
+    code
 }
 
 /// Logs an event to standard error.
-fn log_event(_: &str, event: &Event) {
+fn log_event(printer: &Printer, event: &Event) {
     if let Some(text) = up::describe_event(event) {
-        out::eprintln(&reports::plain::sanitize_line(&text));
+        printer.log(out::eprintln, reports::plain::sanitize_line(&text).into_owned());
     }
 }
 

@@ -12,6 +12,7 @@ mod explore;
 mod files;
 mod film;
 mod grade;
+mod hangup;
 mod import;
 mod json;
 mod kafka;
@@ -24,6 +25,7 @@ mod options;
 mod out;
 mod page;
 mod pages;
+mod printer;
 mod programs;
 mod record;
 mod replay;
@@ -158,6 +160,7 @@ pub fn main() -> ExitCode {
     if matches!(&arguments[..], [_, only] if only == scenario::program::SUPERVISE_ARGUMENT) {
         return supervisor::serve();
     }
+    hangup::keep_ignored();
     if let Some(words) = kafka::cluster_command(&arguments) {
         return ExitCode::from(out::finish(kafka::run(words)));
     }

@@ -3,6 +3,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use broker_core::config::NodeConfig;
@@ -11,10 +12,9 @@ use broker_core::node::{NewCluster, Node};
 use codecs::StdCodecs;
 use wire::sans_io::Endpoint;
 
-use super::{Cluster, Member, directory};
+use super::{Cluster, Member, ReservedPort, directory};
 use crate::clock::Clock;
 use crate::disk::{FileDisk, SyncMode};
-use crate::net::{BoundPort, bind};
 use crate::network::Network;
 use crate::status::StatusTable;
 use crate::tap::Tap;
@@ -47,8 +47,8 @@ impl Cluster {
             let name: Arc<str> = node.name.as_str().into();
             let root = dir.join(&node.name);
             format(&node, &root, clock).map_err(|error| UpError::Format { dir: root.clone(), error })?;
-            let free = |_| bind(&Endpoint::new("localhost", 0)).map_err(|e| UpError::port(0, e));
-            let bound: Vec<BoundPort> = node.config.listeners.iter().map(free).collect::<Result<_, _>>()?;
+            let free = node.config.listeners.iter().map(|_| ReservedPort::new(0));
+            let (ports, bound): (Vec<_>, Vec<_>) = free.collect::<Result<_, _>>()?;
             for (listener, bound) in node.config.listeners.iter().zip(&bound) {
                 let known = Endpoint::new(name.clone(), listener.endpoint.port);
                 addresses.push((known, name.clone(), SocketAddr::from((Ipv4Addr::LOCALHOST, bound.port))));
@@ -56,7 +56,7 @@ impl Cluster {
             members.push(Member {
                 name,
                 broker: node.broker,
-                ports: bound.iter().map(|bound| bound.port).collect(),
+                ports,
                 config: node.config,
                 root,
                 synced_lengths: Arc::default(),
@@ -75,7 +75,9 @@ impl Cluster {
             collects_metrics: false,
             dir,
             _lock: None,
-            temporary,
+            sync_mode: SyncMode::None,
+            is_closed: AtomicBool::new(false),
+            temporary: Mutex::new(temporary),
         };
         for (index, bound) in all_bound.into_iter().enumerate() {
             let running = cluster.launch(index, bound).map_err(UpError::Thread)?;

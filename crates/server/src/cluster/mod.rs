@@ -3,10 +3,13 @@
 
 mod custom;
 mod inspect;
+mod ports;
 
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -23,13 +26,14 @@ use crate::clock::Clock;
 use crate::disk::{self, FileDisk, SyncMode, SyncedLengths};
 use crate::layout::{self, Layout, PlannedNode};
 use crate::metrics::{Sample, Source};
-use crate::net::{BoundPort, bind};
+use crate::net::BoundPort;
 use crate::network::Network;
 use crate::node::{Command, CommandSender, NodeHandle, NodeParams, start};
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
-use crate::{NodeError, Observer, StorageError, UpError, descriptors, lock, seed};
+use crate::{NodeError, NodeFailure, Observer, StorageError, UpError, descriptors, lock, seed};
 pub use custom::NodeSpec;
+use ports::ReservedPort;
 
 /// Time that a broker gets to hand over its leadership before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -79,7 +83,7 @@ struct Member {
     name: Arc<str>,
     broker: bool,
     /// One for each listener.
-    ports: Vec<u16>,
+    ports: Vec<ReservedPort>,
     config: NodeConfig,
     /// Directory that the node's paths are relative to.
     root: PathBuf,
@@ -89,7 +93,7 @@ struct Member {
     commands: Mutex<Option<CommandSender>>,
 }
 
-/// A running cluster. Dropping it kills its nodes.
+/// A running cluster. Dropping it [closes](Cluster::close) it.
 pub struct Cluster {
     members: Vec<Member>,
     status_table: Arc<StatusTable>,
@@ -101,8 +105,11 @@ pub struct Cluster {
     dir: PathBuf,
     /// Keeps other processes out of the directory.
     _lock: Option<File>,
-    /// Declared last so that it is removed only after all nodes have stopped writing.
-    temporary: Option<TempDir>,
+    sync_mode: SyncMode,
+    /// Set by [`Cluster::close`].
+    is_closed: AtomicBool,
+    /// Taken when it is removed.
+    temporary: Mutex<Option<TempDir>>,
 }
 
 /// Status of a node, for display.
@@ -123,10 +130,9 @@ impl Cluster {
         }
         let layout = layout::plan(spec.dir.as_deref(), spec.brokers, spec.controllers)?;
         descriptors::prepare_for(layout.nodes.len())?;
-        let bound = bind_all(&layout, spec.port)?;
-        let ports: Vec<u16> = bound.iter().map(|bound| bound.port).collect();
+        let (ports, bound) = reserve_ports(&layout, spec.port)?;
         let (dir, temporary) = directory(spec.dir.as_deref())?;
-        let members = members(&layout, &ports, &dir, &spec.settings)?;
+        let members = members(&layout, ports, &dir, &spec.settings)?;
         let unusable = |error| UpError::Dir { dir: dir.clone(), error };
         let Some(lock) = lock::cluster_dir(&dir).map_err(unusable)? else {
             return Err(UpError::InUse(dir));
@@ -145,7 +151,9 @@ impl Cluster {
             collects_metrics: spec.collects_metrics,
             dir,
             _lock: Some(lock),
-            temporary,
+            sync_mode,
+            is_closed: AtomicBool::new(false),
+            temporary: Mutex::new(temporary),
         };
         for (index, bound) in bound.into_iter().enumerate() {
             let running = cluster.launch(index, vec![bound]).map_err(UpError::Thread)?;
@@ -164,6 +172,13 @@ impl Cluster {
         not_running.map_or(Ok(()), |node| {
             Err(NodeError::NotReady { name: node.name.to_string(), phase: node.phase })
         })
+    }
+
+    /// Calls `observer` with the name of each node that fails from now on, on that node's thread. Panics if it is
+    /// called twice.
+    pub fn on_failure(&self, observer: impl Fn(&str, &NodeFailure) + Send + Sync + 'static) {
+        let names: Vec<Arc<str>> = self.members.iter().map(|member| member.name.clone()).collect();
+        self.status_table.on_failure(Box::new(move |index, failure| observer(&names[index], failure)));
     }
 
     /// Returns the network between the nodes.
@@ -185,7 +200,7 @@ impl Cluster {
     pub fn status(&self) -> Vec<NodeStatus> {
         let status = |(index, member): (usize, &Member)| NodeStatus {
             name: member.name.clone(),
-            port: member.ports[0],
+            port: member.ports[0].number,
             phase: self.status_table.get(index),
         };
         self.members.iter().enumerate().map(status).collect()
@@ -254,14 +269,16 @@ impl Cluster {
     pub fn start_no_wait(&self, name: &str) -> Result<(), NodeError> {
         let index = self.find(name)?;
         let mut running = self.running(index);
+        if self.is_closed.load(Ordering::SeqCst) {
+            return Err(NodeError::Closed);
+        }
         if running.is_some() && !self.status_table.get(index).has_ended() {
             return Err(NodeError::AlreadyRunning(name.to_owned()));
         }
         if let Some(ended) = running.take() {
             ended.join();
         }
-        let bind = |port: &u16| bind(&Endpoint::new("localhost", *port)).map_err(|e| UpError::port(*port, e));
-        let bound: Result<Vec<BoundPort>, UpError> = self.members[index].ports.iter().map(bind).collect();
+        let bound: Result<Vec<_>, _> = self.members[index].ports.iter().map(ReservedPort::listen).collect();
         let bound = bound.map_err(|error| NodeError::Bind(Box::new(error)))?;
         *running = Some(self.launch(index, bound).map_err(NodeError::Thread)?);
         Ok(())
@@ -281,7 +298,14 @@ impl Cluster {
     }
 
     /// Stops all nodes gracefully: first the brokers, then the controllers that they need for their shutdown.
+    /// Without a majority of controllers no broker can hand over its leadership, so all nodes are killed.
     pub fn stop_all(&self) {
+        let controllers = (0..self.members.len()).filter(|index| !self.members[*index].broker);
+        let phases: Vec<Phase> = controllers.map(|index| self.status_table.get(index)).collect();
+        let unavailable = phases.iter().filter(|phase| phase.has_ended() || **phase == Phase::Paused).count();
+        if unavailable > 0 && 2 * unavailable >= phases.len() {
+            self.force_stop();
+        }
         for brokers in [true, false] {
             let members = self.members.iter().enumerate().filter(|(_, member)| member.broker == brokers);
             let all: Vec<(usize, NodeHandle)> =
@@ -293,6 +317,20 @@ impl Cluster {
     /// Kills the nodes that are being stopped, without waiting for their graceful shutdown.
     pub fn force_stop(&self) {
         self.status_table.interrupt();
+    }
+
+    /// Kills all nodes and removes a temporary directory, although other threads may still use the cluster. No node
+    /// starts afterwards.
+    pub fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        // A thread that is stopping a node holds that node's lock.
+        self.force_stop();
+        // Held to the end, so that a second caller also returns only after the removal.
+        let mut temporary = self.temporary.lock().unwrap_or_else(PoisonError::into_inner);
+        let nodes = (0..self.members.len()).filter_map(|index| self.running(index).take());
+        let killed: Vec<NodeHandle> = nodes.inspect(|node| node.send(Command::Kill)).collect();
+        killed.into_iter().for_each(NodeHandle::join);
+        *temporary = None;
     }
 
     /// Stops nodes concurrently, and kills those that exceed the timeout.
@@ -323,7 +361,8 @@ impl Cluster {
         Ok(())
     }
 
-    pub(crate) fn find(&self, name: &str) -> Result<usize, NodeError> {
+    /// Returns the position of a node in [`Cluster::status`].
+    pub fn find(&self, name: &str) -> Result<usize, NodeError> {
         self.members.iter().position(|member| *member.name == *name).ok_or_else(|| {
             let known = self.members.iter().map(|member| member.name.to_string()).collect();
             NodeError::Unknown { name: name.to_owned(), known }
@@ -344,7 +383,7 @@ impl Cluster {
             name: name.clone(),
             config: config.clone(),
             root: root.clone(),
-            sync_mode: sync_mode(&self.temporary),
+            sync_mode: self.sync_mode,
             synced_lengths: synced_lengths.clone(),
             ports: bound
                 .into_iter()
@@ -389,24 +428,17 @@ impl Source for Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for index in 0..self.members.len() {
-            if let Some(node) = self.running(index).take() {
-                node.send(Command::Kill);
-                node.join();
-            }
-        }
+        self.close();
     }
 }
 
-fn bind_all(layout: &Layout, first: u16) -> Result<Vec<BoundPort>, UpError> {
+fn reserve_ports(layout: &Layout, first: u16) -> Result<(Vec<ReservedPort>, Vec<BoundPort>), UpError> {
     let last = usize::from(first) + layout.nodes.len() - 1;
     if last > usize::from(u16::MAX) {
         return Err(UpError::PortOutOfRange { last });
     }
     let port = |index: usize| if first == 0 { 0 } else { first + index as u16 };
-    let bind =
-        |index| bind(&Endpoint::new("localhost", port(index))).map_err(|e| UpError::port(port(index), e));
-    (0..layout.nodes.len()).map(bind).collect()
+    (0..layout.nodes.len()).map(|index| ReservedPort::new(port(index))).collect()
 }
 
 /// Returns the cluster's directory as an absolute path, creating a temporary one if none is given.
@@ -418,7 +450,8 @@ fn directory(dir: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), UpError> 
             Ok((full, None))
         }
         None => {
-            let created = tempfile::Builder::new().prefix("highwater-").tempdir();
+            let private = Permissions::from_mode(0o700);
+            let created = tempfile::Builder::new().prefix("highwater-").permissions(private).tempdir();
             let created = created.map_err(|error| UpError::Dir { dir: std::env::temp_dir(), error })?;
             Ok((created.path().to_owned(), Some(created)))
         }
@@ -433,31 +466,32 @@ fn sync_mode(temporary: &Option<TempDir>) -> SyncMode {
 /// Returns the advertised endpoint, node name and real address of each listener.
 fn listener_addresses(member: &Member) -> Vec<(Endpoint, Arc<str>, SocketAddr)> {
     let real = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let address = |(listener, port): (&ListenerSpec, &u16)| {
-        (listener.endpoint.clone(), member.name.clone(), real(*port))
+    let address = |(listener, port): (&ListenerSpec, &ReservedPort)| {
+        (listener.endpoint.clone(), member.name.clone(), real(port.number))
     };
     member.config.listeners.iter().zip(&member.ports).map(address).collect()
 }
 
 fn members(
     layout: &Layout,
-    ports: &[u16],
+    ports: Vec<ReservedPort>,
     dir: &Path,
     settings: &SortedMap<String, String>,
 ) -> Result<Vec<Member>, UpError> {
-    let nodes = || layout.nodes.iter().zip(ports);
+    let controllers = layout.nodes.iter().zip(&ports).filter(|(node, _)| !node.broker);
     let voters: Vec<String> =
-        nodes().filter(|(n, _)| !n.broker).map(|(n, port)| format!("{}@localhost:{port}", n.id)).collect();
-    let brokers = nodes().filter(|(n, _)| n.broker).count();
-    let member = |(node, port): (&PlannedNode, &u16)| {
+        controllers.map(|(n, port)| format!("{}@localhost:{}", n.id, port.number)).collect();
+    let brokers = layout.nodes.iter().filter(|node| node.broker).count();
+    let member = |(node, port): (&PlannedNode, ReservedPort)| {
         let name = node.name();
         let path = dir.join(&name);
         let path = path.to_str().ok_or_else(|| UpError::NonUtf8Path(dir.to_owned()))?;
-        let config = NodeConfig::parse(&properties(node, *port, path, &voters.join(","), brokers, settings))?;
+        let config =
+            NodeConfig::parse(&properties(node, port.number, path, &voters.join(","), brokers, settings))?;
         Ok(Member {
             name: name.into(),
             broker: node.broker,
-            ports: vec![*port],
+            ports: vec![port],
             config,
             root: "/".into(),
             synced_lengths: Arc::default(),
@@ -465,7 +499,7 @@ fn members(
             commands: Mutex::new(None),
         })
     };
-    nodes().map(member).collect()
+    layout.nodes.iter().zip(ports).map(member).collect()
 }
 
 /// Returns the equivalent of the node's `server.properties`.
