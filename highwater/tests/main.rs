@@ -2,6 +2,7 @@
 //! overlap with others. Only `meta.rs` is separate, because it is also built with the `nondeterministic`
 //! feature.
 
+mod broker;
 mod command_line;
 mod course;
 mod descriptors;

@@ -75,7 +75,7 @@ test("a lab can be traced, edited, branched and saved by keyboard, and the binar
   await page.keyboard.type("7");
   await press(page, "Run it");
   await page.getByRole("heading", { name: "Kill broker-1 and watch the ISR shrink" }).waitFor();
-  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
+  assert.equal(await digest(page), "b3dbbeab983a1e388d71fec2c2503fdf0d");
 
   // Before the kill, while the dead broker is still in sync, after the shrink, after the return.
   await expand(page, "Topics and replicas");

@@ -59,7 +59,7 @@ async function openWith(responses: { run: string; scenarios: string }): Promise<
 test("a page without a film runs the first lab, with the program's digest", { skip }, async () => {
   const { page, problems } = await open(browser, url);
   assert.equal(await page.locator(".summary").innerText(), "In sync: 2 and 3. 1 is out.");
-  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
+  assert.equal(await digest(page), "b3dbbeab983a1e388d71fec2c2503fdf0d");
   assert.deepEqual(problems, []);
 });
 
@@ -71,7 +71,7 @@ test("a scenario error is shown with its location and keeps the current run", { 
   const message = page.getByRole("alert").filter({ hasText: "brokerz" });
   await message.waitFor();
   assert.match(await message.innerText(), /\^/);
-  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
+  assert.equal(await digest(page), "b3dbbeab983a1e388d71fec2c2503fdf0d");
 });
 
 test("a branch can be shared as a link and undone", { skip }, async () => {
@@ -95,7 +95,7 @@ test("a branch can be shared as a link and undone", { skip }, async () => {
   await linked.page.getByText("What if broker-2 dies instead of broker-1?").waitFor();
   assert.equal(await digest(linked.page), branched);
   await page.getByRole("button", { name: "take it back" }).press("Enter");
-  assert.equal(await digest(page), "b30e37a02a3d68e73d11eb694793a607a8");
+  assert.equal(await digest(page), "b3dbbeab983a1e388d71fec2c2503fdf0d");
   assert.deepEqual([...problems, ...linked.problems], []);
 });
 
@@ -136,7 +136,7 @@ test("opening homework reports whether its digest matches", { skip }, async () =
     return message.innerText();
   };
   assert.match(
-    await openHomework("b30e37a02a3d68e73d11eb694793a607a8", "the digest is the same"),
+    await openHomework("b3dbbeab983a1e388d71fec2c2503fdf0d", "the digest is the same"),
     /Who leads\? broker-3/,
   );
   assert.match(

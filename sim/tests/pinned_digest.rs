@@ -7,7 +7,7 @@ use sim::runner::{self, RunOptions};
 use sim::scenario;
 
 /// Digest of `highwater run stop-broker-1 --seed 7`.
-const PINNED: &str = "b3e39cb631eb53d3e68e5ee299e00fb4b2";
+const PINNED: &str = "b32bbb4034b6001e9f1a0f0eb598f71cad";
 
 #[test]
 fn pinned_digest_is_unchanged() {

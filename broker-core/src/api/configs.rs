@@ -16,7 +16,7 @@ use wire::messages::{
 };
 
 use super::View;
-use crate::config::{ConfigEntry, Dynamic};
+use crate::config::{ConfigEntry, Dynamic, documentation};
 use crate::controller::validate_topic_name;
 use crate::metadata::ResourceType;
 
@@ -72,6 +72,8 @@ fn describe(
             }
             Err(_) => invalid(format!("Broker id must be an integer, but it is: {name}")),
         },
+        Some(ResourceType::Group) if name.is_empty() => invalid("Group name must not be empty".into()),
+        Some(ResourceType::Group) => Ok(view.config.describe_group(configs, name)),
         _ => invalid(format!("Unsupported resource type: {}", resource.resource_type)),
     }
 }
@@ -91,7 +93,7 @@ fn config_results<'a>(
             config_source: d.source as i8,
             is_sensitive: d.sensitive,
             config_type: d.kind as i8,
-            documentation: None,
+            documentation: request.include_documentation.then(|| documentation(d.name)).flatten(),
             synonyms: match request.include_synonyms {
                 false => Vec::new(),
                 true => d

@@ -1,6 +1,6 @@
 //! The APIs enabled on each listener, request header parsing, and the handlers that belong to no other
 //! component: ApiVersions, Metadata, DescribeTopicPartitions, DescribeCluster, DescribeConfigs,
-//! ListConfigResources, DescribeClientQuotas.
+//! ListConfigResources, DescribeClientQuotas, and the security APIs.
 //!
 //! These handlers read only the metadata image. Requests that change the cluster go to the active controller
 //! through [`forward`]; the node routes all others to the component that owns them. Follows `KafkaApis`,
@@ -14,6 +14,7 @@ pub mod forward;
 pub mod incoming;
 pub mod metadata;
 pub mod quotas;
+pub mod security;
 pub mod topic_partitions;
 pub mod versions;
 

@@ -188,7 +188,8 @@ fn listeners(config: &NodeConfig, controller_names: &[String]) -> Result<(), Con
         return Err(conflict(MAP, format!("No security protocol defined for listener {}", listener.name)));
     }
     for (i, listener) in config.listeners.iter().enumerate() {
-        if config.listeners[..i].iter().any(|other| other.endpoint.port == listener.endpoint.port) {
+        let port = listener.endpoint.port;
+        if port != 0 && config.listeners[..i].iter().any(|other| other.endpoint.port == port) {
             let text = format!("Each listener must have a different port, listeners: {}", listener.endpoint);
             return Err(conflict(&["listeners"], text));
         }

@@ -325,7 +325,7 @@ impl NodeConfig {
 
     /// Returns the values of a node setting in every layer that has one. Values of its fallback settings are
     /// included from the first of these on (`ConfigHelper.configSynonyms`).
-    fn node_synonyms(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> Vec<Synonym> {
+    pub(super) fn node_synonyms(&self, key: &'static ConfigKey, dynamic: Dynamic<'_>) -> Vec<Synonym> {
         let keys = unit_synonyms(key);
         let layer = |source: ConfigSource| {
             keys.iter().filter_map(move |key| {
@@ -390,12 +390,7 @@ pub fn validate_topic_values(config: &NodeConfig, topic: &Overrides) -> Result<(
 
 /// Validates a broker override. The error is Kafka's message for INVALID_REQUEST.
 pub fn validate_broker_override(name: &str, value: Option<&str>, per_broker: bool) -> Result<(), String> {
-    // Strip the prefix of a per-listener setting, as in `listener.name.client.ssl.keystore.location`.
-    let base = match name.strip_prefix("listener.name.") {
-        Some(rest) => rest.split_once('.').map_or(rest, |(_, base)| base),
-        None => name,
-    };
-    let Some(key) = broker_key(base) else { return Ok(()) };
+    let Some(key) = broker_key(without_listener_prefix(name)) else { return Ok(()) };
     match key.update {
         Update::ReadOnly => return Err(format!("Cannot update these configs dynamically: [{name}]")),
         Update::PerBroker if !per_broker => {
@@ -408,5 +403,13 @@ pub fn validate_broker_override(name: &str, value: Option<&str>, per_broker: boo
     match value {
         Some(value) => key.parse(value).map(|_| ()).map_err(|e| e.to_string()),
         None => Ok(()),
+    }
+}
+
+/// Strips the prefix of a per-listener setting, as in `listener.name.client.ssl.keystore.location`.
+pub fn without_listener_prefix(name: &str) -> &str {
+    match name.strip_prefix("listener.name.") {
+        Some(rest) => rest.split_once('.').map_or(rest, |(_, base)| base),
+        None => name,
     }
 }

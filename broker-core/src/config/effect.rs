@@ -1,11 +1,13 @@
 //! Kafka settings that Highwater does not implement, and settings that Kafka has removed.
 //!
-//! Setting one of these is rejected, because the user would expect an effect. Not rejected are default
-//! values, settings without observable effect in Kafka either (threads, buffers, metrics), and TLS, SASL,
-//! tiered storage and share group settings, which Kafka ignores while the feature is disabled.
+//! There are two kinds. An *unsupported* setting would change what clients observe. A scenario or a request that sets one
+//! is refused, and a real node warns of it. An *ignored* setting tunes something that does not exist here, such as a thread
+//! pool or a disabled feature. It is accepted, and real nodes and the controller warn of it. A default value is neither.
 
+use super::dynamic::without_listener_prefix;
 use super::listeners::protocols;
-use super::{Assignor, node_key, topic_key};
+use super::{Assignor, ConfigKey, NodeConfig, broker_key, group_key, node_key, topic_key};
+use crate::metadata::ResourceType;
 
 /// A setting's name, its supported values besides the default, and the reason why others are unsupported.
 type Unsupported = (&'static str, &'static [&'static str], &'static str);
@@ -27,7 +29,7 @@ const NODE: &[Unsupported] = &[
     ("early.start.listeners", &[], "a broker opens its listeners once it is unfenced"),
     ("group.coordinator.append.linger.ms", &["0"], "the group coordinator appends its records immediately"),
     ("kafka.metrics.reporters", &[], CLASS),
-    ("max.connection.creation.rate", &[], CONNECTIONS),
+    ("max.connection.creation.rate", &[], "the rate of new connections is not limited yet"),
     ("max.connections", &[], CONNECTIONS),
     ("max.connections.per.ip", &[], CONNECTIONS),
     ("max.connections.per.ip.overrides", &[], CONNECTIONS),
@@ -48,7 +50,124 @@ const TOPIC: &[Unsupported] = &[
     ("remote.storage.enable", &[], TIERED),
 ];
 
-/// Returns the reason if this value of a node or topic setting has an effect in Kafka but none here.
+const THREADS: &str = "a node has one thread";
+const BUFFERS: &str = "the sizes of buffers and queues are fixed";
+const METRICS: &str = "only counts and states are measured, with --metrics";
+const PURGATORY: &str = "purgatories remove completed operations at once";
+const SHARE: &str = "there are no share groups yet";
+const STREAMS: &str = "there are no streams groups yet";
+const MOVES: &str = "replicas cannot be moved between log directories yet";
+const TELEMETRY: &str = "clients cannot push their metrics yet";
+
+/// Ignored settings of nodes, topics and groups. A name that ends in a dot is a prefix.
+#[rustfmt::skip]
+const IGNORED: &[(&str, &str)] = &[
+    ("add.partitions.to.txn.retry.backoff.", "the retries of adding a partition to a transaction cannot be tuned"),
+    ("alter.log.dirs.", MOVES),
+    ("background.threads", THREADS),
+    ("connection.failed.authentication.delay.ms", PLAIN),
+    ("connections.max.reauth.ms", PLAIN),
+    ("controller.performance.", METRICS),
+    ("delegation.token.", PLAIN),
+    ("delete.records.purgatory.", PURGATORY),
+    ("fetch.purgatory.", PURGATORY),
+    ("follower.fetch.last.tiered.offset.enable", TIERED),
+    ("group.consumer.regex.refresh.interval.ms", "regular expressions are resolved again when topics change"),
+    ("group.coordinator.background.threads", THREADS),
+    ("group.coordinator.cached.buffer.max.bytes", BUFFERS),
+    ("group.coordinator.threads", THREADS),
+    ("group.share.", SHARE),
+    ("group.streams.", STREAMS),
+    ("internal.metadata.delete.delay.millis", "the delay is fixed"),
+    ("internal.metadata.max.batch.size.in.bytes", BUFFERS),
+    ("kafka.metrics.polling.interval.secs", METRICS),
+    ("local.retention.", TIERED),
+    ("log.cleaner.threads", THREADS),
+    ("log.local.retention.", TIERED),
+    ("log.preallocate", "files grow as they are written"),
+    ("metrics.", METRICS),
+    ("num.io.threads", THREADS),
+    ("num.network.threads", THREADS),
+    ("num.recovery.threads.per.data.dir", THREADS),
+    ("num.replica.alter.log.dirs.threads", MOVES),
+    ("num.replica.fetchers", "a broker has one fetcher for each leader"),
+    ("offsets.load.buffer.size", BUFFERS),
+    ("preallocate", "files grow as they are written"),
+    ("producer.purgatory.", PURGATORY),
+    ("queued.max.", BUFFERS),
+    ("remote.", TIERED),
+    ("replica.alter.log.dirs.", MOVES),
+    ("replica.socket.receive.buffer.bytes", BUFFERS),
+    ("sasl.", PLAIN),
+    ("share.", SHARE),
+    ("socket.listen.backlog.size", BUFFERS),
+    ("socket.receive.buffer.bytes", BUFFERS),
+    ("socket.send.buffer.bytes", BUFFERS),
+    ("ssl.", PLAIN),
+    ("streams.", STREAMS),
+    ("telemetry.max.bytes", TELEMETRY),
+    ("transaction.state.log.load.buffer.size", BUFFERS),
+    ("unstable.api.versions.enable", "there are no unstable API versions"),
+];
+
+/// Returns true for the settings that are unsupported in the simulator, but enforced by the driver of a real node.
+fn is_connection_limit(name: &str) -> bool {
+    without_listener_prefix(name) == "max.connections"
+        || matches!(name, "max.connections.per.ip" | "max.connections.per.ip.overrides")
+}
+
+/// Returns the text for a name from a table of names and prefixes.
+fn look_up(table: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
+    let is_match = |known: &str| if known.ends_with('.') { name.starts_with(known) } else { name == known };
+    table.iter().find(|(known, _)| is_match(known)).map(|(_, text)| *text)
+}
+
+fn is_default(key: &ConfigKey, value: &str) -> bool {
+    key.canonical(value) == key.default.map(|default| key.canonical(default)).unwrap_or_default()
+}
+
+/// Returns why a setting is unsupported or ignored, whatever its value.
+pub(super) fn reason_for_name(name: &str) -> Option<&'static str> {
+    let unsupported = NODE.iter().find(|(known, ..)| *known == name);
+    unsupported.map(|(.., reason)| *reason).or_else(|| look_up(IGNORED, name))
+}
+
+/// Returns why this value of a setting is accepted without effect, if it is.
+pub fn no_effect_reason(resource: ResourceType, name: &str, value: &str) -> Option<&'static str> {
+    let key = match resource {
+        ResourceType::Topic => topic_key(name),
+        ResourceType::Group => group_key(name),
+        ResourceType::Broker | ResourceType::BrokerLogger => broker_key(without_listener_prefix(name)),
+        ResourceType::ClientMetrics => return Some(TELEMETRY),
+    };
+    let Some(key) = key else { return Some("there is no such setting") };
+    if key.name != name && !is_connection_limit(name) {
+        return reason_for_name(key.name).or(Some("it cannot be set for a single listener"));
+    }
+    look_up(IGNORED, name).filter(|_| !is_default(key, value))
+}
+
+/// Returns why this line of `server.properties` has no effect on a real node, if it has none.
+pub fn real_node_reason(name: &str, value: &str) -> Option<&'static str> {
+    // The map may name any protocol. Listeners that use one are refused.
+    if is_connection_limit(name) || name == "listener.security.protocol.map" {
+        return None;
+    }
+    unsupported_reason(false, name, value).or_else(|| no_effect_reason(ResourceType::Broker, name, value))
+}
+
+/// Returns why a broker setting cannot be given this value at run time, although Kafka allows it.
+pub fn override_refusal(config: &NodeConfig, name: &str, value: &str) -> Option<&'static str> {
+    match name {
+        "listeners" | "listener.security.protocol.map" => {
+            Some("listeners are opened at the start: change server.properties and restart the node")
+        }
+        _ if config.limits_connections && is_connection_limit(name) => None,
+        _ => unsupported_reason(false, without_listener_prefix(name), value),
+    }
+}
+
+/// Returns the reason if this value of a node or topic setting is unsupported.
 pub fn unsupported_reason(is_topic: bool, name: &str, value: &str) -> Option<&'static str> {
     if name == "listener.security.protocol.map" {
         let protocols = protocols(Some(value)).ok().flatten()?;
@@ -60,9 +179,7 @@ pub fn unsupported_reason(is_topic: bool, name: &str, value: &str) -> Option<&'s
     let (table, key) = if is_topic { (TOPIC, topic_key(name)) } else { (NODE, node_key(name)) };
     let (_, supported, reason) = table.iter().find(|(known, ..)| *known == name)?;
     let key = key?;
-    let value = key.canonical(value);
-    let default = key.default.map(|default| key.canonical(default)).unwrap_or_default();
-    (value != default && !supported.contains(&value.as_str())).then_some(reason)
+    (!is_default(key, value) && !supported.contains(&key.canonical(value).as_str())).then_some(reason)
 }
 
 const CONTROLLERS: &str = "KRaft controllers store the metadata since Kafka 4.0, and need no such setting";
@@ -106,6 +223,5 @@ const REMOVED: &[(&str, &str)] = &[
 
 /// Returns a hint at the replacement of a setting that Kafka has removed.
 pub fn removed_setting_hint(name: &str) -> Option<&'static str> {
-    let is_match = |known: &str| if known.ends_with('.') { name.starts_with(known) } else { name == known };
-    REMOVED.iter().find(|(known, _)| is_match(known)).map(|(_, hint)| *hint)
+    look_up(REMOVED, name)
 }

@@ -17,6 +17,9 @@ pub struct ListenerSpec {
     pub endpoint: Endpoint,
     /// True if the name is in `controller.listener.names`.
     pub controller: bool,
+    /// True if the host was left out, and `endpoint` has `localhost` in its place. Kafka then listens on all addresses,
+    /// and advertises the name of the machine.
+    pub blank_host: bool,
 }
 
 /// An entry of `controller.quorum.voters`: `101@controller-101:9093`.
@@ -56,22 +59,32 @@ pub(super) fn parse(
             ));
         }
         let controller = controller_names.iter().any(|n| n.eq_ignore_ascii_case(&name));
-        all.push(ListenerSpec { name, endpoint, controller });
+        all.push(ListenerSpec { name, endpoint, controller, blank_host: address.rfind(':') == Some(0) });
     }
     Ok(all)
 }
 
-/// Parses `advertised.listeners`. Controller listeners that it omits are advertised as given in `listeners`.
-pub(super) fn parse_advertised(
+/// Returns the advertised listeners: those of `advertised.listeners`, or else those of `listeners`. Controller listeners
+/// are advertised even if the setting omits them (`KafkaConfig.effectiveAdvertisedControllerListeners`).
+pub(super) fn advertised(
     listeners: &[ListenerSpec],
-    text: &str,
+    setting: Option<&str>,
     controller_names: &[String],
+    own_voter: Option<&Voter>,
 ) -> Result<Vec<ListenerSpec>, ConfigError> {
-    let mut advertised = parse(text, "advertised.listeners", controller_names)?;
-    for listener in listeners.iter().filter(|l| l.controller) {
-        if !advertised.iter().any(|a| a.name == listener.name) {
-            advertised.push(listener.clone());
+    let mut advertised = parse(setting.unwrap_or(""), "advertised.listeners", controller_names)?;
+    for listener in listeners.iter().filter(|l| l.controller || setting.is_none()) {
+        if advertised.iter().any(|a| a.name == listener.name) {
+            continue;
         }
+        let mut listener = listener.clone();
+        if listener.controller && (listener.blank_host || &*listener.endpoint.host == "0.0.0.0") {
+            let is_first = controller_names[0].eq_ignore_ascii_case(&listener.name);
+            let voter = own_voter.filter(|_| is_first).map(|voter| voter.endpoint.clone());
+            listener.blank_host = voter.is_none();
+            listener.endpoint = voter.unwrap_or_else(|| Endpoint::new("localhost", listener.endpoint.port));
+        }
+        advertised.push(listener);
     }
     match advertised.iter().find(|a| !listeners.iter().any(|l| l.name == a.name)) {
         Some(unknown) if !unknown.controller => {

@@ -8,8 +8,10 @@
 
 mod assignor;
 mod check;
+mod documentation;
 mod dynamic;
 mod effect;
+mod group;
 mod index;
 mod listeners;
 mod node_keys;
@@ -24,11 +26,15 @@ use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
 pub use assignor::Assignor;
+pub use documentation::documentation;
 pub use dynamic::{
     ConfigEntry, ConfigSource, Dynamic, Overrides, Synonym, validate_broker_override, validate_topic,
-    validate_topic_values,
+    validate_topic_values, without_listener_prefix,
 };
-pub use effect::{removed_setting_hint, unsupported_reason};
+pub use effect::{
+    no_effect_reason, override_refusal, real_node_reason, removed_setting_hint, unsupported_reason,
+};
+pub use group::{GROUP_KEYS, GroupSetting, group_key, validate_group};
 pub use listeners::{ListenerSpec, Voter};
 pub use node_keys::{BROKER_QUOTA_KEYS, NODE_KEYS};
 pub use wire::config::{Check, ConfigKey, InvalidValue, Kind, TOPIC_KEYS, Update, Value};
@@ -206,8 +212,6 @@ pub struct ReplicaConfig {
     pub socket_timeout: Nanos,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval: Nanos,
-    /// `num.replica.fetchers`.
-    pub num_fetchers: i32,
     /// `fetch.max.bytes`, per response to a client.
     pub client_fetch_max_bytes: i32,
     /// `max.incremental.fetch.session.cache.slots`.
@@ -263,8 +267,9 @@ pub struct NodeConfig {
     /// `transaction.max.timeout.ms`.
     pub max_transaction_timeout_ms: i32,
     pub transactions: TransactionsConfig,
-    /// `unstable.api.versions.enable`.
-    pub unstable_api_versions: bool,
+    /// True if the driver enforces the connection limits, as that of a real node does. Not a setting: the driver sets
+    /// it.
+    pub limits_connections: bool,
     /// Deliberate bugs to enable. Not a setting: the code that creates the node sets it. Empty by default.
     pub mutants: Mutants,
     /// The explicitly configured properties, unparsed.
@@ -277,7 +282,7 @@ impl NodeConfig {
     /// Parses and validates the contents of `server.properties`.
     pub fn parse(given: &SortedMap<String, String>) -> Result<NodeConfig, ConfigError> {
         for (name, value) in given {
-            let Some(key) = node_key(name) else {
+            let Some(key) = node_key(without_listener_prefix(name)) else {
                 return Err(ConfigError::Unknown { name: name.clone(), nearest: nearest_node_key(name) });
             };
             key.parse(value)?;
@@ -294,10 +299,11 @@ impl NodeConfig {
         let node_id = node_id.ok_or(ConfigError::Missing("node.id"))? as i32;
         let controller_names = raw.list("controller.listener.names");
         let listeners = listeners::parse(&raw.text("listeners"), "listeners", &controller_names)?;
-        let advertised = match raw.opt_text("advertised.listeners") {
-            Some(text) => listeners::parse_advertised(&listeners, &text, &controller_names)?,
-            None => listeners.clone(),
-        };
+        let quorum = raw.quorum()?;
+        let own_voter = quorum.voters.iter().find(|voter| voter.id == node_id);
+        let advertised = raw.opt_text("advertised.listeners");
+        let advertised =
+            listeners::advertised(&listeners, advertised.as_deref(), &controller_names, own_voter)?;
         let mut log_dirs: Vec<String> = Vec::new();
         // Kafka's `ConfigDef` drops repeated entries of a list.
         for dir in raw.opt_text("log.dirs").unwrap_or_else(|| raw.text("log.dir")).split(',').map(path) {
@@ -314,7 +320,7 @@ impl NodeConfig {
             node_id,
             roles,
             rack: raw.opt_text("broker.rack").map(Arc::from),
-            quorum: raw.quorum()?,
+            quorum,
             metadata: raw.metadata(&log_dirs),
             controller: raw.controller(),
             lifecycle: raw.lifecycle(),
@@ -331,7 +337,7 @@ impl NodeConfig {
                 expiry_interval: raw.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
                 id_expiration_ms: raw.number("transactional.id.expiration.ms"),
             },
-            unstable_api_versions: raw.flag("unstable.api.versions.enable"),
+            limits_connections: false,
             mutants: Mutants::NONE,
             listeners,
             advertised,
@@ -514,7 +520,6 @@ impl ValidatedProps<'_> {
             fetch_backoff: self.millis("replica.fetch.backoff.ms"),
             socket_timeout: self.millis("replica.socket.timeout.ms"),
             high_watermark_checkpoint_interval: self.millis("replica.high.watermark.checkpoint.interval.ms"),
-            num_fetchers: self.int("num.replica.fetchers"),
             client_fetch_max_bytes: self.int("fetch.max.bytes"),
             fetch_session_slots: self.int("max.incremental.fetch.session.cache.slots"),
             rack_aware_selector: selector.ends_with("RackAwareReplicaSelector"),

@@ -357,3 +357,40 @@ fn invalid_overrides_get_kafka_error_messages() {
         assert_eq!(validate_topic(replicas, value), Err(refused));
     }
 }
+
+#[test]
+fn controller_listener_on_all_addresses_is_advertised_as_in_kafka() {
+    let advertised = |host: &str, voters: &str| {
+        let config = broker(&[
+            ("process.roles", "controller"),
+            ("listeners", &format!("CONTROLLER://{host}:9093")),
+            ("controller.quorum.voters", voters),
+            ("controller.quorum.bootstrap.servers", "one:19093"),
+        ]);
+        let listener = config.unwrap().advertised.remove(0);
+        (listener.endpoint.to_string(), listener.blank_host)
+    };
+    for host in ["0.0.0.0", ""] {
+        assert_eq!(advertised(host, "1@one:19093"), ("one:19093".into(), false));
+        assert_eq!(advertised(host, ""), ("localhost:9093".into(), true));
+    }
+    assert_eq!(advertised("own", "1@one:19093"), ("own:9093".into(), false));
+}
+
+#[test]
+fn real_node_warns_of_every_value_without_effect() {
+    for (name, value, warns) in [
+        ("authorizer.class.name", "my.Authorizer", true),
+        ("num.replica.fetchers", "4", true),
+        ("num.replica.fetchers", " 1", false),
+        ("ssl.keystore.location", "/keys", true),
+        ("group.share.max.size", "50", true),
+        ("max.connections", "5", false),
+        ("listener.name.plaintext.max.connections", "5", false),
+        ("listener.name.plaintext.connections.max.idle.ms", "5", true),
+        ("num.partitions", "5", false),
+    ] {
+        broker(&[(name, value)]).unwrap();
+        assert_eq!(real_node_reason(name, value).is_some(), warns, "{name}={value}");
+    }
+}

@@ -18,7 +18,8 @@ use super::state::{Env, State};
 use super::topics::validate_topic_name;
 use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::{
-    Kind, NodeConfig, node_key, topic_key, validate_broker_override, validate_topic, validate_topic_values,
+    Kind, NodeConfig, group_key, no_effect_reason, node_key, override_refusal, topic_key,
+    validate_broker_override, validate_group, validate_topic, validate_topic_values,
 };
 use crate::event::ChangeReason;
 use crate::metadata::{ConfigKey, ResourceType};
@@ -214,6 +215,7 @@ impl State {
     ) -> Result<Arc<str>, ApiError> {
         let known = match key.resource_type {
             ResourceType::Topic => topic_key(name),
+            ResourceType::Group => group_key(name),
             _ => node_key(name),
         };
         let Some(known) = known.filter(|k| k.kind == Kind::List) else {
@@ -292,7 +294,7 @@ impl State {
                     let checked = validate_broker_override(name, value, !key.name.is_empty());
                     checked.map_err(|reason| ApiError::new(ErrorCode::INVALID_REQUEST, reason))?;
                 }
-                Ok(())
+                refuse_unsupported(after, ops, |name, value| override_refusal(config, name, value))
             }
             ResourceType::ClientMetrics | ResourceType::Group if key.name.is_empty() => {
                 invalid_request(match key.resource_type {
@@ -300,7 +302,15 @@ impl State {
                     _ => "Subscription name can't be empty",
                 })
             }
-            ResourceType::ClientMetrics | ResourceType::Group => Ok(()),
+            ResourceType::Group => {
+                let all = after.iter().map(|(&name, value)| (name.into(), value.clone())).collect();
+                validate_group(config, &all)
+                    .map_err(|reason| ApiError::new(ErrorCode::INVALID_CONFIG, reason))?;
+                refuse_unsupported(after, ops, |name, value| {
+                    no_effect_reason(ResourceType::Group, name, value)
+                })
+            }
+            ResourceType::ClientMetrics => Ok(()),
             ResourceType::BrokerLogger => invalid_request("Unknown resource type BROKER_LOGGER"),
         }
     }
@@ -361,6 +371,22 @@ impl State {
         let set = brokers.filter(|(t, name)| configs.value(*t, name, MIN_INSYNC_REPLICAS).is_some());
         records.extend(set.map(|(_, name)| record(name, None)));
         records
+    }
+}
+
+/// Fails if an operation leaves a value for which `refusal` has a reason. Values that Apache Kafka stored earlier do not
+/// block other changes.
+fn refuse_unsupported(
+    after: &SortedMap<&str, Arc<str>>,
+    ops: &[Op<'_>],
+    refusal: impl Fn(&str, &str) -> Option<&'static str>,
+) -> Result<(), ApiError> {
+    match ops.iter().find_map(|&(name, ..)| Some((name, refusal(name, after.get(name)?)?))) {
+        Some((name, reason)) => {
+            let message = format!("{name} would have no effect in Highwater: {reason}.");
+            Err(ApiError::new(ErrorCode::INVALID_CONFIG, message))
+        }
+        None => Ok(()),
     }
 }
 

@@ -30,6 +30,7 @@ pub mod placement;
 pub(crate) mod quotas;
 mod reassignment;
 mod replication;
+mod scram;
 mod state;
 mod topics;
 mod transitions;
@@ -208,6 +209,7 @@ impl Controller {
                 | ApiKey::AlterPartitionReassignments
                 | ApiKey::ListPartitionReassignments
                 | ApiKey::AlterClientQuotas
+                | ApiKey::AlterUserScramCredentials
                 | ApiKey::UpdateFeatures
         )
     }
@@ -472,6 +474,7 @@ fn process(
         AnyRequest::AlterPartitionReassignments(r) => Ok(state.alter_partition_reassignments(env, r)),
         AnyRequest::ListPartitionReassignments(r) => Ok(state.list_partition_reassignments(r)),
         AnyRequest::AlterClientQuotas(r) => Ok(state.alter_client_quotas(r)),
+        AnyRequest::AlterUserScramCredentials(r) => Ok(state.alter_user_scram_credentials(r)),
         AnyRequest::UpdateFeatures(r) => state.update_features(env, r, version),
         other => unreachable!("the controller does not serve {}", other.key()),
     }

@@ -8,6 +8,7 @@ use wire::records::{BrokerRegistrationChangeRecord, ConfigRecord, MetadataRecord
 
 use super::state::{PartitionTransition, State};
 use super::{Active, ControllerResult};
+use crate::config::no_effect_reason;
 use crate::event::{ChangeReason, Event, FenceReason, TopicPartition};
 use crate::metadata::{LeaderRecoveryState, NO_LEADER, ResourceType};
 
@@ -24,7 +25,8 @@ impl Active {
             let mut changed: Vec<PartitionTransition> = Vec::new();
             if events_wanted {
                 let new_event = record_event(&self.state, record, batch, outcome);
-                self.events.extend(new_event.into_iter().map(|event| (offset, event)));
+                let warning = no_effect_warning(record).map(|text| Event::Warning { text });
+                self.events.extend(new_event.into_iter().chain(warning).map(|event| (offset, event)));
                 self.state.apply(record, offset, &mut |transition| changed.push(transition));
             } else {
                 self.state.apply(record, offset, &mut |_| {});
@@ -77,6 +79,26 @@ fn record_event(
             name: config.name.clone(),
             value: config.value.clone(),
         }),
+        _ => None,
+    }
+}
+
+/// Returns a warning if a record stores a setting, a quota or a credential that has no effect.
+fn no_effect_warning(record: &MetadataRecord) -> Option<String> {
+    match record {
+        MetadataRecord::Config(config) => {
+            let resource = ResourceType::from_id(config.resource_type)?;
+            let reason = no_effect_reason(resource, &config.name, config.value.as_deref()?)?;
+            Some(format!("{} of {} has no effect: {reason}", config.name, resource_label(config)))
+        }
+        MetadataRecord::ClientQuota(quota)
+            if !quota.remove && matches!(&*quota.key, "request_percentage" | "connection_creation_rate") =>
+        {
+            Some(format!("the quota {} has no effect: it is stored, but not enforced yet", quota.key))
+        }
+        MetadataRecord::UserScramCredential(credential) => {
+            Some(format!("the credential of {} has no effect: there is no SASL yet", credential.name))
+        }
         _ => None,
     }
 }

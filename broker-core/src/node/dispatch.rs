@@ -12,7 +12,7 @@ use wire::{ApiKey, DecodeError, Message, Reader, Rope};
 
 use super::{Affected, Core};
 use crate::api::incoming::{self, Incoming};
-use crate::api::{View, cluster, configs, metadata, quotas, topic_partitions, versions};
+use crate::api::{View, cluster, configs, metadata, quotas, security, topic_partitions, versions};
 use crate::controller::Controller;
 use crate::coordinator::group::membership::Sender;
 use crate::coordinator::{BrokerParts, GroupCoordinator, find};
@@ -214,7 +214,7 @@ impl Core {
                 let mut parts = BrokerParts { ctx, image, replicas };
                 dispatch_group_request(&mut broker.groups, &mut parts, token, r, frame)?;
             }
-            key if key.info().forwardable => {
+            key if key.info().forwardable && !security::handles(key) => {
                 // A malformed request must not reach the controller.
                 AnyRequest::decode(key, v, r)?;
                 broker.forwarder.forward(ctx, token, frame);
@@ -346,6 +346,10 @@ impl Core {
                 let request = decode::<ListConfigResourcesRequest>(r, v)?;
                 let response = configs::list(view, v, &request);
                 ctx.net.respond(ctx.out, token, &response);
+            }
+            key if security::handles(key) => {
+                let response = security::handle(view, v, &AnyRequest::decode(key, v, r)?);
+                ctx.net.respond_any(ctx.out, token, &response);
             }
             key => unreachable!("{key} is in the list of enabled APIs but has no handler"),
         }

@@ -147,12 +147,24 @@ impl Node {
         codecs: &dyn Codecs,
         disk: &mut dyn Disk,
     ) -> Result<Vec<Ticket>, FormatError> {
+        if let Some(dir) = directories(config).find(|dir| is_formatted(dir, disk)) {
+            return Err(FormatError::AlreadyFormatted(dir.to_string()));
+        }
+        Ok(Node::format_remaining(config, cluster, seed, now, codecs, disk)?)
+    }
+
+    /// Like [`Node::format`], but leaves directories that are already formatted as they are (`--ignore-formatted`).
+    pub fn format_remaining(
+        config: &NodeConfig,
+        cluster: &NewCluster,
+        seed: [u8; 32],
+        now: Now,
+        codecs: &dyn Codecs,
+        disk: &mut dyn Disk,
+    ) -> Result<Vec<Ticket>, DiskError> {
         let mut rng = Rng::from_seed(seed);
         let mut log_dirs = Vec::new();
-        for dir in directories(config) {
-            if disk.exists(&alloc::format!("{dir}/meta.properties")) {
-                return Err(FormatError::AlreadyFormatted(dir.to_string()));
-            }
+        for dir in directories(config).filter(|dir| !is_formatted(dir, disk)) {
             let mut id = random_uuid(&mut rng);
             // The initial voters of a dynamic quorum are identified by their metadata log directory ids.
             let voters = cluster.voters.as_ref().filter(|_| dir == config.metadata.dir);
@@ -161,16 +173,17 @@ impl Node {
             }
             log_dirs.push((dir.to_string(), id));
         }
+        let has_new_metadata_log = log_dirs.iter().any(|(dir, _)| *dir == config.metadata.dir);
         let options = FormatOptions {
             cluster_id: cluster.id.clone(),
             node_id: config.node_id,
             log_dirs,
             metadata_dir: config.metadata.dir.clone(),
-            voters: cluster.voters.clone(),
+            voters: cluster.voters.clone().filter(|_| has_new_metadata_log),
             records: default_bootstrap_records(),
             now_ms: now.wall_ms,
         };
-        Ok(raft::format::format(disk, codecs, &options)?)
+        raft::format::format(disk, codecs, &options)
     }
 
     /// Checks that the log directories belong to this node and to one cluster. [`Node::open`] checks this
@@ -282,6 +295,10 @@ impl Node {
         let deadline = core.deadline(&net);
         Ok(Node { net, config: Arc::new(config), codecs, rng, core, deadline })
     }
+}
+
+fn is_formatted(dir: &str, disk: &mut dyn Disk) -> bool {
+    disk.exists(&alloc::format!("{dir}/meta.properties"))
 }
 
 /// Returns the broker epoch of the last shutdown, if all directories were closed cleanly with the same epoch.

@@ -77,6 +77,8 @@ pub enum Output {
     Event(ClientEvent),
     /// Text for standard output.
     Stdout(String),
+    /// Standard output that is not UTF-8, such as the values of records.
+    StdoutBytes(Bytes),
     /// Text for standard error.
     Stderr(String),
     /// The process exits. Always the last output.

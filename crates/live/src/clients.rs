@@ -300,6 +300,9 @@ fn run_built_in(driver: ClientDriver, process: client::Process, control: &Client
     let exit = driver.run(process, true, &mut |output| {
         let kind = match output {
             ClientOutput::Stdout(text) => SimEventKind::Stdout(text),
+            ClientOutput::StdoutBytes(bytes) => {
+                SimEventKind::Stdout(String::from_utf8_lossy(&bytes).into_owned())
+            }
             ClientOutput::Stderr(text) => SimEventKind::Stderr(text),
             ClientOutput::Event(event) => SimEventKind::Client(event),
         };

@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
 pub use client::Process;
 pub use client::command::names;
-use client::command::{CommandProcess, CommandSpec};
+use client::command::{CommandProcess, CommandSpec, FileSource};
 use client::event::ClientEvent;
 pub use client::io::Input;
 use client::io::{Output, Outputs};
@@ -17,6 +18,7 @@ use mio::Waker;
 use rand_core::SeedableRng;
 use wire::Codecs;
 use wire::sans_io::{Endpoint, Instant, Now};
+use wire::sorted::SortedMap;
 
 use crate::clock::Clock;
 use crate::fault_injection::FaultInjectingSockets;
@@ -29,6 +31,8 @@ use crate::seed;
 pub enum ClientOutput {
     /// Text for standard output.
     Stdout(String),
+    /// Standard output that is not UTF-8.
+    StdoutBytes(Bytes),
     /// Text for standard error.
     Stderr(String),
     /// Emitted only if events were requested.
@@ -235,6 +239,7 @@ impl ClientDriver {
                 Output::Connect { conn, to } => self.net.connect(conn, to),
                 Output::Close { conn } => self.net.close(conn, ""),
                 Output::Stdout(text) => emit(ClientOutput::Stdout(text)),
+                Output::StdoutBytes(bytes) => emit(ClientOutput::StdoutBytes(bytes)),
                 Output::Stderr(text) => emit(ClientOutput::Stderr(text)),
                 Output::Event(event) => emit(ClientOutput::Event(event)),
                 Output::Exit { code } => exit_code = Some(code),
@@ -245,18 +250,21 @@ impl ClientDriver {
     }
 }
 
-/// Builds a `kafka-*` command, loading the files that its arguments name.
-pub fn command(words: Vec<String>) -> Process {
-    let mut spec = CommandSpec { words, ..CommandSpec::default() };
-    for word in &spec.words {
-        // `--command-config client.properties`, and also `--command-config=client.properties`.
-        for path in [Some(word.as_str()), word.split_once('=').map(|(_, value)| value)].into_iter().flatten()
-        {
-            if let Ok(bytes) = std::fs::read(path) {
-                spec.files.insert(path.to_owned(), bytes.into());
-            }
-        }
+/// The files of this machine. Each is read only once, because it may be a pipe, as in `--command-config <(…)`.
+#[derive(Debug, Default)]
+struct LocalFiles(Mutex<SortedMap<String, Option<Bytes>>>);
+
+impl FileSource for LocalFiles {
+    fn read(&self, path: &str) -> Option<Bytes> {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known.entry(path.to_owned()).or_insert_with(|| std::fs::read(path).ok().map(Bytes::from)).clone()
     }
+}
+
+/// Builds a `kafka-*` command that reads the files of this machine.
+pub fn command(words: Vec<String>) -> Process {
+    let file_source = Some(Arc::new(LocalFiles::default()) as _);
+    let mut spec = CommandSpec { words, file_source, ..CommandSpec::default() };
     spec.resolve(crate::net::resolves);
     Process::Command(Box::new(CommandProcess::new(spec, client::Rng::from_seed(seed()))))
 }

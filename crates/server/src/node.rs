@@ -168,6 +168,7 @@ fn run_node(
     } = start;
     config.replica.client_fetch_max_bytes =
         config.replica.client_fetch_max_bytes.min(MAX_FETCH_RESPONSE_BYTES);
+    config.limits_connections = true;
     if root == Path::new("/") {
         for dir in config.log_dirs.iter_mut().chain([&mut config.metadata.dir]) {
             dir.insert(0, '/');
@@ -410,7 +411,7 @@ impl NodeDriver {
     /// Returns the node's counters and current gauges.
     fn measure(&self) -> Vec<Sample> {
         let mut samples = metrics::node_gauges(&self.node);
-        samples.extend(self.counters.iter().flat_map(Counters::samples));
+        samples.extend(self.counters.iter().flat_map(|c| c.samples(self.node.config(), self.node.image())));
         samples
     }
 

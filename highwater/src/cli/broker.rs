@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker_core::event::Event;
 use server::Phase;
-use server::single::{self, InitialVoters, Properties, SingleNode};
+use server::single::{self, FormatOptions, InitialVoters, Properties, SingleNode};
 
 use super::printer::{self, Printer};
 use super::{out, up};
@@ -31,20 +31,7 @@ pub struct BrokerArgs {
 #[derive(clap::Subcommand, Debug)]
 pub enum StorageCommand {
     /// Format the log directories of a node
-    Format {
-        /// Kafka's server.properties
-        #[arg(long, short, value_name = "FILE")]
-        config: PathBuf,
-        /// The cluster ID, which must be the same on all nodes
-        #[arg(long, short = 't', value_name = "ID")]
-        cluster_id: String,
-        /// Initialize this controller as the only voter of a new quorum
-        #[arg(long, short, conflicts_with = "no_initial_controllers")]
-        standalone: bool,
-        /// Initialize this controller to join an existing quorum
-        #[arg(long, short = 'N')]
-        no_initial_controllers: bool,
-    },
+    Format(FormatArgs),
     /// Describe the log directories of a node and report any problems
     Info {
         /// Kafka's server.properties
@@ -53,6 +40,41 @@ pub enum StorageCommand {
     },
     /// Generate an ID for a new cluster
     RandomUuid,
+}
+
+/// Options of `highwater storage format`.
+#[derive(clap::Args, Debug)]
+pub struct FormatArgs {
+    /// Kafka's server.properties
+    #[arg(long, short, value_name = "FILE")]
+    config: PathBuf,
+    /// The cluster ID, which must be the same on all nodes
+    #[arg(long, short = 't', value_name = "ID", allow_hyphen_values = true)]
+    cluster_id: String,
+    /// Skip directories that are already formatted, instead of failing
+    #[arg(long, short = 'g')]
+    ignore_formatted: bool,
+    /// Initialize this controller as the only voter of a new quorum
+    #[arg(long, short, group = "voters")]
+    standalone: bool,
+    /// The voters of a new quorum, the same on all nodes: ID@HOST:PORT:DIRECTORY-ID,…
+    #[arg(long, short = 'I', value_name = "VOTERS", group = "voters")]
+    initial_controllers: Option<String>,
+    /// Initialize this controller to join an existing quorum
+    #[arg(long, short = 'N', group = "voters")]
+    no_initial_controllers: bool,
+}
+
+impl FormatArgs {
+    fn options(&self) -> FormatOptions {
+        let voters = match &self.initial_controllers {
+            Some(list) => InitialVoters::Listed(list.clone()),
+            None if self.standalone => InitialVoters::Standalone,
+            None if self.no_initial_controllers => InitialVoters::Join,
+            None => InitialVoters::Unspecified,
+        };
+        FormatOptions { cluster_id: self.cluster_id.clone(), voters, ignore_formatted: self.ignore_formatted }
+    }
 }
 
 fn fail(message: &dyn std::fmt::Display) -> u8 {
@@ -66,7 +88,10 @@ pub fn broker(args: &BrokerArgs) -> u8 {
         Ok(properties) => properties,
         Err(message) => return fail(&message),
     };
-    properties.warnings.iter().for_each(|text| out::eprintln(&format!("warning: {text}")));
+    let loopback = properties.loopback_warning().filter(|_| !args.insecure_listen);
+    for text in properties.warnings.iter().chain(&loopback) {
+        out::eprintln(&format!("warning: {}", reports::plain::sanitize_line(text)));
+    }
     let metrics_port = match up::metrics_port(args.metrics) {
         Ok(port) => port,
         Err(message) => return fail(&message),
@@ -122,17 +147,10 @@ pub fn storage(command: &StorageCommand) -> u8 {
             Err(error) => return fail(&error),
         },
         StorageCommand::RandomUuid => Ok(single::random_id() + "\n"),
-        StorageCommand::Format { config, cluster_id, standalone, no_initial_controllers } => {
-            let first = match (standalone, no_initial_controllers) {
-                (true, _) => InitialVoters::Standalone,
-                (_, true) => InitialVoters::Join,
-                _ => InitialVoters::Unspecified,
-            };
-            match Properties::read(config) {
-                Ok(properties) => single::format(&properties, cluster_id, first),
-                Err(error) => return fail(&error),
-            }
-        }
+        StorageCommand::Format(args) => match Properties::read(&args.config) {
+            Ok(properties) => single::format(&properties, &args.options()),
+            Err(error) => return fail(&error),
+        },
     };
     match result {
         Ok(text) => {

@@ -63,6 +63,8 @@ pub fn run(words: Vec<String>) -> u8 {
             // sequences.
             ClientOutput::Stdout(text) if terminal => out::plain(&text),
             ClientOutput::Stdout(text) => out::print(&text),
+            ClientOutput::StdoutBytes(bytes) if terminal => out::plain(&String::from_utf8_lossy(&bytes)),
+            ClientOutput::StdoutBytes(bytes) => out::bytes(&bytes),
             ClientOutput::Stderr(text) => out::eprint(&text),
             ClientOutput::Event(_) => {}
         }

@@ -25,9 +25,9 @@ pub fn width() -> usize {
     terminal.map_or(reports::terminal::WIDTH, |(columns, _)| usize::from(columns.0).clamp(60, 160))
 }
 
-fn write(out: &mut dyn Write, text: &str) {
+fn write(out: &mut dyn Write, bytes: &[u8]) {
     // Flush now: a failure to write buffered data at exit would go unnoticed.
-    if let Err(e) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+    if let Err(e) = out.write_all(bytes).and_then(|()| out.flush()) {
         match e.kind() {
             ErrorKind::BrokenPipe => PIPE_CLOSED.store(true, Ordering::Relaxed),
             _ => drop(WRITE_ERROR.set(e.to_string())),
@@ -37,7 +37,12 @@ fn write(out: &mut dyn Write, text: &str) {
 
 /// Prints text verbatim.
 pub fn print(text: &str) {
-    write(&mut std::io::stdout(), text);
+    bytes(text.as_bytes());
+}
+
+/// Prints bytes verbatim.
+pub fn bytes(bytes: &[u8]) {
+    write(&mut std::io::stdout(), bytes);
 }
 
 /// Prints JSON. `##[` is escaped because GitHub's runner recognizes its legacy commands anywhere in a line.
@@ -47,7 +52,7 @@ pub fn json(text: &str) {
 
 /// Prints styled text. The styles are stripped if standard output does not support them.
 pub fn styled(text: &str) {
-    write(&mut anstream::stdout(), &escape_workflow_commands(text));
+    write(&mut anstream::stdout(), escape_workflow_commands(text).as_bytes());
 }
 
 /// Prints untrusted text, making control characters visible.

@@ -26,6 +26,11 @@ impl World {
                     self.digest.text(ItemKind::Stdout, self.now, p, 1, &text);
                     self.push_event(Some(ProcId(p)), SimEventKind::Stdout(text));
                 }
+                ClientOutput::StdoutBytes(bytes) => {
+                    let text = String::from_utf8_lossy(&bytes).into_owned();
+                    self.digest.text(ItemKind::Stdout, self.now, p, 1, &text);
+                    self.push_event(Some(ProcId(p)), SimEventKind::Stdout(text));
+                }
                 ClientOutput::Stderr(text) => {
                     self.digest.text(ItemKind::Stdout, self.now, p, 2, &text);
                     self.push_event(Some(ProcId(p)), SimEventKind::Stderr(text));

@@ -213,7 +213,7 @@ fn check(name: &str) -> (usize, usize) {
 #[test]
 fn tool_output_matches_kafka_transcripts() {
     let (mut equal, mut commands) = (0, 0);
-    for name in ["session-1", "session-2", "session-3"] {
+    for name in ["session-1", "session-2", "session-3", "session-4"] {
         let (e, c) = check(name);
         equal += e;
         commands += c;

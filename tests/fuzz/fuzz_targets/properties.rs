@@ -1,8 +1,8 @@
-//! Fuzzes properties files: the parser and a node's configuration accept the input or return an error.
+//! Fuzzes properties files: the parser, a node's configuration and a list of voters accept the input or return an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use server::single::Properties;
+use server::single::{Properties, parse_voters};
 use wire::properties;
 
 fuzz_target!(|data: &[u8]| {
@@ -12,6 +12,9 @@ fuzz_target!(|data: &[u8]| {
         let lines = 1..=text.split(['\r', '\n']).count();
         assert!(entries.iter().all(|entry| lines.contains(&entry.line)));
         assert!(entries.is_sorted_by(|a, b| a.line < b.line));
+    }
+    if let Ok(voters) = parse_voters(&String::from_utf8_lossy(data)) {
+        assert!(!voters.is_empty());
     }
     if let Err(error) = Properties::from_text(data) {
         assert!(!error.to_string().is_empty());

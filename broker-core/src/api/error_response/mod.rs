@@ -22,8 +22,8 @@ pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiErro
     }
 }
 
-/// Returns the error response for a request, or `None` for APIs that are neither handled by the controller
-/// nor forwarded to it, which never fail entirely here.
+/// Returns the error response for a request, or `None` for APIs that never fail entirely here: all but those
+/// of the controller and of security.
 pub fn error_response(
     request: &AnyRequest<'_>,
     version: i16,
@@ -67,7 +67,10 @@ pub fn error_response(
         AnyRequest::ListPartitionReassignments(_) => {
             code_and_message!(ListPartitionReassignments, ListPartitionReassignmentsResponse)
         }
-        _ => return per_item_error_response(request, error),
+        _ => {
+            return per_item_error_response(request, error)
+                .or_else(|| super::security::error_response(request, version, error));
+        }
     })
 }
 

@@ -255,3 +255,66 @@ fn feature_update_requires_support_on_all_nodes() {
                 without setting the upgrade type to either safe or unsafe downgrade.";
     assert_eq!(update("group.version", 0, 1), (failed(text), 1));
 }
+
+#[test]
+fn group_settings_are_validated_as_in_kafka() {
+    let mut cluster = Cluster::with_brokers(1, &[("group.consumer.min.session.timeout.ms", "1000")]);
+    for (name, value, message) in [
+        ("session.timeout.ms", "1", "Unknown group config name: session.timeout.ms"),
+        (
+            "consumer.session.timeout.ms",
+            "soon",
+            "Invalid value soon for configuration consumer.session.timeout.ms: Not a number of type INT",
+        ),
+        (
+            "consumer.session.timeout.ms",
+            "60001",
+            "consumer.session.timeout.ms must be less than or equal to group.consumer.max.session.timeout.ms",
+        ),
+        (
+            "consumer.heartbeat.interval.ms",
+            "4999",
+            "consumer.heartbeat.interval.ms must be greater than or equal to group.consumer.min.heartbeat.interval.ms",
+        ),
+        (
+            "consumer.session.timeout.ms",
+            "5000",
+            "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms",
+        ),
+        (
+            "share.auto.offset.reset",
+            "earliest",
+            "share.auto.offset.reset would have no effect in Highwater: there are no share groups yet.",
+        ),
+    ] {
+        let result = alter_one(&mut cluster, (32, "g", name, SET, Some(value)));
+        assert_eq!(result, (ErrorCode::INVALID_CONFIG, message.into()));
+    }
+    let name = "consumer.session.timeout.ms";
+    assert_eq!(alter_one(&mut cluster, (32, "g", name, SET, Some("6000"))).0, ErrorCode::NONE);
+    assert_eq!(cluster.committed.configs.value(ResourceType::Group, "g", name).map(|v| &**v), Some("6000"));
+}
+
+#[test]
+fn override_without_effect_is_refused_or_warned_of() {
+    let mut cluster = Cluster::with_brokers(1, &[]);
+    for (name, value) in [
+        ("max.connection.creation.rate", "5"),
+        ("listener.name.plaintext.max.connection.creation.rate", "5"),
+        ("listeners", "PLAINTEXT://:9094"),
+        ("max.connections", "5"),
+    ] {
+        let (error, message) = alter_one(&mut cluster, (4, "1", name, SET, Some(value)));
+        assert!(error == ErrorCode::INVALID_CONFIG && message.contains("would have no effect"), "{message}");
+        assert_eq!(alter_one(&mut cluster, (4, "1", name, DELETE, None)).0, ErrorCode::NONE);
+    }
+    for (name, warns) in [("num.io.threads", true), ("my.own", true), ("log.retention.ms", false)] {
+        cluster.events.clear();
+        assert_eq!(alter_one(&mut cluster, (4, "1", name, SET, Some("9"))).0, ErrorCode::NONE);
+        assert_eq!(
+            cluster.events.iter().any(|event| matches!(event, Event::Warning { .. })),
+            warns,
+            "{name}"
+        );
+    }
+}

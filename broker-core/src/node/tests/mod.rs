@@ -3,6 +3,7 @@
 mod consumer_groups;
 mod directories;
 mod group_frames;
+mod group_settings;
 mod idempotence;
 mod lab;
 mod lifecycle;
@@ -11,5 +12,6 @@ mod many_logs;
 mod mixed_groups;
 mod quotas;
 mod recovery;
+mod security;
 mod transaction_frames;
 mod transactions;

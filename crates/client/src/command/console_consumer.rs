@@ -216,7 +216,7 @@ impl ConsoleConsumer {
                 self.waiting_since = now.mono;
             }
             let mut terminal = Terminal { now, out };
-            terminal.print_both(String::from_utf8_lossy(&text).into_owned(), String::new());
+            terminal.print_bytes(text);
             for error in skipped_errors {
                 let text = "Error processing message, skipping this message: ";
                 terminal.log_error(text, LOGGER, Some(&error));

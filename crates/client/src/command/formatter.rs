@@ -14,6 +14,8 @@ use crate::event::TopicPartition;
 enum Deserializer {
     /// Writes the bytes unchanged.
     Raw,
+    /// Replaces what is not UTF-8.
+    Text,
     /// A big-endian integer: its size in bytes, and the name of the Java class.
     Number(usize, &'static str),
 }
@@ -21,7 +23,8 @@ enum Deserializer {
 impl Deserializer {
     fn from_class(class: &str) -> Option<Deserializer> {
         Some(match class.strip_prefix("org.apache.kafka.common.serialization.")? {
-            "StringDeserializer" | "ByteArrayDeserializer" => Deserializer::Raw,
+            "StringDeserializer" => Deserializer::Text,
+            "ByteArrayDeserializer" => Deserializer::Raw,
             "LongDeserializer" => Deserializer::Number(8, "LongDeserializer"),
             "IntegerDeserializer" => Deserializer::Number(4, "IntegerDeserializer"),
             "ShortDeserializer" => Deserializer::Number(2, "ShortDeserializer"),
@@ -32,6 +35,7 @@ impl Deserializer {
     fn write(self, bytes: &[u8], text: &mut Vec<u8>) -> Result<(), Exception> {
         match self {
             Deserializer::Raw => text.extend_from_slice(bytes),
+            Deserializer::Text => text.extend_from_slice(String::from_utf8_lossy(bytes).as_bytes()),
             Deserializer::Number(size, name) if bytes.len() != size => {
                 return Err(Exception::new(
                     "org.apache.kafka.common.errors.SerializationException",
@@ -245,6 +249,8 @@ mod tests {
         let as_integer =
             [("value.deserializer", "org.apache.kafka.common.serialization.IntegerDeserializer")];
         assert_eq!(text(&as_integer, &number).unwrap(), "-2\n");
+        let as_text = [("value.deserializer", "org.apache.kafka.common.serialization.StringDeserializer")];
+        assert_eq!(text(&as_text, &Record { value: Some(b"a\xff"), ..record }).unwrap(), "a\u{fffd}\n");
         let error = text(&as_integer, &record).unwrap_err();
         assert_eq!(error.message_text(), "Size of data received by IntegerDeserializer is not 4");
     }

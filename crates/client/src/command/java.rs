@@ -55,6 +55,38 @@ pub(super) fn hash_order<T>(
     buckets.into_iter().flatten().collect()
 }
 
+/// Returns the distinct strings in the order of an immutable `Set` of Scala 2.13: up to four as they were added, and more as
+/// its hash trie stores them.
+pub(super) fn scala_set_order(keys: impl IntoIterator<Item = String>) -> Vec<String> {
+    /// Each node has its own keys first and then its children, both by five bits of the hash.
+    fn visit(mut keys: Vec<(u32, String)>, shift: u32, ordered: &mut Vec<String>) {
+        if shift >= u32::BITS {
+            return ordered.extend(keys.into_iter().map(|(_, key)| key));
+        }
+        let slot = |key: &(u32, String)| key.0 >> shift & 31;
+        keys.sort_by_key(slot);
+        let slots = || keys.chunk_by(|a, b| slot(a) == slot(b));
+        ordered.extend(slots().filter(|same| same.len() == 1).map(|same| same[0].1.clone()));
+        slots().filter(|same| same.len() > 1).for_each(|same| visit(same.to_vec(), shift + 5, ordered));
+    }
+    let mut seen = wire::sorted::SortedSet::new();
+    let keys: Vec<String> = keys.into_iter().filter(|key| seen.insert(key.clone())).collect();
+    if keys.len() <= 4 {
+        return keys;
+    }
+    // `Hashing.improve`.
+    let hashed = keys.into_iter().map(|key| {
+        let mut hash = string_hash_code(&key) as u32;
+        hash = hash.wrapping_add(!(hash << 9));
+        hash ^= hash >> 14;
+        hash = hash.wrapping_add(hash << 4);
+        (hash ^ hash >> 10, key)
+    });
+    let mut ordered = Vec::new();
+    visit(hashed.collect(), 0, &mut ordered);
+    ordered
+}
+
 /// Initial capacity of `new HashMap<>()`.
 pub(super) const DEFAULT_CAPACITY: usize = 16;
 

@@ -47,6 +47,7 @@ pub mod dump_log;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
@@ -76,6 +77,13 @@ const VERSION: &str = "4.3.1";
 /// Exit code after SIGTERM: 128 + 15.
 const TERMINATED: i32 = 143;
 
+/// The files of the machine on which a command runs.
+pub trait FileSource: core::fmt::Debug + Send + Sync {
+    /// Returns the content of a file, or `None` if it cannot be read. A tool may ask for a path repeatedly, and must get
+    /// the same result each time.
+    fn read(&self, path: &str) -> Option<Bytes>;
+}
+
 /// A command line and its environment.
 #[derive(Clone, Debug, Default)]
 pub struct CommandSpec {
@@ -83,6 +91,8 @@ pub struct CommandSpec {
     pub words: Vec<String>,
     /// Files that the command may read, keyed by the path used in its arguments.
     pub files: SortedMap<String, Bytes>,
+    /// Provides the files that are not in `files`, when the tool opens them. `None` in the simulator.
+    pub file_source: Option<Arc<dyn FileSource>>,
     /// Default client settings, which the command line overrides.
     pub config: Settings,
     /// Host names that do not resolve where the command runs; see [`CommandSpec::resolve`].
@@ -91,19 +101,20 @@ pub struct CommandSpec {
 
 impl CommandSpec {
     /// Returns the content of a file, or the exception that Java throws for a missing one.
-    fn file(&self, path: &str) -> Result<&Bytes, Exception> {
+    fn file(&self, path: &str) -> Result<Bytes, Exception> {
         let file = self.files.get(path).or_else(|| self.files.get(path.trim_start_matches("./")));
+        let file = file.cloned().or_else(|| self.file_source.as_ref()?.read(path));
         file.ok_or_else(|| Exception::new("java.nio.file.NoSuchFileException", path))
     }
 
     fn text_file(&self, path: &str) -> Result<String, Exception> {
-        Ok(String::from_utf8_lossy(self.file(path)?).into_owned())
+        Ok(String::from_utf8_lossy(&self.file(path)?).into_owned())
     }
 
     /// Loads a properties file. Returns empty settings if `path` is `None`.
     fn settings(&self, path: Option<&str>) -> Result<Settings, Exception> {
         let Some(path) = path else { return Ok(Settings::new()) };
-        properties::load(self.file(path)?).map_err(|error| match error {
+        properties::load(&self.file(path)?).map_err(|error| match error {
             LoadError::Escape(_) => Exception::illegal_argument(r"Malformed \uxxxx encoding."),
             LoadError::Encoding(why) => Exception::new("java.io.IOException", format!("{path}: {why}")),
         })

@@ -275,6 +275,14 @@ pub(super) trait Console {
         self.emit(Output::Stdout(text.into()));
     }
 
+    /// Prints bytes to standard output unchanged, if there are any.
+    fn print_bytes(&mut self, bytes: Vec<u8>) {
+        match String::from_utf8(bytes) {
+            Ok(text) => self.print_both(text, String::new()),
+            Err(error) => self.emit(Output::StdoutBytes(error.into_bytes().into())),
+        }
+    }
+
     /// Prints a line to standard output.
     fn println(&mut self, text: impl Into<String>) {
         let mut text = text.into();

@@ -328,6 +328,7 @@ impl FakeCluster {
             Output::Close { conn } => drop(self.conns.remove(&conn)),
             Output::Event(event) => self.events.push((self.now, event)),
             Output::Stdout(text) => self.stdout.push_str(&text),
+            Output::StdoutBytes(bytes) => self.stdout.push_str(&bytes.escape_ascii().to_string()),
             Output::Stderr(text) => self.stderr.push_str(&text),
             Output::Exit { code } => self.exit = Some(code),
         }

@@ -73,6 +73,11 @@ fn controller_gauges(node: &Node, samples: &mut Vec<Sample>) {
         ("kafka_controller_kafkacontroller_globaltopiccount", image.topics.len() as i64),
         ("kafka_controller_kafkacontroller_globalpartitioncount", partitions().count() as i64),
         (
+            "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
+            partitions().filter(|partition| partition.replicas.first() != Some(&partition.leader)).count()
+                as i64,
+        ),
+        (
             "kafka_controller_kafkacontroller_offlinepartitionscount",
             partitions().filter(|partition| partition.leader < 0).count() as i64,
         ),

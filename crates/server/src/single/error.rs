@@ -95,6 +95,17 @@ pub enum StartError {
         /// The listener's address.
         endpoint: Endpoint,
     },
+    /// A listener's host cannot be resolved.
+    #[error(
+        "listeners: cannot resolve the host of {endpoint}: {error}; use a name or an address of this machine"
+    )]
+    UnknownHost { endpoint: Endpoint, error: io::Error },
+    /// A listener without a host would be advertised under a name that does not resolve.
+    #[error(
+        "cannot advertise {endpoint}, because the name of this machine does not resolve: {error}; set \
+         advertised.listeners"
+    )]
+    UnknownMachineName { endpoint: Endpoint, error: io::Error },
     /// The metadata directory has no `meta.properties`.
     #[error("{} is not formatted: run `highwater storage format`", .0.display())]
     NotFormatted(PathBuf),
@@ -122,15 +133,35 @@ pub enum FormatError {
     /// Neither the configuration nor an option determines the first voters.
     #[error(
         "Because controller.quorum.voters is not set on this controller, you must specify one of the following: \
-         --standalone or --no-initial-controllers."
+         --standalone, --initial-controllers, or --no-initial-controllers."
     )]
     NoVoters,
-    /// `--standalone` was given for a node without a controller listener.
-    #[error("--standalone applies only to controllers")]
+    /// Both the configuration and an option name the voters.
+    #[error(
+        "You cannot specify controller.quorum.voters and format the node with --initial-controllers or --standalone. \
+         If you want to use dynamic quorum, please remove controller.quorum.voters and specify \
+         controller.quorum.bootstrap.servers instead."
+    )]
+    FixedVoters,
+    /// An entry of `--initial-controllers` is malformed.
+    #[error(
+        "--initial-controllers: {entry:?} is invalid, because {reason}; expected ID@HOST:PORT:DIRECTORY-ID"
+    )]
+    InvalidVoter { entry: String, reason: &'static str },
+    /// `--standalone` was given for a node without the controller role.
+    #[error("You can only use --standalone on a controller.")]
     StandaloneBroker,
-    /// A directory, given relative to the root, has been formatted before.
-    #[error("Log directory /{0} is already formatted.")]
+    /// A directory has been formatted before.
+    #[error(
+        "Log directory {0} is already formatted. Use --ignore-formatted to ignore this directory and format the others."
+    )]
     AlreadyFormatted(String),
+    /// A formatted directory belongs to another cluster or node.
+    #[error("Invalid {key} in: {dir}/meta.properties. Expected {expected}, but read {found}")]
+    OtherIdentity { key: &'static str, dir: String, expected: String, found: String },
+    /// The `meta.properties` of a directory cannot be read. The text is that of `storage info`.
+    #[error("{0}")]
+    Unreadable(String),
     /// A directory is configured twice.
     #[error(transparent)]
     Directory(#[from] DirectoryError),

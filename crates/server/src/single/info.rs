@@ -45,7 +45,7 @@ pub fn info(properties: &Properties) -> (String, bool) {
 }
 
 /// Reads a directory's `meta.properties`, and checks that it has the same cluster and node id as `other`.
-fn read_meta(
+pub(super) fn read_meta(
     dir: &str,
     other: Option<&SortedMap<String, String>>,
 ) -> Result<SortedMap<String, String>, String> {
@@ -83,7 +83,7 @@ fn list(text: &mut String, [one, many]: [&str; 2], all: &[String]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::single::{InitialVoters, format, random_id};
+    use crate::single::{FormatOptions, format, random_id};
 
     #[test]
     fn output_matches_kafka_storage_info() {
@@ -101,7 +101,7 @@ mod tests {
             Properties::parse(given.map(|(name, value)| (name.to_owned(), value)).into()).unwrap();
         let missing = format!("Found problems:\n  {home}/a does not exist\n  {home}/b does not exist\n\n");
         assert_eq!(info(&properties), (missing, false));
-        format(&properties, &random_id(), InitialVoters::Unspecified).unwrap();
+        format(&properties, &FormatOptions { cluster_id: random_id(), ..FormatOptions::default() }).unwrap();
         let (text, is_ok) = info(&properties);
         assert!(is_ok, "{text}");
         let start =

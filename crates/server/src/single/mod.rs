@@ -1,7 +1,9 @@
 //! Runs one node from Kafka's own `server.properties`, and formats its directories.
 
 mod error;
+mod format;
 mod info;
+mod listeners;
 
 use std::fs::File;
 use std::io::Read;
@@ -9,31 +11,25 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::config::{NodeConfig, unsupported_reason};
-use broker_core::node::{self, NewCluster, Node};
-use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
-use codecs::StdCodecs;
-use wire::Uuid;
+use broker_core::config::{NodeConfig, node_key, real_node_reason, without_listener_prefix};
 use wire::sorted::SortedMap;
 
+use crate::Observer;
 use crate::clock::Clock;
 use crate::cluster::random_uuid;
-use crate::disk::{FileDisk, SyncMode};
+use crate::disk::SyncMode;
 use crate::metrics::{Sample, Source};
-use crate::net::{bind, literal_address};
 use crate::node::{Command, NodeHandle, NodeParams, start};
 use crate::status::{Phase, StatusTable};
-use crate::{Observer, StorageError, seed};
 pub use error::{FileError, FormatError, PropertiesError, StartError};
+pub use format::{FormatOptions, InitialVoters, format, parse_voters};
 pub use info::info;
+use listeners::Hosts;
 
 /// Settings whose values are directories, possibly relative to the working directory.
 const DIRECTORY_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
 /// Maximum size of a properties file, in bytes.
 const MAX_FILE_SIZE: u64 = 1 << 20;
-/// Settings that take effect in this server but not in the simulator.
-const SERVER_ONLY_SETTINGS: [&str; 3] =
-    ["listener.security.protocol.map", "max.connections", "max.connections.per.ip"];
 
 /// A parsed `server.properties`.
 #[derive(Clone, Debug)]
@@ -70,26 +66,27 @@ impl Properties {
         }
         let config = NodeConfig::parse(&given)?;
         check_plaintext(&config)?;
-        let no_effect_warning = |(name, value): (&String, &String)| {
-            let reason = unsupported_reason(false, name, value)
-                .filter(|_| !SERVER_ONLY_SETTINGS.contains(&name.as_str()))?;
-            Some(format!("{name}={value} has no effect: {reason}"))
-        };
-        Ok(Properties { warnings: given.iter().filter_map(no_effect_warning).collect(), config })
+        Ok(Properties { warnings: setting_warnings(&given), config })
     }
 
-    /// Checks that all listeners are on loopback addresses. The error names one that is not.
-    fn check_listeners(&self) -> Result<(), StartError> {
-        for listener in &self.config.listeners {
-            if !literal_address(&listener.endpoint).is_some_and(|address| address.ip().is_loopback()) {
-                return Err(StartError::Exposed {
-                    listener: listener.name.clone(),
-                    endpoint: listener.endpoint.clone(),
-                });
-            }
-        }
-        Ok(())
+    /// Returns a warning if Kafka would listen on all addresses where a node that is not `insecure` uses loopback.
+    pub fn loopback_warning(&self) -> Option<String> {
+        let blank = self.config.listeners.iter().filter(|listener| listener.blank_host);
+        let blank: Vec<String> = blank.map(|l| format!("{}://:{}", l.name, l.endpoint.port)).collect();
+        let text = "only this machine can connect; add --insecure-listen to listen on all addresses";
+        (!blank.is_empty()).then(|| format!("listeners {}: {text}", blank.join(",")))
     }
+}
+
+/// Returns one warning for each of these node settings that has an effect in Kafka but none on a real node.
+pub fn setting_warnings(settings: &SortedMap<String, String>) -> Vec<String> {
+    let warning = |(name, value): (&String, &String)| {
+        let key = node_key(without_listener_prefix(name))?;
+        let reason = real_node_reason(name, value)?;
+        let shown = if key.sensitive() { name.clone() } else { format!("{name}={value}") };
+        Some(format!("{shown} has no effect: {reason}"))
+    };
+    settings.iter().filter_map(warning).collect()
 }
 
 /// The entries of a properties file.
@@ -142,22 +139,15 @@ impl SingleNode {
         observer: Option<Observer>,
         collects_metrics: bool,
     ) -> Result<SingleNode, StartError> {
-        if !insecure {
-            properties.check_listeners()?;
-        }
+        let mut config = properties.config;
+        let hosts = Hosts::resolve(&config, insecure)?;
         crate::descriptors::raise_limit();
-        let config = properties.config;
         // Check first, because the core would create the directory.
         let metadata = Path::new("/").join(&config.metadata.dir);
         if !metadata.join("meta.properties").exists() {
             return Err(StartError::NotFormatted(metadata));
         }
-        let bound = config.listeners.iter().enumerate().map(|(index, listener)| {
-            let bound = bind(&listener.endpoint);
-            let failed = |error| StartError::Bind { endpoint: listener.endpoint.clone(), error };
-            Ok((config.listener_at(index), bound.map_err(failed)?))
-        });
-        let ports = bound.collect::<Result<Vec<_>, StartError>>()?;
+        let ports = hosts.bind(&mut config)?;
         let status_table = Arc::new(StatusTable::new(1));
         status_table.set(0, Phase::Starting);
         let name = Arc::from(format!("node {}", config.node_id));
@@ -210,55 +200,6 @@ impl Source for SingleNode {
     }
 }
 
-/// Initial voters of a controller with a dynamic quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InitialVoters {
-    /// No flag was given; the configuration may name the voters.
-    Unspecified,
-    /// `--standalone`: this controller is the only voter.
-    Standalone,
-    /// `--no-initial-controllers`: this controller joins an existing quorum.
-    Join,
-}
-
-/// Formats the directories of a node like `kafka-storage format`. Returns the text to print.
-pub fn format(
-    properties: &Properties,
-    cluster_id: &str,
-    first: InitialVoters,
-) -> Result<String, FormatError> {
-    let config = &properties.config;
-    if Uuid::parse(cluster_id).is_none() {
-        return Err(FormatError::InvalidClusterId(cluster_id.to_owned()));
-    }
-    if config.roles.controller && config.quorum.voters.is_empty() && first == InitialVoters::Unspecified {
-        return Err(FormatError::NoVoters);
-    }
-    let voters = match (first, config.controller_listener()) {
-        (InitialVoters::Standalone, Some(listener)) => Some(VoterSet::new(vec![VoterNode {
-            key: ReplicaKey::new(config.node_id, random_uuid()),
-            listeners: vec![(listener.name.as_str().into(), listener.endpoint.clone())],
-            supported_kraft_versions: (0, 1),
-        }])),
-        (InitialVoters::Standalone, None) => return Err(FormatError::StandaloneBroker),
-        _ => None,
-    };
-    crate::lock::check_distinct(Path::new("/"), config)?;
-    let cluster = NewCluster { id: cluster_id.to_owned(), voters };
-    let disk = FileDisk::new("/", SyncMode::Fsync, Arc::default(), Arc::new(|| {}));
-    let mut disk = disk.map_err(StorageError::Io)?;
-    let formatted = Node::format(config, &cluster, seed(), Clock::default().now(), &StdCodecs, &mut disk);
-    let durable = match formatted {
-        Ok(tickets) => disk.wait_for(&tickets),
-        Err(node::FormatError::Disk(error)) => Err(error),
-        Err(node::FormatError::AlreadyFormatted(dir)) => return Err(FormatError::AlreadyFormatted(dir)),
-    };
-    durable.map_err(|error| StorageError::Write(disk.explain(error)))?;
-    let mut dirs: Vec<&String> = config.log_dirs.iter().collect();
-    dirs.extend(Some(&config.metadata.dir).filter(|dir| !config.log_dirs.contains(dir)));
-    Ok(dirs.iter().map(|dir| format!("Formatted /{dir}\n")).collect())
-}
-
 /// Returns a new cluster id.
 pub fn random_id() -> String {
     random_uuid().to_text()
@@ -292,16 +233,16 @@ mod tests {
             ],
         )
         .unwrap();
-        read.check_listeners().unwrap();
+        assert!(
+            read.loopback_warning().unwrap().starts_with("listeners PLAINTEXT://:9092,CONTROLLER://:9093: ")
+        );
         assert!(read.warnings.is_empty(), "{:?}", read.warnings);
         let here = std::env::current_dir().unwrap();
         assert_eq!(format!("/{}", read.config.log_dirs[1]), here.join("data/b").to_str().unwrap());
     }
 
     #[test]
-    fn insecure_or_unsupported_config_is_rejected_before_binding() {
-        let open = parse("PLAINTEXT://192.0.2.1:9092,CONTROLLER://localhost:9093", &[]).unwrap();
-        assert!(open.check_listeners().unwrap_err().to_string().contains("--insecure-listen"));
+    fn unsupported_config_is_rejected_before_binding() {
         let secret = parse(
             "INSIDE://localhost:9092,CONTROLLER://localhost:9093",
             &[
@@ -312,6 +253,14 @@ mod tests {
         assert!(secret.unwrap_err().to_string().contains("INSIDE has the protocol SSL"));
         let old = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &[("zookeeper.connect", "x")]);
         assert!(old.unwrap_err().to_string().contains("controllers store the metadata"));
+    }
+
+    #[test]
+    fn warnings_name_the_setting_but_no_secret() {
+        let settings = [("num.replica.fetchers", "4"), ("ssl.key.password", "secret")];
+        let warnings = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &settings).unwrap().warnings;
+        assert!(warnings[0].starts_with("num.replica.fetchers=4 has no effect: "), "{warnings:?}");
+        assert!(warnings[1].starts_with("ssl.key.password has no effect: "), "{warnings:?}");
     }
 
     #[test]

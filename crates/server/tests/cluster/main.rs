@@ -55,7 +55,7 @@ fn kafka(cluster: &Cluster, line: &str) -> String {
     let mut printed = String::new();
     let mut sender = |output| match output {
         ClientOutput::Stdout(text) | ClientOutput::Stderr(text) => printed.push_str(&text),
-        ClientOutput::Event(_) => {}
+        ClientOutput::StdoutBytes(_) | ClientOutput::Event(_) => {}
     };
     let code = ClientDriver::new().unwrap().run(command(words), false, &mut sender).unwrap();
     assert_eq!(code, 0, "{line}: {printed}");

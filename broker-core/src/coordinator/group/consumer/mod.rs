@@ -20,7 +20,6 @@ mod tests;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -32,10 +31,10 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
 use super::{DeferredEvent, GroupShard};
-use crate::config::{Dynamic, NodeConfig};
+use crate::config::{GroupSetting, NodeConfig};
 use crate::coordinator::runtime::{Records, ShardCx};
 use crate::event::{Event, GroupAssignment, SESSION_EXPIRED, TopicPartition};
-use crate::metadata::{MetadataImage, ResourceType};
+use crate::metadata::MetadataImage;
 use assignor::{Assignor, Partitions};
 use reconcile::Owned;
 use state::{ConsumerGroup, Member};
@@ -60,16 +59,8 @@ pub(super) fn is_enabled(config: &NodeConfig, image: &MetadataImage) -> bool {
     offered && image.features.level("group.version") >= 1
 }
 
-/// Returns a group's setting, falling back to the broker's.
-fn group_setting(config: &NodeConfig, image: &MetadataImage, group: &str, name: &str) -> i64 {
-    let group_value =
-        image.configs.value(ResourceType::Group, group, name).and_then(|value| value.trim().parse().ok());
-    let broker_overrides = || Dynamic::for_broker(&image.configs, config.node_id);
-    group_value.unwrap_or_else(|| config.node_number(broker_overrides(), &format!("group.{name}")))
-}
-
 fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> Nanos {
-    Nanos::from_millis(group_setting(config, image, group, "consumer.session.timeout.ms").max(1) as u64)
+    Nanos::from_millis(GroupSetting::SESSION_TIMEOUT.effective_ms(config, &image.configs, group).max(1) as u64)
 }
 
 /// Returns the broker's assignors, the default first.

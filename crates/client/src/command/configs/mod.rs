@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
+use super::java::{DEFAULT_CAPACITY, hash_order, scala_set_order, string_hash_code};
 use super::options::{Help, Options};
 use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
 use crate::admin::{AlterConfig, AlterOp, ConfigEntry, ConfigResource};
@@ -254,7 +254,7 @@ fn check_changes(options: &Options) -> Result<(), Exception> {
 
 fn describe(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolResult {
     let all = options.has("all");
-    if let Some(name) = entity.name.as_deref().filter(|name| !name.is_empty())
+    if let Some(name) = entity.name.as_deref().filter(|name| !all && !name.is_empty())
         && !exists(s, entity, name)?
     {
         let kind = entity.singular();
@@ -293,16 +293,18 @@ fn exists(s: &mut Session<'_>, entity: &Entity, name: &str) -> ToolResult<bool> 
         "groups" => {
             let response = s.call(|admin, now| admin.list_groups(now, &[], &[]))?;
             let listed = future_get(result_of!(response, Groups))?.iter().any(|group| group.id == name);
-            Ok(listed || is_resource(s, entity, name)?)
+            Ok(listed || resource_names(s, entity)?.iter().any(|known| known == name))
         }
-        _ => is_resource(s, entity, name),
+        _ => Ok(resource_names(s, entity)?.iter().any(|known| known == name)),
     }
 }
 
-fn is_resource(s: &mut Session<'_>, entity: &Entity, name: &str) -> ToolResult<bool> {
+/// Returns the entities of this type that have configs.
+fn resource_names(s: &mut Session<'_>, entity: &Entity) -> ToolResult<Vec<String>> {
     let kind = entity.resource("").0.kind;
     let response = s.call(|admin, now| admin.list_config_resources(now, &[kind]))?;
-    Ok(future_get(result_of!(response, ConfigResources))?.iter().any(|r| r.kind == kind && r.name == name))
+    let resources = future_get(result_of!(response, ConfigResources))?;
+    Ok(resources.into_iter().filter(|r| r.kind == kind).map(|r| r.name).collect())
 }
 
 /// Returns the names of the entities to describe.
@@ -321,12 +323,13 @@ fn names_to_describe(s: &mut Session<'_>, entity: &Entity) -> ToolResult<Vec<Str
             let nodes = future_get(result_of!(response, Cluster))?.nodes;
             Ok(nodes.iter().map(|node| node.id.to_string()).chain([String::new()]).collect())
         }
-        _ => {
-            let kind = entity.resource("").0.kind;
-            let response = s.call(|admin, now| admin.list_config_resources(now, &[kind]))?;
-            let resources = future_get(result_of!(response, ConfigResources))?;
-            Ok(resources.into_iter().filter(|r| r.kind == kind).map(|r| r.name).collect())
+        "groups" => {
+            let response = s.call(|admin, now| admin.list_groups(now, &[], &[]))?;
+            let listed = future_get(result_of!(response, Groups))?.into_iter().map(|group| group.id);
+            let listed = hash_order(DEFAULT_CAPACITY, listed, |name| string_hash_code(name));
+            Ok(scala_set_order(listed.into_iter().chain(resource_names(s, entity)?)))
         }
+        _ => resource_names(s, entity),
     }
 }
 

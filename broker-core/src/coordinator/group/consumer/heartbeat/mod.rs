@@ -27,7 +27,8 @@ use super::assignor::Partitions;
 use super::compat;
 use super::records::*;
 use super::state::*;
-use super::{Cx, PendingWrite, assignors, group_setting, session_timeout};
+use super::{Cx, PendingWrite, assignors, session_timeout};
+use crate::config::GroupSetting;
 use crate::coordinator::runtime::Records;
 use crate::net::RequestToken;
 pub(super) use change::{ChangeResult, MemberChange};
@@ -166,7 +167,8 @@ fn validate_join(request: &ConsumerGroupHeartbeatRequest<'_>) -> Result<(), Grou
 }
 
 fn may_assign(cx: &Cx<'_, '_>, group: &ConsumerGroup) -> bool {
-    let interval = group_setting(cx.ctx.config, cx.image, &group.id, "consumer.assignment.interval.ms");
+    let interval =
+        GroupSetting::ASSIGNMENT_INTERVAL.effective_ms(cx.ctx.config, &cx.image.configs, &group.id);
     is_time_to_assign(group.target_ms, interval, cx.now_ms())
 }
 
@@ -254,7 +256,7 @@ impl GroupShard {
                 && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
                 && request.topic_partitions.is_some();
         let changed = previous.as_ref() != Some(&outcome.member.assigned);
-        let interval = group_setting(cx.ctx.config, cx.image, &id, "consumer.heartbeat.interval.ms");
+        let interval = GroupSetting::HEARTBEAT_INTERVAL.effective_ms(cx.ctx.config, &cx.image.configs, &id);
         let response = DeferredResponse::Heartbeat {
             token: sender.token,
             member: heartbeat.member.clone(),
