@@ -306,6 +306,8 @@ impl NodeDriver {
     /// Waits for events and handles them.
     fn poll_once(&mut self) {
         self.update_limits();
+        let node = &self.node;
+        self.net.sockets.open_ports(|listener| node.listeners().any(|(open, _)| open == listener));
         let disk_timeout = self.disk.deadline().map(|at| at.saturating_duration_since(Instant::now()));
         if disk_timeout.is_some_and(|left| left.is_zero()) {
             self.disk.on_timer();
@@ -404,8 +406,6 @@ impl NodeDriver {
         for text in self.disk.take_error_messages() {
             self.observe(&Event::Warning { text });
         }
-        let node = &self.node;
-        self.net.sockets.open_ports(|listener| node.listeners().any(|(open, _)| open == listener));
     }
 
     /// Returns the node's counters and current gauges.

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use broker_core::disk::FileId;
 
-use super::SyncMode;
+use super::flush::{MAX_THREADS, SyncMode, sync_each};
 use crate::descriptors::{self, Budget};
 
 /// A node keeps descriptors for half of its open files, within these bounds and its budget: two of a replica's three
@@ -177,24 +177,26 @@ impl Files {
 
     /// Closes the least recently used descriptors until `target` are left.
     fn evict(&mut self, target: usize, eviction: Eviction) {
+        let mut unsynced = Vec::new();
         // Second-chance eviction: a recently used file is skipped once.
-        let passes = [Eviction::Clean, Eviction::Clean, eviction];
-        for pass in passes {
-            let candidates = self.all.values_mut().filter(|file| !file.pinned && file.descriptor.is_some());
-            for file in candidates {
+        for pass in [Eviction::Clean, Eviction::Clean, eviction] {
+            for (id, file) in self.all.iter_mut().filter(|(_, file)| !file.pinned) {
                 if self.descriptors <= target {
                     break;
                 }
-                if std::mem::take(&mut file.used) || file.dirty && pass == Eviction::Clean {
-                    continue;
+                let stays = std::mem::take(&mut file.used) || file.dirty && pass == Eviction::Clean;
+                if let Some(descriptor) = file.descriptor.take_if(|_| !stays) {
+                    self.descriptors -= 1;
+                    unsynced.extend(std::mem::take(&mut file.dirty).then_some((FileId(*id), descriptor)));
                 }
-                if let Some(descriptor) = file.descriptor.take()
-                    && std::mem::take(&mut file.dirty)
-                    && let Err(error) = descriptor.sync_data()
-                {
-                    file.sync_error = Some(error);
-                }
-                self.descriptors -= 1;
+            }
+        }
+        let mut results = vec![Ok(()); unsynced.len()];
+        let files = unsynced.iter().enumerate().map(|(index, (_, descriptor))| (index, index, &**descriptor));
+        sync_each(files, MAX_THREADS, File::sync_data, &mut results);
+        for ((file, _), result) in unsynced.into_iter().zip(results) {
+            if let Err(error) = result {
+                self.known(file).sync_error = Some(io::Error::new(error.kind(), error));
             }
         }
         self.kept = self.descriptors;

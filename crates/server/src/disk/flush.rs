@@ -22,7 +22,7 @@ use crate::descriptors::retry;
 use crate::network::lock;
 
 /// Maximum number of threads that sync one group.
-const MAX_THREADS: usize = 32;
+pub(super) const MAX_THREADS: usize = 32;
 
 /// Whether writes are synced to the storage device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,7 +215,7 @@ fn write(path: &Path, content: &[u8]) -> io::Result<File> {
 
 /// Syncs targets concurrently. Each comes with the index of a request and with a key, and is synced once for all
 /// requests with that key.
-fn sync_each<'a, K: Ord, T: Sync + ?Sized + 'a>(
+pub(super) fn sync_each<'a, K: Ord, T: Sync + ?Sized + 'a>(
     targets: impl Iterator<Item = (usize, K, &'a T)>,
     max_threads: usize,
     sync: impl Fn(&T) -> io::Result<()> + Sync,

@@ -6,8 +6,9 @@ use broker_core::disk::FileId;
 use bytes::Bytes;
 use wire::Rope;
 
-const MAX_PIECES: usize = 32;
-const MAX_BYTES: usize = 512 << 10;
+const MAX_PIECES: usize = 16;
+/// Small, so that the buffers of new requests are still in the processor's cache when they are reused.
+const MAX_BYTES: usize = 128 << 10;
 
 #[derive(Default)]
 pub(super) struct RecentAppends {

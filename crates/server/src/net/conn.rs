@@ -1,12 +1,13 @@
 //! One connection with its receive and send buffers.
 
 use std::collections::VecDeque;
-use std::io::{self, ErrorKind, IoSlice, Read, Write};
+use std::io::{self, ErrorKind, IoSlice, Read};
 use std::net::{IpAddr, SocketAddr};
 
 use broker_core::io::Listener;
 use bytes::{Buf, Bytes, BytesMut};
 use mio::net::TcpStream;
+use socket2::SockRef;
 use wire::Rope;
 use wire::sans_io::{ConnError, Instant};
 
@@ -118,7 +119,8 @@ impl Conn {
         while self.unsent_bytes > 0 && !self.connecting {
             let slices: Vec<IoSlice<'_>> =
                 self.unsent.iter().take(MAX_IO_SLICES).map(|p| IoSlice::new(p)).collect();
-            match self.stream.write_vectored(&slices) {
+            // `sendmsg` skips the checks of the file system layer that `writev` passes.
+            match SockRef::from(&self.stream).send_vectored(&slices) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     self.advance_unsent(written);
@@ -155,7 +157,7 @@ impl Conn {
 pub(super) fn configure(stream: &TcpStream) {
     // The socket also works if these fail.
     stream.set_nodelay(true).ok();
-    socket2::SockRef::from(stream).set_keepalive(true).ok();
+    SockRef::from(stream).set_keepalive(true).ok();
 }
 
 /// Converts an operating system error to the core's error type.
