@@ -4,6 +4,7 @@ use std::fmt;
 
 use sim::runner::RunError;
 use sim::scenario::LoadError;
+use sim::world::Crash;
 
 /// The reason why a scenario could not be loaded or run.
 ///
@@ -29,7 +30,8 @@ pub struct Error {
 pub enum ErrorKind {
     /// The file or the built-in scenario does not exist or cannot be read.
     Unreadable,
-    /// The scenario, or a variant, override, mutant or range of seeds given for it, is invalid.
+    /// The scenario, or a variant, override, mutant or range of seeds given for it, is invalid. Also: a program
+    /// or function cannot be run.
     Invalid,
     /// The simulator itself failed. This is a bug in Highwater, or the system is out of threads.
     Internal,
@@ -55,7 +57,11 @@ impl Error {
     }
 
     pub(crate) fn from_run(error: &RunError, command: &str) -> Error {
-        let kind = if matches!(error, RunError::Crash(_)) { ErrorKind::Internal } else { ErrorKind::Invalid };
+        let kind = match error {
+            RunError::NeedsMadsim => return Error::new(ErrorKind::Invalid, format!("error: {error}")),
+            RunError::Crash(Crash::Assertion(_)) => ErrorKind::Internal,
+            _ => ErrorKind::Invalid,
+        };
         Error::new(kind, format!("error: {error}\n  = help: {command}"))
     }
 

@@ -25,6 +25,8 @@
 //! # Ok::<(), highwater::Error>(())
 //! ```
 //!
+//! Your own async code can be a client of the simulated cluster: see [`function`].
+//!
 //! # Stability
 //!
 //! The items documented here are stable, and so are the keys of [`Report::to_json`]. The wording of messages is not,
@@ -43,6 +45,7 @@ mod builtin;
 #[doc(hidden)]
 pub mod cli;
 mod error;
+pub mod function;
 mod report;
 mod scenario;
 mod source;

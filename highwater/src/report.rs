@@ -117,7 +117,8 @@ impl Report {
         Duration::from_secs_f64(self.0.virtual_seconds.max(0.0))
     }
 
-    /// Returns the shell command that repeats the run.
+    /// Returns the shell command that repeats the run. A scenario with a [function](crate::function) has none, and
+    /// gets the Rust expression instead.
     pub fn command(&self) -> &str {
         &self.0.reproduce
     }

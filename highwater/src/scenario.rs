@@ -1,5 +1,6 @@
 //! A loaded scenario with the options of its run.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -11,7 +12,9 @@ use sim::runner::{self, Outcome, RunOptions};
 use sim::scenario::program::ProgramHost;
 use sim::scenario::{self, ScenarioFile};
 use sim::text::{shell_quote, shell_quote_path};
+use sim::world::program::function::Function;
 
+use crate::function::{self, Context};
 use crate::{Error, ErrorKind, Report, ScenarioBuilder, Sweep, source};
 
 /// A validated scenario, with the seed, variant and overrides to run it with.
@@ -34,6 +37,7 @@ pub struct Scenario {
     variant: Option<String>,
     overrides: Vec<String>,
     mutants: Vec<String>,
+    functions: BTreeMap<String, Function>,
 }
 
 impl Scenario {
@@ -67,7 +71,15 @@ impl Scenario {
 
     fn new(file: ScenarioFile, argument: Option<String>) -> Scenario {
         let file = Arc::new(file);
-        Scenario { file, argument, seed: None, variant: None, overrides: Vec::new(), mutants: Vec::new() }
+        Scenario {
+            file,
+            argument,
+            seed: None,
+            variant: None,
+            overrides: Vec::new(),
+            mutants: Vec::new(),
+            functions: BTreeMap::new(),
+        }
     }
 
     /// Sets the seed. Without one, each [`run`](Scenario::run) draws a new seed, which its report contains.
@@ -118,12 +130,27 @@ impl Scenario {
         self
     }
 
+    /// Supplies the code of the client `name`, which has the kind `function`. It replaces any earlier one for that name.
+    ///
+    /// `main` is called for each start of each instance. The process exits with code 0 if it returns `Ok`, and crashes
+    /// if it returns `Err` or one of its tasks panics. The module [`function`] has an example.
+    #[must_use]
+    pub fn function<F, R, E>(mut self, name: &str, main: F) -> Scenario
+    where
+        F: Fn(Context) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<(), E>> + 'static,
+        E: fmt::Display,
+    {
+        self.functions.insert(name.to_owned(), function::wrap(main));
+        self
+    }
+
     /// Simulates the scenario once, on the calling thread.
     ///
     /// # Errors
     ///
-    /// Fails if the variant, an override or a mutant is invalid. A run that does not pass is not an error: see
-    /// [`Report::assert_passed`].
+    /// Fails if the variant, an override or a mutant is invalid, or if a function is missing or blocks its thread. A
+    /// run that does not pass is not an error: see [`Report::assert_passed`].
     pub fn run(&self) -> Result<Report, Error> {
         self.prepare()?.report(self.seed.unwrap_or_else(source::random_seed))
     }
@@ -148,7 +175,8 @@ impl Scenario {
 
     fn prepare(&self) -> Result<Prepared, Error> {
         let variant = self.variant.as_deref();
-        let (scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
+        let (mut scenario, overrides) = source::apply(&self.file, variant, &self.overrides, &self.mutants)?;
+        scenario.functions.extend(self.functions.clone());
         let (program, arguments) = if let Some(argument) = &self.argument {
             (format!("highwater run {argument}"), source::arguments(variant, &self.overrides, &self.mutants))
         } else {
@@ -157,9 +185,17 @@ impl Scenario {
             (format!("printf %s {} | highwater run /dev/stdin", shell_quote(&document)), String::new())
         };
         scenario.check_programs_allowed().map_err(|refusal| {
-            let help = "if you trust them, call `Scenario::allow_programs`";
+            let help = refusal.help("if you trust them, call `Scenario::allow_programs`");
             Error::new(ErrorKind::Invalid, format!("error: {refusal}\n  = help: {help}"))
         })?;
+        let is_function = |name: &str| {
+            scenario.programs().any(|(client, program)| client.name == name && program.is_function())
+        };
+        if let Some(name) = self.functions.keys().find(|name| !is_function(name)) {
+            let help = format!("add `{name:?}: {{ \"function\": {{}} }}` to its \"clients\"");
+            let message = format!("error: the scenario has no function {name:?}\n  = help: {help}");
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
         let arguments = arguments + scenario.allow_flag();
         Ok(Prepared { scenario, program, arguments })
     }
@@ -173,6 +209,7 @@ impl fmt::Debug for Scenario {
             .field("variant", &self.variant)
             .field("overrides", &self.overrides)
             .field("mutants", &self.mutants)
+            .field("functions", &self.functions.keys())
             .finish()
     }
 }
@@ -204,7 +241,10 @@ impl Prepared {
     }
 
     fn options(&self, seed: u64) -> RunOptions {
-        let reproduce = format!("{} --seed {seed}{}", self.program, self.arguments);
+        let reproduce = match self.scenario.functions.is_empty() {
+            true => format!("{} --seed {seed}{}", self.program, self.arguments),
+            false => format!("scenario.seed({seed}).run()"),
+        };
         RunOptions { reproduce, ..RunOptions::of_seed(seed) }
     }
 }

@@ -1,6 +1,7 @@
 //! Runs one scenario with many seeds.
 
 use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use rayon::prelude::*;
 
@@ -26,7 +27,16 @@ impl Sweep {
         let threads = sim::sweep::pool::threads(0).map_err(|error| {
             Error::new(ErrorKind::Internal, format!("error: cannot start the threads of a sweep: {error}"))
         })?;
-        let failure = |seed| scenario.passes(seed).map(|passed| (!passed).then_some(seed)).transpose();
+        // Seeds above an error are skipped: a function that blocks costs each of them seconds and a thread.
+        let lowest_error = AtomicU64::new(u64::MAX);
+        let failure = |seed| {
+            if seed > lowest_error.load(Ordering::Relaxed) {
+                return None;
+            }
+            let passed =
+                scenario.passes(seed).inspect_err(|_| _ = lowest_error.fetch_min(seed, Ordering::Relaxed));
+            passed.map(|passed| (!passed).then_some(seed)).transpose()
+        };
         let failures: Vec<Result<u64, Error>> =
             threads.install(|| seeds.into_par_iter().filter_map(failure).collect());
         // Collected in two steps, so that the error is always that of the lowest seed.

@@ -10,6 +10,7 @@ mod docs;
 mod environments;
 mod files_and_output;
 mod film;
+mod functions;
 mod golden;
 mod histories;
 mod import;

@@ -43,7 +43,7 @@ pub fn refuse(command: &str, file: &ScenarioFile) -> Result<(), String> {
     scenario.check_programs_allowed().map_err(|refusal| {
         let help =
             format!("`highwater {command}` cannot run programs; use `highwater run` with --allow-programs");
-        format!("error: {refusal}\n  = help: {help}")
+        format!("error: {refusal}\n  = help: {}", refusal.help(&help))
     })
 }
 

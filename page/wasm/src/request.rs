@@ -138,7 +138,8 @@ fn film(request: &Request) -> Result<String, RequestError> {
         RunOptions { film: true, reproduce: reproduce(request), ..RunOptions::of_seed(request.seed) };
     let drawn = runner::drawn(&scenario, &options)?;
     if let Err(refusal) = drawn.check_programs_allowed() {
-        let remedy = "A browser cannot run programs: use `highwater run` with --allow-programs.";
+        let remedy =
+            refusal.help("A browser cannot run programs: use `highwater run` with --allow-programs.");
         return Err(RequestError::plain(format!("{refusal}\n{remedy}")));
     }
     codec::check(&drawn, &request.text, &file.path)?;

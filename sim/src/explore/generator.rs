@@ -264,9 +264,10 @@ impl ScenarioGenerator {
     pub fn draw_clients(&mut self) -> Option<Value> {
         let table = schema_values::object_schema(schema_values::scenario(), "clients");
         let (mut all, count) = (Map::new(), 2 + self.rng.below(5));
-        // A transactional client needs two topics, and a program a command of the user's.
-        let is_allowed =
-            |kind: &&str| *kind != "program" && (self.topics.len() > 1 || *kind != "transactional");
+        // A transactional client needs two topics, and programs and functions the user's code.
+        let is_allowed = |kind: &&str| {
+            !matches!(*kind, "program" | "function") && (self.topics.len() > 1 || *kind != "transactional")
+        };
         // Transactional clients have the most complex interaction with the cluster, so they get a higher
         // weight.
         let kinds = CLIENT_KINDS.into_iter().chain(["transactional"; 2]);

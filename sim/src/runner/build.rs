@@ -27,7 +27,7 @@ use crate::world::net::is_localhost;
 use crate::world::rng::derive;
 use crate::world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
-    ProcSpec, ProcessFactory, ProgramSpec, VerbError, World, WorldSpec,
+    ProcSpec, ProcessFactory, ProgramCode, ProgramSpec, VerbError, World, WorldSpec,
 };
 
 /// The reason why a scenario's node cannot be set up.
@@ -63,6 +63,9 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
         spec.link.latency.high = Nanos(spec.link.latency.high.0 + drawn % 1_000_000);
     }
     let mut world = World::new(spec);
+    if !scenario.functions.is_empty() {
+        world.enable_functions();
+    }
     let cluster = NewCluster { id: cluster_id(seed).to_text(), voters: None };
     let voters = initial_voters(scenario, seed);
     let mut published = Vec::new();
@@ -199,10 +202,14 @@ pub fn process_factory(
         }
         ClientKind::Program(program) => {
             let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
+            let code = match program.is_function() {
+                true => scenario.functions.get(&client.name).cloned().map(ProgramCode::Function),
+                false => scenario.program_host.clone().map(ProgramCode::Command),
+            };
             ProcessFactory::Program(Arc::new(ProgramSpec {
                 program: (**program).clone(),
                 instance: index as u32 + 1,
-                host: scenario.program_host.clone().expect("a run begins only if its programs are allowed"),
+                code: code.expect("a run begins only if its programs are allowed"),
                 brokers: bootstrap(scenario),
             }))
         }

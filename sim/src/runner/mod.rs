@@ -19,6 +19,8 @@ mod failure;
 mod final_read;
 mod finish;
 mod finish_programs;
+#[cfg(madsim)]
+mod functions;
 pub mod group_history;
 pub mod groups;
 pub mod handle;
@@ -143,8 +145,14 @@ pub enum RunError {
     InvalidDraw { seed: u64, problem: Diagnostic },
     #[error(transparent)]
     Build(#[from] BuildError),
-    #[error("{0}\n  = help: if you trust them, add --allow-programs")]
+    #[error("{0}\n  = help: {help}", help = .0.help("if you trust them, add --allow-programs"))]
     NotAllowed(#[from] ProgramsNotAllowed),
+    #[error(
+        "a function runs on madsim, which needs `--cfg madsim`\n  = help: put `rustflags = [\"--cfg\", \"madsim\"]` \
+         under `[build]` in .cargo/config.toml. If the variable RUSTFLAGS is set, it replaces that line and needs the \
+         flag too"
+    )]
+    NeedsMadsim,
     /// A program cannot run on this machine, with any seed.
     #[error("{name}: {error}")]
     Program { name: String, error: ProgramError },
@@ -167,6 +175,9 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
     let mut runner = ScenarioRunner::with_options(scenario.clone(), options);
     let elapsed = stopwatch();
     let mut world = build::world(&scenario, options.seed)?;
+    if world.has_functions() && options.runtime == Runtime::Plain {
+        return Err(RunError::NeedsMadsim);
+    }
     if options.trace {
         world.start_trace();
     }

@@ -43,6 +43,7 @@ struct Health {
     client: String,
     restarts: bool,
     has_delivery: bool,
+    is_function: bool,
     /// The start of the current or last incarnation.
     started_at: Option<SimTime>,
     asked_to_stop: bool,
@@ -89,9 +90,9 @@ pub enum ProgramProblem {
     Crashed { name: String, code: i32, stderr: Stderr },
     #[error("{name} crashes in a loop: it failed {crashes} times in a row{stderr}")]
     CrashLoop { name: String, crashes: u32, stderr: Stderr },
-    #[error("{name} never connected to a broker{}; the brokers are at $KAFKA_BOOTSTRAP_SERVERS, without TLS or SASL{stderr}",
+    #[error("{name} never connected to a broker{}; the brokers are at {brokers}, without TLS or SASL{stderr}",
         if refused.is_empty() { String::new() } else { format!(" (it tried {})", refused.join(", ")) })]
-    NeverConnected { name: String, refused: Vec<String>, stderr: Stderr },
+    NeverConnected { name: String, brokers: &'static str, refused: Vec<String>, stderr: Stderr },
     #[error("{name} printed more than {MAX_OUTPUT_LINES} lines or {} MiB; make it log less", MAX_OUTPUT_BYTES >> 20)]
     TooMuchOutput { name: String },
     #[error("{name} {notice}; run it on real nodes with --live")]
@@ -110,7 +111,14 @@ impl ProgramHealth {
         let mut health = ProgramHealth::default();
         for (client, program) in scenario.programs() {
             let (restarts, has_delivery) = (client.restart.is_some(), program.delivery.is_some());
-            let initial = Health { client: client.name.clone(), restarts, has_delivery, ..Health::default() };
+            let is_function = program.is_function();
+            let initial = Health {
+                client: client.name.clone(),
+                restarts,
+                has_delivery,
+                is_function,
+                ..Health::default()
+            };
             health.processes.extend(client.processes().into_iter().map(|name| (name, initial.clone())));
         }
         health
@@ -289,7 +297,12 @@ impl Health {
             _ if client_works => None,
             _ => {
                 let refused = self.refused.iter().cloned().collect();
-                Some(ProgramProblem::NeverConnected { name, refused, stderr: self.stderr.clone() })
+                let brokers = if self.is_function {
+                    "Context::bootstrap_servers()"
+                } else {
+                    "$KAFKA_BOOTSTRAP_SERVERS"
+                };
+                Some(ProgramProblem::NeverConnected { name, brokers, refused, stderr: self.stderr.clone() })
             }
         }
     }

@@ -246,7 +246,7 @@ pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
             options.insert(format!("{}.{key}", client.name), value.clone());
         }
     }
-    for (client, program) in scenario.programs() {
+    for (client, program) in scenario.programs().filter(|(_, program)| !program.is_function()) {
         options.insert(format!("{}.command", client.name), program.command_line());
     }
     options

@@ -25,7 +25,7 @@ use crate::world::{
 };
 
 /// The interval at which conditions are evaluated even without an event, in nanoseconds.
-const POLL_INTERVAL: u64 = 10_000_000;
+pub(super) const POLL_INTERVAL: u64 = 10_000_000;
 
 impl Capabilities for Simulation {
     fn supports(&self, _: Capability) -> Result<(), Unsupported> {
@@ -163,6 +163,10 @@ fn advance(
     dependence: TimeDependence,
     mut done: impl FnMut(&ScenarioRunner, &World) -> bool,
 ) -> Result<bool, RunFailure> {
+    #[cfg(madsim)]
+    if stage.world().has_functions() {
+        return super::functions::advance(runner, stage, deadline, dependence, &mut done);
+    }
     runner.observer.observe(stage.world_mut());
     if done(runner, stage.world()) {
         return Ok(true);
@@ -214,7 +218,11 @@ fn advance(
 }
 
 /// Returns the first instant after `now` at which a condition can change without an event.
-fn next_timed_change(dependence: TimeDependence, runner: &ScenarioRunner, now: SimTime) -> Option<SimTime> {
+pub(super) fn next_timed_change(
+    dependence: TimeDependence,
+    runner: &ScenarioRunner,
+    now: SimTime,
+) -> Option<SimTime> {
     match dependence {
         TimeDependence::None => None,
         TimeDependence::Processing => {
@@ -226,7 +234,7 @@ fn next_timed_change(dependence: TimeDependence, runner: &ScenarioRunner, now: S
 
 /// Returns the time from which the world must return after each step even without an event: the next poll interval, the
 /// end of a record's processing, or the run's time limit. It is `now` while a config change is propagating.
-fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
+pub(super) fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
     if runner.observer.checkers.config_change_pending() {
         return now;
     }

@@ -161,14 +161,17 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("admin", ADMIN, "Runs a command repeatedly."),
         opt("hostile", HOSTILE, "Sends invalid requests."),
         opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
+        opt("function", FUNCTION, "Runs your own async Rust function. Only the Rust library can supply one."),
     ],
 });
 
 /// Keys that select the kind of a client.
-pub const CLIENT_KINDS: [&str; 6] = ["producer", "consumer", "transactional", "admin", "hostile", "program"];
+pub const CLIENT_KINDS: [&str; 7] =
+    ["producer", "consumer", "transactional", "admin", "hostile", "program", "function"];
 
 /// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
-pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 3] = [
+pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 4] = [
+    (ObjectId::Function, "config", "a function configures its own Kafka clients: pass settings in \"env\""),
     (
         ObjectId::Program,
         "config",
@@ -352,6 +355,19 @@ const PROGRAM: Schema = Schema::Object(&Object {
         ),
         opt("env", CONFIG, "Environment variables."),
         opt("delivery", DELIVERY, "The guarantee that the program must give."),
+    ],
+});
+
+const FUNCTION: Schema = Schema::Object(&Object {
+    id: ObjectId::Function,
+    name: "a function",
+    doc: "Runs the async Rust function that Scenario::function supplies for this client. It is checked like a program.",
+    fields: &[
+        COMMON[1],
+        COMMON[2],
+        RESTART,
+        opt("env", CONFIG, "Values that the function reads with Context::env."),
+        opt("delivery", DELIVERY, "The guarantee that the function must give."),
     ],
 });
 

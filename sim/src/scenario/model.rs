@@ -40,6 +40,8 @@ pub struct Scenario {
     pub drawn: Vec<(String, String)>,
     /// The permission to run programs. Without it, a scenario that has any is refused.
     pub program_host: Option<Arc<ProgramHost>>,
+    /// The code of the clients of the kind `function`, by name. Only the library API supplies any.
+    pub functions: SortedMap<String, crate::world::program::function::Function>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,4 +1,4 @@
-//! The client kind `program`: a user's own executable, and the guarantee that it must give.
+//! The client kinds `program` and `function`: a user's own code, and the guarantee that it must give.
 
 use std::path::{Path, PathBuf};
 
@@ -68,7 +68,7 @@ const DEFAULT_VARIABLES: [(&str, &str); 4] = [
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Program {
-    /// The executable and its arguments. No shell interprets them.
+    /// The executable and its arguments. No shell interprets them. It is empty for a function.
     pub command: Vec<String>,
     /// The working directory, relative to the scenario's folder.
     pub dir: Option<String>,
@@ -147,6 +147,10 @@ pub struct ProgramHost {
 }
 
 impl Program {
+    pub fn is_function(&self) -> bool {
+        self.command.is_empty()
+    }
+
     /// Returns the command with its directory and variables, as a shell would take it.
     pub fn command_line(&self) -> String {
         let dir = self.dir.iter().map(|dir| format!("cd {} &&", shell_quote(dir)));
@@ -207,16 +211,30 @@ fn absolute_paths(list: &str) -> String {
     list.split(':').map(absolute).collect::<Vec<_>>().join(":")
 }
 
-/// The refusal to run a scenario that has programs but no [`ProgramHost`].
+/// The refusal to run a scenario whose programs need something that only the caller can give.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the scenario runs programs on this machine, with your rights and without a sandbox:\n{}", commands.join("\n"))]
-pub struct ProgramsNotAllowed {
-    /// An indented line for each program, with its name and its command.
-    commands: Vec<String>,
+pub enum ProgramsNotAllowed {
+    /// There is no [`ProgramHost`]. Each program has an indented line with its name and its command.
+    #[error("the scenario runs programs on this machine, with your rights and without a sandbox:\n{}", .0.join("\n"))]
+    Commands(Vec<String>),
+    #[error("the client {0:?} is a Rust function, which was not supplied")]
+    MissingFunction(String),
+}
+
+impl ProgramsNotAllowed {
+    /// Returns the remedy. That for commands depends on the caller.
+    pub fn help(&self, for_commands: &str) -> String {
+        match self {
+            ProgramsNotAllowed::Commands(_) => for_commands.to_owned(),
+            ProgramsNotAllowed::MissingFunction(name) => {
+                format!("run the scenario from a Rust test that calls `Scenario::function({name:?}, …)`")
+            }
+        }
+    }
 }
 
 impl Scenario {
-    /// Returns the clients that are programs, in file order.
+    /// Returns the clients that are programs or functions, in file order.
     pub fn programs(&self) -> impl Iterator<Item = (&Client, &Program)> {
         self.clients.iter().filter_map(|client| match &client.kind {
             ClientKind::Program(program) => Some((client, &**program)),
@@ -224,17 +242,25 @@ impl Scenario {
         })
     }
 
-    /// Fails if the scenario has programs that the user has not allowed to run.
+    fn executables(&self) -> impl Iterator<Item = (&Client, &Program)> {
+        self.programs().filter(|(_, program)| !program.is_function())
+    }
+
+    /// Fails if the scenario has programs that the user has not allowed to run, or functions without code.
     pub fn check_programs_allowed(&self) -> Result<(), ProgramsNotAllowed> {
+        let mut functions = self.programs().filter(|(_, program)| program.is_function());
+        if let Some((client, _)) = functions.find(|(client, _)| !self.functions.contains_key(&client.name)) {
+            return Err(ProgramsNotAllowed::MissingFunction(client.name.clone()));
+        }
         let line = |(client, program): (&Client, &Program)| {
             let line = format!("    {}: {}", client.name, program.command_line());
             reports::plain::sanitize_line(&line).into_owned()
         };
-        let commands: Vec<String> = self.programs().map(line).collect();
+        let commands: Vec<String> = self.executables().map(line).collect();
         if commands.is_empty() || self.program_host.is_some() {
             Ok(())
         } else {
-            Err(ProgramsNotAllowed { commands })
+            Err(ProgramsNotAllowed::Commands(commands))
         }
     }
 
@@ -242,6 +268,6 @@ impl Scenario {
     pub fn allow_flag(&self) -> &'static str {
         // A swarm can draw a program that the scenario itself lacks.
         let may_draw_one = self.swarm.is_some() && self.program_host.is_some();
-        if may_draw_one || self.programs().next().is_some() { " --allow-programs" } else { "" }
+        if may_draw_one || self.executables().next().is_some() { " --allow-programs" } else { "" }
     }
 }

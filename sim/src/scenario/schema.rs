@@ -79,6 +79,7 @@ pub enum ObjectId {
     Expectation,
     FaultWeights,
     Finally,
+    Function,
     HasLacks,
     Host,
     HostileClient,

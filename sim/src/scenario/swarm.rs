@@ -116,7 +116,13 @@ impl Scenario {
         format::SCENARIO.check(&root)?;
         let scenario =
             build::scenario(&root, &swarm.name, &swarm.text, swarm.variant.as_deref(), &swarm.variants)?;
-        let program_host = self.program_host.clone();
-        Ok(Scenario { about: swarm.about.clone().or(scenario.about), drawn, program_host, ..scenario })
+        let (program_host, functions) = (self.program_host.clone(), self.functions.clone());
+        Ok(Scenario {
+            about: swarm.about.clone().or(scenario.about),
+            drawn,
+            program_host,
+            functions,
+            ..scenario
+        })
     }
 }

@@ -50,7 +50,7 @@ pub use process::{
     Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,
     ProcId, ProcSpec, ProcState, ProcessFactory, WorkCost,
 };
-pub use program::{ProgramError, ProgramSpec};
+pub use program::{ProgramCode, ProgramError, ProgramSpec};
 pub use runtime::{Crash, Runtime, Simulation, run, run_in};
 pub use step::{Step, WorldError};
 pub use time::{Between, SimTime};
@@ -118,6 +118,8 @@ pub struct World {
     traced_calls: Option<Vec<program::TracedCall>>,
     /// The proxy in front of the nodes, if the scenario has intercepts.
     interception: Option<Box<interception::Interception>>,
+    /// Set if the scenario has functions.
+    functions: Option<Arc<program::function::FunctionHost>>,
     events_wanted: bool,
     counts: Counts,
     steps_at_instant: u32,
@@ -151,6 +153,7 @@ impl World {
             capture: None,
             traced_calls: None,
             interception: None,
+            functions: None,
             events_wanted: true,
             counts: Counts::default(),
             steps_at_instant: 0,

@@ -460,7 +460,7 @@ impl World {
 
     /// Schedules a timer for a process's deadline, unless an earlier one is already scheduled.
     #[inline(always)]
-    fn arm_timer(&mut self, p: u32) {
+    pub(super) fn arm_timer(&mut self, p: u32) {
         let proc = &mut self.procs[p as usize];
         if proc.timer_pending {
             return;

@@ -93,6 +93,7 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
             processing,
         },
         "hostile" => hostile(tree, cluster)?,
+        "function" => ClientKind::Program(Box::new(program::with_command(tree, Vec::new())?)),
         "program" => ClientKind::Program(Box::new(program::program(tree)?)),
         _ => {
             let line = tree.required("command")?;

@@ -57,6 +57,7 @@ pub(super) fn scenario(
         swarm: None,
         drawn: Vec::new(),
         program_host: None,
+        functions: Default::default(),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Builds a client of the kind `program`.
+//! Builds a client of the kind `program` or `function`.
 
 use wire::sorted::SortedMap;
 
@@ -21,6 +21,10 @@ pub(super) fn program(tree: &Tree) -> Result<Program, Diagnostic> {
         return Err(Diagnostic::new(words.span.clone(), "this command names no executable")
             .help("list the executable and its arguments, such as [\"python3\", \"billing.py\"]"));
     }
+    with_command(tree, command)
+}
+
+pub(super) fn with_command(tree: &Tree, command: Vec<String>) -> Result<Program, Diagnostic> {
     Ok(Program {
         command,
         dir: tree.optional("dir", os_string)?,

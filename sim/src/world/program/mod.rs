@@ -6,8 +6,11 @@
 //! 1. An input is only queued, which makes the deadline due.
 //! 2. At the deadline, a slice runs with all queued inputs. The new deadline is the slice's end.
 //! 3. At the slice's end its outputs take effect. A program that is killed before has sent and printed nothing of them.
+//!
+//! A [function] has the same slices, without a supervisor.
 
 mod buffers;
+pub mod function;
 mod sockets;
 mod state_dir;
 
@@ -28,6 +31,7 @@ use super::rng::derive_seed;
 use super::time::WALL_EPOCH_MS;
 use super::{ProcId, ProgramEvent, SimEventKind, SimTime, World, WorldError};
 use crate::scenario::program::{Program, ProgramHost};
+use function::{Function, RunningFunction};
 use sockets::Sockets;
 
 /// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
@@ -43,19 +47,34 @@ pub struct ProgramSpec {
     pub program: Program,
     /// Counts from 1.
     pub instance: u32,
-    pub host: Arc<ProgramHost>,
+    pub code: ProgramCode,
     /// The endpoints of the brokers, ordered by id.
     pub brokers: Vec<Endpoint>,
+}
+
+/// What runs in a program's process.
+#[derive(Clone, Debug)]
+pub enum ProgramCode {
+    /// The program's command, on this machine.
+    Command(Arc<ProgramHost>),
+    Function(Function),
 }
 
 impl ProgramSpec {
     /// Returns the program's whole environment, except `HIGHWATER_DIR`. `bootstrap` is a list of `host:port`.
     pub fn environment(&self, bootstrap: &str) -> Vec<(String, String)> {
-        self.host.environment(&self.program, self.instance, bootstrap)
+        self.host().environment(&self.program, self.instance, bootstrap)
     }
 
     pub fn working_dir(&self) -> std::path::PathBuf {
-        self.host.working_dir_of(&self.program)
+        self.host().working_dir_of(&self.program)
+    }
+
+    fn host(&self) -> &ProgramHost {
+        match &self.code {
+            ProgramCode::Command(host) => host,
+            ProgramCode::Function(_) => unreachable!("a function is not launched as a command"),
+        }
     }
 }
 
@@ -78,6 +97,10 @@ pub enum ProgramError {
     ConnectLoop { address: Ipv4Addr, port: u16 },
     #[error("has written more than {} MiB to a connection whose peer does not read", sockets::MAX_BACKLOG_BYTES >> 20)]
     Backlog,
+    #[error("has written or printed more than {} MiB without waiting for anything", function::MAX_PENDING_BYTES >> 20)]
+    Flood,
+    #[error("has a task that is always ready to run; look for a loop that yields but never sleeps or polls")]
+    Yields,
 }
 
 impl ProgramError {
@@ -106,9 +129,14 @@ pub(super) enum QueuedInput {
     Other(InboxItem),
 }
 
+enum Executor {
+    Supervisor(Supervisor),
+    Function(RunningFunction),
+}
+
 /// One incarnation of a program.
 pub(super) struct ProgramSlot {
-    supervisor: Supervisor,
+    executor: Executor,
     spec: Arc<ProgramSpec>,
     inputs: Vec<QueuedInput>,
     /// The outputs of the last slice, until its end.
@@ -142,9 +170,9 @@ impl ProgramSlot {
 impl World {
     /// Starts the next incarnation of a program. A failure stops the world, and gives `None`.
     pub(super) fn open_program(&mut self, p: u32, spec: Arc<ProgramSpec>) -> Option<Slot> {
-        let supervisor = self.launch(p, &spec).map_err(|error| self.fail_program(p, error)).ok()?;
+        let executor = self.launch(p, &spec).map_err(|error| self.fail_program(p, error)).ok()?;
         Some(Slot::Program(Box::new(ProgramSlot {
-            supervisor,
+            executor,
             spec,
             inputs: Vec::new(),
             outputs: Vec::new(),
@@ -158,8 +186,12 @@ impl World {
         })))
     }
 
-    fn launch(&mut self, p: u32, spec: &ProgramSpec) -> Result<Supervisor, ProgramError> {
+    fn launch(&mut self, p: u32, spec: &Arc<ProgramSpec>) -> Result<Executor, ProgramError> {
         let proc = &mut self.procs[p as usize];
+        let seed = derive_seed(self.spec.seed, &format!("process/{}/{}", proc.name, proc.incarnation));
+        if let ProgramCode::Function(function) = &spec.code {
+            return Ok(Executor::Function(self.launch_function(p, spec, function, seed)));
+        }
         let state_dir = match &proc.state_dir {
             Some(dir) => dir,
             None => {
@@ -175,10 +207,10 @@ impl World {
             state_dir: state_dir.path().to_owned(),
             host_name: proc.name.to_string(),
             address: address_of(proc.host),
-            seed: derive_seed(self.spec.seed, &format!("process/{}/{}", proc.name, proc.incarnation)),
+            seed,
             trace: self.traced_calls.is_some(),
         };
-        Ok(Supervisor::start(&spec.host.supervisor, &launch)?)
+        Ok(Executor::Supervisor(Supervisor::start(&spec.host().supervisor, &launch)?))
     }
 
     /// Handles a program's deadline: applies the outputs of the slice that has ended, and runs the next one if it is due.
@@ -204,7 +236,10 @@ impl World {
         self.counts.events += 1;
         let program = self.program(p).expect("only a running program has a deadline");
         let resume = Resume { monotonic: now.0, wall, inputs };
-        let slice = program.supervisor.resume(&resume)?;
+        let slice = match &mut program.executor {
+            Executor::Supervisor(supervisor) => supervisor.resume(&resume)?,
+            Executor::Function(function) => function.resume(resume)?,
+        };
         program.slice_end = SimTime(slice.end).max(now);
         program.wake_at = slice.deadline.map(|at| SimTime(at).max(program.slice_end));
         program.outputs = slice.outputs;

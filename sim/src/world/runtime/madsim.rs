@@ -7,28 +7,35 @@
 //! - A new incarnation may boot before the old one's future is dropped. Processes are therefore distinguished
 //!   by incarnation, and no `Drop` does any work (which could also deadlock under the executor's lock).
 //! - Multiple plug-ins are reset in hash order, so there is only one.
-//! - An extra idle task shifts later timestamps. The only tasks are the world's and the bodies of the madsim
-//!   nodes, which wait forever, and the world's time does not come from madsim.
-//! - A timer cannot be cancelled, so none is used.
+//! - An extra idle task shifts later timestamps. Without functions, the only tasks are the world's and the bodies of
+//!   the madsim nodes, which wait forever, and the world's time does not come from madsim.
+//! - A timer cannot be cancelled, so only a world with functions uses any.
+//! - A panic in a task ends the whole runtime, unless its node restarts on panics, which it does seconds later. Each
+//!   incarnation of a function therefore gets a new node, and that restart concerns an empty one.
+//! - Killing a paused node drops its tasks under the executor's lock, so a node is resumed first.
 //!
 //! While a lifecycle verb passes through the runtime, the plug-in owns the world. After a start, the world's
 //! task yields until the process has been executed. At all other times the task owns the world and takes no
 //! lock.
 
 use std::future::pending;
+use std::pin::Pin;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use madsim::plugin::Simulator;
 use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId;
-use madsim::time::TimeHandle;
+use madsim::time::{Sleep, TimeHandle};
 use wire::sorted::SortedMap;
 
-use super::super::World;
 use super::super::net::ExitKind;
 use super::super::process::ProcId;
-use super::{Backend, Simulation};
+use super::super::program::function::Process;
+use super::super::{SimTime, World};
+use super::functions::{BusyProbe, panicked};
+use super::{Backend, Simulation, last_panic_text};
 
 #[derive(Default)]
 struct Plugin {
@@ -40,6 +47,8 @@ struct Shared {
     /// Set only while a lifecycle verb passes through the runtime.
     world: Option<Box<World>>,
     procs: SortedMap<NodeId, ProcId>,
+    /// The nodes that have tasks of a function.
+    functions: SortedMap<NodeId, Process>,
     /// The process whose madsim node is being created.
     creating: Option<ProcId>,
     /// Exit kind of the next process that is reset.
@@ -80,41 +89,52 @@ impl Simulator for Plugin {
     fn reset_node(&self, id: NodeId) {
         let mut shared = self.shared();
         let exit_kind = shared.exit_kind.unwrap_or(ExitKind::Killed);
-        if let Some(proc) = shared.procs.get(&id).copied() {
-            shared.world.as_mut().expect("a process is reset during a verb").reset(proc, exit_kind);
+        let (proc, function) = (shared.procs.get(&id).copied(), shared.functions.remove(&id));
+        match (&mut shared.world, proc, function) {
+            (Some(world), Some(proc), _) => world.reset(proc, exit_kind),
+            // Outside a verb, only the executor kills a node.
+            (None, _, Some(process)) => panicked(&process, &last_panic_text()),
+            _ => {}
         }
     }
 }
 
 /// The madsim nodes of a world's processes.
 pub(super) struct Nodes {
+    runtime: Rc<Runtime>,
     handle: Handle,
     time: TimeHandle,
     plugin: Arc<Plugin>,
     nodes: Vec<Option<NodeId>>,
+    pub probe: BusyProbe,
 }
 
 /// Runs `driver` in a new madsim runtime.
 pub(super) fn block_on<T, F: AsyncFnOnce(&mut Simulation) -> T>(world: World, driver: F) -> (World, T) {
-    let runtime = Runtime::with_seed_and_config(world.seed(), madsim::Config::default());
+    let runtime = Rc::new(Runtime::with_seed_and_config(world.seed(), madsim::Config::default()));
     runtime.add_simulator::<Plugin>();
-    runtime.block_on(async move {
+    runtime.clone().block_on(async move {
         let mut world = Some(Box::new(world));
-        let nodes = Nodes::enter(&mut world).await;
+        let nodes = Nodes::enter(runtime, &mut world).await;
         let mut sim = Simulation { world, backend: Backend::Madsim(nodes) };
         let result = driver(&mut sim).await;
+        if let Backend::Madsim(nodes) = &sim.backend {
+            nodes.drop_functions(sim.world());
+        }
         (sim.into_world(), result)
     })
 }
 
 impl Nodes {
     /// Creates madsim nodes for the processes that are already running, as in a cloned world.
-    async fn enter(world: &mut Option<Box<World>>) -> Nodes {
+    async fn enter(runtime: Rc<Runtime>, world: &mut Option<Box<World>>) -> Nodes {
         let mut nodes = Nodes {
+            runtime,
             handle: Handle::current(),
             time: TimeHandle::current(),
             plugin: madsim::plugin::simulator::<Plugin>(),
             nodes: Vec::new(),
+            probe: BusyProbe::default(),
         };
         let present = world.as_ref().expect("the world has not been lent to the plug-in yet");
         let is_alive = |proc: &ProcId| present.check_alive(*proc).is_ok();
@@ -146,8 +166,9 @@ impl Nodes {
 
     /// Creates or restarts a process's node. Its body runs when the world's task next yields.
     pub(super) fn spawn(&mut self, world: &mut Option<Box<World>>, proc: ProcId) {
+        let is_function = world.as_ref().is_some_and(|world| world.is_function(proc));
         self.lend(world);
-        match self.find(proc) {
+        match self.find(proc).filter(|_| !is_function) {
             Some(node) => self.handle.restart(node),
             None => self.create(proc),
         }
@@ -164,6 +185,7 @@ impl Nodes {
         let node = self.node(proc);
         self.plugin.shared().exit_kind = Some(exit_kind);
         self.lend(world);
+        self.handle.resume(node);
         self.handle.kill(node);
         self.take_back(world);
     }
@@ -174,6 +196,45 @@ impl Nodes {
 
     pub(super) fn resume(&self, proc: ProcId) {
         self.handle.resume(self.node(proc));
+    }
+
+    pub(super) fn runtime(&self) -> Rc<Runtime> {
+        self.runtime.clone()
+    }
+
+    /// Reads madsim's clock.
+    pub(super) fn now(&self) -> SimTime {
+        SimTime(self.time.elapsed().as_nanos() as u64)
+    }
+
+    pub(super) fn timer(&self, at: SimTime) -> Sleep {
+        let mut timer = self.time.sleep(Duration::ZERO);
+        // Only `reset` allows less than a millisecond.
+        Pin::new(&mut timer).reset(self.time.now_instant() + Duration::from_nanos(at.since(self.now()).0));
+        timer
+    }
+
+    /// Spawns the first task of a function's incarnation.
+    pub(super) fn spawn_function(&self, process: Process, task: impl Future<Output = ()> + Send + 'static) {
+        let node = self.node(process.id());
+        self.plugin.shared().functions.insert(node, process);
+        self.handle.get_node(node).expect("madsim never removes a node").spawn(task);
+    }
+
+    pub(super) fn pause_functions(&self) {
+        self.plugin.shared().functions.keys().for_each(|node| self.handle.pause(*node));
+    }
+
+    /// Makes the executor drop the remaining tasks of functions, without an effect on the world. madsim would leak them.
+    fn drop_functions(&self, world: &World) {
+        let functions = std::mem::take(&mut self.plugin.shared().functions);
+        for node in functions.keys() {
+            self.handle.resume(*node);
+            self.handle.kill(*node);
+        }
+        if let Some(host) = &world.functions {
+            host.state().booted.clear();
+        }
     }
 
     fn find(&self, proc: ProcId) -> Option<NodeId> {
@@ -187,18 +248,12 @@ impl Nodes {
     fn create(&mut self, proc: ProcId) {
         self.plugin.shared().creating = Some(proc);
         let plugin = self.plugin.clone();
-        let name = self
-            .plugin
-            .shared()
-            .world
-            .as_ref()
-            .expect("the world is lent to the plug-in while a node is created")
-            .name(proc)
-            .to_string();
-        let node = self
-            .handle
-            .create_node()
-            .name(name)
+        let shared = self.plugin.shared();
+        let world = shared.world.as_ref().expect("the world is lent to the plug-in while a node is created");
+        let builder = self.handle.create_node().name(world.name(proc).to_string());
+        let builder = if world.is_function(proc) { builder.restart_on_panic() } else { builder };
+        drop(shared);
+        let node = builder
             .init(move || {
                 let plugin = plugin.clone();
                 async move {
@@ -214,8 +269,8 @@ impl Nodes {
         self.nodes[at] = Some(node.id());
     }
 
-    /// Lends the world to the plug-in, and advances madsim's clock to the world's time. Only madsim reads
-    /// that clock. It may already be ahead, since the executor advances it slightly on every poll.
+    /// Lends the world to the plug-in, and advances madsim's clock to the world's time. It
+    /// may already be ahead, since the executor advances it slightly on every poll.
     fn lend(&self, world: &mut Option<Box<World>>) {
         let now = world.as_ref().map_or(Duration::ZERO, |world| Duration::from_nanos(world.now().0));
         self.time.advance(now.saturating_sub(self.time.elapsed()));

@@ -5,7 +5,11 @@
 //!
 //! - madsim, if its cfg is set (as it is in a checkout): each process is a madsim node (`madsim.rs`);
 //! - a plain one, otherwise and in a browser: lifecycle changes are applied to the world directly.
+//!
+//! Only madsim can run a user's async function (`functions.rs`).
 
+#[cfg(madsim)]
+mod functions;
 #[cfg(madsim)]
 mod madsim;
 mod signals;
@@ -25,10 +29,19 @@ use super::time::SimTime;
 use super::verbs::VerbError;
 use super::{ProcState, World};
 
-/// A panic in the simulator itself. A panic in a simulated process is a [`WorldError::Assertion`].
+/// The reason why a run has not returned its world.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the simulator stopped on an assertion: {0}")]
-pub struct Crash(pub String);
+pub enum Crash {
+    /// A panic in the simulator itself. A panic in a simulated process is a [`WorldError::Assertion`].
+    #[error("the simulator stopped on an assertion: {0}")]
+    Assertion(String),
+    /// The thread of the run cannot be stopped, and is abandoned.
+    #[error(
+        "a function has run for {seconds} s of real time without waiting; look for a loop in which no `.await` \
+         waits, or for a call that blocks its thread, such as `std::thread::sleep`"
+    )]
+    Blocked { seconds: u32 },
+}
 
 /// The runtime that executes the processes of a world.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,7 +84,15 @@ where
     F: AsyncFnOnce(&mut Simulation) -> T + Send + 'static,
 {
     install_panic_hook();
-    with_large_stack(move || {
+    #[cfg(madsim)]
+    let (host, (running, finished)) = (world.functions.clone(), std::sync::mpsc::channel());
+    #[cfg(madsim)]
+    let watch = move || host.map_or(Ok(()), |host| functions::watch(&host, &finished));
+    #[cfg(not(madsim))]
+    let watch = || Ok(());
+    with_large_stack(watch, move || {
+        #[cfg(madsim)]
+        let _running = running;
         IN_WORLD.set(true);
         let result = catch_unwind(AssertUnwindSafe(|| match runtime {
             #[cfg(madsim)]
@@ -79,7 +100,7 @@ where
             Runtime::Plain => block_on(world, driver),
         }));
         IN_WORLD.set(false);
-        result.map_err(|panic| Crash(panic_text(&*panic)))
+        result.map_err(|panic| Crash::Assertion(panic_text(&*panic)))
     })
 }
 
@@ -93,20 +114,36 @@ fn block_on<T, F: AsyncFnOnce(&mut Simulation) -> T>(world: World, driver: F) ->
     (sim.into_world(), result)
 }
 
-/// Runs `body` on a new thread, because a run needs a large stack and madsim needs a fresh thread.
+/// Runs `body` on a new thread, because a run needs a large stack and madsim needs a fresh thread. Meanwhile this
+/// thread runs `watch`, whose error abandons the other.
 #[cfg(not(target_family = "wasm"))]
 fn with_large_stack<T: Send + 'static>(
+    watch: impl FnOnce() -> Result<(), Crash>,
     body: impl FnOnce() -> Result<T, Crash> + Send + 'static,
 ) -> Result<T, Crash> {
     let thread = std::thread::Builder::new().name("world".into()).stack_size(16 << 20).spawn(body);
-    let thread = thread.map_err(|error| Crash(format!("cannot spawn the simulation thread: {error}")))?;
-    thread.join().unwrap_or_else(|panic| Err(Crash(panic_text(&*panic))))
+    let thread =
+        thread.map_err(|error| Crash::Assertion(format!("cannot spawn the simulation thread: {error}")))?;
+    watch()?;
+    thread.join().unwrap_or_else(|panic| Err(Crash::Assertion(panic_text(&*panic))))
 }
 
 /// A browser has no threads, and the linker determines the stack size.
 #[cfg(target_family = "wasm")]
-fn with_large_stack<T>(body: impl FnOnce() -> Result<T, Crash>) -> Result<T, Crash> {
+fn with_large_stack<T>(
+    _watch: impl FnOnce() -> Result<(), Crash>,
+    body: impl FnOnce() -> Result<T, Crash>,
+) -> Result<T, Crash> {
     body()
+}
+
+/// Returns the time that the tasks of functions see.
+pub(super) fn task_time() -> SimTime {
+    #[cfg(madsim)]
+    if let Some(time) = ::madsim::time::TimeHandle::try_current() {
+        return SimTime(time.elapsed().as_nanos() as u64);
+    }
+    SimTime::ZERO
 }
 
 impl Simulation {
@@ -161,6 +198,10 @@ impl Simulation {
 
     /// Starts a process.
     pub async fn start(&mut self, proc: ProcId) -> Result<(), VerbError> {
+        // Waiting for the runtime would let the tasks of functions run.
+        if self.world().has_functions() {
+            return self.restart(proc);
+        }
         self.world().check_can_start(proc)?;
         if self.was_started(proc) {
             self.terminate(proc, ExitKind::Killed);
@@ -287,6 +328,8 @@ impl Simulation {
 thread_local! {
     static IN_WORLD: Cell<bool> = const { Cell::new(false) };
     static PANIC_LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// For panics that madsim catches, since it does not pass them on.
+    static PANIC_MESSAGE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// Installs a panic hook so that panics inside a world go into its report instead of to standard error.
@@ -304,6 +347,7 @@ fn install_panic_hook() {
         panic::set_hook(Box::new(move |info| {
             if IN_WORLD.get() {
                 PANIC_LOCATION.set(info.location().map(|at| format!("{}:{}", at.file(), at.line())));
+                PANIC_MESSAGE.set(Some(panic_message(info.payload()).to_owned()));
             } else {
                 previous_hook(info);
             }
@@ -313,13 +357,24 @@ fn install_panic_hook() {
 
 /// Returns a panic's message and source location.
 pub(super) fn panic_text(panic: &(dyn Any + Send)) -> String {
-    let text = match (panic.downcast_ref::<&str>(), panic.downcast_ref::<String>()) {
-        (Some(text), _) => (*text).to_owned(),
-        (None, Some(text)) => text.clone(),
-        (None, None) => "a panic without a message".to_owned(),
-    };
+    let text = panic_message(panic);
+    PANIC_MESSAGE.set(None);
     match PANIC_LOCATION.take() {
         Some(at) => format!("{text} ({at})"),
-        None => text,
+        None => text.to_owned(),
+    }
+}
+
+/// Returns the message and source location of this thread's last panic.
+#[cfg(madsim)]
+fn last_panic_text() -> String {
+    PANIC_MESSAGE.take().map_or_else(|| panic_text(&()), |message| panic_text(&message))
+}
+
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
+    match (panic.downcast_ref::<&str>(), panic.downcast_ref::<String>()) {
+        (Some(text), _) => text,
+        (None, Some(text)) => text,
+        (None, None) => "a panic without a message",
     }
 }

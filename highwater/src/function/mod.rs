@@ -1,0 +1,94 @@
+//! Runs your own async function as a client process of a scenario.
+//!
+//! The scenario declares a client of the kind `function`, and [`Scenario::function`](crate::Scenario::function) supplies
+//! its code. Faults act on it as on any process, and its `delivery` is checked like that of a program.
+//!
+//! ```no_run
+//! use std::time::Duration;
+//!
+//! use highwater::function::{Context, KafkaError, Record};
+//! use highwater::{Scenario, json};
+//!
+//! async fn copy(context: Context) -> Result<(), KafkaError> {
+//!     let producer = context.producer(&[])?;
+//!     let mut consumer = context.consumer(&[
+//!         ("group.id", "copy"),
+//!         ("auto.offset.reset", "earliest"),
+//!         ("enable.auto.commit", "false"),
+//!     ])?;
+//!     consumer.subscribe(&["in"])?;
+//!     while !context.is_stopping() {
+//!         for record in consumer.poll(Duration::from_secs(1)).await? {
+//!             producer.send(Record::to("out").value(record.value.unwrap_or_default())).await?;
+//!         }
+//!         consumer.commit().await?;
+//!     }
+//!     consumer.close().await;
+//!     Ok(())
+//! }
+//!
+//! let scenario = Scenario::builder("A copy survives a kill")
+//!     .topic("in", 3, 3)
+//!     .topic("out", 3, 3)
+//!     .client("shop", json!({ "producer": { "topic": "in" } }))
+//!     .client("copy", json!({ "function": { "restart": "1s", "delivery": { "from": "in", "to": "out" } } }))
+//!     .step(json!({ "wait": "5s..10s" }))
+//!     .step(json!({ "kill": "copy" }))
+//!     .build()?;
+//! scenario.function("copy", copy).sweep(1..=50)?.assert_passed();
+//! # Ok::<(), highwater::Error>(())
+//! ```
+//!
+//! # The runtime
+//!
+//! Each process is a node of [madsim](https://docs.rs/madsim/0.2). Use `madsim::task`, `madsim::time` and `madsim::rand`
+//! for tasks, timers and random numbers. madsim needs these lines in `.cargo/config.toml`; without them, a run with a
+//! function returns an error:
+//!
+//! ```toml
+//! [build]
+//! rustflags = ["--cfg", "madsim"]
+//! ```
+//!
+//! A seed repeats its run only if the function keeps no state outside its own tasks and its [`Context`]: a `static` or
+//! a captured `Arc` is shared by all runs of a sweep. `docs/library.md` has the other rules.
+
+mod consumer;
+mod context;
+mod driver;
+mod error;
+mod producer;
+mod record;
+mod stream;
+
+use std::fmt::Display;
+use std::sync::Arc;
+
+use sim::world::program::function::{Driver, Function, Main};
+
+pub use consumer::{Consumer, GroupMetadata};
+pub use context::Context;
+pub use error::KafkaError;
+pub use producer::{Delivery, Producer};
+pub use record::{ConsumerRecord, Offsets, Record, RecordMetadata, TopicPartition};
+pub use stream::Stream;
+
+/// Converts a user's function to the form that the simulator starts.
+pub(crate) fn wrap<F, R, E>(main: F) -> Function
+where
+    F: Fn(Context) -> R + Send + Sync + 'static,
+    R: Future<Output = Result<(), E>> + 'static,
+    E: Display,
+{
+    let main = Arc::new(main);
+    Function(Arc::new(move |process| {
+        let io = driver::SharedIo::new(process.clone());
+        let (context, main) = (Context::new(process, io.clone()), main.clone());
+        let driver: Driver = Box::new(move |inputs| io.lock().handle(inputs));
+        // The alternate form makes `anyhow` print the causes too.
+        let first_task: Main = Box::new(move || {
+            Box::pin(async move { main(context).await.map_err(|error| format!("{error:#}")) })
+        });
+        (driver, first_task)
+    }))
+}
