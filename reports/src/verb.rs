@@ -31,6 +31,7 @@ pub enum VerbKind {
     Names,
     Intercept,
     Release,
+    RemoveMember,
     Disk,
     Clock,
     Chaos,
@@ -57,7 +58,7 @@ impl VerbKind {
         use VerbKind::*;
         match self {
             Kill | Stop | PowerOff | Pause | Wipe | Restore | Cut | Reset | Link | Names | Intercept
-            | Disk | Clock => true,
+            | RemoveMember | Disk | Clock => true,
             Wait | Command | Type | Resume | Start | Snapshot | Heal | Release | Chaos | Expect | Repeat => {
                 false
             }

@@ -17,6 +17,7 @@ mod mutants;
 mod nodes;
 mod pinned_digest;
 mod quotas;
+mod remove_member;
 mod restart;
 mod runtimes;
 mod scenario_files;

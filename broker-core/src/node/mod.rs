@@ -264,6 +264,11 @@ impl Node {
         broker.groups.group(&self.core.image, broker.coordinators.group_partition(id)?, id)
     }
 
+    /// Returns the ids of the groups that this node coordinates.
+    pub fn group_ids(&self) -> impl Iterator<Item = &str> {
+        self.core.broker.iter().flat_map(|broker| broker.groups.group_ids())
+    }
+
     /// Returns the random id with which this process registers, if the node is a broker.
     pub fn incarnation_id(&self) -> Option<wire::Uuid> {
         self.core.broker.as_ref().map(|broker| broker.lifecycle.identity().incarnation_id)

@@ -32,7 +32,8 @@ pub(crate) struct ClientContext {
     pub seed: u64,
     pub network: Arc<Network>,
     pub events: EventSender,
-    pub traffic: Traffic,
+    /// `None` in a session, whose only clients are commands.
+    pub traffic: Option<Traffic>,
     pub default_ports: DefaultPorts,
 }
 
@@ -131,7 +132,9 @@ impl ClientProcess {
         let events = context.events.clone();
         let control =
             Arc::new(ClientControl { proc, events, running: Mutex::default(), output: Mutex::default() });
-        context.traffic.register(proc, control.clone());
+        if let Some(traffic) = &context.traffic {
+            traffic.register(proc, control.clone());
+        }
         ClientProcess {
             spec,
             incarnation: 0,
@@ -189,12 +192,14 @@ impl ClientProcess {
         let (ProcSpec { name, host, .. }, incarnation) = (&self.spec, self.incarnation);
         let (clock, network) = (context.events.clock, context.network.clone());
         let mut driver = ClientDriver::in_network(host.as_str().into(), clock, network.clone())?;
-        if context.traffic.has_intercepts() && host != LAB {
+        if let Some(traffic) =
+            context.traffic.as_ref().filter(|traffic| traffic.has_intercepts() && host != LAB)
+        {
             let proxy = match &self.proxy {
                 Some(proxy) => proxy,
-                None => self.proxy.insert(context.traffic.add_built_in(self.control.proc, host)?),
+                None => self.proxy.insert(traffic.add_built_in(self.control.proc, host)?),
             };
-            for ((_, endpoint), address) in context.traffic.brokers().iter().zip(proxy.addresses()) {
+            for ((_, endpoint), address) in traffic.brokers().iter().zip(proxy.addresses()) {
                 driver.redirect(endpoint.clone(), *address);
             }
         }
@@ -213,10 +218,10 @@ impl ClientProcess {
     }
 
     fn start_program(&mut self, spec: &ProgramSpec, context: &ClientContext) -> io::Result<()> {
-        let proc = self.control.proc;
+        let (proc, traffic) = (self.control.proc, context.traffic.as_ref().expect("only a run has programs"));
         let proxy = match &self.proxy {
             Some(proxy) => proxy,
-            None => self.proxy.insert(context.traffic.add_program(proc, &self.spec.host)?),
+            None => self.proxy.insert(traffic.add_program(proc, &self.spec.host)?),
         };
         let state_dir = match &self.state_dir {
             Some(dir) => dir.path(),

@@ -12,10 +12,10 @@ use server::network::Fault;
 use sim::intercept::Control;
 use sim::runner::capabilities::{self, Capabilities, Capability, Unsupported};
 use sim::runner::environment::{
-    ConditionInputs, Environment, EnvironmentError, Links, NetworkChange, ProcessAction,
+    ConditionInputs, Environment, EnvironmentError, NetworkChange, ProcessAction,
 };
 use sim::runner::{RunFailure, ScenarioRunner, build};
-use sim::scenario::{self, Direction, Scenario};
+use sim::scenario::{self, Scenario};
 use sim::world::{ProcId, ProcSpec, ProcessFactory, SimEvent, SimEventKind, SimTime};
 use wire::sorted::SortedMap;
 
@@ -27,7 +27,7 @@ use crate::nodes::Nodes;
 use crate::processes::{EventSender, ProcessTable};
 use crate::snapshot::ClusterSnapshot;
 use crate::traffic::Traffic;
-use crate::{LiveError, NodeKind, Options};
+use crate::{LiveError, NodeKind, Options, links};
 
 /// The interval at which a condition is evaluated, in nanoseconds.
 const POLL_INTERVAL: u64 = 100_000_000;
@@ -59,7 +59,9 @@ impl LiveEnvironment {
         let kind = if kafka_home.is_some() { NodeKind::ApacheKafka } else { NodeKind::Highwater };
         capabilities::check(&scenario, &kind)?;
         let (sender, events) = channel();
-        let sender = EventSender { clock: Clock::default(), sender };
+        // Sending fails only after the run has ended.
+        let sender =
+            EventSender { clock: Clock::default(), sink: Arc::new(move |event| drop(sender.send(event))) };
         let nodes: Arc<dyn Nodes> = match kafka_home {
             Some(home) => Arc::new(KafkaNodes::start(home, &scenario)?),
             None => Arc::new(HighwaterNodes::start(&scenario, seed, &sender)?),
@@ -70,7 +72,8 @@ impl LiveEnvironment {
         let (now, network) = (sender.now(), nodes.network().clone());
         let traffic = Traffic::start(&scenario, network.clone(), sender.clone()).map_err(LiveError::Proxy)?;
         let default_ports = options.default_ports.clone();
-        let context = ClientContext { seed, network, events: sender.clone(), traffic, default_ports };
+        let context =
+            ClientContext { seed, network, events: sender.clone(), traffic: Some(traffic), default_ports };
         Ok(LiveEnvironment {
             clock: sender.clock,
             processes: ProcessTable::new(&scenario, nodes.clone(), context),
@@ -140,19 +143,6 @@ impl LiveEnvironment {
             if previous < offsets.log_start {
                 observer.on_records_expired(partition, previous, offsets.log_start);
             }
-        }
-    }
-
-    fn change_links(&self, Links { a, b, direction }: Links<'_>, change: impl Fn(&mut Fault)) {
-        let names = |hosts: &[u32]| {
-            hosts.iter().map(|host| &*self.processes.hosts[*host as usize]).collect::<Vec<_>>()
-        };
-        let (a, b, network) = (names(a), names(b), self.nodes.network());
-        if direction != Direction::Back {
-            network.set(&a, &b, &change);
-        }
-        if direction != Direction::Forth {
-            network.set(&b, &a, &change);
         }
     }
 }
@@ -244,32 +234,14 @@ impl Environment for LiveEnvironment {
 
     fn change_network(&mut self, change: NetworkChange<'_>) -> Result<(), Unsupported> {
         self.last_activity = self.now;
-        match change {
-            NetworkChange::Cut { links, reset: false } => {
-                self.supports(Capability::Cut)?;
-                self.change_links(links, |fault| fault.cut = true);
-            }
-            NetworkChange::Heal(links) => self.change_links(links, |fault| fault.cut = false),
-            NetworkChange::HealAllCuts => self.nodes.network().set_all(|fault| fault.cut = false),
-            NetworkChange::Configure { links, settings, .. } => {
-                self.supports(Capability::FixedLatency)?;
-                let Some(nanos) = settings.map_or(Some(0), capabilities::fixed_latency) else {
-                    return self.supports(Capability::LinkModel);
-                };
-                self.change_links(links, |fault| fault.delay = Duration::from_nanos(nanos));
-            }
-            NetworkChange::Cut { reset: true, .. } | NetworkChange::ResetConnections(_) => {
-                return self.supports(Capability::ConnectionReset);
-            }
-            NetworkChange::Jam(_) => return self.supports(Capability::Jam),
-            NetworkChange::NameResolution { .. } => return self.supports(Capability::NameResolution),
-        }
-        Ok(())
+        let (hosts, network) = (&self.processes.hosts, self.nodes.network());
+        let names = |side: &[u32]| side.iter().map(|host| &*hosts[*host as usize]).collect::<Vec<_>>();
+        links::apply(change, self, network, |from, to, change| network.set(&names(from), &names(to), change))
     }
 
     fn intercept(&mut self, control: Control) -> Result<(), Unsupported> {
         self.last_activity = self.now;
-        self.processes.context.traffic.intercept(control);
+        self.processes.context.traffic.iter().for_each(|traffic| traffic.intercept(control.clone()));
         Ok(())
     }
 

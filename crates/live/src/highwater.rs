@@ -16,7 +16,7 @@ use crate::nodes::{NodeState, Nodes};
 use crate::processes::EventSender;
 use crate::{LiveError, NodeKind};
 
-pub(crate) struct HighwaterNodes(Cluster);
+pub(crate) struct HighwaterNodes(pub Arc<Cluster>);
 
 impl HighwaterNodes {
     /// Starts the scenario's nodes, with the configuration that they have in the simulator.
@@ -36,11 +36,8 @@ impl HighwaterNodes {
             });
         }
         let names = nodes.iter().map(|node| node.name.clone()).collect();
-        Ok(HighwaterNodes(Cluster::from_nodes(
-            nodes,
-            events.clock,
-            Some(forward_events(names, events.clone())),
-        )?))
+        let cluster = Cluster::from_nodes(nodes, events.clock, Some(forward_events(names, events.clone())))?;
+        Ok(HighwaterNodes(Arc::new(cluster)))
     }
 }
 
@@ -98,7 +95,8 @@ impl Nodes for HighwaterNodes {
         match status.map(|node| node.phase) {
             None | Some(Phase::Down) => NodeState::Down,
             Some(Phase::Starting) => NodeState::Starting,
-            Some(Phase::Running | Phase::Fenced | Phase::Stopping) => NodeState::Up,
+            Some(Phase::Running | Phase::Fenced) => NodeState::Up,
+            Some(Phase::Stopping) => NodeState::Stopping,
             Some(Phase::Paused) => NodeState::Paused,
             Some(Phase::Failed(failure @ NodeFailure::Assertion(_))) => {
                 NodeState::Crashed(failure.to_string())

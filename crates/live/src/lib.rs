@@ -8,6 +8,8 @@
 //! A user's program runs natively, as a child process. Its frames pass through a [proxy](server::proxy), which shows them
 //! to the checkers and applies link faults and intercepts.
 //!
+//! A [`session`] instead runs steps as they arrive, on a cluster whose clients are not part of a scenario.
+//!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
 mod admin;
@@ -17,6 +19,7 @@ mod environment;
 mod error;
 mod highwater;
 mod kafka;
+mod links;
 mod nodes;
 mod probe;
 mod process_group;

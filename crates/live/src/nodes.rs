@@ -17,6 +17,8 @@ pub(crate) enum NodeState {
     Starting,
     /// Alive. A broker may be fenced.
     Up,
+    /// Alive, and known to be shutting down.
+    Stopping,
     Paused,
     /// Ended by itself, for this reason.
     Halted(String),

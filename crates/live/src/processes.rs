@@ -1,7 +1,6 @@
 //! The processes of a run on real nodes: the nodes and the clients.
 
 use std::sync::Arc;
-use std::sync::mpsc::Sender;
 use std::thread::JoinHandle;
 
 use client::Input;
@@ -18,13 +17,14 @@ use sim::world::{
 
 use crate::clients::{ClientContext, ClientProcess};
 use crate::nodes::{NodeState, Nodes};
+use crate::traffic::Traffic;
 use crate::{NodeKind, StartError};
 
 /// Sends events from any thread to the environment.
 #[derive(Clone)]
 pub(crate) struct EventSender {
     pub clock: Clock,
-    pub sender: Sender<SimEvent>,
+    pub sink: Arc<dyn Fn(SimEvent) + Send + Sync>,
 }
 
 impl EventSender {
@@ -33,8 +33,7 @@ impl EventSender {
     }
 
     pub(crate) fn send(&self, proc: ProcId, kind: SimEventKind) {
-        // This fails only after the run has ended.
-        self.sender.send(SimEvent { at: self.now(), proc: Some(proc), frame: None, kind }).ok();
+        (self.sink)(SimEvent { at: self.now(), proc: Some(proc), frame: None, kind });
     }
 }
 
@@ -52,6 +51,8 @@ pub(crate) struct ProcessTable {
     nodes: Arc<dyn Nodes>,
     node_processes: Vec<NodeProcess>,
     clients: Vec<ClientProcess>,
+    /// The ids of removed clients, which new ones take.
+    free: Vec<ProcId>,
     /// Indexed by host number.
     pub hosts: Vec<String>,
     pub context: ClientContext,
@@ -66,6 +67,7 @@ impl ProcessTable {
             nodes,
             node_processes: names.clone().map(started).collect(),
             clients: Vec::new(),
+            free: Vec::new(),
             hosts: names.chain([LAB.to_owned()]).collect(),
             context,
         }
@@ -75,15 +77,51 @@ impl ProcessTable {
         if !self.hosts.contains(&spec.host) {
             self.hosts.push(spec.host.clone());
         }
+        if let Some(proc) = self.free.pop() {
+            *self.client_mut(proc) = ClientProcess::new(proc, spec, &self.context);
+            return proc;
+        }
         let proc = ProcId((self.node_processes.len() + self.clients.len()) as u32);
         self.clients.push(ClientProcess::new(proc, spec, &self.context));
         proc
     }
 
+    /// Kills a client if it still runs, and waits until its last event is queued.
+    pub(crate) fn end(&mut self, proc: ProcId) {
+        self.client_mut(proc).kill();
+    }
+
+    /// Frees the name and the id of a client whose last event was delivered.
+    pub(crate) fn remove(&mut self, proc: ProcId) {
+        self.free.push(proc);
+    }
+
+    fn client_mut(&mut self, proc: ProcId) -> &mut ClientProcess {
+        let index = self.client_index(proc).expect("the process is a client");
+        &mut self.clients[index]
+    }
+
+    /// Returns how often a node was started.
+    pub(crate) fn incarnation(&self, node: ProcId) -> u32 {
+        self.node_processes[node.0 as usize].incarnation
+    }
+
+    /// Counts a start of a node, and returns its new incarnation.
+    pub(crate) fn count_start(&mut self, node: ProcId) -> u32 {
+        let node = &mut self.node_processes[node.0 as usize];
+        (node.incarnation, node.stop_pending) = (node.incarnation + 1, false);
+        node.incarnation
+    }
+
+    /// Returns whether a node is shutting down, so that [`reap_nodes`](Self::reap_nodes) will have work.
+    pub(crate) fn has_shutdowns(&self) -> bool {
+        self.node_processes.iter().any(|node| node.shutdown.is_some())
+    }
+
     pub(crate) fn find(&self, name: &str) -> Option<ProcId> {
         let nodes = self.node_processes.iter().map(|node| &node.name);
-        let mut names = nodes.chain(self.clients.iter().map(|client| &client.spec.name));
-        names.position(|known| known == name).map(|index| ProcId(index as u32))
+        let mut all = (0..).map(ProcId).zip(nodes.chain(self.clients.iter().map(|client| &client.spec.name)));
+        all.find(|(proc, known)| *known == name && !self.free.contains(proc)).map(|(proc, _)| proc)
     }
 
     pub(crate) fn node_name(&self, proc: ProcId) -> Option<&str> {
@@ -105,6 +143,7 @@ impl ProcessTable {
             _ if node.shutdown.is_some() => ProcState::Stopping,
             NodeState::Down => ProcState::Down,
             NodeState::Starting => ProcState::Starting,
+            NodeState::Stopping => ProcState::Stopping,
             NodeState::Up => ProcState::Running,
             NodeState::Halted(_) | NodeState::Crashed(_) => ProcState::Halted,
         }
@@ -115,8 +154,7 @@ impl ProcessTable {
     }
 
     pub(crate) fn set_factory(&mut self, proc: ProcId, factory: ProcessFactory) {
-        let index = self.client_index(proc).expect("only clients have a factory");
-        self.clients[index].spec.factory = factory;
+        self.client_mut(proc).spec.factory = factory;
     }
 
     pub(crate) fn control(&mut self, proc: ProcId, action: ProcessAction) -> Result<(), EnvironmentError> {
@@ -231,7 +269,11 @@ impl ProcessTable {
                 return Err(RunFailure::Crash(format!("{} stopped on an assertion", client.spec.name)));
             }
         }
-        self.context.traffic.check().map_err(|error| RunFailure::Crash(error.to_string()))
+        self.context
+            .traffic
+            .iter_mut()
+            .try_for_each(Traffic::check)
+            .map_err(|error| RunFailure::Crash(error.to_string()))
     }
 }
 

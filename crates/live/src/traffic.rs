@@ -124,17 +124,41 @@ impl RunFilter {
 
     /// Applies an output of the interceptor, or returns it if it concerns a connection.
     fn apply(&self, output: intercept::Output) -> Option<proxy::Output> {
-        use intercept::Output::*;
         match output {
-            ToBroker { conn, frame } => return Some(proxy::Output::ToBroker { conn: ConnId(conn.0), frame }),
-            ToClient { conn, frame } => return Some(proxy::Output::ToClient { conn: ConnId(conn.0), frame }),
-            CloseBroker { conn } => return Some(proxy::Output::CloseBroker { conn: ConnId(conn.0) }),
-            CloseClient { conn } => return Some(proxy::Output::CloseClient { conn: ConnId(conn.0) }),
-            Hit(hit) => self.events.send(hit.client, SimEventKind::Intercept(Box::new(hit))),
+            intercept::Output::Hit(hit) => {
+                self.events.send(hit.client, SimEventKind::Intercept(Box::new(hit)))
+            }
             intercept::Output::Signal { proc, signal } => self.client(proc)?.signal(action(signal)),
+            output => return proxy_output(output),
         }
         None
     }
+}
+
+/// Converts an input of a filter. `process` gives the process of a client.
+pub(crate) fn interceptor_input(input: proxy::Input, process: fn(u32) -> ProcId) -> intercept::Input {
+    use proxy::Input::*;
+    match input {
+        Opened { conn, client, broker } => {
+            intercept::Input::Opened { conn: ConnKey(conn.0), client: process(client), broker }
+        }
+        Request { conn, frame } => intercept::Input::Request { conn: ConnKey(conn.0), frame },
+        Response { conn, frame } => intercept::Input::Response { conn: ConnKey(conn.0), frame },
+        ClientClosed { conn } => intercept::Input::ClientClosed { conn: ConnKey(conn.0) },
+        BrokerClosed { conn } => intercept::Input::BrokerClosed { conn: ConnKey(conn.0) },
+    }
+}
+
+/// Converts an output of the interceptor, if it concerns a connection.
+pub(crate) fn proxy_output(output: intercept::Output) -> Option<proxy::Output> {
+    use intercept::Output::*;
+    Some(match output {
+        ToBroker { conn, frame } => proxy::Output::ToBroker { conn: ConnId(conn.0), frame },
+        ToClient { conn, frame } => proxy::Output::ToClient { conn: ConnId(conn.0), frame },
+        CloseBroker { conn } => proxy::Output::CloseBroker { conn: ConnId(conn.0) },
+        CloseClient { conn } => proxy::Output::CloseClient { conn: ConnId(conn.0) },
+        Hit(_) | intercept::Output::Signal { .. } => return None,
+    })
 }
 
 fn action(signal: Signal) -> ProcessAction {
@@ -161,20 +185,10 @@ impl Filter for RunFilter {
     }
 
     fn handle(&mut self, now: Instant, input: proxy::Input, out: &mut Vec<proxy::Output>) {
-        use proxy::Input::*;
         if self.interceptor.is_none() {
             return out.extend(input.forward());
         }
-        let input = match input {
-            Opened { conn, client, broker } => {
-                intercept::Input::Opened { conn: ConnKey(conn.0), client: ProcId(client), broker }
-            }
-            Request { conn, frame } => intercept::Input::Request { conn: ConnKey(conn.0), frame },
-            Response { conn, frame } => intercept::Input::Response { conn: ConnKey(conn.0), frame },
-            ClientClosed { conn } => intercept::Input::ClientClosed { conn: ConnKey(conn.0) },
-            BrokerClosed { conn } => intercept::Input::BrokerClosed { conn: ConnKey(conn.0) },
-        };
-        self.intercept(now, input, out);
+        self.intercept(now, interceptor_input(input, ProcId), out);
     }
 
     fn poll(&mut self, now: Instant, out: &mut Vec<proxy::Output>) -> Option<Instant> {

@@ -296,6 +296,7 @@ fn weight(verb: VerbKind) -> usize {
         | VerbKind::Heal
         | VerbKind::Intercept
         | VerbKind::Release
+        | VerbKind::RemoveMember
         | VerbKind::Snapshot
         | VerbKind::Restore
         | VerbKind::Disk => 0,

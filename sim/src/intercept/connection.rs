@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use wire::sans_io::Nanos;
-use wire::{ApiKey, Rope};
+use wire::{ApiKey, ErrorCode, Rope};
 
 use super::error_response::error_frame;
 use super::request::{FetchSession, Header, Request};
@@ -192,6 +192,12 @@ impl Connection {
         false
     }
 
+    /// Returns true if no rule has a frame of this connection, or waits for one.
+    pub fn is_unaffected(&self) -> bool {
+        let is_plain = |owed: &Owed| matches!(owed, Owed::Awaited { claim: None, .. });
+        self.held_request.is_none() && self.queue.is_empty() && self.owed.iter().all(is_plain)
+    }
+
     /// Returns true if a frame was lost. Nothing is queued behind a loss, so only the last entry can be one.
     fn is_broken(&self) -> bool {
         matches!(self.owed.back(), Some(Owed::Close | Owed::Silence(_)))
@@ -229,6 +235,9 @@ impl Connection {
             return cx.out.push(Output::ToBroker { conn: self.key, frame });
         };
         self.session.update(&request);
+        if let Some(response) = self.evict_unknown_session(&request, cx) {
+            return self.owed.push_back(Owed::Ready(response));
+        }
         let (header, has_response) = (request.header, request.header.has_response);
         let (mut claim, error) = self.claim(&request, cx);
         let fate = match claim.take_if(|(_, action)| action.stage() == Stage::Request || !has_response) {
@@ -246,6 +255,19 @@ impl Connection {
         if has_response {
             self.owed.push_back(Owed::Awaited { header, claim });
         }
+    }
+
+    /// Returns the response that makes a client repeat all partitions of its fetch session, if a rule needs them.
+    fn evict_unknown_session(&self, request: &Request<'_>, cx: &Context<'_>) -> Option<Rope> {
+        let needs_partitions = |Rule { filter, action, .. }: &Rule| {
+            filter.apis.contains(&ApiKey::Fetch)
+                && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
+                && (filter.topic.is_some() || matches!(action, Action::Error(_)))
+        };
+        let is_unknown =
+            cx.shared.has_missed_frames && request.header.api == ApiKey::Fetch && !self.session.is_known();
+        (is_unknown && cx.shared.rules.any_active(needs_partitions))
+            .then(|| error_frame(request, ErrorCode::FETCH_SESSION_ID_NOT_FOUND, &self.session, None))?
     }
 
     /// Returns the rule that acts on a request, and the response if its action is an error.

@@ -21,6 +21,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use wire::Rope;
+use wire::messages::MetadataResponse;
 
 use crate::world::{ProcId, SimTime};
 use connection::Connection;
@@ -124,6 +125,8 @@ struct Shared {
     /// The times at which a delay ends, unordered. One may remain after its frame is gone.
     wakeups: Vec<SimTime>,
     pauses: Vec<Pause>,
+    /// Whether connections may have had frames that did not pass.
+    has_missed_frames: bool,
 }
 
 /// A process that a rule has paused.
@@ -182,6 +185,20 @@ impl Interceptor {
     pub fn deadline(&self) -> Option<SimTime> {
         let pauses = self.shared.pauses.iter().map(|pause| pause.until);
         self.shared.wakeups.iter().copied().chain(pauses).min()
+    }
+
+    /// Prepares for connections whose earlier frames did not pass. `metadata` is what their clients may know already.
+    ///
+    /// The partitions of such a connection's fetch session are unknown. If a rule needs them, the client is told that
+    /// its session was evicted, and so sends them again.
+    pub fn catch_up(&mut self, metadata: &MetadataResponse<'_>) {
+        self.shared.has_missed_frames = true;
+        self.shared.topics.learn_for_all(metadata);
+    }
+
+    /// Returns true if all frames pass unchanged and at once until a rule is added.
+    pub fn is_idle(&self) -> bool {
+        !self.shared.rules.any_active(|_| true) && self.connections.values().all(Connection::is_unaffected)
     }
 
     fn update(

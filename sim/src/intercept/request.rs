@@ -164,13 +164,24 @@ impl<'a> Request<'a> {
 pub(super) struct FetchSession {
     /// By name and id, of which a request has one.
     pub topics: SortedMap<(String, Uuid), SortedSet<i32>>,
+    /// The epoch of the next Fetch, if all requests of the session have passed so far.
+    next_epoch: Option<i32>,
 }
 
 impl FetchSession {
+    /// Returns true if `topics` is complete.
+    pub fn is_known(&self) -> bool {
+        self.next_epoch.is_some()
+    }
+
     pub fn update(&mut self, request: &Request<'_>) {
         let Some(AnyRequest::Fetch(fetch)) = &request.body else { return };
         if fetch.session_epoch <= 0 {
             self.topics.clear();
+            self.next_epoch = Some(1);
+        } else {
+            let expected = self.next_epoch.filter(|epoch| *epoch == fetch.session_epoch);
+            self.next_epoch = expected.map(|epoch| epoch.checked_add(1).unwrap_or(1));
         }
         for topic in &fetch.topics {
             let partitions = self.topics.get_or_default((topic.topic.to_string(), topic.topic_id));
@@ -191,11 +202,23 @@ pub(super) struct Topics {
     names: SortedMap<Uuid, String>,
     /// The last response to each client, without its topics. Clients may know a broker under different addresses.
     clusters: SortedMap<ProcId, MetadataResponse<'static>>,
+    /// The same for the clients to which no response has passed.
+    default_cluster: Option<MetadataResponse<'static>>,
 }
 
 impl Topics {
     pub fn learn(&mut self, client: ProcId, version: i16, frame: &Rope) {
         let Ok((_, response)) = decode_response::<MetadataRequest<'_>>(frame, version) else { return };
+        let cluster = self.learn_names(&response);
+        self.clusters.insert(client, cluster);
+    }
+
+    pub fn learn_for_all(&mut self, response: &MetadataResponse<'_>) {
+        self.default_cluster = Some(self.learn_names(response));
+    }
+
+    /// Stores the names of the topics, and returns the rest of the response.
+    fn learn_names(&mut self, response: &MetadataResponse<'_>) -> MetadataResponse<'static> {
         for topic in response.topics.iter().filter(|topic| topic.topic_id != Uuid::ZERO) {
             if let Some(name) = &topic.name {
                 self.names.insert(topic.topic_id, name.to_string());
@@ -207,17 +230,16 @@ impl Topics {
             port: broker.port,
             rack: broker.rack.as_deref().map(owned),
         });
-        let cluster = MetadataResponse {
+        MetadataResponse {
             brokers: brokers.collect(),
             cluster_id: response.cluster_id.as_deref().map(owned),
             controller_id: response.controller_id,
             ..MetadataResponse::default()
-        };
-        self.clusters.insert(client, cluster);
+        }
     }
 
     pub fn cluster_seen_by(&self, client: ProcId) -> Option<&MetadataResponse<'static>> {
-        self.clusters.get(&client)
+        self.clusters.get(&client).or(self.default_cluster.as_ref())
     }
 }
 

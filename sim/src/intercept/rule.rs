@@ -188,6 +188,11 @@ impl Rules {
         self.0.retain(|rule| !has_ended(rule.id));
     }
 
+    /// Returns true if a rule that has hits left satisfies `test`.
+    pub fn any_active(&self, test: impl Fn(&Rule) -> bool) -> bool {
+        self.0.iter().any(|rule| rule.times != Some(0) && test(rule))
+    }
+
     /// Returns the first rule that acts on a request, and uses up one of its hits. Earlier rules that match count the
     /// request as skipped; later ones do not see it.
     pub fn claim(&mut self, mut matches: impl FnMut(&Rule) -> bool) -> Option<(RuleId, Action)> {

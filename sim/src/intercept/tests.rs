@@ -339,3 +339,37 @@ fn random_rules_keep_the_order_of_a_connection() {
         assert!(proxy.machine.connections.is_empty() && proxy.machine.deadline().is_none(), "seed {seed}");
     }
 }
+
+#[test]
+fn proxy_is_idle_once_its_rules_are_used_up_and_hold_nothing() {
+    let mut proxy = Proxy::with(Action::Hold(Stage::Response));
+    assert!(!proxy.machine.is_idle());
+    proxy.produce(1);
+    assert!(!proxy.machine.is_idle(), "the rule waits for the response");
+    proxy.respond(1);
+    assert!(!proxy.machine.is_idle(), "the response is held");
+    proxy.produce(2);
+    assert_eq!(proxy.release(), "<1");
+    assert!(proxy.machine.is_idle());
+}
+
+#[test]
+fn fetch_session_that_began_earlier_is_evicted_if_a_rule_needs_its_topics() {
+    let fetch = |id, session_epoch, topics| {
+        let request = FetchRequest { session_id: 5, session_epoch, topics, ..Default::default() };
+        unprefixed(encode_request(16, id, None, &request).unwrap())
+    };
+    let mut rule = rule(ApiKey::Fetch, Action::Hold(Stage::Request));
+    rule.filter.topic = Some("orders".to_owned());
+    let mut proxy = Proxy::with_rule(rule);
+    let name = Some("orders".into());
+    let topic = metadata_response::MetadataResponseTopic { name, topic_id: TOPIC_ID, ..Default::default() };
+    proxy.machine.catch_up(&MetadataResponse { topics: vec![topic], ..Default::default() });
+
+    assert_eq!(proxy.send(fetch(1, 40, Vec::new())), "<1");
+    let (_, response) = wire::frame::decode_response::<FetchRequest<'_>>(&proxy.last_response, 16).unwrap();
+    assert_eq!(ErrorCode(response.error_code), ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
+    let partitions = vec![fetch_request::FetchPartition::default()];
+    let all = vec![fetch_request::FetchTopic { topic_id: TOPIC_ID, partitions, ..Default::default() }];
+    assert_eq!(proxy.send(fetch(2, 0, all)), "hit");
+}

@@ -77,6 +77,11 @@ enum Origin {
 }
 
 impl UnsupportedFeature {
+    /// Returns the key of the scenario file that needs the capability.
+    pub fn key(&self) -> &str {
+        &self.key
+    }
+
     /// Returns a diagnostic that points at the feature in `text`, the content of the scenario file.
     pub fn diagnostic(&self, text: &str) -> Diagnostic {
         let start = match self.origin {
@@ -116,6 +121,15 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     scenario.finally.expect.iter().try_for_each(|expect| check.expectation(expect, Origin::Finally))
 }
 
+/// Checks a step that is added while the scenario runs.
+pub fn check_step(
+    scenario: &Scenario,
+    environment: &dyn Capabilities,
+    step: &Step,
+) -> Result<(), UnsupportedFeature> {
+    Check { scenario, environment, deletes_records: deletes_records(scenario) }.step(step)
+}
+
 struct Check<'a> {
     scenario: &'a Scenario,
     environment: &'a dyn Capabilities,
@@ -132,7 +146,7 @@ impl Check<'_> {
         let origin = Origin::Step(step.line);
         let require = |capability| self.require(capability, origin, step.verb.word());
         match &step.verb {
-            Verb::Wait(_) | Verb::Command(_) | Verb::Type(_) | Verb::Heal(_) => {}
+            Verb::Wait(_) | Verb::Command(_) | Verb::Type(_) | Verb::Heal(_) | Verb::RemoveMember(_) => {}
             Verb::Start(_) | Verb::Kill(_) | Verb::Stop(..) | Verb::Pause(_) | Verb::Resume(_) => {}
             Verb::Repeat(repeat) => repeat.steps.iter().try_for_each(|step| self.step(step))?,
             Verb::Expect(expect) => self.expectation(expect, origin)?,

@@ -39,6 +39,15 @@ enum CommandError {
     ExitCode { found: i32, expected: i32 },
 }
 
+/// A tool that is about to start.
+pub(super) struct Launch<'a> {
+    /// A number is appended if a process has this name already.
+    pub name: &'a str,
+    pub host: &'a str,
+    pub spec: CommandSpec,
+    pub create: fn(CommandSpec, client::Rng) -> CommandProcess,
+}
+
 impl ScenarioRunner {
     /// Runs a command and checks its output. A background command is only started.
     pub(super) async fn command<E: Environment>(
@@ -102,17 +111,27 @@ impl ScenarioRunner {
         name: &str,
     ) -> Result<ProcId, RunFailure> {
         let spec = self.command_spec(env.probe(), command).map_err(RunFailure::expectation)?;
-        let words = spec.words.clone();
+        let host = command.on.as_deref().unwrap_or(LAB);
+        let proc = self.launch(env, Launch { name, host, spec, create: CommandProcess::new }).await?;
+        feed_stdin(env, proc, command.stdin.as_deref(), !command.stdin_open)
+            .map_err(RunFailure::expectation)?;
+        Ok(proc)
+    }
+
+    pub(super) async fn launch<E: Environment>(
+        &mut self,
+        env: &mut E,
+        Launch { name, host, spec, create }: Launch<'_>,
+    ) -> Result<ProcId, RunFailure> {
+        let (name, words) = (unused_name(env.probe(), name), spec.words.clone());
         let factory: ClientFactory = Arc::new(move |boot| {
             let mut spec = spec.clone();
             spec.resolve(boot.resolves);
-            Ok(Process::Command(Box::new(CommandProcess::new(spec, client::Rng::from_seed(boot.seed)))))
+            Ok(Process::Command(Box::new(create(spec, client::Rng::from_seed(boot.seed)))))
         });
-        let proc = env.add_process(ProcSpec::client(name, command.on.as_deref().unwrap_or(LAB), factory));
-        self.observer.register_command(proc, name, &words);
+        let proc = env.add_process(ProcSpec::client(&name, host, factory));
+        self.observer.register_command(proc, &name, &words);
         env.control(proc, ProcessAction::Start).await.map_err(RunFailure::expectation)?;
-        feed_stdin(env, proc, command.stdin.as_deref(), !command.stdin_open)
-            .map_err(RunFailure::expectation)?;
         Ok(proc)
     }
 
@@ -129,7 +148,10 @@ impl ScenarioRunner {
             "kafka-metadata-quorum" => files.extend(self.controller_files(probe, &command.words)),
             _ => {}
         }
-        let words = command.words.iter().map(|word| self.expand_placeholders(probe, word));
+        let host = command.on.as_deref().unwrap_or(LAB);
+        let expand =
+            |word| self.expand_placeholders(probe, word).map(|word| probe.command_argument(host, word));
+        let words = command.words.iter().map(|word| expand(word.as_str()));
         Ok(CommandSpec { words: words.collect::<Result<_, _>>()?, files, ..CommandSpec::default() })
     }
 

@@ -136,6 +136,22 @@ pub trait ClusterProbe {
 
     fn hosts(&self) -> impl Iterator<Item = u32>;
 
+    /// Returns the number of an outside client, which is both its host and its process in an intercept. The client need
+    /// not have connected. `None` if the cluster has no outside clients.
+    fn outside_client(&self, _client_id: &str) -> Option<u32> {
+        None
+    }
+
+    /// Returns whether an outside client uses a transactional id, and no group has that name.
+    fn is_outside_transactional_id(&self, _id: &str) -> bool {
+        false
+    }
+
+    /// Adapts an argument of a command that runs on `host`, where nodes do not have the addresses of the scenario.
+    fn command_argument(&self, _host: &str, argument: String) -> String {
+        argument
+    }
+
     /// Reads a file of a node's disk. `path` has no leading slash.
     fn read_file(&self, node: &str, path: &str) -> Option<Vec<u8>>;
 

@@ -125,7 +125,10 @@ fn inputs_of(expect: &Expect) -> ConditionInputs {
     ConditionInputs {
         time,
         metadata: needs_logs(expect) || !matches!(expect.subject, Subject::Client(_) | Subject::Intercept(_)),
-        offsets: needs_logs(expect) || expect.has(ExpectField::HighWatermark) || expect.has(ExpectField::Lag),
+        offsets: needs_logs(expect)
+            || expect.any(|field| {
+                matches!(field, ExpectField::HighWatermark | ExpectField::LogEnd | ExpectField::Lag)
+            }),
         groups: if let Subject::Group(group) = &expect.subject { vec![group.clone()] } else { Vec::new() },
         quorum: matches!(expect.subject, Subject::Quorum),
     }

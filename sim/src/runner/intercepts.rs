@@ -40,15 +40,29 @@ impl Intercepts {
         self.0.iter().rfind(|entry| entry.name.as_deref() == Some(name)).map(|entry| entry.hits)
     }
 
+    /// Returns the name and the hits of each intercept, in the order of their steps.
+    pub fn iter(&self) -> impl Iterator<Item = (Option<&str>, u64)> {
+        self.0.iter().map(|entry| (entry.name.as_deref(), entry.hits))
+    }
+
     /// Counts a hit. Returns its text for the timeline, unless the intercept has had too many.
-    pub(super) fn count(&mut self, hit: &Hit) -> Option<String> {
+    pub fn count(&mut self, hit: &Hit) -> Option<String> {
         let entry = self.0.get_mut(hit.rule.0 as usize)?;
         entry.hits += 1;
-        let name = entry.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
         let last = if entry.hits == MAX_HIT_ENTRIES { "; later hits are not shown" } else { "" };
-        (entry.hits <= MAX_HIT_ENTRIES).then(|| {
-            format!("{} to broker {} intercepted{name}: {}{last}", hit.api, hit.broker, entry.action)
-        })
+        (entry.hits <= MAX_HIT_ENTRIES).then(|| entry.describe(hit) + last)
+    }
+
+    /// Returns the name of a hit's intercept, and the text of the hit.
+    pub fn describe(&self, hit: &Hit) -> Option<(Option<&str>, String)> {
+        self.0.get(hit.rule.0 as usize).map(|entry| (entry.name.as_deref(), entry.describe(hit)))
+    }
+}
+
+impl Entry {
+    fn describe(&self, hit: &Hit) -> String {
+        let name = self.name.as_ref().map_or(String::new(), |name| format!(" by {name}"));
+        format!("{} to broker {} intercepted{name}: {}", hit.api, hit.broker, self.action)
     }
 }
 
@@ -71,7 +85,8 @@ impl ScenarioRunner {
             id: RuleId(self.observer.intercepts.0.len() as u32),
             filter: Filter {
                 apis: intercept.apis.clone(),
-                clients: Some(self.client_processes(probe, from)?),
+                // Without declared clients, all outside ones are selected.
+                clients: (!from.is_empty()).then(|| self.client_processes(probe, from)).transpose()?,
                 brokers: (!intercept.to.is_empty()).then_some(brokers),
                 topic: intercept.topic.clone(),
                 group: intercept.group.clone(),
@@ -115,7 +130,7 @@ impl ScenarioRunner {
     }
 
     /// Fails if an intercept has never fired: the run has then not tested what the scenario says.
-    pub(super) fn check_intercepts_fired(&self) -> Result<(), RunFailure> {
+    pub fn check_intercepts_fired(&self) -> Result<(), RunFailure> {
         let mut entries = self.observer.intercepts.0.iter();
         let Some(entry) = entries.find(|entry| entry.hits == 0 && !entry.optional) else { return Ok(()) };
         let name = entry.name.as_ref().map_or(String::new(), |name| format!(" {name}"));
@@ -134,6 +149,10 @@ impl ScenarioRunner {
         let known: Vec<String> = self.scenario.clients.iter().flat_map(Client::processes).collect();
         let mut procs = Vec::new();
         for target in targets {
+            if let Target::OutsideClient(id) = target {
+                procs.extend(probe.outside_client(id).map(ProcId));
+                continue;
+            }
             for name in self.resolve(probe, target)? {
                 if !known.contains(&name) {
                     return Err(RunFailure::in_verb("intercept", format!("{name} is not a client")));

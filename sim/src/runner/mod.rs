@@ -29,6 +29,7 @@ pub mod hostile;
 mod intercepts;
 pub mod liveness;
 pub mod logs;
+mod members;
 pub mod narrator;
 mod network_faults;
 pub mod observer;
@@ -64,7 +65,7 @@ pub use failure::{RunFailure, StepFailure};
 use handle::Handle;
 pub use intercepts::{Intercepts, uses_intercepts};
 pub use report::effective_options;
-pub use scenario_runner::ScenarioRunner;
+pub use scenario_runner::{PlannedStep, ScenarioRunner, StepListener};
 use script::{NoScript, Script};
 pub use target::TargetError;
 

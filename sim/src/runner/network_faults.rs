@@ -128,6 +128,7 @@ impl ScenarioRunner {
             match target {
                 Target::Name(name) if name == REST => has_rest = true,
                 Target::Name(name) if name == LAB => hosts.extend(probe.host(LAB)),
+                Target::OutsideClient(id) => hosts.extend(probe.outside_client(id)),
                 target => {
                     for name in self.resolve(probe, target)? {
                         hosts.push(probe.host(&name).ok_or(TargetError::NotStarted(name))?);

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use reports::{StepReport, Tone};
+use reports::{StepReport, Tone, VerbKind};
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
@@ -22,13 +22,25 @@ use crate::world::rng::{SimRng, derive};
 
 /// A step after all repetitions were expanded.
 #[derive(Clone, Debug)]
-struct PlannedStep {
+pub struct PlannedStep {
     /// `3` is step 3. `4.2 #3` is the third round of step 2 inside the `repeat` that is step 4.
     label: String,
-    step: Step,
+    pub step: Step,
     /// The aliases that the enclosing repetitions define for this round.
     bindings: Vec<(String, Target)>,
 }
+
+impl PlannedStep {
+    /// Returns the steps in the order of their execution.
+    pub fn expand(steps: &[Step]) -> Vec<PlannedStep> {
+        let mut plan = Vec::new();
+        expand_repeats(steps, ("", ""), &[], &mut plan);
+        plan
+    }
+}
+
+/// Receives the verb and the timeline's line of a step, before the step takes effect.
+pub type StepListener = Arc<dyn Fn(VerbKind, &str) + Send + Sync>;
 
 /// Executes one scenario in an [`Environment`]: [`begin`](Self::begin), then [`step`](Self::step) until it returns
 /// `false`, then [`finish`](Self::finish).
@@ -41,6 +53,7 @@ pub struct ScenarioRunner {
     pub observer: Observer,
     /// The reports of the steps that were executed.
     pub reports: Vec<StepReport>,
+    pub step_listener: Option<StepListener>,
     plan: Arc<Vec<PlannedStep>>,
     next_step: usize,
     /// The label of the current step.
@@ -73,12 +86,12 @@ pub struct ScenarioRunner {
 impl ScenarioRunner {
     /// Creates a runner for a scenario whose `swarm` was already drawn.
     pub fn new(scenario: Arc<Scenario>, seed: u64) -> ScenarioRunner {
-        let mut plan = Vec::new();
-        expand_repeats(&scenario.steps, ("", ""), &[], &mut plan);
+        let plan = PlannedStep::expand(&scenario.steps);
         ScenarioRunner {
             observer: Observer::new(&scenario),
             scenario,
             reports: Vec::new(),
+            step_listener: None,
             plan: Arc::new(plan),
             next_step: 0,
             label: String::new(),
@@ -205,20 +218,34 @@ impl ScenarioRunner {
 
     /// Executes the next step. Returns `false` if none is left.
     pub async fn step<E: Environment>(&mut self, env: &mut E) -> Result<bool, RunFailure> {
-        let Some(PlannedStep { label, step, bindings }) = self.plan.get(self.next_step).cloned() else {
-            return Ok(false);
-        };
+        let Some(planned) = self.plan.get(self.next_step).cloned() else { return Ok(false) };
         self.next_step += 1;
+        self.prepare(env, &planned)?;
+        self.perform(env, planned).await.map(|()| true)
+    }
+
+    /// Brings the roles of the nodes up to date, and defines the aliases of the repetitions around a step.
+    pub fn prepare<E: Environment>(&mut self, env: &mut E, planned: &PlannedStep) -> Result<(), RunFailure> {
         env.refresh(self, &ConditionInputs::metadata());
-        for (alias, target) in bindings {
-            let names = self.resolve(env.probe(), &target)?;
-            self.aliases.insert(alias, names);
+        for (alias, target) in &planned.bindings {
+            let names = self.resolve(env.probe(), target)?;
+            self.aliases.insert(alias.clone(), names);
         }
+        Ok(())
+    }
+
+    /// Executes a step that was [prepared](Self::prepare), and appends its report. It need not be in the plan.
+    pub async fn perform<E: Environment>(
+        &mut self,
+        env: &mut E,
+        planned: PlannedStep,
+    ) -> Result<(), RunFailure> {
+        let PlannedStep { label, step, .. } = planned;
         self.label = label;
         let mut report = self.begin_step(env.now(), &step);
         let result = self.execute(env, &step, &mut report).await;
         self.end_step(env.now(), &step, report, &result);
-        result.map(|()| true)
+        result
     }
 
     fn begin_step(&mut self, now: SimTime, step: &Step) -> StepReport {
@@ -270,6 +297,9 @@ impl ScenarioRunner {
     pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
         if let Some(reel) = self.observer.recorder.builder() {
             reel.step(step.verb.kind());
+        }
+        if let Some(listener) = &self.step_listener {
+            listener(step.verb.kind(), &text);
         }
         let source = if self.in_chaos { "chaos".to_owned() } else { format!("step {}", self.label) };
         self.observer.add_entry(now, &source, text, Tone::Step);

@@ -61,6 +61,7 @@ impl ScenarioRunner {
             Verb::Names(fault) => self.change_name_resolution(env, step, fault)?,
             Verb::Intercept(intercept) => self.intercept(env, step, intercept)?,
             Verb::Release(name) => self.release(env, step, name)?,
+            Verb::RemoveMember(removal) => self.remove_member(env, step, removal, report).await?,
             Verb::Wipe(node) => self.wipe_disk(disks(env)?, step, node, report)?,
             Verb::Snapshot(snapshot) => self.snapshot_disk(disks(env)?, step, snapshot, report)?,
             Verb::Restore(restore) => self.restore_disk(disks(env)?, step, restore, report)?,

@@ -29,6 +29,8 @@ pub enum TargetError {
     NoCoordinator { id: String, topic: &'static str },
     #[error("there is no active controller")]
     NoActiveController,
+    #[error("{0} is an outside client, expected a node")]
+    OutsideClient(String),
 }
 
 impl ScenarioRunner {
@@ -47,7 +49,8 @@ impl ScenarioRunner {
                     *follower.ok_or_else(|| TargetError::NoFollower(topic.clone(), *partition))?,
                 )?
             }
-            Target::CoordinatorOf(id) => self.coordinator_name(id)?,
+            Target::CoordinatorOf(id) => self.coordinator_name(probe, id)?,
+            Target::OutsideClient(id) => return Err(TargetError::OutsideClient(id.clone())),
             Target::ActiveController => {
                 probe.active_controller(&self.scenario).ok_or(TargetError::NoActiveController)?
             }
@@ -76,6 +79,11 @@ impl ScenarioRunner {
         self.resolve(probe, target)?.into_iter().map(id).collect()
     }
 
+    /// Returns the names that steps have defined with `as`.
+    pub fn alias_names(&self) -> impl Iterator<Item = &String> {
+        self.aliases.keys()
+    }
+
     fn resolve_name(&self, name: &str) -> Result<Vec<String>, TargetError> {
         let mut nodes = self.scenario.cluster.nodes.iter();
         match name {
@@ -100,8 +108,9 @@ impl ScenarioRunner {
     }
 
     /// Returns the coordinator of a group or of a transactional id.
-    fn coordinator_name(&self, id: &str) -> Result<String, TargetError> {
-        let topic = if self.is_transactional_id(id) { TRANSACTION_TOPIC } else { GROUP_TOPIC };
+    fn coordinator_name(&self, probe: &impl ClusterProbe, id: &str) -> Result<String, TargetError> {
+        let is_transactional = self.is_transactional_id(id) || probe.is_outside_transactional_id(id);
+        let topic = if is_transactional { TRANSACTION_TOPIC } else { GROUP_TOPIC };
         let count = self.observer.cluster.partitions.keys().filter(|(known, _)| known == topic).count();
         if count == 0 {
             return Err(TargetError::NoCoordinatorTopic { id: id.to_owned(), topic });

@@ -124,7 +124,7 @@ const HOST: Schema = Schema::Object(&Object {
     ],
 });
 
-const TOPIC: Schema = Schema::Object(&Object {
+pub(super) const TOPIC: Schema = Schema::Object(&Object {
     id: ObjectId::Topic,
     name: "a topic",
     doc: "A topic has either partitions and replication_factor, or assignment.",

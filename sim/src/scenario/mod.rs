@@ -9,6 +9,7 @@ mod build;
 mod end;
 mod file;
 pub mod format;
+pub mod fragment;
 mod limits;
 mod model;
 mod names;

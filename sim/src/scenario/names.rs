@@ -30,12 +30,17 @@ pub enum Target {
     CoordinatorOf(String),
     /// The active controller.
     ActiveController,
+    /// The connections with this `client.id`, of a process that is not part of the scenario.
+    OutsideClient(String),
 }
+
+/// Marks a name as a `client.id`, where it would otherwise be a node, an alias or a reserved word.
+const CLIENT_PREFIX: &str = "client:";
 
 impl std::fmt::Display for Target {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Target::Name(name) => f.write_str(name),
+            Target::Name(name) | Target::OutsideClient(name) => f.write_str(name),
             Target::LeaderOf(t, p) => write!(f, "the leader of {t}-{p}"),
             Target::FollowerOf(t, p) => write!(f, "a follower of {t}-{p}"),
             Target::CoordinatorOf(g) => write!(f, "the coordinator of {g}"),
@@ -83,6 +88,8 @@ pub(super) struct Names<'a> {
     pub nodes: Vec<String>,
     pub brokers: Vec<String>,
     pub clients: Vec<String>,
+    /// The `client.id`s that have connected, if the cluster has outside clients. Others may connect later.
+    pub outside_clients: Option<SortedSet<String>>,
     pub topics: Vec<String>,
     pub aliases: SortedSet<String>,
     pub background: SortedSet<String>,
@@ -112,6 +119,7 @@ impl<'a> Names<'a> {
                 .iter()
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
                 .collect(),
+            outside_clients: None,
             topics: topics.iter().map(|t| t.name.clone()).collect(),
             aliases: SortedSet::new(),
             background: SortedSet::new(),
@@ -155,8 +163,13 @@ impl<'a> Names<'a> {
 
 pub(super) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
     if let Some(name) = tree.text() {
-        check_name(name, tree, names)?;
-        return Ok(Target::Name(name.to_owned()));
+        return match check_name(name, tree, names) {
+            Ok(()) => Ok(Target::Name(name.to_owned())),
+            Err(_) if names.outside_clients.as_ref().is_some_and(|ids| ids.contains(name)) => {
+                Ok(Target::OutsideClient(name.to_owned()))
+            }
+            Err(unknown) => Err(unknown),
+        };
     }
     if let Some(id) = tree.integer() {
         return Ok(Target::Name(id.to_string()));
@@ -210,8 +223,8 @@ pub(super) fn only_nodes(
     names: &Names<'_>,
 ) -> Result<Vec<Target>, Diagnostic> {
     for target in &all {
-        if let Target::Name(name) = target
-            && names.clients.contains(name)
+        if let Target::Name(name) | Target::OutsideClient(name) = target
+            && (names.clients.contains(name) || matches!(target, Target::OutsideClient(_)))
         {
             return Err(Diagnostic::new(
                 tree.span.clone(),
@@ -233,14 +246,46 @@ pub(super) fn side(tree: &Tree, names: &mut Names<'_>) -> Result<Vec<Target>, Di
         .iter()
         .map(|t| match t.text() {
             Some(word @ ("lab" | "rest")) => Ok(Target::Name(word.to_owned())),
+            Some(name) if names.outside_clients.is_some() => node_or_outside_client(name, t, names),
             _ => target(t, names),
         })
         .collect()
 }
 
+/// Takes an unknown name as the id of a client that has not connected yet, unless it has the form of a node's name.
+fn node_or_outside_client(name: &str, tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagnostic> {
+    if let Some(id) = name.strip_prefix(CLIENT_PREFIX) {
+        return Ok(Target::OutsideClient(id.to_owned()));
+    }
+    let number = name.strip_prefix("broker-").or(name.strip_prefix("controller-"));
+    match target(tree, names) {
+        Err(unknown) if number.is_some_and(|number| number.parse::<u32>().is_ok()) => {
+            Err(unknown.help(format!(
+                "nodes: {}; for a client with this client.id, write \"{CLIENT_PREFIX}{name}\"",
+                names.nodes.join(", ")
+            )))
+        }
+        Err(_) => Ok(Target::OutsideClient(name.to_owned())),
+        known => known,
+    }
+}
+
 /// Rejects a link between a host and itself.
 pub(super) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<(), Diagnostic> {
     let groups = ["brokers", "controllers", "rest"];
+    let is_outside = |target: &Target| matches!(target, Target::OutsideClient(_));
+    let is_no_broker = |target: &Target| {
+        is_outside(target) || matches!(target, Target::Name(name) if name == LAB || name == "controllers")
+    };
+    let has_no_link =
+        |a: &[Target], b: &[Target]| a.iter().any(is_outside) && a.iter().chain(b).all(is_no_broker);
+    if has_no_link(a, b) || has_no_link(b, a) {
+        return Err(Diagnostic::new(
+            tree.span.clone(),
+            "neither side has a broker, and clients connect only to brokers",
+        )
+        .help("a name that is no node is taken as a client.id"));
+    }
     match (a, b) {
         ([Target::Name(one)], [Target::Name(other)]) if one == other && !groups.contains(&one.as_str()) => {
             Err(Diagnostic::new(

@@ -88,6 +88,7 @@ pub enum ObjectId {
     Latencies,
     LatencyTail,
     Link,
+    MemberRemoval,
     NamesFault,
     Negation,
     Network,

@@ -446,6 +446,14 @@ impl GroupCoordinator {
         Some((epoch, view))
     }
 
+    /// Returns the ids of the groups in the loaded partitions.
+    pub fn group_ids(&self) -> impl Iterator<Item = &str> {
+        self.runtime.shards().flat_map(|(_, shard)| {
+            let classic = shard.classic.iter().map(|group| &*group.id);
+            classic.chain(shard.consumer.iter().map(|group| &*group.id))
+        })
+    }
+
     /// Returns the runtime, for inspecting the shards.
     pub fn runtime(&self) -> &Runtime<GroupShard> {
         &self.runtime

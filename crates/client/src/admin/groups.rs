@@ -19,6 +19,7 @@ use wire::messages::delete_groups_request::DeleteGroupsRequest;
 use wire::messages::describe_cluster_request::DescribeClusterRequest;
 use wire::messages::describe_groups_request::DescribeGroupsRequest;
 use wire::messages::find_coordinator_request::FindCoordinatorRequest;
+use wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
 use wire::messages::list_groups_request::ListGroupsRequest;
 use wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -39,6 +40,8 @@ use crate::error::ClientError;
 use crate::event::TopicPartition;
 
 const GROUP: i8 = 0;
+/// `KafkaAdminClient.DEFAULT_LEAVE_GROUP_REASON`.
+const REMOVED_BY_ADMIN: &str = "member was removed by an admin";
 /// Last version of OffsetFetch and OffsetCommit that identifies topics by name rather than id.
 const LAST_VERSION_WITH_TOPIC_NAMES: i16 = 9;
 
@@ -97,6 +100,12 @@ impl Admin {
     /// Deletes groups without members.
     pub fn delete_groups(&mut self, now: Now, groups: &[String]) -> CallId {
         self.start_group_calls(now, groups, &GroupAction::Delete, AdminResult::Done(SortedMap::new()))
+    }
+
+    /// Removes members from a group. One that has left in the meantime is no error.
+    pub fn remove_members(&mut self, now: Now, group: &str, members: &[MemberDescription]) -> CallId {
+        let action = GroupAction::RemoveMembers(members.to_vec());
+        self.start_group_calls(now, &[group.into()], &action, AdminResult::Done(SortedMap::new()))
     }
 
     fn start_group_calls(
@@ -205,6 +214,7 @@ enum GroupAction {
     CommitOffsets(SortedMap<TopicPartition, i64>),
     DeleteOffsets(Vec<TopicPartition>),
     Delete,
+    RemoveMembers(Vec<MemberDescription>),
 }
 
 impl GroupAction {
@@ -215,6 +225,7 @@ impl GroupAction {
             GroupAction::CommitOffsets(_) => "alterConsumerGroupOffsets",
             GroupAction::DeleteOffsets(_) => "deleteConsumerGroupOffsets",
             GroupAction::Delete => "deleteConsumerGroups",
+            GroupAction::RemoveMembers(_) => "leaveGroup",
         }
     }
 
@@ -243,7 +254,9 @@ impl GroupAction {
             GroupAction::CommitOffsets(_) | GroupAction::DeleteOffsets(_) => {
                 AdminResult::Partitions(Err(error))
             }
-            GroupAction::Delete => AdminResult::Done(SortedMap::from([(group.into(), Err(error))])),
+            GroupAction::Delete | GroupAction::RemoveMembers(_) => {
+                AdminResult::Done(SortedMap::from([(group.into(), Err(error))]))
+            }
         }
     }
 
@@ -461,6 +474,7 @@ impl Op for CoordinatorOp {
             GroupAction::CommitOffsets(_) => ApiKey::OffsetCommit,
             GroupAction::DeleteOffsets(_) => ApiKey::OffsetDelete,
             GroupAction::Delete => ApiKey::DeleteGroups,
+            GroupAction::RemoveMembers(_) => ApiKey::LeaveGroup,
         }
     }
 
@@ -498,6 +512,15 @@ impl Op for CoordinatorOp {
                 link.send(&OffsetDeleteRequest { group_id: group, topics });
             }
             GroupAction::Delete => link.send(&DeleteGroupsRequest { groups_names: vec![group] }),
+            GroupAction::RemoveMembers(members) => {
+                let identity = |member: &MemberDescription| MemberIdentity {
+                    member_id: Cow::Owned(member.id.clone()),
+                    group_instance_id: member.instance.clone().map(Cow::Owned),
+                    reason: Some(Cow::Borrowed(REMOVED_BY_ADMIN)),
+                };
+                let members = members.iter().map(identity).collect();
+                link.send(&LeaveGroupRequest { group_id: group, members, ..LeaveGroupRequest::default() });
+            }
         }
     }
 
@@ -508,6 +531,7 @@ impl Op for CoordinatorOp {
             GroupAction::CommitOffsets(_) => self.on_offset_commit_response(raw),
             GroupAction::DeleteOffsets(_) => self.on_offset_delete_response(raw),
             GroupAction::Delete => self.on_delete_groups_response(raw),
+            GroupAction::RemoveMembers(_) => self.on_leave_group_response(raw),
         };
         step.unwrap_or_else(|step| step)
     }
@@ -598,6 +622,17 @@ impl CoordinatorOp {
             }
         }
         Ok(Step::Done(AdminResult::Partitions(Ok(results))))
+    }
+
+    fn on_leave_group_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {
+        let response = raw.decode::<LeaveGroupRequest<'_>>()?;
+        let of_members = response.members.iter().map(|member| member.error_code);
+        let mut codes =
+            of_members.filter(|code| *code != ErrorCode::UNKNOWN_MEMBER_ID.0).chain([response.error_code]);
+        if let Some(code) = codes.find(|code| *code != 0) {
+            return Err(self.action.on_error(&self.group, code, None));
+        }
+        Ok(Step::Done(AdminResult::Done(SortedMap::from([(self.group.clone(), Ok(()))]))))
     }
 
     fn on_delete_groups_response(&self, raw: &RawResponse<'_>) -> Result<Step, Step> {

@@ -31,6 +31,7 @@ mod metrics;
 mod options;
 mod producer_perf;
 mod reassign;
+mod remove_members;
 mod replica_verification;
 mod running;
 mod session;

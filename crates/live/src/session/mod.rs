@@ -1,3 +1,154 @@
-//! A cluster that outside clients use.
+//! Runs steps of the scenario language, as they arrive, on a cluster that outside clients use.
+//!
+//! A [`Session`] has one [`ScenarioRunner`](sim::runner::ScenarioRunner) and a scenario that declares only nodes. Each
+//! caller executes its steps on its own thread, and gives the runner up whenever it waits. The cluster's state is read
+//! from the nodes when somebody asks, so an idle session does no work.
 
 pub mod check;
+mod commands;
+mod engine;
+mod environment;
+mod error;
+mod events;
+mod filter;
+mod inspection;
+mod probe;
+mod refusals;
+mod spec;
+mod state;
+mod steps;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use server::Cluster;
+use sim::scenario::Topic;
+
+use check::{CheckError, CheckOptions, CheckOutcome};
+use engine::Engine;
+pub use error::{SessionError, StepError, StepErrorKind};
+pub use events::{Event, EventKind};
+pub use spec::{FAST_SETTINGS, SessionSpec};
+pub use state::{
+    GroupOffset, GroupState, InterceptState, LinkState, MemberState, NodeState, PartitionState, State,
+    TopicState,
+};
+pub use steps::{StepOutcome, StepResult};
+use topics::IfExists;
+
+/// A running cluster, and the means to control and observe it.
+///
+/// All methods block, and any number of threads may call them at once. One that waits does not delay the others.
+pub struct Session {
+    engine: Arc<Engine>,
+    /// Delivers events while no step does.
+    pump: Option<JoinHandle<()>>,
+    /// The topics of the scenario file.
+    topics: Vec<Topic>,
+    notes: Vec<String>,
+    bootstrap: String,
+}
+
+impl Session {
+    /// Starts the nodes, without waiting for them.
+    pub fn start(spec: SessionSpec) -> Result<Session, SessionError> {
+        let engine = Arc::new(Engine::start(spec.cluster_spec()?, spec.history_limit)?);
+        let (pumped, thread) = (engine.clone(), std::thread::Builder::new().name("session".to_owned()));
+        let pump = thread.spawn(move || pumped.pump()).map_err(SessionError::Thread)?;
+        let brokers = engine.nodes().filter(|(node, _)| node.broker);
+        let addresses: Vec<String> = brokers.map(|(_, port)| format!("localhost:{port}")).collect();
+        Ok(Session {
+            engine,
+            pump: Some(pump),
+            notes: spec.notes(),
+            topics: spec.scenario.map(|scenario| scenario.topics).unwrap_or_default(),
+            bootstrap: addresses.join(","),
+        })
+    }
+
+    /// Returns a sentence on each part of the scenario file that is not used.
+    pub fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    pub fn cluster(&self) -> &Arc<Cluster> {
+        &self.engine.cluster
+    }
+
+    /// Returns the brokers' addresses, as `bootstrap.servers`.
+    pub fn bootstrap(&self) -> &str {
+        &self.bootstrap
+    }
+
+    /// Waits until all nodes serve, and creates those topics of the scenario file that do not exist.
+    pub fn wait_ready(&self) -> Result<(), SessionError> {
+        self.engine.cluster.wait_ready()?;
+        if self.topics.is_empty() {
+            return Ok(());
+        }
+        topics::create(&self.engine, &self.topics, IfExists::Keep).map_err(SessionError::Topic)
+    }
+
+    /// Executes a step, or a list of steps, given as JSON. Nothing runs unless all are valid and supported. The first
+    /// that fails ends the list, and those before it remain in effect.
+    pub fn step(&self, json: &str) -> Result<StepOutcome, StepError> {
+        steps::run(&self.engine, json)
+    }
+
+    /// Creates a topic, given as in a scenario file, and waits until its running replicas are in sync.
+    pub fn create_topic(&self, json: &str) -> Result<(), StepError> {
+        topics::create(&self.engine, &[topics::parse(&self.engine, json)?], IfExists::Fail)
+    }
+
+    /// Like [`create_topic`](Self::create_topic), but keeps an existing topic of the same size.
+    pub fn ensure_topic(&self, json: &str) -> Result<(), StepError> {
+        topics::create(&self.engine, &[topics::parse(&self.engine, json)?], IfExists::Keep)
+    }
+
+    /// Reads the state of the cluster from its nodes, also from those that are paused or cut off.
+    pub fn state(&self) -> State {
+        state::read(&self.engine, &self.bootstrap)
+    }
+
+    /// Calls `sink` with each later event, until it returns `false` or the session shuts down. It must not block, and
+    /// must not call the session.
+    pub fn subscribe(&self, sink: impl FnMut(&Event) -> bool + Send + 'static) {
+        self.engine.events.subscribe(Box::new(sink));
+    }
+
+    /// Calls `run`, which executes a command of `highwater ctl` on the [`cluster`](Self::cluster), and records the
+    /// command as the equivalent step.
+    pub fn record_command<T>(&self, words: &[&str], run: impl FnOnce() -> T) -> T {
+        commands::record(&self.engine, words, run)
+    }
+
+    /// Judges all that outside clients have done so far. As in a run, an intercept that has never fired fails the check.
+    pub fn check(&self, options: &CheckOptions) -> Result<CheckOutcome, CheckError> {
+        let Engine { recording, cluster, scenario, .. } = &*self.engine;
+        let fired = self.engine.current_core().runner.check_intercepts_fired();
+        let unmet: Vec<String> = fired.err().iter().map(ToString::to_string).collect();
+        check::check(recording, cluster, scenario, options, &unmet, &|| self.engine.is_shut_down())
+    }
+
+    /// Interrupts waiting steps, refuses later ones, and ends all subscriptions. The nodes keep running.
+    pub fn shutdown(&self) {
+        self.engine.shut_down();
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.shutdown();
+        if let Some(pump) = self.pump.take() {
+            // The panic hook has already printed a panic of the thread.
+            pump.join().ok();
+        }
+        // The process table waits for the nodes that a step is stopping.
+        if self.engine.current_core().processes.has_shutdowns() {
+            self.engine.cluster.force_stop();
+        }
+    }
+}

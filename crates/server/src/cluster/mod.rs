@@ -72,6 +72,8 @@ pub struct ClusterSpec {
     pub port: u16,
     /// Settings of all nodes.
     pub settings: SortedMap<String, String>,
+    /// Settings of single nodes, by their names. They take precedence.
+    pub node_settings: SortedMap<String, SortedMap<String, String>>,
     /// Receives the events of all nodes.
     pub observer: Option<Observer>,
     /// Whether the nodes collect counters for [`crate::metrics`].
@@ -125,14 +127,17 @@ pub struct NodeStatus {
 impl Cluster {
     /// Starts all nodes. All validation happens before anything is written.
     pub fn up(spec: ClusterSpec) -> Result<Cluster, UpError> {
-        if let Some(name) = MANAGED_SETTINGS.iter().find(|name| spec.settings.contains_key(**name)) {
+        let is_set = |name: &str| {
+            spec.node_settings.values().chain([&spec.settings]).any(|all| all.contains_key(name))
+        };
+        if let Some(name) = MANAGED_SETTINGS.iter().find(|name| is_set(name)) {
             return Err(UpError::ManagedSetting(name));
         }
         let layout = layout::plan(spec.dir.as_deref(), spec.brokers, spec.controllers)?;
         descriptors::prepare_for(layout.nodes.len())?;
         let (ports, bound) = reserve_ports(&layout, spec.port)?;
         let (dir, temporary) = directory(spec.dir.as_deref())?;
-        let members = members(&layout, ports, &dir, &spec.settings)?;
+        let members = members(&layout, ports, &dir, &spec)?;
         let unusable = |error| UpError::Dir { dir: dir.clone(), error };
         let Some(lock) = lock::cluster_dir(&dir).map_err(unusable)? else {
             return Err(UpError::InUse(dir));
@@ -476,7 +481,7 @@ fn members(
     layout: &Layout,
     ports: Vec<ReservedPort>,
     dir: &Path,
-    settings: &SortedMap<String, String>,
+    spec: &ClusterSpec,
 ) -> Result<Vec<Member>, UpError> {
     let controllers = layout.nodes.iter().zip(&ports).filter(|(node, _)| !node.broker);
     let voters: Vec<String> =
@@ -486,8 +491,9 @@ fn members(
         let name = node.name();
         let path = dir.join(&name);
         let path = path.to_str().ok_or_else(|| UpError::NonUtf8Path(dir.to_owned()))?;
-        let config =
-            NodeConfig::parse(&properties(node, port.number, path, &voters.join(","), brokers, settings))?;
+        let mut settings = properties(node, port.number, path, &voters.join(","), brokers, &spec.settings);
+        settings.extend(spec.node_settings.get(&name).cloned().unwrap_or_default());
+        let config = NodeConfig::parse(&settings)?;
         Ok(Member {
             name: name.into(),
             broker: node.broker,

@@ -17,7 +17,7 @@ use super::verbs::expect;
 use super::{Duration, Scenario, end, read};
 use crate::coverage;
 use crate::diagnostic::Diagnostic;
-pub(super) use topics::check_topic_name;
+pub(super) use topics::{check_topic_name, topics};
 
 /// Builds a scenario from a tree that has passed the schema check.
 pub(super) fn scenario(
@@ -28,7 +28,7 @@ pub(super) fn scenario(
     variants: &[String],
 ) -> Result<Scenario, Diagnostic> {
     let cluster = cluster::cluster(root.required("cluster")?)?;
-    let topics = topics::topics(root, &cluster)?;
+    let topics = topics(root, &cluster)?;
     let clients = clients::clients(root, &cluster)?;
     let mut names = Names::new(&cluster, &topics, &clients, text, variants);
     clients::check_topic_references(root, &mut names)?;

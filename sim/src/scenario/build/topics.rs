@@ -5,7 +5,7 @@ use crate::scenario::settings::{ConfigScope, settings};
 use crate::scenario::tree::Tree;
 use crate::scenario::{Cluster, Topic, read};
 
-pub(super) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagnostic> {
+pub(in crate::scenario) fn topics(root: &Tree, cluster: &Cluster) -> Result<Vec<Topic>, Diagnostic> {
     let brokers = cluster.brokers();
     let mut topics: Vec<Topic> = Vec::new();
     for tree in root.field("topics").map_or(&[][..], Tree::one_or_many) {

@@ -133,7 +133,7 @@ fn intercept(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Intercept, D
     if let Some(topic) = tree.field("topic") {
         names.check_topic(read::text(topic)?, &topic.span)?;
     }
-    if names.clients.is_empty() {
+    if names.clients.is_empty() && names.outside_clients.is_none() {
         return Err(Diagnostic::new(
             tree.span.start..tree.span.start + 1,
             "the scenario has no client to intercept",
@@ -197,6 +197,9 @@ fn check_condition(
 fn clients(tree: &Tree, names: &Names<'_>) -> Result<Vec<Target>, Diagnostic> {
     let client = |item: &Tree| {
         let name = read::string(item)?;
+        if names.outside_clients.is_some() {
+            return Ok(Target::OutsideClient(name));
+        }
         if names.clients.contains(&name) || names.aliases.contains(&name) {
             return Ok(Target::Name(name));
         }

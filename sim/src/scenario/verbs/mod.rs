@@ -7,6 +7,7 @@ pub(super) mod command;
 mod disks;
 pub(super) mod expect;
 mod intercept;
+mod members;
 mod network;
 mod processes;
 mod repeat;
@@ -17,6 +18,7 @@ pub use command::{Command, Pattern, TypedInput, tools};
 pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
 pub use expect::{Expect, ExpectField, Matcher, Quantile, Subject};
 pub use intercept::Intercept;
+pub use members::RemoveMember;
 pub use network::{Cut, Heal, Link, NamesFault};
 pub use repeat::Repeat;
 pub use reports::VerbKind;
@@ -68,6 +70,8 @@ pub enum Verb {
     Intercept(Box<Intercept>),
     /// Ends the intercept with this name.
     Release(String),
+    /// Removes members from a consumer group.
+    RemoveMember(RemoveMember),
     /// Starts or ends a disk fault.
     Disk(DiskFault),
     /// Changes a wall clock.
@@ -132,6 +136,7 @@ impl Verb {
             Verb::Names(_) => VerbKind::Names,
             Verb::Intercept(_) => VerbKind::Intercept,
             Verb::Release(_) => VerbKind::Release,
+            Verb::RemoveMember(_) => VerbKind::RemoveMember,
             Verb::Disk(_) => VerbKind::Disk,
             Verb::Clock(_) => VerbKind::Clock,
             Verb::Chaos(_) => VerbKind::Chaos,
@@ -183,7 +188,7 @@ pub(super) struct VerbInput<'a> {
 }
 
 /// All verbs, in the order of the manual.
-pub static VERBS: [&VerbSpec; 24] = [
+pub static VERBS: [&VerbSpec; 25] = [
     &processes::WAIT,
     &command::COMMAND,
     &command::TYPE,
@@ -203,6 +208,7 @@ pub static VERBS: [&VerbSpec; 24] = [
     &network::NAMES,
     &intercept::INTERCEPT,
     &intercept::RELEASE,
+    &members::REMOVE_MEMBER,
     &disks::DISK,
     &clock::CLOCK,
     &chaos::CHAOS,
@@ -219,7 +225,7 @@ const COVERED: Field = opt(
 
 /// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
 /// verbs.
-pub(super) const fn keys<const ALL: usize>(verbs: [Field; 24], common: &[Field]) -> [Field; ALL] {
+pub(super) const fn keys<const ALL: usize>(verbs: [Field; 25], common: &[Field]) -> [Field; ALL] {
     let groups: [&[Field]; 6] =
         [&verbs, common, &expect::EXTRA_KEYS, &command::EXTRA_KEYS, &processes::EXTRA_KEYS, &[COVERED]];
     let mut keys = [COVERED; ALL];
@@ -237,8 +243,8 @@ pub(super) const fn keys<const ALL: usize>(verbs: [Field; 24], common: &[Field])
 }
 
 /// The key of each verb.
-pub(super) static VERB_KEYS: [Field; 24] = {
-    let mut keys = [COVERED; 24];
+pub(super) static VERB_KEYS: [Field; 25] = {
+    let mut keys = [COVERED; 25];
     let mut index = 0;
     while index < keys.len() {
         keys[index] = VERBS[index].key;

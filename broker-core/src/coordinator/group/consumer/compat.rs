@@ -570,7 +570,6 @@ impl GroupShard {
                 Some(instance) => group.current_static_member(member, instance),
             };
             let found = found.map_err(|refusal| refusal.error);
-            let found = found.and_then(|m| m.classic.as_ref().map(|_| m).ok_or(ErrorCode::UNKNOWN_MEMBER_ID));
             let error = found.as_ref().err().copied().unwrap_or(ErrorCode::NONE);
             let name = found.as_ref().map_or(member, |m| &*m.id);
             members.push((name.to_string(), instance.map(ToString::to_string), error));

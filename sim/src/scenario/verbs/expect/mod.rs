@@ -289,7 +289,7 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Diagnos
             let name = text()?.to_owned();
             let known: Vec<&str> =
                 names.clients.iter().chain(&names.background).map(String::as_str).collect();
-            if !known.contains(&name.as_str()) {
+            if !known.contains(&name.as_str()) && names.outside_clients.is_none() {
                 let diagnostic =
                     Diagnostic::new(entry.value.span.clone(), format!("there is no client \"{name}\""));
                 return Err(match suggestion(&name, &known) {

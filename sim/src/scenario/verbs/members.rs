@@ -1,0 +1,38 @@
+//! Syntax of the verb `remove_member`.
+
+use super::VerbSpec;
+use crate::scenario::schema::{Object, ObjectId, Schema, opt, req};
+use crate::scenario::{Verb, read};
+
+pub(super) static REMOVE_MEMBER: VerbSpec = VerbSpec {
+    key: opt(
+        "remove_member",
+        SCHEMA,
+        "Remove members from a consumer group, as an admin client does. Running consumers then join again.",
+    ),
+    extra_keys: &[],
+    parse: |verb, _| {
+        Ok(Verb::RemoveMember(RemoveMember {
+            group: read::protocol_string(verb.value.required("group")?)?,
+            client: verb.value.optional("client", read::protocol_string)?,
+        }))
+    },
+};
+
+/// The members that a step removes from a group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RemoveMember {
+    pub group: String,
+    /// A client, an instance or a `client.id`. `None` selects all members.
+    pub client: Option<String>,
+}
+
+const SCHEMA: Schema = Schema::Object(&Object {
+    id: ObjectId::MemberRemoval,
+    name: "a removal of members",
+    doc: "The step fails if it selects no member.",
+    fields: &[
+        req("group", Schema::Text, "The consumer group."),
+        opt("client", Schema::Text, "The members' client, instance or client.id. Default: all members."),
+    ],
+});
