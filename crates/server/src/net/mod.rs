@@ -328,6 +328,11 @@ impl Sockets {
         self.update_memory(id);
     }
 
+    /// Returns true if the peer has closed its socket, even if its last requests have not been read yet.
+    pub fn has_peer_closed(&self, id: ConnId) -> bool {
+        self.conns.get(&id).is_none_or(|conn| conn.ending)
+    }
+
     /// Pauses or resumes the delivery of a connection's frames.
     pub fn pause(&mut self, id: ConnId, paused: bool) {
         if let Some(conn) = self.conns.get_mut(&id) {

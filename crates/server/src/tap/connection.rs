@@ -299,7 +299,9 @@ impl Connection {
         let correlation_id = Reader::new(&frame).i32().ok();
         let index = self.owed.iter().position(|owed| Some(owed.correlation_id) == correlation_id);
         let owed = index.and_then(|index| self.owed.drain(..=index).next_back());
-        if owed.is_some_and(|owed| owed.is_observed) && cx.tap.mode() != Mode::Off {
+        // A client that gave up while the node was paused must not count as having received the response.
+        let is_received = !sockets.has_peer_closed(self.local);
+        if is_received && owed.is_some_and(|owed| owed.is_observed) && cx.tap.mode() != Mode::Off {
             cx.tap.observe(self.client, Observation::Response { conn: self.id, frame: frame.clone() });
         }
         sockets.send(self.local, &with_size(frame));

@@ -172,6 +172,22 @@ fn only_responses_to_observed_requests_are_observed() {
 }
 
 #[test]
+fn response_to_a_client_that_has_left_is_not_observed() {
+    let mut setup = Setup::new(Mode::Observe);
+    let mut client = setup.connect();
+    client.write_all(&request("a", 1, 1)).unwrap();
+    setup.run_until(|setup| setup.received == [1]);
+    setup.node.pause(ConnId(1), true);
+    drop(client);
+    setup.run_until(|setup| setup.node.sockets.has_peer_closed(ConnId(1)));
+    setup.respond(1);
+    setup.node.pause(ConnId(1), false);
+    setup.run_until(|setup| setup.received == [1, -1]);
+    let observed = &lock(&setup.script).observed;
+    assert!(matches!(observed[..], [(_, Observation::Request { .. }), (_, Observation::Closed { .. })]));
+}
+
+#[test]
 fn order_is_kept_when_a_connection_enters_and_leaves_the_filter() {
     let mut setup = Setup::new(Mode::Observe);
     let mut client = setup.connect();
