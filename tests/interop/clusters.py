@@ -2,6 +2,7 @@
 
 import abc
 import argparse
+import collections
 import dataclasses
 import os
 import pathlib
@@ -12,6 +13,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Self
@@ -101,15 +103,18 @@ class Highwater(Cluster):
         chosen = {**SETTINGS, **(settings or {})}.items()
         words = [word for name, value in chosen for word in ("--set", f"{name}={value}")]
         size = ["--brokers", str(BROKERS), "--controllers", str(controllers)]
-        command = [highwater, "up", "--quiet", "--port", "0", "--dir", str(self.folder), *size, *words]
+        command = [highwater, "up", "--port", "0", "--dir", str(self.folder), *size, *words]
         started_at = time.monotonic()
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         for line in self.process.stdout or ():
             if line.startswith("ready"):
                 self.ready = time.monotonic() - started_at
+                # The events that follow would fill the pipe.
+                threading.Thread(target=collections.deque, args=(self.process.stdout, 0), daemon=True).start()
                 return
             name, address = line.split()[:2]
-            self.nodes.append(name)
+            if name.startswith(("broker-", "controller-")):
+                self.nodes.append(name)
             if name.startswith("broker-"):
                 self.ports[int(name.removeprefix("broker-"))] = int(address.removeprefix("localhost:"))
         raise RuntimeError("highwater up did not start")
