@@ -42,6 +42,11 @@ clients *ARGS:
     cargo build
     tests/interop/run {{ARGS}}
 
+# Run the test fixtures for pytest, JUnit, Go and Node; `--full` also measures their times
+fixtures *ARGS:
+    cargo build
+    tests/interop/fixtures {{ARGS}}
+
 # Kill random nodes of a real cluster under load for ten minutes, and check the clients' history
 crash *ARGS:
     cargo build

@@ -1,0 +1,46 @@
+"""Prints how long a cluster's set-up and teardown take, and a failover with the short timers."""
+
+import statistics
+import time
+
+from services import ORDERS, Sender
+
+import highwater
+
+ROUNDS = 11
+
+
+def set_up_and_teardown() -> float:
+    started = time.monotonic()
+    highwater.Cluster().close()
+    return time.monotonic() - started
+
+
+def failover() -> float:
+    """The time from the kill of a leader until a producer's next message is acknowledged."""
+    with highwater.Cluster(topics="orders:1:3") as cluster:
+        shop = Sender(cluster.bootstrap, "shop")
+        shop.send("orders", ORDERS[:1])
+        started = time.monotonic()
+        cluster.kill(leader_of="orders-0")
+        shop.send("orders", ORDERS[1:2])
+        return time.monotonic() - started
+
+
+def election() -> float:
+    """The time from the kill of a leader until another broker leads."""
+    with highwater.Cluster(topics="orders:1:3") as cluster:
+        started = time.monotonic()
+        cluster.kill(leader_of="orders-0")
+        cluster.wait_for(partition="orders-0", leader_epoch={"at_least": 1})
+        return time.monotonic() - started
+
+
+if __name__ == "__main__":
+    for name, measure in [
+        ("set-up and teardown", set_up_and_teardown),
+        ("kill to new leader", election),
+        ("kill to next acknowledgement", failover),
+    ]:
+        seconds = [measure() for _ in range(ROUNDS)]
+        print(f"{name}: median {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s, in {ROUNDS} rounds")
