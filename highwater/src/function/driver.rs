@@ -247,7 +247,11 @@ impl Io {
                     self.process.emit(protocol::Output::Close { socket: SocketId(conn.0) });
                 }
                 // Only the tools and the clients of scenarios have these.
-                Output::Event(_) | Output::Stdout(_) | Output::Stderr(_) | Output::Exit { .. } => {}
+                Output::Event(_)
+                | Output::Stdout(_)
+                | Output::StdoutBytes(_)
+                | Output::Stderr(_)
+                | Output::Exit { .. } => {}
             }
         }
         result
