@@ -36,15 +36,16 @@ impl ScenarioRunner {
         self.mark_blocked_reads(env.probe());
         self.read_uncommitted_tails(env, &topics);
         let keys = self.observer.cluster.partitions.keys();
-        let unread: Vec<&PartitionKey> =
-            keys.filter(|key| self.is_unread(env.probe(), &topics, key)).collect();
+        let mut unread: Vec<PartitionKey> =
+            keys.filter(|key| self.is_unread(env.probe(), &topics, key)).cloned().collect();
+        unread.retain(|key| !self.read_without_end_offset(env.probe(), key));
         if env.probe().process_state(reader) != ProcState::Down {
             control(env, reader, ProcessAction::Kill).await?;
         }
         if finished || unread.is_empty() || env.probe().is_only_damaged(self) {
             return Ok(());
         }
-        let describe = |(topic, partition): &&PartitionKey| {
+        let describe = |(topic, partition): &PartitionKey| {
             let high = env.probe().view(self).leader_log(topic, *partition).map_or(-1, |(_, high)| high);
             let position = self.observer.final_read_offset(topic, *partition).unwrap_or(0);
             format!("{topic}-{partition} (at {position}, the high watermark is {high})")
@@ -77,6 +78,25 @@ impl ScenarioRunner {
         topics.contains(topic)
             && !self.observer.is_final_read_complete(topic, *partition)
             && probe.has_running_leader(self, topic, *partition)
+    }
+
+    /// Finishes a partition from its leader's log if the reader has read all that it can, but cannot learn so: a new leader
+    /// returns no end offset while its high watermark is below the start of its epoch (KIP-207), which lasts as long as
+    /// the ISR is below its minimum. Returns whether that was the case.
+    fn read_without_end_offset(&mut self, probe: &impl ClusterProbe, key: &PartitionKey) -> bool {
+        let (topic, partition) = (&key.0, key.1);
+        let position = self.observer.final_read_offset(topic, partition);
+        let Some((position, log)) = position.zip(probe.log_content(self, topic, partition)) else {
+            return false;
+        };
+        // Real nodes do not tell their high watermark either.
+        let high = probe.view(self).leader_log(topic, partition).map_or(position, |(_, high)| high);
+        let is_withheld = log.epoch_start(self.observer.cluster.partitions[key].leader_epoch) > high;
+        if !is_withheld || log.offsets(true).iter().any(|offset| (position..high).contains(offset)) {
+            return false;
+        }
+        self.observer.extend_final_read(topic, partition, &log, &build::names(&self.scenario));
+        true
     }
 
     /// Adds the records that a leader has beyond the end of the final read. With `acks=1` they can be acknowledged while

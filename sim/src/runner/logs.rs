@@ -24,6 +24,8 @@ pub struct LogContent {
     /// True if `end` is the log end offset.
     pub complete: bool,
     batches: Vec<StoredBatch>,
+    /// The offset after the last batch of each leader epoch.
+    epoch_ends: SortedMap<i32, i64>,
 }
 
 #[derive(Debug)]
@@ -37,7 +39,13 @@ impl LogContent {
     /// transaction.
     pub fn parse(bytes: Vec<u8>, start: i64, end: i64, open: Option<i64>) -> LogContent {
         let readable = open.unwrap_or(end).min(end);
-        let mut content = LogContent { start, end: readable, complete: readable == end, batches: Vec::new() };
+        let mut content = LogContent {
+            start,
+            end: readable,
+            complete: readable == end,
+            batches: Vec::new(),
+            epoch_ends: SortedMap::new(),
+        };
         // Batches of each producer's ongoing transaction, kept until a marker decides its outcome.
         let mut ongoing: SortedMap<i64, Vec<usize>> = SortedMap::new();
         let mut valid_end = start;
@@ -48,6 +56,7 @@ impl LogContent {
             };
             valid_end = valid_end.max(batch.header.next_offset());
             let header = batch.header;
+            content.epoch_ends.insert(header.partition_leader_epoch, header.next_offset());
             if header.is_control() {
                 let transaction = ongoing.remove(&header.producer_id).unwrap_or_default();
                 if is_abort(&batch) {
@@ -61,6 +70,12 @@ impl LogContent {
             }
         }
         content
+    }
+
+    /// Returns the offset at which a leader epoch began.
+    pub fn epoch_start(&self, epoch: i32) -> i64 {
+        let earlier = self.epoch_ends.iter().filter(|(known, _)| **known < epoch);
+        earlier.map(|(_, end)| *end).max().unwrap_or(self.start)
     }
 
     /// Returns the offsets of all records, without those of aborted transactions if `committed` is set.
