@@ -171,6 +171,9 @@ fn footer(page: &mut String, totals: &SweepTotals, info: &SweepInfo) {
             );
         }
     }
+    for (text, (runs, seed)) in &totals.warnings {
+        wrapped(page, "", &format!("warning in {runs} of the runs, first with seed {seed}: {text}"));
+    }
     let _ = writeln!(page, "digest of all {}", totals.digest());
 }
 

@@ -31,6 +31,8 @@ pub struct RunSummary {
     pub states: Sketch,
     /// The line of the scenario file at which a failure is reported.
     pub source_line: usize,
+    /// The first line of each warning of a run with programs, such as that it may not repeat.
+    pub warnings: BTreeSet<String>,
 }
 
 /// The reason why a line cannot be merged into a sweep.
@@ -79,6 +81,8 @@ struct LineJson<'a> {
     sketch: String,
     line: usize,
     reproduce: Option<String>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    warnings: &'a BTreeSet<String>,
 }
 
 #[derive(Serialize)]
@@ -111,6 +115,7 @@ impl RunSummary {
             at_seconds: v.at_seconds,
             count: v.count,
         });
+        let warnings = report.warnings.iter().filter(|_| !report.programs.is_empty());
         RunSummary {
             case,
             seed: report.seed,
@@ -123,6 +128,7 @@ impl RunSummary {
             events: report.coverage.events.iter().map(|name| (*name).to_owned()).collect(),
             states: report.coverage.states.clone(),
             source_line: reports::ci::failure_line(report),
+            warnings: warnings.filter_map(|text| text.lines().next()).map(str::to_owned).collect(),
         }
     }
 
@@ -140,6 +146,7 @@ impl RunSummary {
             events: BTreeSet::new(),
             states: Sketch::default(),
             source_line: 1,
+            warnings: BTreeSet::new(),
         }
     }
 
@@ -163,6 +170,7 @@ impl RunSummary {
             sketch: self.states.to_text(),
             line: self.source_line,
             reproduce,
+            warnings: &self.warnings,
         };
         reports::json::to_value(&json)
     }
@@ -191,8 +199,11 @@ impl RunSummary {
             LineError::NotInPlan { seed, variant: variant.map(str::to_owned), matrix }
         })?;
         let verdict = string("verdict")?;
-        let events: Option<BTreeSet<String>> =
-            list("events")?.iter().map(|e| e.as_str().map(str::to_owned)).collect();
+        let strings = |key: &'static str| {
+            let all: Option<BTreeSet<String>> =
+                list(key)?.iter().map(|e| e.as_str().map(str::to_owned)).collect();
+            all.ok_or_else(|| lacks(key))
+        };
         Ok(RunSummary {
             case,
             seed,
@@ -209,9 +220,10 @@ impl RunSummary {
                 .map(FindingSummary::parse)
                 .collect::<Option<_>>()
                 .ok_or_else(|| lacks("violations"))?,
-            events: events.ok_or_else(|| lacks("events"))?,
+            events: strings("events")?,
             states: Sketch::parse(&string("sketch")?).ok_or_else(|| lacks("sketch"))?,
             source_line: number("line")? as usize,
+            warnings: if value["warnings"].is_null() { BTreeSet::new() } else { strings("warnings")? },
         })
     }
 }

@@ -11,6 +11,9 @@ use crate::checkers::Checker;
 
 /// The number of failed runs that are kept for display: those with the lowest seeds.
 pub const MAX_FAILURES_SHOWN: usize = 10;
+/// The number of different warnings that are counted: the first in alphabetical order, so that the order of runs does not
+/// matter.
+const MAX_WARNINGS: usize = 50;
 
 /// The aggregate of a sweep's runs. The order in which they are added does not matter.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,6 +32,8 @@ pub struct SweepTotals {
     pub failing: BTreeMap<(u64, usize), RunSummary>,
     /// The number of runs in which each kind of domain event occurred.
     pub events: BTreeMap<String, u64>,
+    /// The number of runs with each warning, and the lowest seed of those.
+    pub warnings: BTreeMap<String, (u64, u64)>,
     /// An estimate of the distinct cluster states.
     pub states: Sketch,
     /// Virtual time in milliseconds.
@@ -79,6 +84,7 @@ impl SweepTotals {
                 None => drop(self.events.insert(name.clone(), 1)),
             }
         }
+        self.add_warnings(summary);
         self.states.merge(&summary.states);
         self.virtual_ms += (summary.virtual_seconds * 1e3).round() as u64;
         self.frames += summary.frames;
@@ -87,6 +93,16 @@ impl SweepTotals {
             self.failing.insert(at, summary.clone());
             if self.failing.len() > MAX_FAILURES_SHOWN {
                 self.failing.pop_last();
+            }
+        }
+    }
+
+    fn add_warnings(&mut self, summary: &RunSummary) {
+        for text in &summary.warnings {
+            let (runs, seed) = self.warnings.entry(text.clone()).or_insert((0, summary.seed));
+            (*runs, *seed) = (*runs + 1, summary.seed.min(*seed));
+            if self.warnings.len() > MAX_WARNINGS {
+                self.warnings.pop_last();
             }
         }
     }
@@ -176,6 +192,9 @@ mod tests {
         summary.virtual_seconds = 1.25;
         summary.events.insert("BecameLeader".to_owned());
         summary.states.add(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        if seed % 4 == 0 {
+            summary.warnings.insert("billing may not repeat".to_owned());
+        }
         if seed % 3 == 0 {
             summary.verdict = Verdict::Violation;
             let found = |promised| FindingSummary {
@@ -205,6 +224,7 @@ mod tests {
         assert_eq!(combined, parts);
         assert_eq!(combined.digest(), parts.digest());
         assert_eq!(combined.runs, 100);
+        assert_eq!(combined.warnings["billing may not repeat"], (24, 4));
         assert_eq!(combined.failing.len(), MAX_FAILURES_SHOWN);
         assert_eq!(
             combined.violations["lost-write"],
