@@ -424,7 +424,7 @@ impl SimDisk {
 
     /// Returns the ancestor directories of a path, starting at the root.
     fn ancestors(&self, path: &str) -> Vec<InodeId> {
-        let mut dirs = Vec::with_capacity(4);
+        let mut dirs = Vec::with_capacity(8);
         dirs.push(ROOT);
         for name in split_last_name(path).0.split('/').filter(|name| !name.is_empty()) {
             let Body::Dir(dir) = &self.inodes[dirs[dirs.len() - 1] as usize].body else { break };

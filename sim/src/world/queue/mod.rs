@@ -4,10 +4,13 @@
 //! which also detects when a key has become stale. Events at the same time are ordered by the sequence
 //! numbers of their keys.
 
+mod wheel;
+
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
 
 use super::time::SimTime;
+use wheel::Wheel;
 
 /// The kind of an event, which determines the meaning of the key's operands `(a, b)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,12 +135,29 @@ impl Key {
 /// events a few microseconds ahead, and never need to sift through the heap.
 const NEAR_CAPACITY: usize = 32;
 
+/// The size of the heap at which a queue gets a [`Wheel`]. A smaller heap is faster without one.
+const WHEEL_THRESHOLD: usize = 512;
+
+/// Inserts a key into a list that has the earliest key last.
+#[inline(always)]
+fn insert_sorted(keys: &mut Vec<Key>, key: Key) {
+    keys.push(key);
+    let keys = &mut keys[..];
+    let mut index = keys.len() - 1;
+    while index > 0 && keys[index - 1].order() < key.order() {
+        keys[index] = keys[index - 1];
+        index -= 1;
+    }
+    keys[index] = key;
+}
+
 /// Priority queue of future events.
 #[derive(Clone, Debug, Default)]
 pub struct EventQueue {
-    /// Sorted with the earliest key last. No key in it is later than the top of the heap.
+    /// Sorted with the earliest key last. No key in it is later than one in the heap or the wheel.
     near: Vec<Key>,
     heap: BinaryHeap<Reverse<Key>>,
+    wheel: Option<Box<Wheel>>,
     next_seq: u64,
 }
 
@@ -172,18 +192,11 @@ impl EventQueue {
 
     #[inline(never)]
     fn push_slow(&mut self, key: Key) {
-        if self.heap.peek().is_some_and(|Reverse(first)| first.order() < key.order()) {
+        if self.peek_far().is_some_and(|first| first.order() < key.order()) {
             return self.push_far(key);
         }
-        self.near.push(key);
-        let near = &mut self.near[..];
-        let mut index = near.len() - 1;
-        while index > 0 && near[index - 1].order() < key.order() {
-            near[index] = near[index - 1];
-            index -= 1;
-        }
-        near[index] = key;
-        if near.len() > NEAR_CAPACITY {
+        insert_sorted(&mut self.near, key);
+        if self.near.len() > NEAR_CAPACITY {
             let latest = self.near.remove(0);
             self.push_far(latest);
         }
@@ -191,18 +204,42 @@ impl EventQueue {
 
     #[inline(never)]
     fn push_far(&mut self, key: Key) {
+        if self.wheel.as_mut().is_some_and(|wheel| wheel.try_push(key)) {
+            return;
+        }
         self.heap.push(Reverse(key));
+        if self.heap.len() == WHEEL_THRESHOLD {
+            self.add_wheel();
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn add_wheel(&mut self) {
+        self.wheel.get_or_insert_with(|| Box::new(Wheel::new()));
+    }
+
+    #[inline(always)]
+    fn peek_far(&self) -> Option<&Key> {
+        let top = self.heap.peek().map(|Reverse(key)| key);
+        let Some(wheel) = &self.wheel else { return top };
+        wheel.peek().filter(|first| top.is_none_or(|top| first.order() < top.order())).or(top)
     }
 
     #[inline(never)]
     fn pop_far(&mut self) -> Option<Key> {
+        if let Some(wheel) = &mut self.wheel
+            && let Some(key) = wheel.pop_before(self.heap.peek().map(|Reverse(key)| key))
+        {
+            return Some(key);
+        }
         self.heap.pop().map(|Reverse(key)| key)
     }
 
     /// Returns the next event.
     #[inline]
     pub fn peek(&self) -> Option<&Key> {
-        self.near.last().or_else(|| self.heap.peek().map(|Reverse(key)| key))
+        self.near.last().or_else(|| self.peek_far())
     }
 
     /// Removes and returns the next event.
@@ -213,11 +250,11 @@ impl EventQueue {
 
     /// Returns the number of queued keys, including stale ones.
     pub fn len(&self) -> usize {
-        self.near.len() + self.heap.len()
+        self.near.len() + self.heap.len() + self.wheel.as_ref().map_or(0, |wheel| wheel.len())
     }
 
     pub fn is_empty(&self) -> bool {
-        self.len() == 0
+        self.peek().is_none()
     }
 }
 
@@ -258,5 +295,32 @@ mod tests {
             }
             assert_eq!(queue.len(), model.len());
         }
+    }
+
+    #[test]
+    fn a_queue_with_a_wheel_keeps_the_order_through_bursts_and_pauses() {
+        let mut rng = derive(4, "agenda");
+        let mut queue = EventQueue::default();
+        let mut model = std::collections::BTreeSet::new();
+        let (mut now, mut number, mut used_wheel) = (0, 0, false);
+        for round in 0..60 {
+            // Within one slot, within the wheel, around its end, and far beyond it.
+            let reach = [100, 300_000, 1_100_000, 50_000_000][rng.below(4) as usize];
+            for _ in 0..rng.below(1_500) {
+                let at = now + rng.below(reach);
+                queue.push(SimTime(at), Kind::Alarm, number, 0);
+                model.insert((at, number));
+                number += 1;
+            }
+            used_wheel |= queue.wheel.as_ref().is_some_and(|wheel| wheel.len() > 100);
+            assert_eq!(queue.len(), model.len());
+            let count = if round % 10 == 9 { model.len() as u64 } else { rng.below(1_500) };
+            for (at, number) in std::iter::from_fn(|| model.pop_first()).take(count as usize) {
+                assert_eq!(queue.peek().map(|key| key.a), Some(number));
+                assert_eq!(queue.pop().map(|key| (key.at, key.a)), Some((at, number)));
+                now = at;
+            }
+        }
+        assert!(used_wheel && queue.pop().is_none());
     }
 }
