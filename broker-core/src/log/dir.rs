@@ -308,7 +308,7 @@ impl LogDir {
 
     /// Writes a partition's `partition.metadata`, before its first append.
     pub fn write_partition_metadata(disk: &mut dyn Disk, partition_dir: &str, topic_id: Uuid) -> Ticket {
-        let path = alloc::format!("{partition_dir}/{}", checkpoint::PARTITION_METADATA);
+        let path = [partition_dir, "/", checkpoint::PARTITION_METADATA].concat();
         disk.replace(&path, Bytes::from(checkpoint::partition_metadata_text(topic_id).into_bytes()))
     }
 

@@ -373,7 +373,7 @@ impl Log {
     }
 
     fn file_path(&self, name: &str) -> String {
-        alloc::format!("{}/{name}", self.dir)
+        [&*self.dir, "/", name].concat()
     }
 
     /// Panics if the log's state is inconsistent, which indicates a bug.

@@ -272,7 +272,10 @@ fn position_reason(reason: client::ResetReason) -> &'static str {
 /// Returns the name by which an expectation can refer to an event, and the event's partition. Returns `None`
 /// for events that are too frequent to keep, such as appends and high watermark updates.
 pub fn event_name(event: &Event) -> Option<(&'static str, Option<String>)> {
-    let at = |p: &broker_core::event::TopicPartition| Some(p.to_string());
+    // Formatting would take three times as long, and a large cluster has 100,000 of these events.
+    let at = |p: &broker_core::event::TopicPartition| {
+        Some([&p.topic, "-", itoa::Buffer::new().format(p.partition)].concat())
+    };
     Some(match event {
         Event::Started { .. } => ("Started", None),
         Event::LogRecovered { partition, .. } => ("LogRecovered", at(partition)),

@@ -13,7 +13,7 @@ mod stored_settings;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::Uuid;
@@ -231,7 +231,7 @@ impl ReplicaManager {
         index: i32,
         dir: usize,
     ) -> Option<Log> {
-        let path = alloc::format!("{}/{}-{index}", self.storage.dirs[dir].path, topic.name);
+        let path = [&*self.storage.dirs[dir].path, "/", &topic.name, "-", &index.to_string()].concat();
         let config = self.topic_settings(ctx.config, image, &topic.name).log.clone();
         match Log::open(&path, config, LoadState::NEW, ctx.now, ctx.disk, ctx.codecs) {
             Ok((log, _)) => {
