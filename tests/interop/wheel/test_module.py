@@ -45,6 +45,7 @@ def test_nodes_end_and_come_back(kafka_cluster: highwater.Cluster) -> None:
         kafka_cluster.wait_for(partition="orders-0", isr={"lacks": [leader]})
         undo(leader)
         kafka_cluster.wait_for(partition="orders-0", isr_size=3)
+    assert kafka_cluster.kill(101) == ["controller-101"]
     assert any("orders-0" in event["text"] for event in kafka_cluster.events())
 
 
@@ -121,7 +122,7 @@ def test_failures_are_assertions_and_mistakes_are_not(kafka_cluster: highwater.C
     kafka_cluster.check(html=tmp_path / "page.html")
     assert (tmp_path / "page.html").read_text("utf-8").startswith("<!doctype html>")
     kafka_cluster.intercept("EndTxn", do="drop_request")
-    with pytest.raises(highwater.CheckFailed, match="intercept-1"):
+    with pytest.raises(highwater.CheckFailed, match=r"\A.*intercept-1"):
         kafka_cluster.check()
 
 

@@ -6,12 +6,14 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, TypedDict, Union
 
+FIRST_CONTROLLER_ID = 101
+
 # These aliases are evaluated, and Python 3.9 has no `|` for types.
 Duration = Union[float, str, datetime.timedelta]
 """Seconds, a `timedelta`, or a text such as "200ms"."""
 Host = Union[str, int, Mapping[str, str]]
 Hosts = Union[Host, Sequence[Host]]
-"""A node's name, a broker's id, a `client.id`, a role such as `{"leader_of": "orders-0"}`, or a list of them."""
+"""A node's name or id, a `client.id`, a role such as `{"leader_of": "orders-0"}`, or a list of them."""
 Settings = Mapping[str, Union[str, float, bool]]
 Direction = Literal["both", "forth", "back"]
 
@@ -104,7 +106,7 @@ def hosts(value: Hosts) -> Any:
     if isinstance(value, str):
         return value
     if isinstance(value, int):
-        return f"broker-{value}"
+        return f"broker-{value}" if value < FIRST_CONTROLLER_ID else f"controller-{value}"
     return dict(value) if isinstance(value, Mapping) else [hosts(each) for each in value]
 
 
