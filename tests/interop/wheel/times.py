@@ -2,12 +2,15 @@
 
 import statistics
 import time
+from collections.abc import Callable
 
-from services import ORDERS, Sender
+from services import ORDERS, SAFE, Sender
 
 import highwater
 
-ROUNDS = 11
+ROUNDS = 7
+# By default, librdkafka asks for a new leader once a second.
+PROMPT = {"topic.metadata.refresh.interval.ms": 100}
 
 
 def set_up_and_teardown() -> float:
@@ -16,10 +19,10 @@ def set_up_and_teardown() -> float:
     return time.monotonic() - started
 
 
-def failover() -> float:
+def failover(config: dict[str, int]) -> float:
     """The time from the kill of a leader until a producer's next message is acknowledged."""
     with highwater.Cluster(topics="orders:1:3") as cluster:
-        shop = Sender(cluster.bootstrap, "shop")
+        shop = Sender(cluster.bootstrap, "shop", {**SAFE, **config})
         shop.send("orders", ORDERS[:1])
         started = time.monotonic()
         cluster.kill(leader_of="orders-0")
@@ -37,10 +40,12 @@ def election() -> float:
 
 
 if __name__ == "__main__":
-    for name, measure in [
-        ("set-up and teardown", set_up_and_teardown),
-        ("kill to new leader", election),
-        ("kill to next acknowledgement", failover),
-    ]:
+    measures: dict[str, Callable[[], float]] = {
+        "set-up and teardown": set_up_and_teardown,
+        "kill to new leader": election,
+        "kill to next acknowledgement, with metadata every 100 ms": lambda: failover(PROMPT),
+        "kill to next acknowledgement, with librdkafka's default": lambda: failover({}),
+    }
+    for name, measure in measures.items():
         seconds = [measure() for _ in range(ROUNDS)]
         print(f"{name}: median {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s, in {ROUNDS} rounds")

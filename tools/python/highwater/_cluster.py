@@ -192,7 +192,9 @@ class Cluster:
         `do` can also be `{"error": "NOT_ENOUGH_REPLICAS"}`, `{"delay": 2}` or `{"delay_response": 2}`. `check` fails if
         the intercept has never fired, unless it is `optional`.
         """
-        action = {key: value if key == "error" else duration(value) for key, value in do.items()} if isinstance(do, Mapping) else do
+        action = (
+            {key: value if key == "error" else duration(value) for key, value in do.items()} if isinstance(do, Mapping) else do
+        )
         conditions = {"api": api, "from": client, "to": None if to is None else hosts(to), "topic": topic, "group": group}
         rule = present({**conditions, "skip": skip, "times": times, "do": action, "close": close, "optional": optional})
         name = f"intercept-{next(self._intercepts)}"
