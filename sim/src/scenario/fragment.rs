@@ -184,6 +184,23 @@ mod tests {
     }
 
     #[test]
+    fn place_of_a_mistake_in_damaged_steps_points_at_a_value() {
+        let valid =
+            r#"[{"cut":{"between":[["é/~"],"rest"]}},{"repeat":{"times":2,"steps":[{"kill":"broker-1"}]}}]"#;
+        let (scenario, mut rng) = (scenario(), crate::world::rng::derive(1, "fragments"));
+        for _ in 0..2_000 {
+            let mut chars: Vec<char> = valid.chars().collect();
+            let [from, to] = [(); 2].map(|()| rng.below(chars.len() as u64) as usize);
+            chars[to] = chars[from];
+            let text: String = chars.into_iter().collect();
+            let Ok(fragment) = Fragment::parse(&text) else { continue };
+            let Err(mistake) = fragment.steps(&scenario, Scope::default()) else { continue };
+            let pointer = fragment.place(mistake.span.start).pointer.unwrap();
+            assert!(fragment.root.to_json().pointer(&pointer).is_some(), "{pointer} in {text}");
+        }
+    }
+
+    #[test]
     fn any_client_id_can_be_a_side() {
         let text = r#"{"cut":{"between":[["a b","7","","client:broker-1","client:client:x"],["broker-1"]]}}"#;
         let steps = Fragment::parse(text).unwrap().steps(&scenario(), Scope::default()).unwrap();

@@ -50,11 +50,12 @@ pub struct StepResult {
 
 pub(super) fn run(engine: &Engine, json: &str) -> Result<StepOutcome, StepError> {
     let fragment = parse_json(json)?;
-    let mut turn = Turn::take(engine);
-    let mut scope = scope(&turn);
+    // The lock is not held while a long list is parsed. Names are never undefined, so the scope stays valid.
+    let mut scope = scope(engine);
     let steps = fragment.steps(&engine.scenario, scope.clone());
     let steps =
         steps.map_err(|mistake| StepError::diagnosed(StepErrorKind::Malformed, &fragment, mistake))?;
+    let mut turn = Turn::take(engine);
     refusals::check(&turn.env, &fragment, &steps, &mut scope.background)
         .map_err(|refusal| StepError::diagnosed(StepErrorKind::Unsupported, &fragment, refusal))?;
     let mut results = Vec::new();
@@ -71,11 +72,12 @@ pub(super) fn run(engine: &Engine, json: &str) -> Result<StepOutcome, StepError>
     Ok(StepOutcome { ok: true, steps: results })
 }
 
-fn scope(Turn { runner, env }: &Turn<'_>) -> Scope {
-    let clients = env.engine.cluster.tap().clients();
+fn scope(engine: &Engine) -> Scope {
+    let (clients, core) = (engine.cluster.tap().clients(), engine.lock_core());
+    let runner = &core.runner;
     Scope {
         aliases: runner.alias_names().cloned().collect(),
-        background: env.core().background.clone(),
+        background: core.background.clone(),
         intercepts: runner
             .observer
             .intercepts
