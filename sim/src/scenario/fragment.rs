@@ -55,10 +55,11 @@ pub struct Fragment<'a> {
 
 impl<'a> Fragment<'a> {
     pub fn parse(text: &'a str) -> Result<Fragment<'a>, Diagnostic> {
-        if text.trim().is_empty() {
-            return Err(Diagnostic::new(0..0, "found no text, expected a JSON object"));
-        }
-        Ok(Fragment { text, root: tree::parse(text)? })
+        let root = tree::parse_value(text)?;
+        Ok(Fragment {
+            text,
+            root: root.ok_or_else(|| Diagnostic::new(0..0, "found nothing, expected a JSON object"))?,
+        })
     }
 
     /// Validates all steps. The `index` of each, also within a `repeat`, is its byte offset in the text.

@@ -41,6 +41,13 @@ pub struct Entry {
 
 /// Parses a text. Objects keep the order of their keys; a duplicate key is an error.
 pub fn parse(text: &str) -> Result<Tree, Diagnostic> {
+    const EMPTY: &str =
+        "the file is empty, expected a scenario: { \"title\": …, \"cluster\": …, \"steps\": […] }";
+    parse_value(text)?.ok_or_else(|| Diagnostic::new(0..0, EMPTY))
+}
+
+/// Like [`parse`], but returns `None` for a text that has only spaces and comments.
+pub(super) fn parse_value(text: &str) -> Result<Option<Tree>, Diagnostic> {
     let options = jsonc_parser::ParseOptions {
         allow_comments: true,
         allow_trailing_commas: true,
@@ -56,13 +63,7 @@ pub fn parse(text: &str) -> Result<Tree, Diagnostic> {
     };
     let parsed = jsonc_parser::parse_to_ast(text, &Default::default(), &options)
         .map_err(|error| syntax_hints::diagnostic(text, &error))?;
-    match parsed.value {
-        Some(value) => convert(value),
-        None => Err(Diagnostic::new(
-            0..0,
-            "the file is empty, expected a scenario: { \"title\": …, \"cluster\": …, \"steps\": […] }",
-        )),
-    }
+    parsed.value.map(convert).transpose()
 }
 
 fn convert(value: ast::Value<'_>) -> Result<Tree, Diagnostic> {
