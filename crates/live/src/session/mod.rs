@@ -130,7 +130,30 @@ impl Session {
         let Engine { recording, cluster, scenario, .. } = &*self.engine;
         let fired = self.engine.current_core().runner.check_intercepts_fired();
         let unmet: Vec<String> = fired.err().iter().map(ToString::to_string).collect();
-        check::check(recording, cluster, scenario, options, &unmet, &|| self.engine.is_shut_down())
+        let mut outcome =
+            check::check(recording, cluster, scenario, options, &unmet, &|| self.engine.is_shut_down())?;
+        outcome.report.warnings.extend(self.absent_clients());
+        Ok(outcome)
+    }
+
+    /// Returns a warning for each client that a fault of links has named and that has never connected, since its name
+    /// may be misspelt.
+    fn absent_clients(&self) -> Vec<String> {
+        let (cluster, named) = (self.cluster(), self.engine.lock_core().named_clients.clone());
+        let connected: Vec<Arc<str>> = cluster.tap().clients().into_iter().map(|(_, id)| id).collect();
+        let others = match connected.as_slice() {
+            [] => "no client has".to_owned(),
+            all => format!("these have: {}", reports::condense::list(all.iter(), ", ")),
+        };
+        let absent =
+            named.iter().map(|host| filter::client_id(cluster, *host)).filter(|id| !connected.contains(id));
+        absent
+            .map(|id| {
+                format!(
+                    "a step has changed the links of the client.id {id}, which has never connected; {others}"
+                )
+            })
+            .collect()
     }
 
     /// Interrupts waiting steps, refuses later ones, and ends all subscriptions. The nodes keep running.

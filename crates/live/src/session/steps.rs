@@ -62,7 +62,8 @@ pub(super) fn run(engine: &Engine, json: &str) -> Result<StepOutcome, StepError>
     for planned in PlannedStep::expand(&steps) {
         let (offset, verb) = (planned.step.index, planned.step.verb.word());
         results.push(execute(&mut turn, planned).map_err(|error| {
-            let text = format!("did not hold: {error}");
+            let outcome = if error.kind == StepErrorKind::Expectation { "did not hold" } else { "failed" };
+            let text = format!("{outcome}: {error}");
             engine
                 .events
                 .publish(|| Some(Event::new(engine.now(), "step", EventKind::Failure, Some(verb), text)));

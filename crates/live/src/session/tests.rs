@@ -187,6 +187,11 @@ fn cut_from_the_rest_includes_clients_that_connect_later() {
     run(&session, r#"{ "heal": { "between": ["far", "brokers"] } }"#);
     expect(&session, r#"{ "partition": "orders-0", "log_end": 2 }"#);
     assert!(session.state().links.iter().any(|link| link.from == "*" && link.to == "broker-1" && link.cut));
+
+    run(&session, r#"{ "cut": { "between": ["nera", "brokers"] } }"#);
+    let warnings = session.check(&CheckOptions::default()).unwrap().report.warnings;
+    let absent: Vec<&String> = warnings.iter().filter(|text| text.contains("has never connected")).collect();
+    assert!(matches!(absent[..], [only] if only.contains("client.id nera")), "{warnings:?}");
 }
 
 #[test]
