@@ -32,6 +32,7 @@ consumer.subscribe(["orders"])
 uncommitted = 0
 with contextlib.closing(consumer):
     while not stopping.is_set():
+        producer.poll(0)
         message = consumer.poll(0.5)
         if message is None or message.error():
             continue

@@ -319,6 +319,8 @@ impl<'a> Case<'a> {
         findings: &mut Vec<ProgramFinding>,
     ) -> Vec<&'i Input<'a>> {
         let mut pending = Vec::new();
+        // A member of a group is given an uncommitted input again after a restart.
+        let is_member = self.journal.runs.iter().any(|run| run.session_timeout.is_some());
         for inputs in inputs.chunk_by(|one, next| one.partition == next.partition) {
             let index = inputs[0].partition.partition;
             let (committed, partition) = (self.journal.committed(index), self.journal.input.partition(index));
@@ -334,7 +336,8 @@ impl<'a> Case<'a> {
                     || self.has_begun_beyond(input)
                     || is_overtaken
                         && matches!(ending, Ending::TimedOut { .. } | Ending::Ongoing)
-                        && partition.commits.is_empty();
+                        && partition.commits.is_empty()
+                        && !is_member;
                 if !self.journal.forbids_loss() {
                     pending.extend((!is_left_behind && !is_overtaken).then_some(input));
                 } else if is_left_behind {

@@ -285,6 +285,14 @@ const MISTAKES: &[(&str, &str, &str, Mistake, &str)] = &[
         Mistake::Unknown,
         "shop-1 was never processed.",
     ),
+    // Without a commit, a restart would still make the result.
+    (
+        "",
+        "join; fetch 0 2; send 0 INVALID_RECORD; send 1",
+        "no-progress",
+        Mistake::Unknown,
+        "shop-0 at offset 0",
+    ),
     ("most", "fetch 0 1; commit 1; send 0", "no-progress", Mistake::Unknown, "It never fetched shop-1."),
     (
         "producer",
