@@ -177,7 +177,7 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     fn full_path(&self, name: &str) -> String {
-        [&*self.dir, "/", name].concat()
+        [self.dir, "/", name].concat()
     }
 
     fn remove(&mut self, name: &str) -> Result<(), LogError> {
