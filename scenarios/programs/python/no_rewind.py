@@ -6,6 +6,7 @@ highwater test --from orders --to invoices --guarantee exactly_once -- python3 n
 import contextlib
 import json
 import os
+import signal
 import time
 
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
@@ -34,6 +35,15 @@ def next_offsets() -> list[TopicPartition]:
     return [TopicPartition("orders", partition, offset + 1) for partition, offset in last.items()]
 
 
+def send_offsets() -> None:
+    # This call can hang after the group's coordinator has died (librdkafka's issue 5511). The alarm then ends the process.
+    signal.alarm(30)
+    try:
+        producer.send_offsets_to_transaction(next_offsets(), consumer.consumer_group_metadata())
+    finally:
+        signal.alarm(0)
+
+
 producer.init_transactions()
 consumer.subscribe(["orders"], on_revoke=lambda *_: batch.clear())
 with contextlib.closing(consumer):
@@ -43,7 +53,7 @@ with contextlib.closing(consumer):
         try:
             for message in batch:
                 producer.produce("invoices", invoice(message), message.key())
-            producer.send_offsets_to_transaction(next_offsets(), consumer.consumer_group_metadata())
+            send_offsets()
             producer.commit_transaction()
         except KafkaException as failure:
             if not failure.args[0].txn_requires_abort():
