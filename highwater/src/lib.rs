@@ -35,6 +35,7 @@
 //! # Features
 //!
 //! - `cli` (default): the `highwater` binary. Tests do not need it, and compile faster without.
+//! - `test-cluster` (part of `cli`): `TestCluster`, a cluster on real sockets for rdkafka or any other client.
 //! - `mutants` (default): the known bugs that [`Scenario::mutant`] enables.
 
 #![warn(missing_docs)]
@@ -50,6 +51,8 @@ mod report;
 mod scenario;
 mod source;
 mod sweep;
+#[cfg(feature = "test-cluster")]
+mod test_cluster;
 
 pub use builder::ScenarioBuilder;
 pub use error::{Error, ErrorKind};
@@ -58,3 +61,5 @@ pub use scenario::Scenario;
 #[doc(no_inline)]
 pub use serde_json::{Value, json};
 pub use sweep::Sweep;
+#[cfg(feature = "test-cluster")]
+pub use test_cluster::{ClusterError, ClusterErrorKind, ClusterReport, TestCluster, TestClusterBuilder};

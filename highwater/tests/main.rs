@@ -4,6 +4,7 @@
 
 mod broker;
 mod command_line;
+mod control;
 mod course;
 mod descriptors;
 mod docs;
@@ -24,6 +25,7 @@ mod matrix;
 mod programs;
 mod shell;
 mod shrink;
+mod test_cluster;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod test_command;
 mod up;

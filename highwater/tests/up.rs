@@ -5,7 +5,7 @@ use std::process::{Child, Command, Output, Stdio};
 
 use tempfile::TempDir;
 
-/// A cluster in a child process, with a private control socket.
+/// A cluster in a child process.
 struct Up {
     process: Child,
     port: String,
@@ -14,7 +14,7 @@ struct Up {
 
 fn highwater(home: &TempDir, words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
-    command.args(words).env("XDG_RUNTIME_DIR", home.path()).env("NO_COLOR", "1");
+    command.args(words).env("TMPDIR", home.path()).env("NO_COLOR", "1");
     command
 }
 
@@ -89,7 +89,7 @@ fn ctl_injects_and_heals_faults() {
     assert!(up.refused("resume broker-1").contains("broker-1 is not paused"));
     assert!(up.refused("slow broker-1 broker-2").contains("is not a valid delay"));
 
-    // SIGTERM shuts the cluster down gracefully.
+    // SIGTERM ends the cluster.
     let stop = format!("kill -TERM {}", up.process.id());
     assert!(Command::new("sh").args(["-c", &stop]).status().unwrap().success());
     assert_eq!(up.process.wait().unwrap().code(), Some(0));

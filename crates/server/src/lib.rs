@@ -2,7 +2,6 @@
 //!
 //! - [`Cluster`] runs a whole cluster in this process, whose nodes can be killed, stopped, paused and
 //!   started.
-//! - [`control`] lets another process request those operations.
 //! - [`single`] runs one node from Kafka's own `server.properties`.
 //! - [`client`] runs a client or a `kafka-*` command.
 //! - [`proxy`] shows and changes the requests of any Kafka client, and applies link faults to them.
@@ -16,7 +15,6 @@
 pub mod client;
 mod clock;
 mod cluster;
-pub mod control;
 mod descriptors;
 mod disk;
 mod error;

@@ -8,7 +8,7 @@ use server::Phase;
 use server::single::{self, FormatOptions, InitialVoters, Properties, SingleNode};
 
 use super::printer::{self, Printer};
-use super::{out, up};
+use super::{monitoring, out, up};
 
 const FAILED: u8 = 1;
 
@@ -92,7 +92,7 @@ pub fn broker(args: &BrokerArgs) -> u8 {
     for text in properties.warnings.iter().chain(&loopback) {
         out::eprintln(&format!("warning: {}", reports::plain::sanitize_line(text)));
     }
-    let metrics_port = match up::metrics_port(args.metrics) {
+    let metrics_port = match monitoring::bind(args.metrics) {
         Ok(port) => port,
         Err(message) => return fail(&message),
     };
@@ -106,7 +106,7 @@ pub fn broker(args: &BrokerArgs) -> u8 {
         Ok(node) => Arc::new(node),
         Err(message) => return fail(&message),
     };
-    let _metrics = match up::serve_metrics(metrics_port, node.clone()) {
+    let _metrics = match monitoring::serve(metrics_port, node.clone()) {
         Ok(metrics) => metrics,
         Err(message) => return fail(&message),
     };

@@ -8,6 +8,7 @@ mod broker;
 mod changes;
 mod check;
 mod ci;
+mod ctl;
 mod explore;
 mod files;
 mod film;
@@ -20,6 +21,7 @@ mod list;
 mod live;
 mod manual;
 mod matrix;
+mod monitoring;
 mod new;
 mod options;
 mod out;
@@ -82,8 +84,8 @@ enum Command {
     Shrink(shrink::ShrinkArgs),
     /// Run a real cluster on this machine, for any Kafka client
     Up(up::UpArgs),
-    /// Kill, stop, start, pause or resume nodes of a cluster started with `up`
-    Ctl(up::CtlArgs),
+    /// Inject faults into a cluster started with `up`, inspect it, and check its clients
+    Ctl(ctl::CtlArgs),
     /// Run one node from Kafka's server.properties
     Broker(broker::BrokerArgs),
     /// Format the log directories of a node, as kafka-storage does
@@ -183,7 +185,7 @@ pub fn main() -> ExitCode {
         Some(Command::Check(args)) => check::check(&args),
         Some(Command::Shrink(args)) => shrink::shrink(&args),
         Some(Command::Up(args)) => up::up(&args),
-        Some(Command::Ctl(args)) => up::ctl(&args),
+        Some(Command::Ctl(args)) => ctl::ctl(&args),
         Some(Command::Broker(args)) => broker::broker(&args),
         Some(Command::Storage(command)) => broker::storage(&command),
         Some(Command::Shell(args)) => shell::shell(&args),

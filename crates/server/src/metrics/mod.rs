@@ -3,15 +3,23 @@
 
 mod counters;
 mod gauges;
-mod http;
 
 use std::fmt::Write;
+use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
+use crate::Phase;
 pub(crate) use counters::Counters;
 pub(crate) use gauges::node_gauges;
-pub use http::{Metrics, Source};
+
+/// Nodes whose metrics can be served.
+pub trait Source: Send + Sync {
+    /// Returns the name and phase of each node.
+    fn phases(&self) -> Vec<(Arc<str>, Phase)>;
+    /// Returns the counters and gauges of the nodes. Paused nodes contribute none.
+    fn samples(&self) -> Vec<Sample>;
+}
 
 /// One metric value with its labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +42,7 @@ impl Sample {
 }
 
 /// Renders samples in Prometheus's text format, grouped by name.
-fn page(samples: &[Sample]) -> String {
+pub fn page(samples: &[Sample]) -> String {
     let mut families: SortedMap<&str, Vec<&Sample>> = SortedMap::new();
     for sample in samples {
         families.entry(sample.name).or_default().push(sample);

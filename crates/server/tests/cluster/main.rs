@@ -4,10 +4,7 @@ mod fetch_size;
 mod hostile;
 mod sockets;
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -16,7 +13,7 @@ use client::event::ClientEvent;
 use client::workload::{Names, ProducerClient, ProducerSpec, Rate, ReaderClient, ReaderSpec};
 use rand_core::SeedableRng;
 use server::client::{ClientDriver, ClientHandle, ClientOutput, Input, Process, command};
-use server::metrics::Metrics;
+use server::metrics::{self, Source};
 use server::{Cluster, ClusterSpec, UpError};
 use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
@@ -233,20 +230,11 @@ fn a_paused_broker_leaves_the_isr_and_comes_back() {
     assert!(sent.iter().all(|number| found.contains_key(number)));
 }
 
-/// Returns the HTTP response of a local server for a path.
-fn get(port: u16, path: &str) -> String {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    response
-}
-
 /// Waits until a metric of brokers 1 and 2, which lead the topic by then, satisfies a condition.
-fn wait_for_metrics(port: u16, metric: &str, condition: fn(i64) -> bool) -> String {
+fn wait_for_metrics(cluster: &Cluster, metric: &str, condition: fn(i64) -> bool) -> String {
     let started = Instant::now();
     loop {
-        let page = get(port, "/metrics");
+        let page = metrics::page(&cluster.samples());
         if ["broker-1", "broker-2"].iter().all(|node| condition(value(&page, metric, node))) {
             return page;
         }
@@ -271,9 +259,8 @@ fn partitioned_broker_leaves_the_isr_and_metrics_show_it() {
         settings: [("replica.lag.time.max.ms", "2000")].map(|(k, v)| (k.to_owned(), v.to_owned())).into(),
         ..ClusterSpec::default()
     };
-    let cluster = Arc::new(Cluster::up(spec).unwrap());
+    let cluster = Cluster::up(spec).unwrap();
     cluster.wait_ready().unwrap();
-    let metrics = Metrics::listen(Metrics::bind(0).unwrap(), cluster.clone()).unwrap();
     kafka(&cluster, TOPIC);
     let (producer, mut sent) = (run(producer(&cluster, 200)), SortedSet::new());
     acknowledged(&producer, 50, &mut sent);
@@ -283,24 +270,39 @@ fn partitioned_broker_leaves_the_isr_and_metrics_show_it() {
         cluster.network().set(&all, &["broker-3"], |fault| fault.cut = cut);
     };
     cut(true);
-    wait_for_metrics(metrics.port, "kafka_server_replicamanager_isrshrinks_total", |count| count > 0);
+    wait_for_metrics(&cluster, "kafka_server_replicamanager_isrshrinks_total", |count| count > 0);
     let under = "kafka_server_replicamanager_underreplicatedpartitions";
-    let page = wait_for_metrics(metrics.port, under, |count| count > 0);
+    let page = wait_for_metrics(&cluster, under, |count| count > 0);
     assert_eq!(value(&page, "kafka_controller_kafkacontroller_activecontrollercount", "controller-101"), 1);
     assert!(
         value(&page, "kafka_server_brokertopicmetrics_bytesin_total{topic=\"purchases\"", "broker-1") > 0
     );
     assert!(value(&page, "kafka_network_requestmetrics_requests_total{request=\"Produce\"", "broker-2") > 0);
     cut(false);
-    wait_for_metrics(metrics.port, under, |count| count == 0);
+    wait_for_metrics(&cluster, under, |count| count == 0);
     acknowledged(&producer, 50, &mut sent);
     finish(producer, &mut sent);
     let found = read_all(&cluster);
     assert!(sent.iter().all(|number| found.contains_key(number)));
-    cluster.kill("broker-1").unwrap();
-    let health = get(metrics.port, "/health");
-    assert!(health.starts_with("HTTP/1.1 503 ") && health.contains("broker-1 down"), "{health}");
-    assert!(get(metrics.port, "/").starts_with("HTTP/1.1 404 "));
+}
+
+#[test]
+fn temporary_cluster_is_private_and_closes_while_a_node_is_being_stopped() {
+    use std::os::unix::fs::PermissionsExt;
+    let cluster = up(None);
+    assert_eq!(cluster.dir().metadata().unwrap().permissions().mode() & 0o777, 0o700);
+    cluster.pause("controller-101").unwrap();
+    std::thread::scope(|scope| {
+        // Without a controller, this would wait for 30 s.
+        scope.spawn(|| cluster.stop("broker-1"));
+        while cluster.status()[0].phase == server::Phase::Running {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        cluster.close();
+    });
+    assert!(cluster.status().iter().all(|node| node.phase.has_ended()));
+    assert_eq!(cluster.start("broker-1").unwrap_err().to_string(), "the cluster is shutting down");
+    assert!(!cluster.dir().exists());
 }
 
 #[test]

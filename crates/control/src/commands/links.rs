@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use server::Cluster;
+use server::network::Fault;
 use wire::sorted::SortedSet;
 
 use super::error::CommandError;
-use crate::cluster::Cluster;
-use crate::network::Fault;
 
 const MAX_DELAY: Duration = Duration::from_secs(3600);
 

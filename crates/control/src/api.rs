@@ -1,0 +1,194 @@
+//! The endpoints of the control API.
+
+use std::io;
+use std::sync::Arc;
+
+use hyper::http::request::Parts;
+use hyper::{Method, StatusCode};
+use live::session::check::{CheckError, CheckOptions};
+use live::session::{Session, StepError, StepErrorKind};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::access::{Token, authorize};
+use crate::http::reply::{self, Body, ErrorBody, Reply, RequestError, json_line};
+use crate::http::{Action, Limits, Server, bind, require_get};
+use crate::{commands, monitoring};
+
+pub const STEPS: &str = "/v1/steps";
+pub const TOPICS: &str = "/v1/topics";
+pub const STATE: &str = "/v1/state";
+pub const EVENTS: &str = "/v1/events";
+pub const CHECK: &str = "/v1/check";
+pub const COMMANDS: &str = "/v1/commands";
+
+/// Maximum number of events that wait for one reader.
+const MAX_QUEUED_EVENTS: usize = 10_000;
+
+/// The body of a request to [`COMMANDS`].
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Command {
+    /// A verb and its arguments, such as `["kill", "broker-1"]`.
+    pub words: Vec<String>,
+}
+
+/// The response from [`COMMANDS`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct CommandResponse {
+    pub ok: bool,
+    /// The status of the nodes and links after the command.
+    pub text: String,
+}
+
+/// The response from [`CHECK`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct CheckResponse {
+    pub ok: bool,
+    pub exit_code: u8,
+    pub text: String,
+    pub report: Value,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub html: Option<String>,
+}
+
+/// Handles a request, given its body.
+type Endpoint = fn(&Session, &str) -> Result<Reply, RequestError>;
+
+/// Serves the API of a session on a free port.
+pub fn serve(session: Arc<Session>, token: Token) -> io::Result<Server> {
+    let listener = bind(0)?;
+    let port = listener.local_addr()?.port();
+    let router = move |head: &Parts| {
+        authorize(head, &token, port)?;
+        route(head, session.clone())
+    };
+    Server::start(listener, Limits::of_this_process(), Box::new(router))
+}
+
+fn route(head: &Parts, session: Arc<Session>) -> Result<Action, RequestError> {
+    let (method, endpoint): (Method, Endpoint) = match head.uri.path() {
+        "/metrics" => return monitoring::metrics(head, session.cluster().clone()),
+        "/health" => return monitoring::health(head, &**session.cluster()),
+        STEPS => (Method::POST, steps),
+        TOPICS => (Method::POST, topics),
+        CHECK => (Method::POST, check),
+        COMMANDS => (Method::POST, command),
+        STATE => (Method::GET, state),
+        EVENTS => (Method::GET, events),
+        _ => {
+            let paths = [STEPS, TOPICS, STATE, EVENTS, CHECK, COMMANDS, "/metrics", "/health"];
+            return Err(RequestError::NotFound(paths.join(", ")));
+        }
+    };
+    if method == Method::GET {
+        require_get(head)?;
+    } else if head.method != method {
+        return Err(RequestError::MethodNotAllowed("POST"));
+    }
+    if head.uri.query().is_some_and(|query| !query.is_empty()) {
+        return Err(RequestError::Query);
+    }
+    Ok(Action::Run(Box::new(move |body| endpoint(&session, text(body)?))))
+}
+
+/// Decodes a body as UTF-8, without the byte-order mark that some editors and shells add.
+fn text(body: &[u8]) -> Result<&str, RequestError> {
+    let body = body.strip_prefix(wire::text::BOM.as_bytes()).unwrap_or(body);
+    std::str::from_utf8(body).map_err(|error| {
+        let valid = String::from_utf8_lossy(&body[..error.valid_up_to()]);
+        RequestError::MalformedJson {
+            message: format!("found the byte {:#04x}, expected JSON in UTF-8", body[error.valid_up_to()]),
+            line: valid.matches('\n').count() + 1,
+            column: valid.chars().rev().take_while(|c| *c != '\n').count() + 1,
+        }
+    })
+}
+
+fn steps(session: &Session, body: &str) -> Result<Reply, RequestError> {
+    Ok(step_reply(session.step(body)))
+}
+
+fn topics(session: &Session, body: &str) -> Result<Reply, RequestError> {
+    Ok(step_reply(session.create_topic(body).map(|()| json!({ "ok": true }))))
+}
+
+fn step_reply(result: Result<impl Serialize, StepError>) -> Reply {
+    let error = match result {
+        Ok(outcome) => return reply::json(StatusCode::OK, &outcome),
+        Err(error) => error,
+    };
+    let status = match error.kind {
+        StepErrorKind::Malformed => StatusCode::BAD_REQUEST,
+        StepErrorKind::Unsupported => StatusCode::UNPROCESSABLE_ENTITY,
+        StepErrorKind::Expectation | StepErrorKind::Failed => StatusCode::CONFLICT,
+        StepErrorKind::ShuttingDown => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    reply::json(status, &ErrorBody::new(error))
+}
+
+fn state(session: &Session, _: &str) -> Result<Reply, RequestError> {
+    Ok(reply::json(StatusCode::OK, &session.state()))
+}
+
+/// Subscribes before the response's head is sent, so a client that has the head misses no later event.
+fn events(session: &Session, _: &str) -> Result<Reply, RequestError> {
+    let (sender, receiver) = tokio::sync::mpsc::channel(MAX_QUEUED_EVENTS + 1);
+    session.subscribe(move |event| {
+        let has_room = sender.capacity() > 1;
+        let line = if has_room { json_line(event) } else { json_line(&RequestError::SlowReader.body()) };
+        sender.try_send(line).is_ok() && has_room
+    });
+    Ok(reply::reply(StatusCode::OK, "application/x-ndjson", Body::Stream(receiver)))
+}
+
+fn check(session: &Session, body: &str) -> Result<Reply, RequestError> {
+    let outcome = match CheckOptions::parse(body).and_then(|options| session.check(&options)) {
+        Ok(outcome) => outcome,
+        Err(error) => return Ok(step_reply(Err::<(), _>(check_error(error)))),
+    };
+    let exit_code = outcome.report.verdict.exit_code();
+    let response = CheckResponse {
+        ok: exit_code == 0,
+        exit_code,
+        text: anstream::adapter::strip_str(&reports::terminal::render(&outcome.report)).to_string(),
+        report: reports::json::document(&outcome.report),
+        html: outcome.film.map(|film| page::page(&[&film], None)),
+    };
+    Ok(reply::json(StatusCode::OK, &response))
+}
+
+fn check_error(error: CheckError) -> StepError {
+    let (kind, message) = match error {
+        CheckError::Malformed { message, pointer, line, column, help } => {
+            return StepError { kind: StepErrorKind::Malformed, message, pointer, line, column, help };
+        }
+        CheckError::Interrupted => (StepErrorKind::ShuttingDown, error.to_string()),
+        _ => (StepErrorKind::Failed, error.to_string()),
+    };
+    StepError { kind, message, pointer: None, line: None, column: None, help: None }
+}
+
+fn command(session: &Session, body: &str) -> Result<Reply, RequestError> {
+    let command: Command = serde_json::from_str(body).map_err(|error| RequestError::MalformedJson {
+        message: error.to_string(),
+        line: error.line(),
+        column: error.column().max(1),
+    })?;
+    let words: Vec<&str> = command.words.iter().flat_map(|word| word.split_whitespace()).collect();
+    let result = session.record_command(&words, || commands::execute(session.cluster(), &words));
+    let text = result.map_err(|error| RequestError::Failed(error.to_string()))?;
+    Ok(reply::json(StatusCode::OK, &CommandResponse { ok: true, text }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_utf8_is_located() {
+        assert_eq!(text("\u{feff}{}".as_bytes()).unwrap(), "{}");
+        let error = text(b"[\n\"\xc3\xa9\xff\"]").unwrap_err();
+        assert!(matches!(error, RequestError::MalformedJson { line: 2, column: 3, .. }), "{error:?}");
+    }
+}

@@ -1,0 +1,99 @@
+//! The options of `highwater up`.
+
+use std::path::PathBuf;
+
+use serde_json::{Map, Value};
+
+/// Options of `highwater up`.
+#[derive(clap::Args, Debug)]
+pub struct UpArgs {
+    /// A scenario, by file or name, whose cluster and topics are used; its clients and steps do not run
+    #[arg(value_name = "SCENARIO")]
+    pub scenario: Option<PathBuf>,
+    /// Number of brokers [default: those in DIR, or 3]
+    #[arg(long, value_name = "N")]
+    pub brokers: Option<u32>,
+    /// Number of controllers [default: those in DIR, or 1]
+    #[arg(long, value_name = "N")]
+    pub controllers: Option<u32>,
+    /// Directory for the cluster's files [default: a temporary one, removed on exit]
+    #[arg(long, value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+    /// Port of the first broker; the other nodes use the following ports, and 0 picks free ones
+    #[arg(long, value_name = "PORT", default_value_t = 9092)]
+    pub port: u16,
+    /// A server.properties setting for all nodes; may be repeated
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    pub settings: Vec<String>,
+    /// Create a topic, such as orders:3:3; may be repeated
+    #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic)]
+    pub topics: Vec<TopicArg>,
+    /// Shorten the timers of sessions, elections and rebalances, for tests
+    #[arg(long)]
+    pub fast: bool,
+    /// Memory for the clients' requests that `ctl check` needs; 0 records nothing
+    #[arg(long, value_name = "SIZE", default_value = "128MiB", value_parser = parse_size)]
+    pub history_limit: u64,
+    /// Serve /metrics for Prometheus and /health on this local port; 0 picks a free one
+    #[arg(long, value_name = "PORT")]
+    pub metrics: Option<u16>,
+    /// Print only the list of nodes, not their events
+    #[arg(long, short)]
+    pub quiet: bool,
+    /// Print only one line of JSON when ready, with the bootstrap servers and the control API's URL and token
+    #[arg(long)]
+    pub json: bool,
+    /// End when the process that started this one has ended, even if it was killed
+    #[arg(long)]
+    pub exit_with_parent: bool,
+    /// End when standard input is closed
+    #[arg(long)]
+    pub exit_on_stdin_close: bool,
+}
+
+/// A value of `--topic`.
+#[derive(Clone, Debug)]
+pub struct TopicArg {
+    /// As it was given.
+    pub text: String,
+    /// As a topic of the scenario format.
+    pub json: String,
+}
+
+fn parse_topic(text: &str) -> Result<TopicArg, String> {
+    const EXPECTED: &str = "expected NAME:PARTITIONS:REPLICAS, such as orders:3:3";
+    let mut parts = text.split(':');
+    let name = parts.next().filter(|name| !name.is_empty()).ok_or(EXPECTED)?;
+    let mut topic = Map::from_iter([("name".to_owned(), name.into())]);
+    for (key, part) in ["partitions", "replication_factor"].into_iter().zip(&mut parts) {
+        let count = part.parse::<u32>().ok().filter(|count| *count > 0);
+        let count = count.ok_or_else(|| format!("{part:?} is not a positive number: {EXPECTED}"))?;
+        topic.insert(key.to_owned(), count.into());
+    }
+    match parts.next() {
+        None => Ok(TopicArg { text: text.to_owned(), json: Value::Object(topic).to_string() }),
+        Some(_) => Err(EXPECTED.to_owned()),
+    }
+}
+
+fn parse_size(text: &str) -> Result<u64, &'static str> {
+    sim::scenario::units::size(text).ok_or("expected a size such as 512MiB or 2GiB, or 0")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn topic_has_a_name_and_up_to_two_counts() {
+        let json = |text| parse_topic(text).unwrap().json;
+        assert_eq!(json("orders:3:2"), r#"{"name":"orders","partitions":3,"replication_factor":2}"#);
+        assert_eq!(json("orders:3"), r#"{"name":"orders","partitions":3}"#);
+        assert_eq!(json("a\"b"), r#"{"name":"a\"b"}"#);
+        for wrong in
+            ["", ":3:3", "orders:", "orders::3", "orders:0:1", "orders:-1", "orders:x", "orders:3:3:3"]
+        {
+            assert!(parse_topic(wrong).unwrap_err().contains("orders:3:3"), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! `highwater up`: runs a real cluster on this machine.
+//!
+//! The main thread only waits for [`Message`]s. Whatever can block, such as output or a controlled shutdown, runs on
+//! another thread, so a signal always has its effect.
+
+mod args;
+mod parent;
+
+use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+
+use broker_core::event::Event;
+use control::registry::{Entry, Registration, Registry};
+use control::{Server, Token};
+use live::session::{Session, SessionError, SessionSpec, StepErrorKind};
+use serde_json::json;
+use server::{Clock, ClusterSpec, Observer, Phase};
+use sim::runner::narrator;
+
+use super::printer::{self, Printer};
+use super::{USAGE, monitoring, out};
+use args::TopicArg;
+pub use args::UpArgs;
+
+/// Exit code if the cluster did not start, or all its nodes have failed.
+const FAILED: u8 = 1;
+
+/// Why `up` ends with an error.
+struct Failure {
+    code: u8,
+    /// Starts with `error:`.
+    message: String,
+}
+
+fn failed(error: impl Display) -> Failure {
+    Failure { code: FAILED, message: format!("error: {error}") }
+}
+
+fn usage(message: String) -> Failure {
+    Failure { code: USAGE, message }
+}
+
+impl From<SessionError> for Failure {
+    fn from(error: SessionError) -> Failure {
+        let code = if matches!(error, SessionError::Scenario(..)) { USAGE } else { FAILED };
+        Failure { code, ..failed(error) }
+    }
+}
+
+enum Message {
+    /// The nodes serve and the topics exist, or they never will.
+    Started(Result<(), Failure>),
+    NodeFailed,
+    /// SIGINT, SIGTERM or SIGHUP.
+    Signal,
+    /// The parent process has ended, or standard input is closed.
+    Abandoned,
+    /// The controlled shutdown is complete.
+    Stopped,
+}
+
+/// The state of the command.
+struct Up<'a> {
+    args: &'a UpArgs,
+    clock: Clock,
+    printer: Printer,
+    sender: Sender<Message>,
+    messages: Receiver<Message>,
+    is_ready: Arc<AtomicBool>,
+}
+
+/// Runs a cluster until it is told to end.
+pub fn up(args: &UpArgs) -> u8 {
+    let printer = match Printer::start() {
+        Ok(printer) => printer,
+        Err(error) => {
+            out::eprintln(&failed(error).message);
+            return FAILED;
+        }
+    };
+    let (sender, messages) = channel();
+    let up = Up { args, clock: Clock::default(), printer, sender, messages, is_ready: Arc::default() };
+    let Err(failure) = up.run() else {
+        up.printer.flush(printer::LOG_TIMEOUT);
+        return 0;
+    };
+    up.printer.print(out::eprintln, failure.message);
+    up.printer.flush(printer::ERROR_TIMEOUT);
+    failure.code
+}
+
+impl Up<'_> {
+    fn run(&self) -> Result<(), Failure> {
+        self.watch_parent().map_err(failed)?;
+        // Reading a scenario can block, so signals have their default effect until there is something to clean up.
+        let spec = self.spec()?;
+        let metrics_listener = monitoring::bind(self.args.metrics).map_err(failed)?;
+        let sender = self.sender.clone();
+        if let Err(error) = ctrlc::set_handler(move || drop(sender.send(Message::Signal))) {
+            self.warn(format!("^C will not shut the cluster down gracefully: {error}"));
+        }
+        let session = Arc::new(Session::start(spec)?);
+        let mut services = Services::default();
+        let result = monitoring::serve(metrics_listener, session.cluster().clone()).map_err(failed);
+        let result = result.and_then(|metrics| {
+            services.metrics = metrics;
+            self.serve(&session, &mut services)
+        });
+        session.shutdown();
+        // The files of a temporary cluster are about to be removed, so there is nothing to hand over.
+        if self.args.dir.is_some() && result.is_ok() {
+            self.stop_gracefully(&session);
+        }
+        session.cluster().close();
+        result
+    }
+
+    fn watch_parent(&self) -> std::io::Result<()> {
+        let abandoned = || {
+            let sender = self.sender.clone();
+            move || drop(sender.send(Message::Abandoned))
+        };
+        if self.args.exit_with_parent {
+            parent::on_exit(abandoned())?;
+        }
+        if self.args.exit_on_stdin_close {
+            parent::on_stdin_close(abandoned())?;
+        }
+        Ok(())
+    }
+
+    fn spec(&self) -> Result<SessionSpec, Failure> {
+        let args = self.args;
+        let mut cluster = ClusterSpec {
+            brokers: args.brokers,
+            controllers: args.controllers,
+            dir: args.dir.clone(),
+            port: args.port,
+            observer: (!args.quiet).then(|| self.observer()),
+            collects_metrics: args.metrics.is_some(),
+            ..ClusterSpec::default()
+        };
+        for setting in &args.settings {
+            let expected =
+                || usage(format!("error: --set {setting}: expected NAME=VALUE, such as num.partitions=3"));
+            let (name, value) = setting.split_once('=').ok_or_else(expected)?;
+            cluster.settings.insert(name.trim().to_owned(), value.trim().to_owned());
+        }
+        server::single::setting_warnings(&cluster.settings).into_iter().for_each(|text| self.warn(text));
+        let load = |path| super::apply(&super::load(path)?, None, &[], &[]).map(|(scenario, _)| scenario);
+        let scenario = args.scenario.as_deref().map(load).transpose().map_err(usage)?;
+        Ok(SessionSpec { cluster, scenario, fast: args.fast, history_limit: args.history_limit })
+    }
+
+    /// Returns an observer that prints events as a run's timeline would. Until the cluster is ready, and with
+    /// `--json`, it prints only warnings.
+    fn observer(&self) -> Observer {
+        let (log, is_ready, json) = (self.log(), self.is_ready.clone(), self.args.json);
+        Arc::new(move |node: &str, event: &Event| {
+            let is_shown =
+                matches!(event, Event::Warning { .. }) || (!json && is_ready.load(Ordering::Relaxed));
+            if is_shown && let Some(text) = describe_event(event) {
+                log(node, &text);
+            }
+        })
+    }
+
+    /// Returns a function that prints a line about a node: on standard output, unless that is reserved.
+    fn log(&self) -> impl Fn(&str, &str) + Send + Sync + 'static + use<> {
+        let (printer, clock) = (self.printer.clone(), self.clock);
+        let write = if self.args.json || self.args.quiet { out::eprintln } else { out::plain };
+        move |node, text| {
+            let (seconds, text) = (clock.mono().0 as f64 / 1e9, reports::plain::sanitize(text));
+            printer.log(write, format!("{seconds:>9.3} s  {node:<14}  {text}\n"));
+        }
+    }
+
+    fn warn(&self, text: impl Display) {
+        self.printer.print(out::eprintln, format!("warning: {text}"));
+    }
+
+    /// Completes the start, and returns when the cluster must end.
+    fn serve(&self, session: &Arc<Session>, services: &mut Services) -> Result<(), Failure> {
+        session.notes().iter().for_each(|note| self.printer.print(out::eprintln, format!("note: {note}")));
+        let (log, sender, is_ready) = (self.log(), self.sender.clone(), self.is_ready.clone());
+        session.cluster().on_failure(move |node, failure| {
+            // A failure during the start is the command's error.
+            if is_ready.load(Ordering::Relaxed) {
+                log(node, &format!("failed: {failure}"));
+                sender.send(Message::NodeFailed).ok();
+            }
+        });
+        let token = Token::random();
+        let api = control::api::serve(session.clone(), token.clone());
+        let api = services.api.insert(api.map_err(|e| failed(format!("cannot serve the control API: {e}")))?);
+        let entry = Entry {
+            control: format!("http://127.0.0.1:{}", api.port()),
+            token,
+            temporary_dir: self.args.dir.is_none().then(|| session.cluster().dir().to_owned()),
+        };
+        let registry = Registry::of_this_user();
+        // The cluster works without `ctl`.
+        services.registration = registry
+            .register(session.cluster().status()[0].port, &entry)
+            .map_err(|error| self.warn(format!("`highwater ctl --port` is unavailable: {error}")))
+            .ok();
+        parent::spawn("leftovers", move || registry.remove_leftovers()).map_err(failed)?;
+        let (starting, topics, sender) = (session.clone(), self.args.topics.clone(), self.sender.clone());
+        let start = move || drop(sender.send(Message::Started(wait_until_started(&starting, &topics))));
+        parent::spawn("start", start).map_err(failed)?;
+        loop {
+            match self.messages.recv().expect("this thread holds a sender") {
+                Message::Started(result) => {
+                    result?;
+                    self.announce(session, &entry, services.metrics.as_ref().map(Server::port));
+                    self.is_ready.store(true, Ordering::Relaxed);
+                }
+                Message::NodeFailed => {
+                    if session.cluster().status().iter().all(|node| matches!(node.phase, Phase::Failed(_))) {
+                        return Err(failed("all nodes have failed"));
+                    }
+                }
+                Message::Signal | Message::Abandoned | Message::Stopped => return Ok(()),
+            }
+        }
+    }
+
+    /// Prints that the cluster is ready, and how to reach it.
+    #[expect(clippy::disallowed_methods, reason = "a real cluster is not simulated")]
+    fn announce(&self, session: &Session, entry: &Entry, metrics_port: Option<u16>) {
+        let cluster = session.cluster();
+        let metrics = metrics_port.map(|port| format!("http://localhost:{port}/metrics"));
+        if self.args.json {
+            let mut line = json!({
+                "bootstrap": session.bootstrap(),
+                "control": entry.control,
+                "token": entry.token,
+                "dir": cluster.dir().to_string_lossy(),
+                "pid": std::process::id(),
+                "port": cluster.status()[0].port,
+            });
+            if let Some(url) = metrics {
+                line["metrics"] = url.into();
+            }
+            return self.printer.print(out::json, format!("{line}\n"));
+        }
+        let mut text = control::commands::status(cluster);
+        text.extend(metrics.map(|url| format!("metrics  {url}\n")));
+        let dir_note = if self.args.dir.is_some() { "" } else { " (removed on exit)" };
+        let seconds = self.clock.mono().0 as f64 / 1e9;
+        text += &format!(
+            "ready in {seconds:.2} s; files in {}{dir_note}; ^C stops it\n",
+            cluster.dir().display()
+        );
+        self.printer.print(out::plain, text);
+    }
+
+    /// Shuts the nodes down in order. Another signal kills them.
+    fn stop_gracefully(&self, session: &Session) {
+        let (cluster, sender) = (session.cluster().clone(), self.sender.clone());
+        let stop = move || {
+            cluster.stop_all();
+            sender.send(Message::Stopped).ok();
+        };
+        if parent::spawn("stop", stop).is_err() {
+            return session.cluster().stop_all();
+        }
+        for message in &self.messages {
+            match message {
+                Message::Signal => session.cluster().force_stop(),
+                Message::Stopped => return,
+                Message::Started(_) | Message::NodeFailed | Message::Abandoned => {}
+            }
+        }
+    }
+}
+
+/// What ends after the nodes, in this order.
+#[derive(Default)]
+struct Services {
+    registration: Option<Registration>,
+    api: Option<Server>,
+    metrics: Option<Server>,
+}
+
+fn wait_until_started(session: &Session, topics: &[TopicArg]) -> Result<(), Failure> {
+    session.wait_ready()?;
+    for topic in topics {
+        session.ensure_topic(&topic.json).map_err(|error| {
+            let help = error.help.map(|help| format!("\n  = help: {help}")).unwrap_or_default();
+            Failure {
+                code: if error.kind == StepErrorKind::Malformed { USAGE } else { FAILED },
+                message: format!("error: --topic {}: {}{help}", topic.text, error.message),
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Describes an event as the timeline does. Returns `None` for events that are not shown.
+pub fn describe_event(event: &Event) -> Option<String> {
+    match event {
+        Event::Warning { text } => Some(text.clone()),
+        _ => narrator::node_event(event).map(|(text, _)| text),
+    }
+}
