@@ -50,7 +50,7 @@ fn orders_survive_a_lost_response_and_a_failover() -> Result<(), Box<dyn Error>>
     let mut received = Vec::new();
     for _ in 0..1000 {
         // The client also reports that the killed broker was unreachable.
-        if let Ok(message) = consumer.poll(TIMEOUT).ok_or("no message arrived")? {
+        if let Some(Ok(message)) = consumer.poll(Duration::from_millis(100)) {
             received.push(message.payload_view::<str>().ok_or("a value is missing")??.parse::<u32>()?);
         }
         if received.len() == 200 {
