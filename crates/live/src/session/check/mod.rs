@@ -16,6 +16,8 @@ mod logs;
 mod options;
 mod recording;
 mod report;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
