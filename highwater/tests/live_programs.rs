@@ -82,6 +82,31 @@ fn program_that_is_killed_before_its_commit_repeats_results() {
 }
 
 #[test]
+fn history_has_the_sends_and_fetches_of_a_program_that_filters() {
+    let produce = r#""$HW" kafka-console-producer --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS" --topic out"#;
+    let mut app = program(&format!("({CONSUME} --max-messages 4) | grep '[02]$' | {produce}"));
+    app["delivery"] = json!({ "from": "t", "to": "out", "only": "[02]$" });
+    let clients = json!({
+        "shop": { "producer": { "topic": "t", "rate": "1000/s", "count": 4, "value": "{message}" } },
+        "app": { "program": app },
+    });
+    let mut scenario = scenario(clients, json!([expect(json!({ "client": "app", "acked": 2 }))]));
+    scenario["topics"].as_array_mut().unwrap().push(json!({ "name": "out", "partitions": 1, "replication_factor": 1 }));
+    let dir = tempfile::tempdir().unwrap();
+    let output = command(dir.path(), &scenario).args(["--edn", "run.edn"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(report["programs"]["app"]["delivery"]["inputs"], 2, "{report:#}");
+
+    // Value 2 * N is shop-N, and 2 * N + 1 is a record of the program. It and the final reader have polled shop-3.
+    let history = std::fs::read_to_string(dir.path().join("run.edn")).unwrap();
+    assert!(history.contains(":type :ok, :f :send, :value [[:send 1 [1 3]]]"), "{history}");
+    assert_eq!(history.lines().filter(|line| line.contains(":poll {") && line.contains("[3 6]")).count(), 2, "{history}");
+    let checked = Command::new(HIGHWATER).args(["check", "--strict"]).arg(dir.path().join("run.edn")).output().unwrap();
+    assert!(checked.status.success(), "{checked:?}\n{history}");
+}
+
+#[test]
 fn intercept_applies_to_a_built_in_client() {
     let config = json!({ "enable.idempotence": false });
     let shop = json!({ "topic": "t", "count": 1, "start": "later", "config": config });
