@@ -91,7 +91,10 @@ fn history_has_the_sends_and_fetches_of_a_program_that_filters() {
         "app": { "program": app },
     });
     let mut scenario = scenario(clients, json!([expect(json!({ "client": "app", "acked": 2 }))]));
-    scenario["topics"].as_array_mut().unwrap().push(json!({ "name": "out", "partitions": 1, "replication_factor": 1 }));
+    scenario["topics"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({ "name": "out", "partitions": 1, "replication_factor": 1 }));
     let dir = tempfile::tempdir().unwrap();
     let output = command(dir.path(), &scenario).args(["--edn", "run.edn"]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -101,8 +104,13 @@ fn history_has_the_sends_and_fetches_of_a_program_that_filters() {
     // Value 2 * N is shop-N, and 2 * N + 1 is a record of the program. It and the final reader have polled shop-3.
     let history = std::fs::read_to_string(dir.path().join("run.edn")).unwrap();
     assert!(history.contains(":type :ok, :f :send, :value [[:send 1 [1 3]]]"), "{history}");
-    assert_eq!(history.lines().filter(|line| line.contains(":poll {") && line.contains("[3 6]")).count(), 2, "{history}");
-    let checked = Command::new(HIGHWATER).args(["check", "--strict"]).arg(dir.path().join("run.edn")).output().unwrap();
+    assert_eq!(
+        history.lines().filter(|line| line.contains(":poll {") && line.contains("[3 6]")).count(),
+        2,
+        "{history}"
+    );
+    let checked =
+        Command::new(HIGHWATER).args(["check", "--strict"]).arg(dir.path().join("run.edn")).output().unwrap();
     assert!(checked.status.success(), "{checked:?}\n{history}");
 }
 

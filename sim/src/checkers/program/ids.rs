@@ -104,6 +104,8 @@ pub struct InputIds {
     lowercase: Words,
     /// The second copies that retries have written.
     retries: BTreeSet<(TopicPartition, i64)>,
+    /// The inputs that had a result in a topic which was deleted since.
+    with_deleted_result: BTreeSet<Message>,
 }
 
 impl InputIds {
@@ -131,6 +133,15 @@ impl InputIds {
             self.ids.push(id);
         }
         true
+    }
+
+    pub fn add_deleted_result(&mut self, result: &WholeRecord) {
+        let inputs = self.in_result(result);
+        self.with_deleted_result.extend(inputs);
+    }
+
+    pub fn has_deleted_result(&self, input: Message) -> bool {
+        self.with_deleted_result.contains(&input)
     }
 
     pub fn is_distinct(&self, partition: &TopicPartition, offset: i64) -> bool {

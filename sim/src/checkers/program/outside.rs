@@ -4,6 +4,7 @@
 //! No setting exempts a lost or repeated write: the user asks whether it happened.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use client::WholeRecord;
@@ -155,9 +156,14 @@ impl Recorded<'_> {
     }
 
     /// Calls `visit` with each record that was sent to a topic, whatever became of it.
-    fn for_each_sent(&self, topic: &str, mut visit: impl FnMut(&WholeRecord)) {
+    fn for_each_sent(
+        &self,
+        topic: &str,
+        period: impl RangeBounds<SimTime>,
+        mut visit: impl FnMut(&WholeRecord),
+    ) {
         let decoder = Decoder { topics: self.topic_names.clone(), ..Decoder::default() };
-        for traffic in &self.traffic {
+        for traffic in self.traffic.iter().filter(|traffic| period.contains(&traffic.at)) {
             if let ProgramEvent::Request { frame, .. } = traffic.event
                 && frames::api(frame) == Some(ApiKey::Produce)
                 && let Some((_, Request::Produce { batches, .. })) = decoder.request(frame)
@@ -284,7 +290,11 @@ impl<'a> OutsideClients<'a> {
             }
         }
         // An input that was aborted, lost or deleted may have a result too.
-        self.recorded.for_each_sent(&delivery.from, |record| _ = ids.add(record));
+        self.recorded.for_each_sent(&delivery.from, .., |record| _ = ids.add(record));
+        let recreated =
+            |topic: &str| self.recorded.deleted.get(topic).copied().flatten().unwrap_or(SimTime::ZERO);
+        let period = recreated(&delivery.from)..recreated(&delivery.to);
+        self.recorded.for_each_sent(&delivery.to, period, |record| ids.add_deleted_result(record));
         Ok(ids)
     }
 }

@@ -45,7 +45,8 @@ impl<'a> Case<'a> {
         let mut failed: BTreeMap<_, VecDeque<(usize, &Attempt)>> = BTreeMap::new();
         for (id, attempt, sent) in sends {
             let time = sent.create_time.filter(|_| !attempt.restamps);
-            let identity = (attempt.act.run, &attempt.partition, attempt.transaction, sent.fingerprint, time);
+            let producer = (attempt.act.run, attempt.sequence.map(|(id, ..)| id), attempt.transaction);
+            let identity = (producer, &attempt.partition, sent.fingerprint, time);
             let retried = failed.get_mut(&identity).and_then(|equal| {
                 equal.front().filter(|(_, last)| last.had_failed_before(attempt))?;
                 equal.pop_front()
@@ -71,9 +72,13 @@ impl<'a> Case<'a> {
                 _ => None,
             });
             let found: Vec<(SendId, i64)> = found.collect();
-            // With another sequence number, the application has sent the record again, and may have meant to.
+            // With another sequence number, the record was sent as a new one. Kafka allows that copy, and a program's
+            // guarantee decides on it. An outside client may have none.
             let is_retry = |pair: &&[(SendId, i64)]| {
-                pair[0].1 != pair[1].1 && self.attempt(pair[0].0).sequence == self.attempt(pair[1].0).sequence
+                let (first, again) = (self.attempt(pair[0].0), self.attempt(pair[1].0));
+                let is_reported =
+                    first.sequence == again.sequence || self.names.ids().is_some() && !first.restamps;
+                pair[0].1 != pair[1].1 && is_reported
             };
             anomalies
                 .extend(found.windows(2).filter(is_retry).map(|pair| Anomaly::Repeated([pair[0], pair[1]])));
@@ -132,6 +137,9 @@ impl<'a> Case<'a> {
             Anomaly::Repeated([(first, one), (again, other)]) => {
                 let headline = format!("{label} is in {partition} twice, at offsets {one} and {other}.");
                 let explanation = match attempt.sequence {
+                    Some(_) if attempt.sequence != self.attempt(again).sequence => {
+                        Mistake::SentAgain.because(self.retry_facts(first, again, "it"))
+                    }
                     Some((producer_id, ..)) => self.explain_appended_again(attempt, producer_id),
                     None => Mistake::RetryWithoutIdempotence.because(self.retry_facts(first, again, "it")),
                 };

@@ -210,7 +210,7 @@ impl ClusterHistory {
             Event::LogStartOffsetAdvanced { to, .. } => replica.start = to,
             Event::LogCleaningBegan { up_to, .. } => replica.cleaned = replica.cleaned.max(up_to),
             Event::BecameLeader { epoch, start_offset: start, high_watermark, .. } => {
-                replica.high_watermark = high_watermark;
+                (replica.end, replica.high_watermark) = (start, high_watermark);
                 let position = history.leaders.partition_point(|leader| leader.epoch <= epoch);
                 history.leaders.insert(position, Leadership { at, broker, epoch, start });
                 history.topic_id = topic_id.or(history.topic_id);

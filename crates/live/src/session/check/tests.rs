@@ -26,7 +26,8 @@ fn start(cluster: ClusterSpec, topics: &[&str]) -> Session {
     for name in ["broker.session.timeout.ms", "replica.lag.time.max.ms"] {
         cluster.settings.entry(name.to_owned()).or_insert_with(|| "60000".to_owned());
     }
-    let session = Session::start(SessionSpec { cluster, fast: true, history_limit: 1 << 22, scenario: None }).unwrap();
+    let session =
+        Session::start(SessionSpec { cluster, fast: true, history_limit: 1 << 22, scenario: None }).unwrap();
     session.wait_ready().unwrap();
     topics.iter().for_each(|name| session.ensure_topic(&format!(r#"{{ "name": "{name}" }}"#)).unwrap());
     session
@@ -56,12 +57,18 @@ fn send(session: &Session, topic: &str, values: &[&str], acks: i16, producer_id:
     let mut builder = BatchBuilder::new();
     values.iter().for_each(|value| builder.append(1, Some(b"k"), Some(value.as_bytes()), &[]));
     let (producer_epoch, base_sequence) = if producer_id < 0 { (-1, -1) } else { (0, 0) };
-    let options =
-        BatchOptions { compression: Compression::Gzip, producer_id, producer_epoch, base_sequence, ..BatchOptions::default() };
+    let options = BatchOptions {
+        compression: Compression::Gzip,
+        producer_id,
+        producer_epoch,
+        base_sequence,
+        ..BatchOptions::default()
+    };
     let records = Some(builder.finish(&StdCodecs, &options).unwrap().into());
     let partition_data = vec![PartitionProduceData { records, ..Default::default() }];
     let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
-    let request = AnyRequest::Produce(ProduceRequest { acks, timeout_ms: 60_000, topic_data, ..Default::default() });
+    let request =
+        AnyRequest::Produce(ProduceRequest { acks, timeout_ms: 60_000, topic_data, ..Default::default() });
     let mut stream = TcpStream::connect(("127.0.0.1", session.state().nodes[0].port)).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     stream.write_all(&encode_any_request(VERSION, 1, Some("shop"), &request).unwrap().to_bytes()).unwrap();
@@ -76,7 +83,10 @@ fn await_ack(mut stream: TcpStream) {
     let frame = Rope::from(Bytes::from(frame));
     let mut reader = Reader::new(&frame);
     ResponseHeader::decode(&mut reader, ApiKey::Produce, VERSION).unwrap();
-    let Ok(AnyResponse::Produce(response)) = AnyResponse::decode(ApiKey::Produce, VERSION, &mut reader) else { panic!() };
+    let Ok(AnyResponse::Produce(response)) = AnyResponse::decode(ApiKey::Produce, VERSION, &mut reader)
+    else {
+        panic!()
+    };
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
 }
 
@@ -99,7 +109,9 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
     let outcome = session.check(&CheckOptions { html: true, ..CheckOptions::default() }).unwrap();
     let (report, film) = (outcome.report, outcome.film.unwrap());
     assert_eq!((summary(&report), report.clients["shop"].lost), ("3 lost-write 2".to_owned(), 2));
-    for text in ["The record \"same\" of shop is lost", "step \"cut ", "step \"kill broker-1\"", "Set acks=all."] {
+    for text in
+        ["The record \"same\" of shop is lost", "step \"cut ", "step \"kill broker-1\"", "Set acks=all."]
+    {
         assert!(report.violations[0].explanation.contains(text), "{text}: {:?}", report.violations);
     }
     assert!(film.contains(r#""kind":"violation""#) && film.ends_with("\"complete\":true}\n"));
@@ -117,7 +129,10 @@ fn an_equal_record_at_the_same_offset_does_not_hide_a_loss() {
     step(&session, r#"{ "power_off": "broker-1" }"#);
     assert_eq!(summary(&check(&session, "")), "3 lost-write 1");
     step(&session, r#"{ "start": "broker-1" }"#);
-    step(&session, r#"{ "expect": { "partition": "orders-0", "leader": 1, "log_end": 0 }, "within": "60s" }"#);
+    step(
+        &session,
+        r#"{ "expect": { "partition": "orders-0", "leader": 1, "log_end": 0 }, "within": "60s" }"#,
+    );
     write(&session, "orders", &["same"]);
     assert_eq!(summary(&check(&session, "")), "3 lost-write 1");
 }
@@ -129,10 +144,16 @@ fn only_a_retry_without_idempotence_is_a_duplicate() {
     write(&session, "orders", &["same", "same"]);
     write(&session, "orders", &["same", "same"]);
     for (name, producer_id, expected) in [("first", 7, "0"), ("second", -1, "3 duplicate 2")] {
-        step(&session, &format!(r#"{{ "intercept": {{ "api": "Produce", "do": "drop_response" }}, "as": "{name}" }}"#));
+        step(
+            &session,
+            &format!(r#"{{ "intercept": {{ "api": "Produce", "do": "drop_response" }}, "as": "{name}" }}"#),
+        );
         assert_eq!(summary(&check(&session, "")), "1");
         let unanswered = send(&session, "orders", &[name, name], -1, producer_id);
-        step(&session, &format!(r#"{{ "expect": {{ "intercept": "{name}", "hits": 1 }}, "within": "60s" }}"#));
+        step(
+            &session,
+            &format!(r#"{{ "expect": {{ "intercept": "{name}", "hits": 1 }}, "within": "60s" }}"#),
+        );
         unanswered.shutdown(std::net::Shutdown::Write).unwrap();
         // The broker closes its end once it has seen that of the client.
         assert_eq!((&unanswered).read(&mut [0]).unwrap_or(0), 0);
@@ -145,7 +166,9 @@ fn only_a_retry_without_idempotence_is_a_duplicate() {
 #[test]
 fn each_input_needs_its_result() {
     let session = start(ClusterSpec::default(), &["orders", "invoices"]);
-    let verdict = |keys: &str| summary(&check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY}{keys} }}, "within": "0s" }}"#)));
+    let verdict = |keys: &str| {
+        summary(&check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY}{keys} }}, "within": "0s" }}"#)))
+    };
     write(&session, "orders", &[r#"{"id":1}"#, r#"{"id":2}"#, r#"{"id":2}"#]);
     assert_eq!(verdict(""), "1");
     write(&session, "invoices", &[r#"{"order":2,"cents":1}"#]);
@@ -157,7 +180,8 @@ fn each_input_needs_its_result() {
     write(&session, "invoices", &[r#"paid {"id":1}"#, r#"paid {"id":2}"#]);
     assert_eq!(verdict(""), "3 missing-result 1");
     std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY} }}, "within": "60s" }}"#)));
+        let waiting = scope
+            .spawn(|| check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY} }}, "within": "60s" }}"#)));
         write(&session, "invoices", &[r#"paid {"id":2}"#]);
         let report = waiting.join().unwrap();
         let counts = report.programs["orders to invoices"].delivery.clone().unwrap();
@@ -178,18 +202,21 @@ fn records_of_an_earlier_start_or_of_a_deleted_topic_are_not_judged() {
     drop(earlier);
 
     let session = start(spec(), &["orders", "invoices"]);
-    step(&session, r#"{ "expect": { "partition": "orders-0", "leader": 1, "high_watermark": 1 }, "within": "60s" }"#);
+    step(
+        &session,
+        r#"{ "expect": { "partition": "orders-0", "leader": 1, "high_watermark": 1 }, "within": "60s" }"#,
+    );
     write(&session, "orders", &["new"]);
     write(&session, "invoices", &["new"]);
     assert_eq!(summary(&check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY} }} }}"#))), "0");
 
-    command(&session, "kafka-topics --delete --topic orders");
-    step(&session, r#"{ "expect": { "topic": "orders", "exists": false }, "within": "60s" }"#);
+    command(&session, "kafka-topics --delete --topic invoices");
     assert_eq!(summary(&check(&session, "")), "0");
-    session.create_topic(r#"{ "name": "orders" }"#).unwrap();
+    session.create_topic(r#"{ "name": "invoices" }"#).unwrap();
     write(&session, "orders", &["other"]);
-    let report = check(&session, "");
-    assert_eq!((summary(&report), report.clients["shop"].acked), ("0".to_owned(), 2));
+    write(&session, "invoices", &["other"]);
+    let report = check(&session, &format!(r#"{{ "delivery": {{ {DELIVERY} }} }}"#));
+    assert_eq!((summary(&report), report.clients["shop"].acked), ("0".to_owned(), 3));
 }
 
 #[test]

@@ -151,11 +151,13 @@ impl<'a> Case<'a> {
 
     /// Returns every copy of every input, with `copies` still 1.
     fn input_records(&self, from: &str) -> Vec<Input<'a>> {
+        let has_deleted_result =
+            |message| self.names.ids().is_some_and(|ids| ids.has_deleted_result(message));
         let mut all = Vec::new();
         for (partition, offset, record) in self.log.records(from) {
-            let is_selected = !record.filtered_by.contains(&self.index);
             let is_old = offset < self.cluster.observed_offsets(partition).start;
             for &message in &record.identity {
+                let is_selected = !record.filtered_by.contains(&self.index) && !has_deleted_result(message);
                 let is_fetched =
                     || self.journal.input.fetched.contains_key(&(message, partition.partition, offset));
                 let needs_result = is_selected && (!is_old || is_fetched());
@@ -182,7 +184,7 @@ impl<'a> Case<'a> {
             let is_present =
                 self.log.get(&partition, offset).is_some_and(|record| record.identity.contains(&message));
             if !is_present && !fetched.dirty && (is_removed || is_lost()) {
-                let (is_lost, is_counted) = (is_lost(), !fetched.is_filtered);
+                let (is_lost, is_counted) = (is_lost(), !fetched.is_filtered && !has_deleted_result(message));
                 let mut input = Input {
                     message,
                     partition,
