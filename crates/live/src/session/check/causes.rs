@@ -118,7 +118,7 @@ impl<'a> Causes<'a> {
                 let own = row(
                     record.at,
                     self.history.node_name(record.broker),
-                    "tells the client that the record is there".to_owned(),
+                    "confirms the record to the client".to_owned(),
                 );
                 (
                     self.rows(from..=until, clue),

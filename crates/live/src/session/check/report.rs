@@ -188,7 +188,9 @@ fn deliveries(check: &Check<'_>, round: &Round) -> BTreeMap<String, ProgramRepor
     for (number, (delivery, verdict)) in (1..).zip(check.options.delivery.iter().zip(&round.deliveries)) {
         let name = format!("{} to {}", delivery.from, delivery.to);
         let name = if reports.contains_key(&name) { format!("{name} ({number})") } else { name };
-        reports.insert(name, verdict.report.clone());
+        // The counts of a delivery that could not be checked would suggest that results are missing.
+        let delivery = verdict.report.delivery.clone().filter(|_| verdict.problem.is_none());
+        reports.insert(name, ProgramReport { delivery, ..verdict.report.clone() });
     }
     reports
 }
