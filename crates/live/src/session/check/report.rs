@@ -1,8 +1,9 @@
 //! Writes the result of a check as the report and the film of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use broker_core::event::Event;
 use reports::{
     CHECKER, ClientReport, ExplanationReport, PartitionReport, ProgramReport, RunReport, TimelineEntry, Tone,
     Verdict, ViolationReport, condense,
@@ -17,12 +18,19 @@ use sim::runner::narrator;
 use sim::scenario::program::Program;
 use sim::scenario::{Client, ClientKind, Scenario};
 use sim::world::{ProcEvent, SimEventKind, SimTime};
+use wire::sans_io::Nanos;
 
 use super::causes::{Causes, seconds};
 use super::recording::{Entry, EntryKind};
 use super::{Check, CheckOutcome, Round};
 
 const TITLE: &str = "What outside clients have done";
+/// The page reads the text of a film's scenario, and a session has none.
+const SCENARIO_TEXT: &str = r#"{ "steps": [] }"#;
+/// The time within which the events of a controller count as one commit. A film finds causes among simultaneous events.
+const SAME_COMMIT: Nanos = Nanos::from_millis(5);
+/// The time within which a step has killed, paused or started its nodes.
+const SAME_STEP: Nanos = Nanos::from_millis(100);
 
 pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
     let (now, causes) = (check.recording.now(), Causes::new(&check.history, &check.entries));
@@ -66,7 +74,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         );
         let scenario = &with_clients(check.scenario, &film.processes);
         let program = concat!("highwater ", env!("CARGO_PKG_VERSION"));
-        film.to_json(&FilmMetadata { program, scenario, text: "", set: &[], report: &report })
+        film.to_json(&FilmMetadata { program, scenario, text: SCENARIO_TEXT, set: &[], report: &report })
     });
     CheckOutcome { report, film }
 }
@@ -239,13 +247,26 @@ struct Timeline {
     film: Option<LiveFilm>,
     /// False until the first step or request. The start of the cluster is not shown.
     has_begun: bool,
+    /// The clients that the film shows as running.
+    clients: BTreeSet<Arc<str>>,
+    /// The time of the first event of the controller's last commit.
+    commit: SimTime,
+    /// The time of the last step.
+    step: SimTime,
 }
 
 impl Timeline {
     fn new(check: &Check<'_>) -> Timeline {
         let nodes = check.scenario.cluster.nodes.iter().map(|node| (&*node.name, node.id));
         let film = check.options.html.then(|| LiveFilm::new(nodes));
-        Timeline { entries: Vec::new(), film, has_begun: false }
+        Timeline {
+            entries: Vec::new(),
+            film,
+            has_begun: false,
+            clients: BTreeSet::new(),
+            commit: SimTime::ZERO,
+            step: SimTime::ZERO,
+        }
     }
 
     fn add(&mut self, Entry { at, kind }: &Entry) {
@@ -253,9 +274,15 @@ impl Timeline {
         self.has_begun |= matches!(kind, EntryKind::Traffic { .. } | EntryKind::Step { .. });
         match kind {
             EntryKind::Traffic { client, event } => {
-                self.film.iter_mut().for_each(|film| film.on_traffic(at, &display_name(client), event));
+                let Some(film) = &mut self.film else { return };
+                let name = display_name(client);
+                if self.clients.insert(client.clone()) {
+                    film.on_event(at, &name, SimEventKind::Proc(ProcEvent::Running));
+                }
+                film.on_traffic(at, &name, event);
             }
             EntryKind::Step { verb, text } => {
+                self.step = at;
                 self.push(at, "step", text.clone(), Tone::Step);
                 self.film.iter_mut().for_each(|film| film.step(at, *verb, index));
             }
@@ -271,15 +298,32 @@ impl Timeline {
                 );
                 let line = (event.to_string(), if is_fault { Tone::Bad } else { Tone::Plain });
                 let line = (!matches!(event, ProcEvent::Started { .. })).then_some(line);
+                let is_by_step = at <= self.step + SAME_STEP && !matches!(event, ProcEvent::Exited { .. });
+                let at = if is_by_step { self.step } else { at };
                 self.add_event(at, node, || SimEventKind::Proc(event.clone()), line);
             }
-            EntryKind::Node { node, event } => {
-                let is_shown =
-                    narrator::event_name(event).is_some() && narrator::internal_change(event).is_none();
-                let line = narrator::node_event(event).filter(|_| is_shown);
-                self.add_event(at, node, || SimEventKind::Node(event.clone()), line);
-            }
+            EntryKind::Node { node, event } => self.add_node_event(at, node, event),
         }
+    }
+
+    fn add_node_event(&mut self, mut at: SimTime, node: &str, event: &Event) {
+        match event {
+            Event::Started { .. } => {
+                self.add_event(at, node, || SimEventKind::Proc(ProcEvent::Running), None)
+            }
+            Event::PartitionChanged { .. }
+            | Event::BrokerFenced { .. }
+            | Event::BrokerUnfenced { .. }
+            | Event::BrokerRegistered { .. }
+            | Event::BrokerInControlledShutdown { .. } => {
+                self.commit = if at <= self.commit + SAME_COMMIT { self.commit } else { at };
+                at = self.commit;
+            }
+            _ => {}
+        }
+        let is_shown = narrator::event_name(event).is_some() && narrator::internal_change(event).is_none();
+        let line = narrator::node_event(event).filter(|_| is_shown);
+        self.add_event(at, node, || SimEventKind::Node(event.clone()), line);
     }
 
     fn add_event(

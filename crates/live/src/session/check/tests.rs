@@ -33,6 +33,13 @@ fn start(cluster: ClusterSpec, topics: &[&str]) -> Session {
     session
 }
 
+/// Returns a cluster for a test that waits until the session of a broker has expired.
+fn with_short_sessions(brokers: u32) -> ClusterSpec {
+    let mut cluster = ClusterSpec { brokers: Some(brokers), ..ClusterSpec::default() };
+    cluster.settings.insert("broker.session.timeout.ms".to_owned(), "3000".to_owned());
+    cluster
+}
+
 #[track_caller]
 fn step(session: &Session, json: &str) {
     session.step(json).unwrap_or_else(|error| panic!("{error:?}"));
@@ -96,9 +103,7 @@ fn write(session: &Session, topic: &str, values: &[&str]) {
 
 #[test]
 fn a_write_that_the_next_leader_lacks_is_lost() {
-    let mut cluster = ClusterSpec { brokers: Some(2), ..ClusterSpec::default() };
-    cluster.settings.insert("broker.session.timeout.ms".to_owned(), "3000".to_owned());
-    let session = start(cluster, &[]);
+    let session = start(with_short_sessions(2), &[]);
     session.create_topic(r#"{ "name": "orders", "assignment": [[1, 2]] }"#).unwrap();
     await_ack(send(&session, "orders", &["same"], -1, -1));
     step(&session, r#"{ "cut": { "between": ["broker-1", "broker-2"] } }"#);
@@ -114,7 +119,14 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
     {
         assert!(report.violations[0].explanation.contains(text), "{text}: {:?}", report.violations);
     }
-    assert!(film.contains(r#""kind":"violation""#) && film.ends_with("\"complete\":true}\n"));
+    for text in [
+        r#""kind":"violation""#,
+        r#""text":"{ "#,
+        r#""who":"broker-2","event":"running""#,
+        r#""complete":true"#,
+    ] {
+        assert!(film.contains(text), "{text}");
+    }
 
     let allowed = check(&session, r#"{ "allow": "lost-write" }"#);
     assert_eq!((summary(&allowed), allowed.warnings.len()), ("0".to_owned(), 1));
@@ -124,7 +136,7 @@ fn a_write_that_the_next_leader_lacks_is_lost() {
 
 #[test]
 fn an_equal_record_at_the_same_offset_does_not_hide_a_loss() {
-    let session = start(ClusterSpec::default(), &["orders"]);
+    let session = start(with_short_sessions(1), &["orders"]);
     write(&session, "orders", &["same"]);
     step(&session, r#"{ "power_off": "broker-1" }"#);
     assert_eq!(summary(&check(&session, "")), "3 lost-write 1");
@@ -161,6 +173,17 @@ fn only_a_retry_without_idempotence_is_a_duplicate() {
         await_ack(send(&session, "orders", &[name, name], -1, producer_id));
         assert_eq!(summary(&check(&session, "")), expected);
     }
+}
+
+#[test]
+fn a_response_after_the_client_has_given_up_is_no_acknowledgement() {
+    let session = start(ClusterSpec::default(), &["orders"]);
+    step(&session, r#"{ "pause": "broker-1" }"#);
+    drop(send(&session, "orders", &["late"], 1, -1));
+    step(&session, r#"{ "resume": "broker-1" }"#);
+    step(&session, r#"{ "expect": { "partition": "orders-0", "log_end": 1 }, "within": "60s" }"#);
+    write(&session, "orders", &["late"]);
+    assert_eq!(summary(&check(&session, "")), "3 duplicate 1");
 }
 
 #[test]
