@@ -1,6 +1,7 @@
 //! A whole cluster in this process, with one thread per node. Nodes can be killed, stopped, paused and
 //! restarted.
 
+mod cleanup;
 mod custom;
 mod inspect;
 mod ports;
@@ -335,7 +336,7 @@ impl Cluster {
         let nodes = (0..self.members.len()).filter_map(|index| self.running(index).take());
         let killed: Vec<NodeHandle> = nodes.inspect(|node| node.send(Command::Kill)).collect();
         killed.into_iter().for_each(NodeHandle::join);
-        *temporary = None;
+        temporary.take().into_iter().for_each(cleanup::remove);
     }
 
     /// Stops nodes concurrently, and kills those that exceed the timeout.
