@@ -12,7 +12,8 @@ use wire::sans_io::ConnId;
 
 fuzz_target!(|data: &[u8]| {
     let from = Some("in".to_owned());
-    let delivery = Delivery { from, to: Sink::Stdout, guarantee: Guarantee::ExactlyOnce, ordered: true, only: None };
+    let delivery =
+        Delivery { from, to: Sink::Stdout, guarantee: Guarantee::ExactlyOnce, ordered: true, only: None };
     let mut programs = Programs::new(vec!["s".to_owned()], vec![("p".to_owned(), Some(delivery))]);
     let process: Arc<str> = "p".into();
     let mut handle = |event| drop(programs.on_event(0, &process, SimTime::ZERO, &event));
