@@ -306,6 +306,10 @@ const BELOW: &[[&str; 2]] = &[
 ];
 
 fn groups(config: &NodeConfig) -> Result<(), ConfigError> {
+    // The defaults are consistent, and parsing them for each node is a noticeable part of a short run.
+    if !config.given.keys().any(|name| name.starts_with("group.")) {
+        return Ok(());
+    }
     type Comparison = fn(&i64, &i64) -> bool;
     let rules: [(&'static [[&str; 2]], Comparison, &str); 3] = [
         (AT_LEAST, i64::ge, "must be greater than or equal to"),

@@ -91,8 +91,7 @@ impl View for LiveView<'_> {
     }
 
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)> {
-        let events = self.runner.observer.node_events.get(name).into_iter().flatten();
-        events.map(|(event, partition)| ((*event).to_owned(), partition.clone())).collect()
+        self.runner.observer.node_events.of(name)
     }
 
     fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {

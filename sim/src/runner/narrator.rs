@@ -3,7 +3,7 @@
 //! Frequent events such as appends and high watermark updates are left out. The timeline shows changes of
 //! leadership, ISR and liveness, and truncations, with their causes.
 
-use broker_core::event::{ChangeReason, Event, FenceReason, GroupAssignment, PartitionState};
+use broker_core::event::{ChangeReason, Event, FenceReason, GroupAssignment, PartitionState, TopicPartition};
 use client::ClientEvent;
 use client::event::TransactionEnd;
 use reports::{Tone, condense};
@@ -271,14 +271,10 @@ fn position_reason(reason: client::ResetReason) -> &'static str {
 
 /// Returns the name by which an expectation can refer to an event, and the event's partition. Returns `None`
 /// for events that are too frequent to keep, such as appends and high watermark updates.
-pub fn event_name(event: &Event) -> Option<(&'static str, Option<String>)> {
-    // Formatting would take three times as long, and a large cluster has 100,000 of these events.
-    let at = |p: &broker_core::event::TopicPartition| {
-        Some([&p.topic, "-", itoa::Buffer::new().format(p.partition)].concat())
-    };
+pub fn event_name(event: &Event) -> Option<(&'static str, Option<&TopicPartition>)> {
     Some(match event {
         Event::Started { .. } => ("Started", None),
-        Event::LogRecovered { partition, .. } => ("LogRecovered", at(partition)),
+        Event::LogRecovered { partition, .. } => ("LogRecovered", Some(partition)),
         Event::ControlledShutdownStarted => ("ControlledShutdownStarted", None),
         Event::ControlledShutdownCompleted { .. } => ("ControlledShutdownCompleted", None),
         Event::ConnectionRefused { .. } => ("ConnectionRefused", None),
@@ -299,21 +295,21 @@ pub fn event_name(event: &Event) -> Option<(&'static str, Option<String>)> {
         Event::BrokerInControlledShutdown { .. } => ("BrokerInControlledShutdown", None),
         Event::TopicCreated { .. } => ("TopicCreated", None),
         Event::TopicDeleted { .. } => ("TopicDeleted", None),
-        Event::PartitionChanged { partition, .. } => ("PartitionChanged", at(partition)),
+        Event::PartitionChanged { partition, .. } => ("PartitionChanged", Some(partition)),
         Event::ConfigChanged { .. } => ("ConfigChanged", None),
-        Event::BecameLeader { partition, .. } => ("BecameLeader", at(partition)),
-        Event::BecameFollower { partition, .. } => ("BecameFollower", at(partition)),
-        Event::IsrShrunk { partition, .. } => ("IsrShrunk", at(partition)),
-        Event::IsrExpanded { partition, .. } => ("IsrExpanded", at(partition)),
-        Event::LogTruncated { partition, .. } => ("LogTruncated", at(partition)),
-        Event::LogStartOffsetAdvanced { partition, .. } => ("LogStartOffsetAdvanced", at(partition)),
-        Event::SegmentRolled { partition, .. } => ("SegmentRolled", at(partition)),
-        Event::FetchFailed { partition, .. } => ("FetchFailed", at(partition)),
-        Event::ProduceRefused { partition, .. } => ("ProduceRefused", at(partition)),
+        Event::BecameLeader { partition, .. } => ("BecameLeader", Some(partition)),
+        Event::BecameFollower { partition, .. } => ("BecameFollower", Some(partition)),
+        Event::IsrShrunk { partition, .. } => ("IsrShrunk", Some(partition)),
+        Event::IsrExpanded { partition, .. } => ("IsrExpanded", Some(partition)),
+        Event::LogTruncated { partition, .. } => ("LogTruncated", Some(partition)),
+        Event::LogStartOffsetAdvanced { partition, .. } => ("LogStartOffsetAdvanced", Some(partition)),
+        Event::SegmentRolled { partition, .. } => ("SegmentRolled", Some(partition)),
+        Event::FetchFailed { partition, .. } => ("FetchFailed", Some(partition)),
+        Event::ProduceRefused { partition, .. } => ("ProduceRefused", Some(partition)),
         Event::ClientThrottled { .. } => ("ClientThrottled", None),
         Event::Warning { .. } => ("Warning", None),
-        Event::CoordinatorLoaded { partition, .. } => ("CoordinatorLoaded", at(partition)),
-        Event::CoordinatorUnloaded { partition } => ("CoordinatorUnloaded", at(partition)),
+        Event::CoordinatorLoaded { partition, .. } => ("CoordinatorLoaded", Some(partition)),
+        Event::CoordinatorUnloaded { partition } => ("CoordinatorUnloaded", Some(partition)),
         Event::GroupStateChanged { .. } => ("GroupStateChanged", None),
         Event::GroupMemberJoined { .. } => ("GroupMemberJoined", None),
         Event::GroupMemberLeft { .. } => ("GroupMemberLeft", None),
@@ -321,10 +317,10 @@ pub fn event_name(event: &Event) -> Option<(&'static str, Option<String>)> {
         Event::OffsetsRemoved { .. } => ("OffsetsRemoved", None),
         Event::GroupDeleted { .. } => ("GroupDeleted", None),
         Event::TransactionStateChanged { .. } => ("TransactionStateChanged", None),
-        Event::TransactionMarkerAppended { partition, .. } => ("TransactionMarkerAppended", at(partition)),
-        Event::SegmentsDeleted { partition, .. } => ("SegmentsDeleted", at(partition)),
-        Event::LogCleaningBegan { partition, .. } => ("LogCleaningBegan", at(partition)),
-        Event::LogCleaned { partition, .. } => ("LogCleaned", at(partition)),
+        Event::TransactionMarkerAppended { partition, .. } => ("TransactionMarkerAppended", Some(partition)),
+        Event::SegmentsDeleted { partition, .. } => ("SegmentsDeleted", Some(partition)),
+        Event::LogCleaningBegan { partition, .. } => ("LogCleaningBegan", Some(partition)),
+        Event::LogCleaned { partition, .. } => ("LogCleaned", Some(partition)),
         Event::MetadataAppended { .. }
         | Event::OffsetsCommitted { .. }
         | Event::MetadataCommitted { .. }

@@ -151,8 +151,7 @@ impl View for SimView<'_> {
     }
 
     fn node_events(&self, name: &str) -> Vec<(String, Option<String>)> {
-        let events = self.runner.observer.node_events.get(name);
-        events.map_or_else(Vec::new, |all| all.iter().map(|(e, p)| ((*e).to_owned(), p.clone())).collect())
+        self.runner.observer.node_events.of(name)
     }
 
     fn group(&self, name: &str) -> Result<GroupState, GroupUnavailable> {

@@ -211,11 +211,11 @@ impl Engine {
         self.events.publish(|| {
             let (text, _) = narrator::node_event(event)?;
             Some(Event {
-                partition: partition.clone(),
+                partition: partition.map(ToString::to_string),
                 ..Event::new(at, &node, EventKind::Node, Some(name), text)
             })
         });
-        runner.observer.node_events.entry(node).or_default().insert((name, partition));
+        runner.observer.node_events.insert(&node, name, partition);
     }
 
     fn on_hit(&self, runner: &mut ScenarioRunner, at: SimTime, hit: &Hit) {

@@ -7,6 +7,7 @@ mod checkers;
 mod clients;
 mod cluster;
 mod dispatch;
+mod node_events;
 mod polled;
 mod programs;
 mod recorders;
@@ -39,8 +40,9 @@ use crate::scenario::Scenario;
 use crate::world::{ProcId, SimEvent, SimTime, World};
 pub use clients::Clients;
 pub use cluster::ClusterState;
+use node_events::NodeEvents;
 use programs::ProgramVerdicts;
-use recorders::{Consoles, NodeEvents};
+use recorders::Consoles;
 use recording::Recording;
 pub use timeline::Timeline;
 
@@ -148,7 +150,7 @@ impl Observer {
             intercepts: Intercepts::default(),
             programs: ProgramHealth::new(scenario),
             verdicts: ProgramVerdicts::new(scenario),
-            node_events: NodeEvents::new(),
+            node_events: NodeEvents::default(),
             damage: DamageEvents::default(),
             group_history: None,
             export: None,

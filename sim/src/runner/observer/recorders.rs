@@ -1,8 +1,6 @@
 //! Subscribers that only record a run: film, explanations, EDN history, coverage, and output for expectations
 //! and the shell.
 
-use std::collections::BTreeSet;
-
 use client::ClientEvent;
 use wire::sorted::SortedMap;
 
@@ -12,16 +10,12 @@ use super::{ClientRole, Console, Role};
 use crate::coverage::Coverage;
 use crate::film::{ProcessEvent, Recorder};
 use crate::runner::export::Export;
-use crate::runner::narrator;
 use crate::runner::program_health::ProgramHealth;
 use crate::runner::restart::Restarts;
 use crate::runner::session_log::SessionLog;
 use crate::world::{ProcEvent, ProcId, SimEventKind, SimTime};
 
 pub type Consoles = SortedMap<ProcId, Console>;
-
-/// The names of events, each with its partition if it has one, by node.
-pub type NodeEvents = SortedMap<String, BTreeSet<(&'static str, Option<String>)>>;
 
 impl Subscriber for Recorder {
     fn on_event(&mut self, event: &Observed<'_>) {
@@ -136,16 +130,6 @@ impl Subscriber for ProgramHealth {
     fn on_event(&mut self, event: &Observed<'_>) {
         if !self.is_empty() {
             self.record(&event.process.name, event.sim_event);
-        }
-    }
-}
-
-impl Subscriber for NodeEvents {
-    fn on_event(&mut self, event: &Observed<'_>) {
-        if let (SimEventKind::Node(node_event), Role::Node(_)) = (&event.sim_event.kind, event.process.role)
-            && let Some(named) = narrator::event_name(node_event)
-        {
-            self.entry(event.process.name.to_string()).or_default().insert(named);
         }
     }
 }
