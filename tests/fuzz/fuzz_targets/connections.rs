@@ -18,15 +18,8 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
     let limits = [("socket.request.max.bytes", "100000"), ("max.connections.per.ip", "50")];
     let settings = limits.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let (brokers, controllers) = (Some(1), Some(1));
-    let spec = ClusterSpec {
-        brokers,
-        controllers,
-        dir: None,
-        port: 0,
-        settings,
-        observer: None,
-        collects_metrics: true,
-    };
+    let spec =
+        ClusterSpec { brokers, controllers, settings, collects_metrics: true, ..ClusterSpec::default() };
     let cluster = Cluster::up(spec).expect("the cluster starts");
     cluster.wait_ready().expect("the cluster becomes ready");
     cluster
