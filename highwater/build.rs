@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 14] = [
+const CRATES: [&str; 15] = [
     "broker-core",
     "crates/client",
     "crates/codecs",
+    "crates/control",
     "highwater",
     "crates/import",
     "crates/live",
