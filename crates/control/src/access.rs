@@ -1,4 +1,4 @@
-//! Who may use the control API: holders of the token, unless the request comes from a web page.
+//! Authorization of the control API: a request needs the token, and must not come from a web page.
 //!
 //! A page can make a browser send requests to loopback, also under its own host name by DNS rebinding. The browser then
 //! names the page in `Origin` or `Host`.

@@ -5,7 +5,7 @@
 //! than the shell that started the cluster. Only if that is unusable do `$XDG_RUNTIME_DIR` and `$TMPDIR` count.
 //!
 //! A cluster holds a lock on its file. A file without one was left by a killed process, and its URL may belong to
-//! somebody else by now, so it is never used.
+//! another process by now, so it is never used.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Write};
@@ -106,7 +106,7 @@ impl Registry {
     pub fn remove_leftovers(&self) {
         for (path, file) in self.files("").filter(|(_, file)| !is_locked(file)) {
             if let Some(dir) = read(&file).and_then(|entry| entry.temporary_dir) {
-                // Somebody may have started the cluster again, with `--dir`.
+                // The cluster may have been started again, with `--dir`.
                 let is_in_use = File::open(dir.join(".lock")).is_ok_and(|lock| is_locked(&lock));
                 if check_private(&dir).is_ok() && !is_in_use {
                     fs::remove_dir_all(&dir).ok();

@@ -35,7 +35,7 @@ const SHUTDOWN_GRACE: Duration = Duration::from_millis(200);
 /// Receives the body of a request, on a thread of its own. It may block.
 pub(crate) type Handler = Box<dyn FnOnce(&[u8]) -> Result<Reply, RequestError> + Send>;
 
-/// What to do with a request whose head has been accepted.
+/// The action for a request whose head has been accepted.
 pub(crate) enum Action {
     /// Responds at once, however busy the server is.
     Reply(Reply),
@@ -68,7 +68,7 @@ impl Limits {
     }
 }
 
-/// What all connections of a server share.
+/// State shared by all connections of a server.
 struct Shared {
     router: Router,
     limits: Limits,

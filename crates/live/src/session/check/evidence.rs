@@ -1,4 +1,4 @@
-//! What the logs and the nodes' events prove about the partitions, for the verdict on the clients.
+//! Evidence about partitions from logs and node events, for the verdict on the clients.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! What a session keeps for a later check: the frames of outside clients, the steps, and the events of the nodes.
+//! The recording for a later check: the frames of outside clients, the steps, and the events of the nodes.
 //!
 //! Entries are only stored here, in the order in which they arrive. A check analyses them.
 
