@@ -19,7 +19,7 @@
 //! - `host`: the state that commands work on: terminals, tasks, pipes, files and the cluster.
 //! - `cluster`, `filter`, `tutorial`: the simulated cluster; `grep` and its like; tolerance for pasted text.
 //! - `lang`: the parser and the interpreter.
-//! - `date`, `files`, `words`: small utilities.
+//! - `date`, `files`, `options`, `words`: small utilities.
 //!
 //! This crate is internal to Highwater and has no stable API. The crate `highwater` has the library API.
 
@@ -31,6 +31,7 @@ mod filter;
 pub mod grade;
 mod host;
 mod lang;
+mod options;
 mod session;
 mod tutorial;
 mod words;
