@@ -7,43 +7,24 @@ use std::path::Path;
 use serde_json::Value;
 use sim::scenario::{self, Diagnostic, LoadError};
 
-use super::model::{Remark, Remarks, ServerAlias, Setting, Topic};
-use super::{ImportError, Imported, Location};
+use super::cluster::{Cluster, Node};
+use super::model::{Inventory, Remark, Remarks, ServerAlias, Setting};
+use super::{ImportError, Imported, Location, Project, quorums};
 
 /// Maximum width of a comment line, in columns.
 const WIDTH: usize = 110;
-
-/// A node of the cluster.
-#[derive(Clone, Debug)]
-pub struct Node {
-    pub id: i32,
-    pub broker: bool,
-    pub controller: bool,
-    pub rack: Option<String>,
-    /// Settings specific to this node.
-    pub settings: Vec<Setting>,
-    /// Names and addresses of the server in the imported files.
-    pub alias: ServerAlias,
-}
 
 /// A scenario before it is rendered.
 #[derive(Clone, Debug)]
 pub struct Draft {
     /// Names of the imported files.
-    pub files: String,
-    /// The servers defined in the files.
-    pub nodes: Vec<Node>,
-    /// Ids of the controllers that the import adds.
-    pub controllers: Vec<i32>,
-    /// Settings shared by all nodes.
-    pub common: Vec<Setting>,
-    /// Topics that exist from the start.
-    pub topics: Vec<Topic>,
+    files: String,
+    clusters: Vec<Cluster>,
     /// Dropped or changed items.
-    pub remarks: Remarks,
+    remarks: Remarks,
 }
 
-/// The part of the draft that a line was rendered from, so that it can be removed if it is rejected.
+/// The part of a cluster that a line was rendered from, so that it can be removed if it is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Item {
     Common(usize),
@@ -55,16 +36,20 @@ enum Item {
 /// Rendered lines, each with the item that it came from.
 #[derive(Default)]
 struct Rendering {
-    lines: Vec<(String, Option<Item>)>,
+    lines: Vec<(String, Option<(usize, Item)>)>,
+    /// The index of the cluster that is being rendered.
+    cluster: usize,
+    /// Added to the start of each line.
+    indent: &'static str,
 }
 
 impl Rendering {
     fn line(&mut self, text: impl Into<String>) {
-        self.lines.push((text.into(), None));
+        self.lines.push((format!("{}{}", self.indent, text.into()), None));
     }
 
     fn item(&mut self, item: Item, text: impl Into<String>) {
-        self.lines.push((text.into(), Some(item)));
+        self.lines.push((format!("{}{}", self.indent, text.into()), Some((self.cluster, item))));
     }
 
     /// Joins the lines, dropping the comma after the last entry of a list or object.
@@ -72,7 +57,7 @@ impl Rendering {
         let closes = |index: usize| {
             self.lines.get(index).is_some_and(|(line, _)| line.trim_start().starts_with(['}', ']']))
         };
-        let plain = |(index, (line, _)): (usize, &(String, Option<Item>))| match line.strip_suffix(',') {
+        let plain = |(index, (line, _)): (usize, &(String, _))| match line.strip_suffix(',') {
             Some(last) if closes(index + 1) => format!("{last}\n"),
             _ => format!("{line}\n"),
         };
@@ -81,26 +66,50 @@ impl Rendering {
 }
 
 impl Draft {
+    pub fn new(files: String, mut inventory: Inventory) -> Result<Draft, ImportError> {
+        let all = quorums::divide(&mut inventory);
+        let (count, mut remarks) = (all.len(), inventory.remarks);
+        let mut clusters = Vec::new();
+        for (index, members) in all.into_iter().enumerate() {
+            let name = (count > 1).then(|| format!("dc{}", index + 1));
+            if index > 0 {
+                let reason =
+                    "belongs to another cluster, because it names another ZooKeeper or other controllers";
+                remarks.add(&members.servers[0].location, members.servers[0].names[0].clone(), reason);
+            }
+            clusters.push(Cluster::new(name, members, &mut remarks)?);
+        }
+        Ok(Draft { files, clusters, remarks })
+    }
+
     /// Renders the scenario, removing rejected items until it is valid.
-    pub fn finish(mut self) -> Result<Imported, ImportError> {
+    pub fn finish(mut self, mut project: Option<Project>) -> Result<Imported, ImportError> {
         loop {
             let out = self.rendering();
             let text = out.text();
             match scenario::parse(Path::new("imported.json"), text.clone()) {
                 Ok(_) => {
-                    let nodes = self.nodes.into_iter().map(|node| node.alias).collect();
-                    return Ok(Imported { scenario: text, remarks: self.remarks.0, nodes });
+                    for service in project.iter_mut().flat_map(|project| &mut project.services) {
+                        let own = self.nodes().filter(|node| node.service.as_ref() == Some(&service.name));
+                        service.nodes = own.map(|node| node.alias.node.clone()).collect();
+                    }
+                    let nodes = self.nodes().map(|node| node.alias.clone()).collect();
+                    return Ok(Imported { scenario: text, remarks: self.remarks.0, nodes, project });
                 }
                 Err(LoadError::Invalid { diagnostic, .. }) => {
                     let line = text[..diagnostic.span.start.min(text.len())].matches('\n').count();
                     match out.lines.get(line).and_then(|(_, item)| *item) {
-                        Some(item) => self.remove_item(item, &diagnostic),
+                        Some((cluster, item)) => self.remove_item(cluster, item, &diagnostic),
                         None => return Err(self.import_error(&diagnostic.text)),
                     }
                 }
                 Err(error) => return Err(self.import_error(&error.to_string())),
             }
         }
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.clusters.iter().flat_map(|cluster| &cluster.nodes)
     }
 
     fn import_error(&self, reason: &str) -> ImportError {
@@ -113,18 +122,19 @@ impl Draft {
     }
 
     /// Removes a rejected item and adds a remark with the reason.
-    fn remove_item(&mut self, item: Item, problem: &Diagnostic) {
+    fn remove_item(&mut self, cluster: usize, item: Item, problem: &Diagnostic) {
+        let cluster = &mut self.clusters[cluster];
         let help = problem.help.as_deref().filter(|help| *help != "remove it");
         let reason = format!("{}{}", problem.text, help.map_or(String::new(), |help| format!("; {help}")));
         let (location, subject) = match item {
-            Item::Common(index) => describe(self.common.remove(index)),
-            Item::Own(node, index) => describe(self.nodes[node].settings.remove(index)),
+            Item::Common(index) => describe(cluster.common.remove(index)),
+            Item::Own(node, index) => describe(cluster.nodes[node].settings.remove(index)),
             Item::Topic(index) => {
-                let topic = self.topics.remove(index);
+                let topic = cluster.topics.remove(index);
                 (topic.location, format!("topic {}", topic.name))
             }
             Item::TopicSetting(topic, index) => {
-                let topic = &mut self.topics[topic];
+                let topic = &mut cluster.topics[topic];
                 (topic.location.clone(), format!("{} of topic {}", topic.config.remove(index).0, topic.name))
             }
         };
@@ -138,27 +148,77 @@ impl Draft {
         rendering.line(format!("  \"title\": {},", quoted(&format!("The cluster of {}", self.files))));
         rendering.line(format!("  \"from\": {},", quoted(&self.files)));
         rendering.line("");
-        self.cluster(&mut rendering);
-        self.topics(&mut rendering);
-        let first = self
-            .nodes
-            .iter()
-            .find(|node| node.broker)
-            .expect("a draft without a broker was rejected earlier");
-        let bootstrap = format!("--bootstrap-server {}:9092", first.alias.node);
+        self.render_clusters(&mut rendering);
         rendering.line("");
         rendering.line("  \"steps\": [");
-        rendering.line(format!("    {{ \"command\": \"kafka-topics {bootstrap} --describe\" }},"));
-        rendering
-            .line(format!("    {{ \"command\": \"kafka-metadata-quorum {bootstrap} describe --status\" }},"));
+        for first in self.clusters.iter().filter_map(|cluster| cluster.nodes.iter().find(|node| node.broker))
+        {
+            let bootstrap = format!("--bootstrap-server {}:9092", first.alias.node);
+            rendering.line(format!("    {{ \"command\": \"kafka-topics {bootstrap} --describe\" }},"));
+            rendering.line(format!(
+                "    {{ \"command\": \"kafka-metadata-quorum {bootstrap} describe --status\" }},"
+            ));
+        }
         rendering.line("    { \"wait\": \"10s\" }");
         rendering.line("  ]");
         rendering.line("}");
         rendering
     }
 
-    fn cluster(&self, out: &mut Rendering) {
-        out.line("  \"cluster\": {");
+    fn render_clusters(&self, out: &mut Rendering) {
+        if let [only] = &self.clusters[..] {
+            out.line("  \"cluster\": {");
+            only.render_servers(out);
+            out.line("  },");
+            return only.render_topics(out);
+        }
+        out.line("  \"clusters\": {");
+        for (index, cluster) in self.clusters.iter().enumerate() {
+            out.line(format!("    {}: {{", quoted(cluster.name.as_deref().unwrap_or_default())));
+            (out.cluster, out.indent) = (index, "  ");
+            cluster.render_servers(out);
+            out.indent = "    ";
+            cluster.render_topics(out);
+            out.indent = "";
+            out.line("    },");
+        }
+        out.line("  },");
+    }
+
+    /// Renders the header comments: the mapping of servers to nodes, and the remarks.
+    fn comments(&self, out: &mut Rendering) {
+        comment(out, "", &format!("The cluster of {}, imported by Highwater.", self.files));
+        out.line("//");
+        for node in self.nodes() {
+            let ServerAlias { node, names, addresses, .. } = &node.alias;
+            let address_note = match addresses.is_empty() {
+                true => String::new(),
+                false => format!(", originally at {}", addresses.join(" and ")),
+            };
+            comment(out, "  ", &format!("{node} is {}{address_note}", names.join(", ")));
+        }
+        if self.remarks.0.is_empty() {
+            return;
+        }
+        out.line("//");
+        comment(out, "", "Dropped or changed by the import (line numbers in parentheses):");
+        let mut reasons: Vec<&Remark> = Vec::new();
+        for remark in &self.remarks.0 {
+            if !reasons.iter().any(|known| known.reason == remark.reason) {
+                reasons.push(remark);
+            }
+        }
+        let one_file = self.remarks.0.iter().all(|remark| remark.file == self.files);
+        for Remark { reason, .. } in reasons {
+            let with_reason = self.remarks.0.iter().filter(|remark| remark.reason == *reason);
+            let subjects: Vec<String> = with_reason.map(|remark| remark_subject(remark, one_file)).collect();
+            comment(out, "  ", &format!("{}: {reason}", subjects.join(", ")));
+        }
+    }
+}
+
+impl Cluster {
+    fn render_servers(&self, out: &mut Rendering) {
         let combined = self.nodes.iter().all(|node| node.broker && node.controller);
         self.render_nodes(out, "brokers", |node| node.broker);
         if combined {
@@ -176,8 +236,7 @@ impl Draft {
         for (index, setting) in self.common.iter().enumerate() {
             out.item(Item::Common(index), format!("      {}", entry(&setting.name, &setting.value)));
         }
-        out.line("    }");
-        out.line("  },");
+        out.line("    },");
     }
 
     /// Renders the brokers or the controllers; as a plain list of ids if none has a rack or settings.
@@ -203,7 +262,7 @@ impl Draft {
         out.line("    },");
     }
 
-    fn topics(&self, out: &mut Rendering) {
+    fn render_topics(&self, out: &mut Rendering) {
         if self.topics.is_empty() {
             return;
         }
@@ -230,37 +289,6 @@ impl Draft {
             out.line("    } },");
         }
         out.line("  ],");
-    }
-
-    /// Renders the header comments: the mapping of servers to nodes, and the remarks.
-    fn comments(&self, out: &mut Rendering) {
-        comment(out, "", &format!("The cluster of {}, imported by Highwater.", self.files));
-        out.line("//");
-        for node in &self.nodes {
-            let ServerAlias { node, names, addresses } = &node.alias;
-            let address_note = match addresses.is_empty() {
-                true => String::new(),
-                false => format!(", originally at {}", addresses.join(" and ")),
-            };
-            comment(out, "  ", &format!("{node} is {}{address_note}", names.join(", ")));
-        }
-        if self.remarks.0.is_empty() {
-            return;
-        }
-        out.line("//");
-        comment(out, "", "Dropped or changed by the import (line numbers in parentheses):");
-        let mut reasons: Vec<&Remark> = Vec::new();
-        for remark in &self.remarks.0 {
-            if !reasons.iter().any(|known| known.reason == remark.reason) {
-                reasons.push(remark);
-            }
-        }
-        let one_file = self.remarks.0.iter().all(|remark| remark.file == self.files);
-        for Remark { reason, .. } in reasons {
-            let with_reason = self.remarks.0.iter().filter(|remark| remark.reason == *reason);
-            let subjects: Vec<String> = with_reason.map(|remark| remark_subject(remark, one_file)).collect();
-            comment(out, "  ", &format!("{}: {reason}", subjects.join(", ")));
-        }
     }
 }
 

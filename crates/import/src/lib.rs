@@ -4,8 +4,9 @@
 //!
 //! 1. The files are read into a `model::Inventory`: servers with their settings, and topics that scripts
 //!    create. `yaml` and `properties` parse the two formats, `compose` handles services, `image` the
-//!    variables of Kafka's images, and `script` the commands that containers run.
-//! 2. `cluster` maps the servers to nodes: ids, roles, racks and shared settings.
+//!    start scripts of Kafka's images, and `script` the commands that containers run.
+//! 2. `quorums` divides the servers into clusters, `cluster` maps each one's servers to nodes, and `settings` decides
+//!    which settings they keep.
 //! 3. `draft` renders the scenario and validates it with the simulator's parser. A rejected item becomes a
 //!    remark with the simulator's reason, so that the result always loads.
 //!
@@ -17,20 +18,28 @@
 mod cluster;
 mod compose;
 mod draft;
+mod files;
 mod image;
 mod model;
 mod properties;
+mod quorums;
 mod script;
+mod settings;
 mod variables;
 mod yaml;
 
+pub use compose::{Mount, MountSource, Project, Role, Service};
+pub use files::{Files, override_file};
 pub use model::{Location, Remark, ServerAlias};
 
+use draft::Draft;
 use model::Inventory;
 use variables::Variables;
 
 /// Maximum size of an input file, in bytes.
-const MAX_FILE_SIZE: usize = 1 << 20;
+pub const MAX_FILE_SIZE: usize = 1 << 20;
+/// Maximum number of servers in one import.
+const MAX_SERVERS: usize = 100;
 
 /// An input file, with the name to use in messages.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +47,15 @@ pub struct Source<'a> {
     /// For example `docker-compose.yml`; the extension determines the format.
     pub name: &'a str,
     pub text: &'a str,
+}
+
+/// What an import needs besides its input files.
+#[derive(Clone, Copy)]
+pub struct Options<'a> {
+    /// The files that compose files refer to.
+    pub files: &'a dyn Files,
+    /// The profiles to start, as with `docker compose --profile`.
+    pub profiles: &'a [String],
 }
 
 /// Result of an import.
@@ -49,6 +67,8 @@ pub struct Imported {
     pub remarks: Vec<Remark>,
     /// Node of each imported server, in file order.
     pub nodes: Vec<ServerAlias>,
+    /// The services; `None` for properties files.
+    pub project: Option<Project>,
 }
 
 /// Reason why the files cannot be imported.
@@ -103,17 +123,9 @@ pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::DecodeErro
     }
 }
 
-/// Returns the files that a compose file refers to, as written in `env_file` and in the `file` of `extends`.
-/// Returns none for an invalid file; [`import`] reports the error.
-pub fn referenced_files(source: &Source<'_>) -> Vec<String> {
-    if detect_format(source) == Format::Compose { compose::referenced_files(source) } else { Vec::new() }
-}
-
 /// Builds a scenario from compose files (merged as by `docker compose -f A -f B`), or from the properties
 /// files of all servers. A file ending in `.env` supplies values for the variables of compose files.
-///
-/// `others` holds the files that a compose file may refer to, under the names that it uses for them.
-pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, ImportError> {
+pub fn import(sources: &[Source<'_>], options: &Options<'_>) -> Result<Imported, ImportError> {
     let mut inventory = Inventory::default();
     let mut variables = Variables::default();
     let (mut composes, mut properties) = (Vec::new(), Vec::new());
@@ -130,7 +142,7 @@ pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported,
         match detect_format(source) {
             Format::Compose => composes.push(*source),
             Format::Properties => properties.push(*source),
-            Format::Environment => variables.read(source.text),
+            Format::Environment => variables.read(source.text, &Variables::default()),
         }
     }
     if let (Some(_), Some(other)) = (composes.first(), properties.first()) {
@@ -141,15 +153,22 @@ pub fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported,
     for source in &properties {
         properties::servers(source, &mut inventory)?;
     }
-    if !composes.is_empty() {
-        compose::services(&composes, others, &variables, &mut inventory)?;
-    }
+    let project = match composes.is_empty() {
+        true => None,
+        false => Some(compose::read(&composes, options, variables, &mut inventory)?),
+    };
+    check_server_count(sources, &inventory)?;
+    let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
+    Draft::new(names.join(", "), inventory)?.finish(project)
+}
+
+fn check_server_count(sources: &[Source<'_>], inventory: &Inventory) -> Result<(), ImportError> {
     if inventory.servers.is_empty() {
         let name = sources.first().map_or("nothing", |source| source.name);
         let help = "expected a docker-compose.yml with a Kafka image such as apache/kafka, or server.properties files";
         return Err(ImportError::new(Location::file(name), "no Kafka server found", help));
     }
-    let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
-    let draft = cluster::draft(&names.join(", "), inventory)?;
-    draft.finish()
+    let Some(extra) = inventory.servers.get(MAX_SERVERS) else { return Ok(()) };
+    let message = format!("found {} Kafka servers, expected at most {MAX_SERVERS}", inventory.servers.len());
+    Err(ImportError::new(extra.location.clone(), message, "import fewer servers"))
 }

@@ -1,6 +1,16 @@
 //! The contents of the imported files, before they are mapped to a scenario.
 
+use std::collections::BTreeSet;
 use std::fmt;
+
+/// Kafka's default for `log.dir`.
+pub const DEFAULT_LOG_DIR: &str = "/tmp/kafka-logs";
+/// The remark for settings and variables of SASL and TLS.
+pub const SECURITY_REASON: &str =
+    "connections are plaintext and unauthenticated; add \"security\" to the cluster for users and ACLs";
+
+/// The start of [`Setting::written`] for a default of an image.
+const FROM_IMAGE: &str = "the image's ";
 
 /// A location in a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,6 +98,12 @@ pub struct ServerAlias {
     pub names: Vec<String>,
     /// Client addresses according to the files: `localhost:9092`, `kafka1:19092`.
     pub addresses: Vec<String>,
+    /// The log directories of the real server.
+    pub log_dirs: Vec<String>,
+    /// The settings with which the real server starts, except those for SASL and TLS.
+    pub properties: Vec<(String, String)>,
+    /// The path of those settings in the server's container.
+    pub config_file: Option<String>,
 }
 
 /// A server setting, with its spelling in the file.
@@ -101,6 +117,23 @@ pub struct Setting {
     pub location: Location,
 }
 
+impl Setting {
+    /// Creates a setting that an image has by default.
+    pub fn from_image(name: &str, value: &str, location: &Location) -> Setting {
+        let written = format!("{FROM_IMAGE}{name}");
+        Setting { name: name.to_owned(), value: value.to_owned(), written, location: location.clone() }
+    }
+
+    pub fn is_from_image(&self) -> bool {
+        self.written.starts_with(FROM_IMAGE)
+    }
+
+    /// Returns true for a setting of SASL or TLS. Its value may be a secret.
+    pub fn is_for_security(&self) -> bool {
+        self.name.split('.').any(|word| matches!(word, "sasl" | "ssl" | "password" | "secret"))
+    }
+}
+
 /// A Kafka server.
 #[derive(Clone, Debug, Default)]
 pub struct Server {
@@ -112,6 +145,14 @@ pub struct Server {
     pub settings: Vec<Setting>,
     /// Published ports, as (host port, container port).
     pub ports: Vec<(u16, u16)>,
+    /// The compose service that runs the server.
+    pub service: Option<String>,
+    /// The image's log directory, for a server whose settings name none.
+    pub default_log_dir: Option<&'static str>,
+    /// The path of the settings in the container.
+    pub config_file: Option<String>,
+    /// The container's paths of the mounted files from which settings were read.
+    pub mounted_files: Vec<String>,
 }
 
 impl Server {
@@ -124,6 +165,79 @@ impl Server {
     pub fn value(&self, name: &str) -> Option<&str> {
         self.setting(name).map(|s| s.value.trim()).filter(|value| !value.is_empty())
     }
+
+    /// Returns the last occurrence of each setting.
+    pub fn effective_settings(&self) -> Vec<&Setting> {
+        let mut seen = BTreeSet::new();
+        let mut last: Vec<&Setting> =
+            self.settings.iter().rev().filter(|setting| seen.insert(&setting.name)).collect();
+        last.reverse();
+        last
+    }
+
+    /// Describes the server as the scenario's node `node`.
+    pub fn alias(&self, node: String) -> ServerAlias {
+        let log_dirs = self.value("log.dirs").or(self.value("log.dir")).or(self.default_log_dir);
+        let public = self.effective_settings().into_iter().filter(|setting| !setting.is_for_security());
+        ServerAlias {
+            node,
+            names: self.names.clone(),
+            addresses: self.addresses(),
+            log_dirs: log_dirs
+                .unwrap_or(DEFAULT_LOG_DIR)
+                .split(',')
+                .map(|dir| dir.trim().to_owned())
+                .collect(),
+            properties: public.map(|setting| (setting.name.clone(), setting.value.clone())).collect(),
+            config_file: self.config_file.clone(),
+        }
+    }
+
+    /// Returns the client addresses from the settings and the container's ports.
+    pub fn addresses(&self) -> Vec<String> {
+        let controllers = self.value("controller.listener.names").unwrap_or("CONTROLLER");
+        let mut all: Vec<String> = Vec::new();
+        let host = self.names.first().filter(|_| self.service.is_some()).map_or("localhost", String::as_str);
+        let listeners = self.value("advertised.listeners").or(self.value("listeners"));
+        for listener in listeners.unwrap_or_default().split(',') {
+            let Some((name, address)) = listener.trim().split_once("://") else { continue };
+            if controllers.split(',').any(|c| c.trim() == name) {
+                continue;
+            }
+            all.push(match address.strip_prefix(':') {
+                // Kafka defaults to its host name, which for a container is the service name.
+                Some(port) => format!("{host}:{port}"),
+                None => address.to_owned(),
+            });
+        }
+        if listeners.is_none() && self.service.is_none() {
+            all.push(format!("localhost:{}", self.value("port").unwrap_or("9092")));
+        }
+        if let Some(host) = self.value("advertised.host.name") {
+            all.push(format!("{host}:{}", self.value("advertised.port").unwrap_or("9092")));
+        }
+        // A container may publish other ports as well, such as that of JMX.
+        let named = [self.value("listeners"), self.value("advertised.listeners")];
+        let named: Vec<&str> =
+            named.into_iter().flatten().flat_map(|list| list.split(',')).map(str::trim).collect();
+        let for_clients = |container_port: &u16| {
+            let matches_port = |listener: &&str| {
+                let name = listener.split("://").next().unwrap_or_default();
+                listener.ends_with(&format!(":{container_port}"))
+                    && !controllers.split(',').any(|c| c.trim() == name)
+            };
+            if named.is_empty() { *container_port == 9092 } else { named.iter().any(matches_port) }
+        };
+        for (host_port, _) in self.ports.iter().filter(|(_, container_port)| for_clients(container_port)) {
+            all.push(format!("localhost:{host_port}"));
+        }
+        let mut seen = BTreeSet::new();
+        // The port may have been an unset variable.
+        let has_port =
+            |address: &str| address.rsplit(':').next().is_some_and(|port| port.parse::<u16>().is_ok());
+        all.retain(|address| has_port(address) && seen.insert(address.clone()));
+        all
+    }
 }
 
 /// A topic that a script or a variable creates.
@@ -135,6 +249,8 @@ pub struct Topic {
     /// Replicas of each partition, if given explicitly.
     pub assignment: Option<Vec<Vec<i32>>>,
     pub config: Vec<(String, String)>,
+    /// The address or the name of the server at which the topic is created.
+    pub created_at: String,
     /// Location of the command or variable that creates the topic.
     pub location: Location,
 }
@@ -145,8 +261,8 @@ pub struct Inventory {
     pub servers: Vec<Server>,
     /// Topics that exist from the start.
     pub topics: Vec<Topic>,
-    /// Number of ZooKeeper servers.
-    pub zookeepers: usize,
+    /// The names of the ZooKeeper servers.
+    pub zookeepers: Vec<String>,
     /// Remarks collected so far.
     pub remarks: Remarks,
 }

@@ -18,25 +18,37 @@ const SERVER_KEYS: [&str; 8] = [
     "zookeeper.connect",
 ];
 
-/// Adds the server that a file configures.
-pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), ImportError> {
-    let properties = parse(source.text).map_err(|MalformedEscape { line }| {
+/// Parses the settings of a file.
+pub fn settings(name: &str, text: &str) -> Result<Vec<Setting>, ImportError> {
+    let properties = parse(text).map_err(|MalformedEscape { line }| {
         let reason = "`\\u` must be followed by four hexadecimal digits";
         ImportError::new(
-            Location::line(source.name, line),
+            Location::line(name, line),
             reason,
             "in a properties file `\\` itself is written `\\\\`",
         )
     })?;
-    let has = |key: &str| properties.iter().any(|p| p.key == key);
+    let settings = properties.into_iter().map(|property| Setting {
+        written: property.key.clone(),
+        name: property.key,
+        value: property.value,
+        location: Location::line(name, property.line),
+    });
+    Ok(settings.collect())
+}
+
+/// Adds the server that a file configures.
+pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), ImportError> {
+    let settings = settings(source.name, source.text)?;
+    let has = |key: &str| settings.iter().any(|setting| setting.name == key);
     if has("clientPort") || has("dataDir") {
-        inventory.zookeepers += 1;
+        inventory.zookeepers.push(source.name.to_owned());
         let reason = "KRaft controllers replace ZooKeeper since Kafka 4.0";
         inventory.remarks.add(&Location::file(source.name), "zookeeper.properties", reason);
         return Ok(());
     }
     if !SERVER_KEYS.into_iter().any(has) {
-        let known = properties.iter().any(|p| node_key(&p.key).is_some());
+        let known = settings.iter().any(|setting| node_key(&setting.name).is_some());
         let reason = match known {
             true => "this file configures a client or a tool, not a Kafka server",
             false => "no Kafka server settings found",
@@ -44,17 +56,11 @@ pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Imp
         let help = "expected a server.properties with node.id or broker.id, and listeners";
         return Err(ImportError::new(Location::file(source.name), reason, help));
     }
-    let settings = properties.into_iter().map(|p| Setting {
-        written: p.key.clone(),
-        name: p.key,
-        value: p.value,
-        location: Location::line(source.name, p.line),
-    });
     inventory.servers.push(Server {
         names: vec![source.name.to_owned()],
         location: Location::file(source.name),
-        settings: settings.collect(),
-        ports: Vec::new(),
+        settings,
+        ..Server::default()
     });
     Ok(())
 }

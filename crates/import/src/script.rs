@@ -1,12 +1,14 @@
-//! Extracts created topics and server overrides from the commands that containers run.
+//! Finds out what a container's command does: which topics it creates, and how it starts a server.
 //!
 //! The parser covers what such scripts typically use: quotes, `\` at the end of a line, `;`, `&&`, `||`, `|`,
 //! `&`, variables, and `for NAME in …; do … done`. Constructs that depend on run time (`if`, `$(…)`) are not
 //! evaluated.
 
-use super::Location;
+use std::collections::BTreeSet;
+
 use super::model::{Inventory, Topic};
 use super::variables::Variables;
+use super::{Location, files};
 
 /// Maximum number of commands to evaluate, counting each loop iteration.
 const MAX_COMMANDS: usize = 10_000;
@@ -53,45 +55,87 @@ const COMMAND_PREFIXES: [&str; 10] = ["do", "then", "else", "elif", "if", "{", "
 /// Prefixes of scripts that create no topics: Kafka's own, and those of its images.
 const KNOWN_SCRIPTS: [&str; 4] = ["kafka-", "zookeeper-", "start-kafka", "wait-for"];
 
+/// Ends of the paths of the images' scripts that turn variables into settings.
+const IMAGE_SCRIPTS: [&str; 7] = [
+    "docker/run",
+    "docker/configure",
+    "docker/launch",
+    "kafka/run.sh",
+    "kafka/setup.sh",
+    "start-kafka.sh",
+    "docker-entrypoint.sh",
+];
+
+/// Returns the name and the text of the file that is mounted at a path of a container, or why it cannot be read.
+pub type ReadMounted<'a> = &'a dyn Fn(&str) -> Option<(String, Result<String, String>)>;
+
+/// What a container's command does, apart from creating topics.
+#[derive(Clone, Debug, Default)]
+pub struct Script {
+    /// True if it runs `kafka-server-start`.
+    pub starts_server: bool,
+    /// The properties file of `kafka-server-start`.
+    pub config_file: Option<String>,
+    /// `--override` arguments of `kafka-server-start`.
+    pub overrides: Vec<(String, String)>,
+    /// True if it runs the start script of its image.
+    pub runs_image_script: bool,
+    /// True if it runs a script file that is not mounted.
+    pub has_unread_script: bool,
+    /// True if it changes a properties file.
+    pub edits_properties: bool,
+    /// The variables that it refers to.
+    pub used_variables: BTreeSet<String>,
+}
+
 /// Evaluates the command of a container.
 pub struct Reader<'a> {
     /// Variables of the container's shell.
-    pub variables: Variables,
+    variables: Variables,
     /// Location of the command.
-    pub location: Location,
+    location: Location,
+    read_mounted: ReadMounted<'a>,
     /// Receives topics and remarks.
-    pub inventory: &'a mut Inventory,
-    /// `--override` arguments of `kafka-server-start`.
-    pub overrides: Vec<(String, String)>,
-    /// True if the command runs a separate script file, which is not read.
-    pub has_unread_script: bool,
+    inventory: &'a mut Inventory,
+    result: Script,
     /// Remaining command budget.
     budget: usize,
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(variables: Variables, location: Location, inventory: &'a mut Inventory) -> Reader<'a> {
+    pub fn new(
+        variables: Variables,
+        location: Location,
+        read_mounted: ReadMounted<'a>,
+        inventory: &'a mut Inventory,
+    ) -> Reader<'a> {
         Reader {
             variables,
             location,
+            read_mounted,
             inventory,
-            overrides: Vec::new(),
-            has_unread_script: false,
+            result: Script::default(),
             budget: MAX_COMMANDS,
         }
     }
 
+    pub fn run(mut self, words: &[String]) -> Script {
+        self.words(words, 0);
+        self.result
+    }
+
     /// Evaluates a container's command, which may be a shell with a script.
-    pub fn words(&mut self, words: &[String], depth: usize) {
+    fn words(&mut self, words: &[String], depth: usize) {
         let is_script =
-            |word: &String| word.starts_with('-') && !word.starts_with("--") && word.ends_with('c');
+            |word: &String| word.starts_with('-') && !word.starts_with("--") && word.contains('c');
         match words.iter().position(is_script).and_then(|index| words.get(index + 1)) {
             Some(script) if depth < MAX_DEPTH => self.script(script, depth + 1),
-            _ => self.command(words),
+            _ => self.command(words, depth),
         }
     }
 
     fn script(&mut self, script: &str, depth: usize) {
+        self.result.used_variables.extend(Variables::default().interpolate(script).missing);
         // Enclosing loops, each with its variable and values.
         let mut loops: Vec<(String, Vec<String>)> = Vec::new();
         for mut words in commands(script) {
@@ -114,7 +158,7 @@ impl<'a> Reader<'a> {
                     loops.push((name.to_owned(), values.collect()));
                 }
                 ["done", ..] => drop(loops.pop()),
-                [only] if is_assignment(only) => {
+                [only] | ["export", only] if is_assignment(only) => {
                     let (name, value) = only.split_once('=').expect("an assignment contains `=`");
                     let value = self.variables.interpolate(value).text;
                     self.variables.0.insert(name.to_owned(), value);
@@ -141,34 +185,61 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn command(&mut self, words: &[String]) {
-        let tool = |word: &String| {
-            let name = word.rsplit('/').next().unwrap_or_default();
-            name.strip_suffix(".sh").unwrap_or(name).to_owned()
-        };
+    fn command(&mut self, words: &[String], depth: usize) {
+        let Some(first) = words.first() else { return };
+        let writes = |word: &String| word.starts_with('>') || word.starts_with("-i") || word == "tee";
+        self.result.edits_properties |=
+            words.iter().any(writes) && words.iter().any(|word| word.ends_with(".properties"));
         // `echo kafka-topics --create …` only prints the command.
-        let executes = words.first().is_some_and(|first| first != "echo");
-        for (index, word) in words.iter().enumerate().filter(|_| executes) {
-            let arguments = Arguments::parse(&words[index + 1..]);
-            match tool(word).as_str() {
-                "kafka-topics" if arguments.has("create") => return self.topic(&arguments),
-                "kafka-server-start" => {
-                    let given = arguments.all("override").filter_map(|value| value.split_once('='));
-                    self.overrides.extend(given.map(|(k, v)| (k.to_owned(), v.to_owned())));
-                    return;
+        if ["echo", "sed", "chmod"].contains(&first.as_str()) {
+            return;
+        }
+        for (index, word) in words.iter().enumerate() {
+            let rest = &words[index + 1..];
+            match tool_name(word) {
+                "kafka-topics" if Arguments::parse(rest).has("create") => {
+                    return self.topic(&Arguments::parse(rest));
+                }
+                "kafka-server-start" => return self.start_server(rest),
+                _ if IMAGE_SCRIPTS.iter().any(|script| word.ends_with(script)) => {
+                    self.result.runs_image_script = true
                 }
                 _ => {}
             }
         }
-        let is_shell = |word: &String| word.starts_with('-') || ["bash", "sh"].contains(&tool(word).as_str());
-        let first =
-            words.iter().find(|word| !is_shell(word)).filter(|word| executes && word.ends_with(".sh"));
-        if let Some(script) =
-            first.filter(|word| !KNOWN_SCRIPTS.iter().any(|known| tool(word).starts_with(known)))
-        {
-            self.has_unread_script = true;
-            let reason = "this script was not read; add the topics that it creates to \"topics\"";
-            self.inventory.remarks.add(&self.location, script.clone(), reason);
+        let is_shell = |word: &&String| {
+            word.starts_with('-') || ["bash", "sh", "source", "."].contains(&tool_name(word))
+        };
+        if let Some(program) = words.iter().find(|word| !is_shell(word)) {
+            self.script_file(program, depth);
+        }
+    }
+
+    fn start_server(&mut self, words: &[String]) {
+        let given = Arguments::parse(words)
+            .all("override")
+            .filter_map(|value| value.split_once('='))
+            .collect::<Vec<_>>();
+        self.result
+            .overrides
+            .extend(given.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
+        self.result.config_file = words.iter().find(|word| !word.starts_with('-')).cloned();
+        self.result.starts_server = true;
+    }
+
+    /// Evaluates a program if it is a mounted script.
+    fn script_file(&mut self, program: &str, depth: usize) {
+        if !program.ends_with(".sh") || IMAGE_SCRIPTS.iter().any(|script| program.ends_with(script)) {
+            return;
+        }
+        match (self.read_mounted)(&files::join("/", program)) {
+            Some((_, Ok(text))) if depth < MAX_DEPTH => self.script(&text, depth + 1),
+            _ if KNOWN_SCRIPTS.iter().any(|known| tool_name(program).starts_with(known)) => {}
+            _ => {
+                self.result.has_unread_script = true;
+                let reason = "this script was not read; add the topics that it creates to \"topics\"";
+                self.inventory.remarks.add(&self.location, program, reason);
+            }
         }
     }
 
@@ -192,12 +263,21 @@ impl<'a> Reader<'a> {
                 .filter_map(|c| c.split_once('='))
                 .map(|(k, v)| (k.to_owned(), v.to_owned()))
                 .collect(),
+            created_at: arguments
+                .last("bootstrap-server")
+                .or(arguments.last("zookeeper"))
+                .unwrap_or_default()
+                .to_owned(),
             location: self.location.clone(),
         };
-        if self.inventory.topics.iter().all(|known| known.name != topic.name) {
-            self.inventory.topics.push(topic);
-        }
+        self.inventory.topics.push(topic);
     }
+}
+
+/// Returns the name of a program without its folder and `.sh`.
+fn tool_name(word: &str) -> &str {
+    let name = word.rsplit('/').next().unwrap_or_default();
+    name.strip_suffix(".sh").unwrap_or(name)
 }
 
 fn is_assignment(word: &str) -> bool {
@@ -238,8 +318,8 @@ impl<'a> Arguments<'a> {
 }
 
 /// Parses wurstmeister's `KAFKA_CREATE_TOPICS`: comma-separated `NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]`.
-pub fn parse_topic_list(list: &str, location: &Location, inventory: &mut Inventory) {
-    for item in list.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty()) {
+pub fn parse_topic_list(list: &str, location: &Location, server: &str, inventory: &mut Inventory) {
+    for item in list.split([',', ';', '\n']).map(str::trim).filter(|item| !item.is_empty()) {
         let parts: Vec<&str> = item.split(':').map(str::trim).collect();
         let number = |index: usize| parts.get(index).and_then(|n| n.parse().ok());
         let policy = parts.get(3).filter(|policy| !policy.is_empty());
@@ -249,6 +329,7 @@ pub fn parse_topic_list(list: &str, location: &Location, inventory: &mut Invento
             replication_factor: number(2),
             assignment: None,
             config: policy.map(|p| ("cleanup.policy".to_owned(), (*p).to_owned())).into_iter().collect(),
+            created_at: server.to_owned(),
             location: location.clone(),
         });
     }
@@ -263,11 +344,10 @@ mod tests {
     fn read(script: &str) -> (Vec<String>, Vec<(String, String)>, usize) {
         let mut inventory = Inventory::default();
         let mut variables = Variables::default();
-        variables.read("BROKER=kafka:9092");
+        variables.read_raw("BROKER=kafka:9092");
         let location = Location::line("c.yml", 7);
-        let mut reader = Reader::new(variables, location, &mut inventory);
-        reader.words(&["bash".into(), "-ec".into(), script.into()], 0);
-        let overrides = reader.overrides;
+        let reader = Reader::new(variables, location, &|_| None, &mut inventory);
+        let overrides = reader.run(&["bash".into(), "-ec".into(), script.into()]).overrides;
         let shown = inventory.topics.iter().map(|t| {
             let number = |n: Option<u32>| n.map_or("-".to_owned(), |n| n.to_string());
             let config: String = t.config.iter().map(|(k, v)| format!(" {k}={v}")).collect();

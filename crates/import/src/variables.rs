@@ -7,6 +7,9 @@ const MAX_DEPTH: usize = 16;
 /// Maximum length of a braced variable with its default; bounds the search for a closing brace.
 const MAX_LENGTH: usize = 4_096;
 
+/// Maximum length of a result, in bytes. A variable that doubles the previous one would grow without bound.
+const MAX_RESULT: usize = 1 << 16;
+
 /// Values by name.
 #[derive(Clone, Debug, Default)]
 pub struct Variables(pub BTreeMap<String, String>);
@@ -20,16 +23,51 @@ pub struct Interpolated {
 }
 
 impl Variables {
-    /// Reads an `.env` file: `NAME=VALUE`, quotes, comments, `export`.
-    pub fn read(&mut self, text: &str) {
-        for line in text.lines().map(str::trim).filter(|line| !line.starts_with('#')) {
-            let line = line.strip_prefix("export ").unwrap_or(line);
-            let Some((name, value)) = line.split_once('=') else { continue };
-            let value = value.trim();
-            let quoted = ['"', '\''].iter().find_map(|q| value.strip_prefix(*q)?.split_once(*q));
-            let value =
-                quoted.map_or_else(|| value.split(" #").next().unwrap_or_default().trim_end(), |q| q.0);
-            self.0.insert(name.trim().to_owned(), value.to_owned());
+    /// Reads an `.env` file: `NAME=VALUE` or `NAME: VALUE`, quotes, comments and `export`. Values that are not in single
+    /// quotes may use the variables of `outer` and of earlier lines.
+    pub fn read(&mut self, text: &str, outer: &Variables) {
+        let mut visible = Variables(self.0.clone().into_iter().chain(outer.0.clone()).collect());
+        let mut rest = text;
+        while !rest.is_empty() {
+            let (line, after) = rest.split_once('\n').unwrap_or((rest, ""));
+            let separator = line.find(['=', ':']).filter(|_| !line.trim_start().starts_with('#'));
+            let name = line[..separator.unwrap_or(line.len())].trim();
+            let name = name.strip_prefix("export ").unwrap_or(name).trim_start();
+            let Some(separator) = separator else {
+                // A name alone passes on the outer value.
+                self.0.extend(outer.0.get(name).map(|value| (name.to_owned(), value.clone())));
+                rest = after;
+                continue;
+            };
+            let value;
+            (value, rest) = visible.env_value(rest[separator + 1..].trim_start_matches([' ', '\t']));
+            if !outer.0.contains_key(name) {
+                visible.0.insert(name.to_owned(), value.clone());
+            }
+            self.0.insert(name.to_owned(), value);
+        }
+    }
+
+    /// Reads an `env_file` with `format: raw`, whose values are taken as they stand.
+    pub fn read_raw(&mut self, text: &str) {
+        let assignments =
+            text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('='));
+        self.0.extend(assignments.map(|(name, value)| (name.trim().to_owned(), value.to_owned())));
+    }
+
+    /// Returns the value at the start of `text`, and the lines after it. A quoted value may span lines.
+    fn env_value<'a>(&self, text: &'a str) -> (String, &'a str) {
+        let next_line = |text: &'a str| text.split_once('\n').map_or("", |(_, after)| after);
+        match unquote(text) {
+            Some((value, after)) if text.starts_with('\'') => (value, next_line(after)),
+            Some((value, after)) => (self.interpolate(&value).text, next_line(after)),
+            None => {
+                let line = text.lines().next().unwrap_or_default();
+                (
+                    self.interpolate(line.split(" #").next().unwrap_or_default().trim_end()).text,
+                    next_line(text),
+                )
+            }
         }
     }
 
@@ -42,7 +80,9 @@ impl Variables {
 
     fn interpolate_into(&self, text: &str, result: &mut Interpolated, depth: usize) {
         let mut rest = text;
-        while let Some(at) = rest.find('$') {
+        while let Some(at) =
+            rest.find('$').filter(|_| result.text.len() < MAX_RESULT + text.len() - rest.len())
+        {
             result.text.push_str(&rest[..at]);
             rest = &rest[at + 1..];
             if let Some(after) = rest.strip_prefix('$') {
@@ -90,6 +130,29 @@ impl Variables {
     }
 }
 
+/// Returns the contents of the quoted string at the start of `text`, and what follows it.
+fn unquote(text: &str) -> Option<(String, &str)> {
+    let mut chars = text.char_indices();
+    let quote = chars.next().map(|(_, c)| c).filter(|c| matches!(c, '"' | '\''))?;
+    let mut value = String::new();
+    while let Some((at, c)) = chars.next() {
+        match c {
+            _ if c == quote => return Some((value, &text[at + 1..])),
+            '\\' => match (quote, chars.next()?.1) {
+                (_, escaped) if escaped == quote => value.push(escaped),
+                ('"', 'n') => value.push('\n'),
+                ('"', 'r') => value.push('\r'),
+                ('"', 't') => value.push('\t'),
+                ('"', '\\') => value.push('\\'),
+                ('"', '$') => value.push_str("$$"),
+                (_, other) => value.extend(['\\', other]),
+            },
+            c => value.push(c),
+        }
+    }
+    None
+}
+
 /// Splits a text at the brace that closes an already open one.
 fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 1;
@@ -115,7 +178,10 @@ mod tests {
     #[test]
     fn interpolates_like_compose() {
         let mut all = Variables::default();
-        all.read("# a comment\nTAG=7.6.0\nexport HOST = \"a b\" # more\nEMPTY=\nBARE=x # y\n");
+        all.read(
+            "# a comment\nTAG=7.6.0\nexport HOST = \"a b\" # more\nEMPTY=\nBARE=x # y\n",
+            &Variables::default(),
+        );
         for (text, expected) in [
             ("cp-kafka:${TAG}", "cp-kafka:7.6.0"),
             ("$TAG-x $$TAG", "7.6.0-x $TAG"),
@@ -133,7 +199,31 @@ mod tests {
         assert_eq!(all.interpolate("a${NONE}b${NEVER:?why}").missing, ["NONE", "NEVER"]);
     }
 
+    #[test]
+    fn env_files_follow_the_compose_specification() {
+        let mut all = Variables::default();
+        let outer = Variables([("OUTER".to_owned(), "o".to_owned())].into());
+        all.read(
+            "A=6\r\nB=${A}$OUTER\nC='${A}'\nD=\"x\\n\\$A\\\"$A\" # y\nE: 'a\nb'\nOUTER\nUNSET\nF=a#b",
+            &outer,
+        );
+        let values: Vec<&str> = all.0.values().map(String::as_str).collect();
+        assert_eq!(values, ["6", "6o", "${A}", "x\n$A\"6", "a\nb", "a#b", "o"]);
+    }
+
+    #[test]
+    fn values_that_double_stay_bounded() {
+        let mut all = Variables::default();
+        all.read(&format!("A=x\n{}", "A=$A$A\n".repeat(200)), &Variables::default());
+        assert!(all.0["A"].len() < 4 * MAX_RESULT);
+    }
+
     proptest! {
+        #[test]
+        fn env_files_never_panic(text in "[A=:'\"\\\\$ #ä\n]{0,40}") {
+            Variables::default().read(&text, &Variables::default());
+        }
+
         #[test]
         fn interpolation_never_panics(text in "[$${}:+?ä A-]{0,40}") {
             let _ = Variables::default().interpolate(&text);

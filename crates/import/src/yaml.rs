@@ -6,9 +6,11 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};
+use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Tag};
 
-use super::{ImportError, Location, Source};
+use super::model::Remarks;
+use super::variables::Variables;
+use super::{ImportError, Location, files};
 
 /// Maximum nesting of lists and maps.
 const MAX_DEPTH: usize = 64;
@@ -20,8 +22,39 @@ const HELP: &str = "`docker compose config` shows how Docker reads the file";
 /// A node of the tree.
 #[derive(Clone, Debug)]
 pub struct Node {
+    pub origin: Rc<Origin>,
     pub line: usize,
+    pub tag: Option<MergeTag>,
     pub value: Value,
+}
+
+/// The file of a node. Merging mixes nodes of several files, and each keeps the meaning that it has in its own.
+#[derive(Debug, Default)]
+pub struct Origin {
+    pub file: String,
+    /// The folder at which relative paths start.
+    pub folder: String,
+    /// The values for `${NAME}`.
+    pub variables: Rc<Variables>,
+}
+
+/// A tag by which Compose merges a value differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MergeTag {
+    /// `!override` replaces the earlier value as a whole.
+    Override,
+    /// `!reset` removes it.
+    Reset,
+}
+
+impl MergeTag {
+    fn of(tag: Option<&Tag>) -> Option<MergeTag> {
+        match tag?.suffix.as_str() {
+            "override" => Some(MergeTag::Override),
+            "reset" => Some(MergeTag::Reset),
+            _ => None,
+        }
+    }
 }
 
 /// Value of a node. Numbers and booleans are kept as text.
@@ -65,6 +98,25 @@ impl Node {
         }
     }
 
+    pub fn location(&self) -> Location {
+        Location::line(&self.origin.file, self.line)
+    }
+
+    /// Returns the text with its variables filled in, and adds a remark for each unset one.
+    pub fn interpolated(&self, remarks: &mut Remarks) -> String {
+        let interpolated = self.origin.variables.interpolate(self.text().unwrap_or_default());
+        for name in interpolated.missing {
+            let reason = "not set, so it was replaced with an empty string; set it in a .env file";
+            remarks.add(&self.location(), format!("${{{name}}}"), reason);
+        }
+        interpolated.text
+    }
+
+    /// Returns the text as a path from the folder of the first compose file.
+    pub fn path(&self, remarks: &mut Remarks) -> String {
+        files::join(&self.origin.folder, &self.interpolated(remarks))
+    }
+
     /// Returns the elements of a list; a single scalar counts as a list of one.
     pub fn items(self: &Rc<Node>) -> Vec<Rc<Node>> {
         match &self.value {
@@ -76,22 +128,22 @@ impl Node {
 }
 
 /// Parses the first document of a file. Also returns the line on which a second document starts, if any.
-pub fn parse(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
+pub fn parse(text: &str, origin: &Rc<Origin>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
     // Docker's parser accepts a closing bracket in the column of its key, which is common but invalid in YAML
     // 1.2. Indenting such lines does not change their meaning.
-    parse_strict(source).or_else(|error| {
+    parse_strict(text, origin).or_else(|error| {
         let closes = |line: &str| line.trim_start().starts_with([']', '}']);
         let indented = |line: &str| {
             format!("{}{line}\n", if closes(line) { " ".repeat(MAX_DEPTH) } else { String::new() })
         };
-        let text: String = source.text.lines().map(indented).collect();
-        parse_strict(&Source { text: &text, ..*source }).map_err(|_| error)
+        let text: String = text.lines().map(indented).collect();
+        parse_strict(&text, origin).map_err(|_| error)
     })
 }
 
-fn parse_strict(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
-    let mut tree = Builder { file: source.name, open: Vec::new(), anchors: BTreeMap::new(), count: 0 };
-    let mut parser = Parser::new_from_str(source.text);
+fn parse_strict(text: &str, origin: &Rc<Origin>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
+    let mut tree = Builder { origin, open: Vec::new(), anchors: BTreeMap::new(), count: 0 };
+    let mut parser = Parser::new_from_str(text);
     let mut root = None;
     while let Some(event) = parser.next_event() {
         let (event, span) = event.map_err(|error| tree.syntax_error(&error))?;
@@ -100,21 +152,20 @@ fn parse_strict(source: &Source<'_>) -> Result<(Rc<Node>, Option<usize>), Import
         }
         root = tree.on_event(event, span.start)?.or(root);
     }
-    let empty = || Rc::new(Node { line: 1, value: Value::Null });
+    let empty = || Rc::new(Node { origin: origin.clone(), line: 1, tag: None, value: Value::Null });
     Ok((root.unwrap_or_else(empty), None))
 }
 
 /// A list or map that is still being parsed.
 struct OpenCollection {
     anchor: usize,
-    line: usize,
-    value: Value,
+    node: Node,
     /// The key whose value comes next.
     key: Option<(String, usize)>,
 }
 
 struct Builder<'a> {
-    file: &'a str,
+    origin: &'a Rc<Origin>,
     open: Vec<OpenCollection>,
     anchors: BTreeMap<usize, Rc<Node>>,
     count: usize,
@@ -122,7 +173,8 @@ struct Builder<'a> {
 
 impl Builder<'_> {
     fn error_at(&self, marker: Marker, message: impl Into<String>) -> ImportError {
-        let location = Location { file: self.file.to_owned(), line: marker.line(), column: marker.col() + 1 };
+        let location =
+            Location { file: self.origin.file.clone(), line: marker.line(), column: marker.col() + 1 };
         ImportError::new(location, message, HELP)
     }
 
@@ -132,45 +184,52 @@ impl Builder<'_> {
 
     /// Handles a parser event. Returns the document once it is complete.
     fn on_event(&mut self, event: Event<'_>, marker: Marker) -> Result<Option<Rc<Node>>, ImportError> {
-        let (anchor, value) = match event {
+        let origin = self.origin;
+        let node = |tag: Option<&Tag>, value: Value| Node {
+            origin: origin.clone(),
+            line: marker.line(),
+            tag: MergeTag::of(tag),
+            value,
+        };
+        match event {
             Event::Alias(anchor) => {
                 let known = self.anchors.get(&anchor).cloned();
                 let node = known.ok_or_else(|| self.error_at(marker, "recursive YAML alias"))?;
-                return self.attach(node, marker);
+                self.attach(node, marker)
             }
-            Event::Scalar(text, style, anchor, _) => {
+            Event::Scalar(text, style, anchor, tag) => {
                 let null =
                     style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
-                (anchor, if null { Value::Null } else { Value::Text(text.into_owned()) })
+                let value = if null { Value::Null } else { Value::Text(text.into_owned()) };
+                self.finish_node(anchor, node(tag.as_deref(), value), marker)
             }
-            Event::SequenceStart(anchor, _) => {
-                return self.start_collection(anchor, marker, Value::List(Vec::new()));
+            Event::SequenceStart(anchor, tag) => {
+                self.start_collection(anchor, node(tag.as_deref(), Value::List(Vec::new())), marker)
             }
-            Event::MappingStart(anchor, _) => {
-                return self.start_collection(anchor, marker, Value::Map(Vec::new()));
+            Event::MappingStart(anchor, tag) => {
+                self.start_collection(anchor, node(tag.as_deref(), Value::Map(Vec::new())), marker)
             }
             Event::SequenceEnd | Event::MappingEnd => {
                 let open = self.open.pop().expect("the parser emits an end event only after its start event");
-                let value = self.resolve_merges(open.value, marker)?;
-                return self.finish_node(open.anchor, Node { line: open.line, value }, marker);
+                let value = self.resolve_merges(open.node.value, marker)?;
+                self.finish_node(open.anchor, Node { value, ..open.node }, marker)
             }
-            _ => return Ok(None),
-        };
-        self.finish_node(anchor, Node { line: marker.line(), value }, marker)
+            _ => Ok(None),
+        }
     }
 
     fn start_collection(
         &mut self,
         anchor: usize,
+        node: Node,
         marker: Marker,
-        value: Value,
     ) -> Result<Option<Rc<Node>>, ImportError> {
         if self.open.len() >= MAX_DEPTH {
             return Err(
                 self.error_at(marker, format!("lists and maps are nested more than {MAX_DEPTH} levels deep"))
             );
         }
-        self.open.push(OpenCollection { anchor, line: marker.line(), value, key: None });
+        self.open.push(OpenCollection { anchor, node, key: None });
         Ok(None)
     }
 
@@ -199,7 +258,7 @@ impl Builder<'_> {
     fn attach(&mut self, node: Rc<Node>, marker: Marker) -> Result<Option<Rc<Node>>, ImportError> {
         self.count_entries(1, marker)?;
         let Some(open) = self.open.last_mut() else { return Ok(Some(node)) };
-        match (&mut open.value, open.key.take()) {
+        match (&mut open.node.value, open.key.take()) {
             (Value::List(items), _) => items.push(node),
             (Value::Map(entries), Some((key, line))) => entries.push(Entry { key, line, node }),
             (Value::Map(entries), None) => {
@@ -247,7 +306,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Rc<Node>, ImportError> {
-        parse(&Source { name: "a.yml", text }).map(|(root, _)| root)
+        parse(text, &Rc::new(Origin { file: "a.yml".to_owned(), ..Origin::default() })).map(|(root, _)| root)
     }
 
     #[test]

@@ -3,9 +3,13 @@
 
 use std::path::Path;
 
-use import::{Imported, Source, import};
+use import::{Imported, Options, Source};
 use reports::Verdict;
 use sim::runner::{self, RunOptions};
+
+fn import(sources: &[Source<'_>], others: &[Source<'_>]) -> Result<Imported, import::ImportError> {
+    import::import(sources, &Options { files: &others.to_vec(), profiles: &[] })
+}
 
 fn read(names: &[&str]) -> (String, Result<Imported, import::ImportError>) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files");
@@ -103,12 +107,8 @@ fn import_errors_have_a_location_and_help() {
     };
     for (name, text, expected) in [
         ("a.yml", "services:\n  a: [1\n  b: 2\n", "error: a.yml:3:"),
-        ("a.yml", "include:\n  - b.yml\nservices: {}\n", "error: a.yml:1: this file includes others"),
-        (
-            "a.yml",
-            "services:\n  k:\n    extends:\n      file: b.yml\n",
-            "error: a.yml:4: this service extends",
-        ),
+        ("a.yml", "include:\n  - b.yml\nservices: {}\n", "error: a.yml:2: b.yml was not read: no such file"),
+        ("a.yml", "services:\n  k:\n    extends:\n      file: b.yml\n", "error: a.yml:4: b.yml was not read"),
         ("a.yml", "services:\n  db:\n    image: postgres\n", "error: a.yml: no Kafka server found"),
         ("a.yml", "apiVersion: v1\nkind: Kafka\n", "error: a.yml:2: this file is for Kubernetes"),
         ("a.yml", "", "error: a.yml: no services found"),
@@ -135,7 +135,6 @@ fn referenced_files_are_read() {
     let text = "services:\n  k:\n    extends: { file: common.yml, service: kafka }\n    env_file: [a.env, { path: b.env }]\n    \
                 environment:\n      KAFKA_NUM_PARTITIONS: 5\n";
     let whole = Source { name: "a.yml", text };
-    assert_eq!(import::referenced_files(&whole), ["a.env", "b.env", "common.yml"]);
     let common = "services:\n  kafka:\n    image: apache/kafka\n    environment: [KAFKA_NODE_ID=7]\n";
     let others = [
         Source { name: "common.yml", text: common },
@@ -151,26 +150,7 @@ fn referenced_files_are_read() {
         assert!(scenario.contains(part), "{part}: {scenario}");
     }
     let alone = import(&[whole], &others[1..]).expect_err("the import fails").to_string();
-    assert!(alone.contains("a.yml:3: this service extends one of another file"), "{alone}");
-}
-
-/// A mirroring lab: two clusters, each with a node 1.
-#[test]
-fn two_clusters_are_merged_with_a_remark() {
-    let service = |name: &str| {
-        format!(
-            "  {name}:\n    image: apache/kafka\n    environment:\n      KAFKA_NODE_ID: 1\n      \
-             KAFKA_PROCESS_ROLES: broker,controller\n      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@{name}:9093\n"
-        )
-    };
-    let text = format!("services:\n{}{}", service("dc1"), service("dc2"));
-    let scenario =
-        import(&[Source { name: "a.yml", text: &text }], &[]).expect("the import succeeds").scenario;
-    assert!(scenario.contains("\"brokers\": [1, 2]"), "{scenario}");
-    assert!(
-        scenario.contains("KAFKA_CONTROLLER_QUORUM_VOTERS (13): these are other controllers"),
-        "{scenario}"
-    );
+    assert!(alone.contains("a.yml:3: common.yml was not read"), "{alone}");
 }
 
 /// Text from a file cannot break out of the comment that quotes it.

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use import::{Source, import, referenced_files};
+use import::{Options, Source, import};
 use proptest::prelude::*;
 
 /// The files of `tests/files`, by name.
@@ -51,6 +51,9 @@ const SPECIAL_TOKENS: &[&str] = &[
     "=",
     ",",
     "!!int ",
+    "!reset ",
+    "!override ",
+    "include: [bitnami.yml]\n",
     "---\n",
     "\0",
     "\u{feff}",
@@ -116,8 +119,7 @@ proptest! {
         let text = String::from_iter(text);
         let others: Vec<_> = FILES.iter().map(|(name, text)| Source { name, text }).collect();
         let source = Source { name, text: &text };
-        referenced_files(&source);
-        match import(&[source], &others) {
+        match import(&[source], &Options { files: &others, profiles: &[] }) {
             Ok(imported) => {
                 let loaded = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone());
                 prop_assert!(loaded.is_ok(), "{text}\n{}\n{:?}", imported.scenario, loaded.err());

@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::{ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
-use ::import::{Imported, Source};
+use ::import::{Files, Imported, MAX_FILE_SIZE, Options, Source};
 use clap::Args;
 use sim::text::{self, shell_quote_path};
 
@@ -19,12 +19,15 @@ pub struct ImportArgs {
     /// Write the scenario to this file instead of printing it; an existing file is not overwritten
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
+    /// Also import the services of this profile, as `docker compose --profile` starts them
+    #[arg(long = "profile", value_name = "NAME")]
+    pub profiles: Vec<String>,
 }
 
 /// Writes the scenario and reports whether any settings were dropped or changed.
 pub fn import(args: &ImportArgs) -> u8 {
     let outputs = [("--out", args.out.as_ref())];
-    let result = import_files(&args.files, &outputs).map(|(imported, _)| imported);
+    let result = import_files(&args.files, &outputs, &args.profiles, false).map(|(imported, _)| imported);
     match result.and_then(|imported| write(args, &imported).map(|()| imported)) {
         Ok(imported) => {
             let nodes: Vec<&str> = imported.nodes.iter().map(|alias| alias.node.as_str()).collect();
@@ -44,11 +47,20 @@ pub fn import(args: &ImportArgs) -> u8 {
     }
 }
 
-/// Imports a scenario from files. Also returns the files' names and contents.
-pub fn import_files(
+/// The result of an import, with the names and contents of its input files.
+pub type WithInputs = (Imported, Vec<(String, String)>);
+
+/// Imports the cluster of a shell, which starts profiles itself and sees nothing outside the folder of the files.
+pub fn import_for_shell(paths: &[PathBuf]) -> Result<WithInputs, String> {
+    import_files(paths, &[], &["*".to_owned()], true)
+}
+
+fn import_files(
     paths: &[PathBuf],
     writes: &[(&str, Option<&PathBuf>)],
-) -> Result<(Imported, Vec<(String, String)>), String> {
+    profiles: &[String],
+    confines_mounts: bool,
+) -> Result<WithInputs, String> {
     let reads: Vec<&Path> = paths.iter().map(PathBuf::as_path).collect();
     files::check(&reads, writes)?;
     let mut texts = Vec::new();
@@ -57,34 +69,67 @@ pub fn import_files(
             if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() };
         texts.push((name, read(path)?));
     }
-    // Like Docker, read variables from the `.env` file next to the first compose file.
-    let env_file = paths[0].with_file_name(".env");
-    if paths.iter().all(|path| !path.ends_with(".env")) && env_file.is_file() {
-        texts.push((env_file.display().to_string(), read(&env_file)?));
+    for path in implied_files(paths) {
+        texts.push((path.display().to_string(), read(&path)?));
     }
-    let others = read_referenced(paths, &texts)?;
     let sources: Vec<Source<'_>> = texts.iter().map(|(name, text)| Source { name, text }).collect();
-    let others: Vec<Source<'_>> = others.iter().map(|(name, text)| Source { name, text }).collect();
-    let imported = ::import::import(&sources, &others).map_err(|refused| refused.to_string())?;
+    let files = ProjectFolder { path: paths[0].with_file_name("."), confines_mounts };
+    let imported =
+        ::import::import(&sources, &Options { files: &files, profiles }).map_err(|e| e.to_string())?;
+    if imported.project.is_none() && !confines_mounts && !profiles.is_empty() {
+        return Err(
+            "error: --profile: properties files have no profiles\n  = help: remove the option".to_owned()
+        );
+    }
     Ok((imported, texts))
 }
 
-/// Reads the files that the compose files refer to, keyed by the names used there. Missing files are reported
-/// in the remarks.
-fn read_referenced(paths: &[PathBuf], texts: &[(String, String)]) -> Result<Vec<(String, String)>, String> {
-    let mut others: Vec<(String, String)> = Vec::new();
-    // Referenced files may refer to further ones; all paths are relative to the first file's directory.
-    let mut new: Vec<(String, String)> = texts.to_vec();
-    while let Some((name, text)) = new.pop() {
-        for other in ::import::referenced_files(&Source { name: &name, text: &text }) {
-            let path = paths[0].with_file_name(&other);
-            if path.is_file() && others.iter().all(|(known, _)| *known != other) {
-                others.push((other.clone(), read(&path)?));
-                new.extend(others.last().cloned());
-            }
-        }
+/// Returns the files that `docker compose up` reads without being told: the override file and `.env`.
+fn implied_files(paths: &[PathBuf]) -> Vec<PathBuf> {
+    let is_env_file = |path: &&PathBuf| path.to_string_lossy().ends_with(".env");
+    let mut implied = Vec::new();
+    if let [only] = &paths.iter().filter(|path| !is_env_file(path)).collect::<Vec<_>>()[..] {
+        let names = ::import::override_file(&only.file_name().unwrap_or_default().to_string_lossy());
+        implied.extend(names.iter().map(|name| only.with_file_name(name)).find(|path| path.is_file()));
     }
-    Ok(others)
+    let env_file = paths[0].with_file_name(".env");
+    if paths.iter().all(|path| !path.ends_with(".env")) && env_file.is_file() {
+        implied.push(env_file);
+    }
+    implied
+}
+
+/// The folder of the first compose file.
+struct ProjectFolder {
+    path: PathBuf,
+    /// True if mounted files outside the folder are not read.
+    confines_mounts: bool,
+}
+
+impl Files for ProjectFolder {
+    fn read(&self, path: &str) -> Result<String, String> {
+        let file = self.path.join(path);
+        match file.metadata() {
+            // Opening a pipe or a device could block forever.
+            Ok(found) if !found.is_file() => return Err("not a file".to_owned()),
+            Ok(found) if found.len() > MAX_FILE_SIZE as u64 => {
+                return Err(format!("larger than {MAX_FILE_SIZE} bytes"));
+            }
+            _ => {}
+        }
+        let bytes = text::read_bytes(&file).map_err(|error| error.to_string())?;
+        ::import::decode(path, &bytes).map_err(|error| error.to_string())
+    }
+
+    fn read_mounted(&self, path: &str) -> Result<String, String> {
+        if self.confines_mounts
+            && let (Ok(folder), Ok(file)) = (self.path.canonicalize(), self.path.join(path).canonicalize())
+            && !file.starts_with(folder)
+        {
+            return Err("it is outside the folder of the compose file".to_owned());
+        }
+        self.read(path)
+    }
 }
 
 fn read(path: &Path) -> Result<String, String> {

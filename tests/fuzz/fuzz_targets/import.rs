@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use import::{Source, import, referenced_files};
+use import::{Options, Source, import};
 use libfuzzer_sys::fuzz_target;
 
 /// A file's format is detected from its first line unless its name ends in `.env`, so every file in
@@ -14,8 +14,7 @@ fuzz_target!(|data: &[u8]| {
     let text = String::from_utf8_lossy(data);
     let files = NAMES.iter().zip(text.split('\0'));
     let sources: Vec<Source<'_>> = files.map(|(name, text)| Source { name, text }).collect();
-    sources.iter().for_each(|source| drop(referenced_files(source)));
-    match import(&sources, &sources) {
+    match import(&sources, &Options { files: &sources, profiles: &[] }) {
         Ok(imported) => {
             let loaded = sim::scenario::parse(Path::new("imported.json"), imported.scenario);
             loaded.expect("an imported scenario loads");

@@ -75,7 +75,7 @@ fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
             sim::text::shell_quote_path(other)
         ));
     }
-    let (imported, texts) = import::import_files(files, &[])?;
+    let (imported, texts) = import::import_for_shell(files)?;
     for line in imported.scenario.lines().map_while(|line| line.strip_prefix("//")) {
         out::eprintln(line.strip_prefix(' ').unwrap_or(line));
     }

@@ -1,0 +1,269 @@
+//! Reads the keys of a service, in their short and long forms, with variables filled in.
+
+use std::rc::Rc;
+
+use super::load::Definition;
+use super::merge::named_values;
+use crate::files::{self, Files};
+use crate::image::Variable;
+use crate::model::Remarks;
+use crate::variables::Variables;
+use crate::yaml::{MergeTag, Node, Value};
+use crate::{ImportError, Location};
+
+/// Maximum `scale` or `replicas` of a service; more would not fit on one machine.
+const MAX_REPLICAS: usize = 100;
+
+/// A service of a compose file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Service {
+    pub name: String,
+    pub image: Option<String>,
+    pub container_name: Option<String>,
+    pub hostname: Option<String>,
+    pub role: Role,
+    /// The scenario's node for each container; empty unless the role is [`Role::Kafka`].
+    pub nodes: Vec<String>,
+    /// Volumes, bind mounts and configs.
+    pub mounts: Vec<Mount>,
+    /// The keys of its networks, or else its `network_mode`, or else `default`.
+    pub networks: Vec<String>,
+    /// Published ports, as (host port, container port).
+    pub ports: Vec<(u16, u16)>,
+    pub environment: Vec<(String, String)>,
+    pub depends_on: Vec<String>,
+    /// The restart policy, such as `always`.
+    pub restart: Option<String>,
+    pub profiles: Vec<String>,
+    pub has_health_check: bool,
+}
+
+/// What the containers of a service run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Role {
+    /// A broker or a controller.
+    Kafka,
+    /// Only Kafka's command-line tools.
+    Tools,
+    ZooKeeper,
+    #[default]
+    Other,
+}
+
+/// A file or directory that is mounted into a container.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mount {
+    pub source: MountSource,
+    /// The path in the container.
+    pub target: String,
+}
+
+/// Where a mount's contents come from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MountSource {
+    /// A named volume.
+    Volume(String),
+    /// A volume or a `tmpfs` that belongs to one container.
+    Anonymous,
+    /// A path on the host: absolute, or relative to the folder of the first compose file.
+    Path(String),
+    /// The `content` of a config.
+    Content(String),
+}
+
+/// A service, with what only the import needs.
+pub struct Details {
+    pub service: Service,
+    pub variables: Vec<Variable>,
+    /// The words of `entrypoint` and `command`.
+    pub words: Vec<String>,
+    /// The number of containers.
+    pub replicas: usize,
+}
+
+pub struct ServiceReader<'a> {
+    pub definition: &'a Definition,
+    pub files: &'a dyn Files,
+    pub remarks: &'a mut Remarks,
+}
+
+impl ServiceReader<'_> {
+    pub fn read(&mut self) -> Result<Details, ImportError> {
+        let variables = self.variables();
+        let mut networks = self.names("networks");
+        if networks.is_empty() {
+            networks.push(self.text("network_mode").unwrap_or_else(|| "default".to_owned()));
+        }
+        let service = Service {
+            name: self.definition.name.clone(),
+            image: self.text("image"),
+            container_name: self.text("container_name"),
+            hostname: self.text("hostname"),
+            role: Role::Other,
+            nodes: Vec::new(),
+            mounts: self.mounts(),
+            networks,
+            ports: self.items("ports").iter().flat_map(|item| self.ports(item)).collect(),
+            environment: variables.iter().map(|given| (given.name.clone(), given.value.clone())).collect(),
+            depends_on: self.names("depends_on"),
+            restart: self.text("restart"),
+            profiles: self.profiles(),
+            has_health_check: self.field("healthcheck").is_some(),
+        };
+        Ok(Details { service, variables, words: self.words(), replicas: self.replicas()? })
+    }
+
+    pub fn profiles(&mut self) -> Vec<String> {
+        self.items("profiles").iter().map(|item| item.interpolated(self.remarks)).collect()
+    }
+
+    fn field(&self, key: &str) -> Option<Rc<Node>> {
+        self.definition.node.field(key).filter(|node| node.tag != Some(MergeTag::Reset)).cloned()
+    }
+
+    fn items(&self, key: &str) -> Vec<Rc<Node>> {
+        self.field(key).map_or(Vec::new(), |node| node.items())
+    }
+
+    fn text(&mut self, key: &str) -> Option<String> {
+        self.field(key).filter(|node| node.text().is_some()).map(|node| node.interpolated(self.remarks))
+    }
+
+    /// Returns the items of a list or the keys of a map.
+    fn names(&self, key: &str) -> Vec<String> {
+        self.field(key).iter().flat_map(named_values).map(|entry| entry.key).collect()
+    }
+
+    /// Returns the container's variables. `environment` overrides `env_file`, and later files override earlier ones.
+    fn variables(&mut self) -> Vec<Variable> {
+        let mut all: Vec<Variable> = Vec::new();
+        for item in self.items("env_file") {
+            let from_file = self.env_file(&item, &all);
+            all.retain(|known| !from_file.0.contains_key(&known.name));
+            let variable = |(name, value)| Variable { name, value, location: item.location() };
+            all.extend(from_file.0.into_iter().map(variable));
+        }
+        for entry in self.field("environment").iter().flat_map(named_values) {
+            let location = Location::line(&entry.node.origin.file, entry.line);
+            let value = match entry.node.value {
+                Value::Null => entry.node.origin.variables.0.get(&entry.key).cloned(),
+                _ => Some(entry.node.interpolated(self.remarks)),
+            };
+            all.retain(|known| known.name != entry.key);
+            match value {
+                Some(value) => all.push(Variable { name: entry.key, value, location }),
+                None => self.remarks.add(&location, entry.key, "has no value; set it in a .env file"),
+            }
+        }
+        all
+    }
+
+    fn env_file(&mut self, item: &Rc<Node>, earlier: &[Variable]) -> Variables {
+        let path = item.field("path").unwrap_or(item).path(self.remarks);
+        let has = |key: &str, value: &str| item.field(key).is_some_and(|node| node.text() == Some(value));
+        let mut variables = Variables::default();
+        match self.files.read(&path) {
+            Ok(text) if has("format", "raw") => variables.read_raw(&text),
+            Ok(text) => {
+                let earlier = earlier.iter().map(|known| (known.name.clone(), known.value.clone()));
+                let outer = Variables(earlier.chain(item.origin.variables.0.clone()).collect());
+                variables.read(&text, &outer);
+            }
+            Err(_) if has("required", "false") => {}
+            Err(reason) => {
+                self.remarks.add(&item.location(), path, format!("this file was not read: {reason}"))
+            }
+        }
+        variables
+    }
+
+    fn words(&mut self) -> Vec<String> {
+        let mut words = Vec::new();
+        for node in [self.field("entrypoint"), self.field("command")].into_iter().flatten() {
+            let mut items: Vec<String> =
+                node.items().iter().map(|item| item.interpolated(self.remarks)).collect();
+            if node.text().is_some() {
+                items = shlex::split(&items[0]).unwrap_or(items);
+            }
+            words.append(&mut items);
+        }
+        words
+    }
+
+    /// Returns the mounts. Of several with the same target, the last one counts.
+    fn mounts(&mut self) -> Vec<Mount> {
+        let mut all: Vec<Mount> = self.items("volumes").iter().map(|item| self.volume(item)).collect();
+        all.extend(self.items("configs").iter().filter_map(|item| self.config(item)));
+        let mut mounts: Vec<Mount> = Vec::new();
+        for Mount { source, target } in all {
+            let target = files::join("/", &target);
+            mounts.retain(|known| known.target != target);
+            mounts.push(Mount { source, target });
+        }
+        mounts
+    }
+
+    /// Reads `SOURCE:TARGET[:MODE]`, `TARGET`, or the long form.
+    fn volume(&mut self, item: &Node) -> Mount {
+        let mut part =
+            |key: &str| item.field(key).map_or(String::new(), |node| node.interpolated(self.remarks));
+        let (is_bind, mut source, mut target) = (part("type") == "bind", part("source"), part("target"));
+        if item.text().is_some() {
+            // Docker is usually started in the project's folder, so `$PWD` is that folder.
+            let text = item.text().unwrap_or_default().replace("${PWD}", ".").replace("$PWD/", "./");
+            let text = Node { value: Value::Text(text), ..item.clone() }.interpolated(self.remarks);
+            let (first, rest) = text.split_once(':').unwrap_or(("", &text));
+            (source, target) = (first.to_owned(), rest.split(':').next().unwrap_or_default().to_owned());
+        }
+        let source = match source {
+            source if source.is_empty() => MountSource::Anonymous,
+            source if is_bind || source.starts_with(['.', '/', '~']) => {
+                MountSource::Path(files::join(&item.origin.folder, &source))
+            }
+            source => MountSource::Volume(source),
+        };
+        Mount { source, target }
+    }
+
+    fn config(&mut self, item: &Rc<Node>) -> Option<Mount> {
+        let name = item.field("source").unwrap_or(item).interpolated(self.remarks);
+        let config = &self.definition.configs.iter().rfind(|entry| entry.key == name)?.node;
+        let source = match config.field("content") {
+            Some(content) => MountSource::Content(content.interpolated(self.remarks)),
+            None => MountSource::Path(config.field("file")?.path(self.remarks)),
+        };
+        let target = item.field("target").map_or(name, |target| target.interpolated(self.remarks));
+        Some(Mount { source, target })
+    }
+
+    /// Reads `9092:9092`, `127.0.0.1:29092:9092`, `9092-9094:9092-9094`, or the long form.
+    fn ports(&mut self, item: &Node) -> Vec<(u16, u16)> {
+        let text = match item.value {
+            Value::Text(_) => item.interpolated(self.remarks),
+            _ => ["published", "target"]
+                .map(|key| item.field(key).map_or(String::new(), |node| node.interpolated(self.remarks)))
+                .join(":"),
+        };
+        let mut parts = text.split('/').next().unwrap_or_default().rsplit(':');
+        let mut range = || {
+            let part = parts.next()?.trim();
+            let (first, last) = part.split_once('-').unwrap_or((part, part));
+            Some(first.parse::<u16>().ok()?..=last.parse().ok()?)
+        };
+        match (range(), range()) {
+            (Some(container), Some(host)) => host.zip(container).take(MAX_REPLICAS).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn replicas(&mut self) -> Result<usize, ImportError> {
+        let given = self.field("scale").or_else(|| self.field("deploy")?.field("replicas").cloned());
+        let Some(given) = given else { return Ok(1) };
+        let text = given.interpolated(self.remarks);
+        text.trim().parse().ok().filter(|count| *count <= MAX_REPLICAS).ok_or_else(|| {
+            let message =
+                format!("found \"{text}\", expected a number of containers from 0 to {MAX_REPLICAS}");
+            ImportError::new(given.location(), message, "give the number of containers")
+        })
+    }
+}

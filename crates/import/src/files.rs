@@ -1,0 +1,80 @@
+//! Access to the files that compose files refer to, and their paths.
+
+use super::Source;
+
+/// The files beside a compose file. A path is absolute, or relative to the folder of the first compose file.
+pub trait Files {
+    /// Returns the text of a file that `include`, `extends` or `env_file` names, or why it cannot be read.
+    fn read(&self, path: &str) -> Result<String, String>;
+
+    /// Returns the text of a file that is mounted into a container, or why it cannot be read.
+    fn read_mounted(&self, path: &str) -> Result<String, String> {
+        self.read(path)
+    }
+}
+
+/// Files in memory, under their normalised paths.
+impl Files for Vec<Source<'_>> {
+    fn read(&self, path: &str) -> Result<String, String> {
+        let found = self.iter().find(|source| source.name == path);
+        found.map(|source| source.text.to_owned()).ok_or_else(|| "no such file".to_owned())
+    }
+}
+
+/// Returns the names of the files that `docker compose up` merges over a compose file with one of the default names. The
+/// first that exists counts.
+pub fn override_file(name: &str) -> Vec<String> {
+    match name.rsplit_once('.') {
+        Some((stem @ ("compose" | "docker-compose"), "yml" | "yaml")) => {
+            ["yml", "yaml"].map(|extension| format!("{stem}.override.{extension}")).into()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Resolves `path` against `folder`, and removes `.` and `..` where possible.
+pub fn join(folder: &str, path: &str) -> String {
+    let folder = if path.starts_with(['/', '~']) { "" } else { folder };
+    let mut parts: Vec<&str> = Vec::new();
+    for part in folder.split('/').chain(path.split('/')) {
+        match part {
+            "" | "." => {}
+            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
+            part => parts.push(part),
+        }
+    }
+    let root = if path.starts_with('/') || folder.starts_with('/') { "/" } else { "" };
+    format!("{root}{}", parts.join("/"))
+}
+
+/// Returns the folder of a normalised path.
+pub fn parent(path: &str) -> &str {
+    path.rfind('/').map_or("", |at| &path[..at.max(1)])
+}
+
+/// Returns the rest of `path` if it is `folder` or lies within it.
+pub fn relative_to<'a>(path: &'a str, folder: &str) -> Option<&'a str> {
+    let rest = path.strip_prefix(folder)?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix('/') }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_normalised() {
+        for (folder, path, expected) in [
+            ("", "./a//b/", "a/b"),
+            ("common", "../a.env", "a.env"),
+            ("common", "../../a.env", "../a.env"),
+            ("common", "/etc/a", "/etc/a"),
+            ("/", "opt/kafka/", "/opt/kafka"),
+            ("a/b.properties", "", "a/b.properties"),
+        ] {
+            assert_eq!(join(folder, path), expected);
+        }
+        assert_eq!([parent("a.yml"), parent("a/b/c.yml"), parent("/c.yml")], ["", "a/b", "/"]);
+        assert_eq!([relative_to("/a/b", "/a"), relative_to("/ab", "/a")], [Some("b"), None]);
+    }
+}

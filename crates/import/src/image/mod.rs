@@ -1,0 +1,110 @@
+//! Kafka's container images. Each has its own way from variables and mounted files to a server's settings.
+
+mod startup;
+mod variables;
+
+pub use startup::Startup;
+pub use variables::Variable;
+
+/// Kind of a container, judging by its image.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Image {
+    /// Apache Kafka, as a server or for its command-line tools.
+    Kafka(Vendor),
+    ZooKeeper,
+    Other,
+}
+
+/// The maker of a Kafka image, whose start script decides how the server is configured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Vendor {
+    /// `KafkaDockerWrapper`.
+    Apache,
+    /// `kafka.properties.template`.
+    Confluent,
+    /// As [`Vendor::Confluent`], after `configureDefaults`.
+    ConfluentLocal,
+    /// `libkafka.sh`.
+    Bitnami,
+    /// `start-kafka.sh`.
+    Wurstmeister,
+    /// `docker-entrypoint.sh`.
+    Debezium,
+    /// Has no start script: the command runs `kafka-server-start`.
+    Strimzi,
+    Unknown,
+}
+
+impl Image {
+    /// Classifies an image reference such as `quay.io/strimzi/kafka:0.45.0-kafka-3.9.0`.
+    pub fn from_name(name: &str) -> Image {
+        let name = name.split('@').next().unwrap_or_default().to_ascii_lowercase();
+        let mut parts = name.rsplit('/');
+        let repository = parts.next().unwrap_or_default().split(':').next().unwrap_or_default();
+        Image::Kafka(match (parts.next().unwrap_or_default(), repository) {
+            (_, "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => Vendor::Confluent,
+            (_, "confluent-local") => Vendor::ConfluentLocal,
+            ("apache", "kafka" | "kafka-native") => Vendor::Apache,
+            ("bitnami" | "bitnamilegacy" | "bitnamisecure", "kafka") => Vendor::Bitnami,
+            ("wurstmeister", "kafka") => Vendor::Wurstmeister,
+            ("debezium", "kafka") => Vendor::Debezium,
+            ("strimzi", "kafka") => Vendor::Strimzi,
+            (_, "kafka" | "kafka-native" | "docker-kafka") => Vendor::Unknown,
+            _ if repository.contains("zookeeper") => return Image::ZooKeeper,
+            _ => return Image::Other,
+        })
+    }
+}
+
+impl Vendor {
+    /// Returns the path of the file with which the image's script starts the server.
+    fn config_file(self) -> &'static str {
+        match self {
+            Vendor::Confluent | Vendor::ConfluentLocal => "/etc/kafka/kafka.properties",
+            Vendor::Bitnami => "/opt/bitnami/kafka/config/server.properties",
+            Vendor::Debezium => "/kafka/config/server.properties",
+            Vendor::Apache | Vendor::Wurstmeister | Vendor::Strimzi | Vendor::Unknown => {
+                "/opt/kafka/config/server.properties"
+            }
+        }
+    }
+
+    /// Returns the log directory that the image uses if its user names none.
+    fn log_dir(self) -> &'static str {
+        match self {
+            Vendor::Confluent => "/var/lib/kafka/data",
+            Vendor::ConfluentLocal => "/tmp/kraft-combined-logs",
+            Vendor::Bitnami => "/bitnami/kafka/data",
+            Vendor::Wurstmeister => "/kafka/kafka-logs",
+            Vendor::Debezium => "/kafka/data",
+            Vendor::Apache | Vendor::Strimzi | Vendor::Unknown => crate::model::DEFAULT_LOG_DIR,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn images_are_classified_by_repository() {
+        for (name, vendor) in [
+            ("apache/kafka:4.1.0", Vendor::Apache),
+            ("apache/kafka-native", Vendor::Apache),
+            ("confluentinc/cp-kafka:7.6.0", Vendor::Confluent),
+            ("docker.io/bitnami/kafka:3.7", Vendor::Bitnami),
+            ("bitnamilegacy/kafka@sha256:00", Vendor::Bitnami),
+            ("quay.io/strimzi/kafka:0.45.0-kafka-3.9.0", Vendor::Strimzi),
+            ("localhost:5000/wurstmeister/kafka", Vendor::Wurstmeister),
+            ("example/kafka", Vendor::Unknown),
+        ] {
+            assert_eq!(Image::from_name(name), Image::Kafka(vendor), "{name}");
+        }
+        for name in
+            ["provectuslabs/kafka-ui", "confluentinc/cp-kafka-connect:7.6.0", "obsidiandynamics/kafdrop", ""]
+        {
+            assert_eq!(Image::from_name(name), Image::Other, "{name}");
+        }
+        assert_eq!(Image::from_name("confluentinc/cp-zookeeper:7.6.0"), Image::ZooKeeper);
+    }
+}

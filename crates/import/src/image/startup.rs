@@ -1,0 +1,190 @@
+//! Computes the settings with which a container's server starts: a file, then variables, then `--override`.
+
+use super::variables::Meaning;
+use super::{Variable, Vendor};
+use crate::model::{Inventory, Server, Setting};
+use crate::script::{self, ReadMounted, Script};
+use crate::{ImportError, Location, files, properties};
+
+/// The settings in which the `server.properties` that Kafka ships differs from Kafka's defaults.
+const SHIPPED: [(&str, &str); 3] = [
+    ("offsets.topic.replication.factor", "1"),
+    ("transaction.state.log.replication.factor", "1"),
+    ("transaction.state.log.min.isr", "1"),
+];
+/// The shipped file for ZooKeeper and Confluent's local image also have this setting.
+const NO_REBALANCE_DELAY: (&str, &str) = ("group.initial.rebalance.delay.ms", "0");
+/// The address that Apache's default file and Confluent's local image advertise.
+const LOCAL_LISTENER: (&str, &str) = ("advertised.listeners", "PLAINTEXT://localhost:9092");
+
+const NO_SCRIPT: &str =
+    "the command starts Kafka without the image's script, which would have read this variable";
+const MOUNTED_WINS: &str = "Bitnami's image ignores variables once a server.properties is mounted";
+const NEEDS_ROLES: &str = "with any KAFKA_ variable this image drops its default settings, so Kafka does not start \
+                           without KAFKA_PROCESS_ROLES; the scenario's server has both roles";
+const UNKNOWN_RULES: &str =
+    "the rules of this image are not known; its KAFKA_ variables were taken as settings";
+
+/// How a container starts.
+pub struct Startup<'a> {
+    pub vendor: Vendor,
+    pub variables: &'a [Variable],
+    /// What the container's command does.
+    pub script: &'a Script,
+    /// The location of that command.
+    pub command: Location,
+    pub read_mounted: ReadMounted<'a>,
+}
+
+impl Startup<'_> {
+    /// Gives a server its settings, and adds the topics that its variables create.
+    pub fn configure(&self, server: &mut Server, inventory: &mut Inventory) -> Result<(), ImportError> {
+        server.default_log_dir = Some(self.vendor.log_dir());
+        server.config_file = Some(self.vendor.config_file().to_owned());
+        let bypasses_image = self.script.starts_server && !self.script.runs_image_script;
+        let ignored = match bypasses_image || self.vendor == Vendor::Strimzi {
+            true => self.read_named_file(server, inventory).map(|()| Some(NO_SCRIPT))?,
+            false => self.read_base_file(server, inventory)?,
+        };
+        self.apply_variables(ignored, server, inventory);
+        server.settings.extend(self.script.overrides.iter().map(|(name, value)| Setting {
+            name: name.clone(),
+            value: value.clone(),
+            written: format!("--override {name}"),
+            location: self.command.clone(),
+        }));
+        if self.script.edits_properties {
+            let reason =
+                "the command's edits of a properties file are not followed; add those settings to \"config\"";
+            inventory.remarks.add(&self.command, server.names[0].clone(), reason);
+        }
+        Ok(())
+    }
+
+    /// Reads the file that the command passes to `kafka-server-start`: a mounted one, or else one that Kafka ships.
+    fn read_named_file(&self, server: &mut Server, inventory: &mut Inventory) -> Result<(), ImportError> {
+        let Some(name) = &self.script.config_file else { return Ok(()) };
+        let home = files::parent(files::parent(self.vendor.config_file()));
+        let path = files::join(home, name);
+        server.config_file = Some(path.clone());
+        if self.read_file(&path, server, inventory)? {
+            return Ok(());
+        }
+        if files::relative_to(&path, files::parent(self.vendor.config_file())).is_some() {
+            add_defaults(&SHIPPED, server);
+        } else {
+            let reason = "this file is not mounted, so its settings are missing; add them to \"config\"";
+            inventory.remarks.add(&self.command, name.clone(), reason);
+        }
+        Ok(())
+    }
+
+    /// Reads what the image's script begins with. Returns a reason if the script then ignores the variables.
+    fn read_base_file(
+        &self,
+        server: &mut Server,
+        inventory: &mut Inventory,
+    ) -> Result<Option<&'static str>, ImportError> {
+        let own_file = self.vendor.config_file();
+        match self.vendor {
+            Vendor::Apache => self.read_apache_file(server, inventory)?,
+            Vendor::Bitnami
+                if self.read_file("/bitnami/kafka/config/server.properties", server, inventory)? =>
+            {
+                return Ok(Some(MOUNTED_WINS));
+            }
+            Vendor::Bitnami | Vendor::Wurstmeister | Vendor::Debezium => {
+                if !self.read_file(own_file, server, inventory)? {
+                    add_defaults(&SHIPPED, server);
+                    let uses_kraft = self.variables.iter().any(|variable| variable.name == "CLUSTER_ID");
+                    if self.vendor == Vendor::Wurstmeister || self.vendor == Vendor::Debezium && !uses_kraft {
+                        add_defaults(&[NO_REBALANCE_DELAY], server);
+                    }
+                }
+            }
+            Vendor::ConfluentLocal => {
+                add_defaults(&SHIPPED, server);
+                add_defaults(&[NO_REBALANCE_DELAY, LOCAL_LISTENER], server);
+            }
+            Vendor::Unknown => {
+                self.read_file(own_file, server, inventory)?;
+                inventory.remarks.add(&server.location, server.names[0].clone(), UNKNOWN_RULES);
+            }
+            Vendor::Confluent | Vendor::Strimzi => {}
+        }
+        Ok(None)
+    }
+
+    /// Apache's image uses its default file only if there is neither a mounted one nor any setting in a variable.
+    fn read_apache_file(&self, server: &mut Server, inventory: &mut Inventory) -> Result<(), ImportError> {
+        if self.read_file("/mnt/shared/config/server.properties", server, inventory)? {
+            return Ok(());
+        }
+        let is_setting =
+            |variable: &&Variable| matches!(self.vendor.meaning(&variable.name), Meaning::Setting(_));
+        let settings: Vec<&str> =
+            self.variables.iter().filter(is_setting).map(|given| given.name.as_str()).collect();
+        if settings.is_empty() {
+            if !self.read_file("/etc/kafka/docker/server.properties", server, inventory)? {
+                add_defaults(&SHIPPED, server);
+                add_defaults(&[LOCAL_LISTENER], server);
+                server.default_log_dir = Some("/tmp/kraft-combined-logs");
+            }
+        } else if !settings.contains(&"KAFKA_PROCESS_ROLES") {
+            inventory.remarks.add(&server.location, server.names[0].clone(), NEEDS_ROLES);
+        }
+        Ok(())
+    }
+
+    /// Adds the settings of the file that is mounted at `path`. Returns false if none is.
+    fn read_file(
+        &self,
+        path: &str,
+        server: &mut Server,
+        inventory: &mut Inventory,
+    ) -> Result<bool, ImportError> {
+        let Some((name, text)) = (self.read_mounted)(path) else { return Ok(false) };
+        server.mounted_files.push(path.to_owned());
+        match text {
+            Ok(text) => server.settings.extend(properties::settings(&name, &text)?),
+            Err(reason) => {
+                let reason = format!("this file was not read, so its settings are missing: {reason}");
+                inventory.remarks.add(&server.location, name, reason);
+            }
+        }
+        Ok(true)
+    }
+
+    fn apply_variables(&self, ignored: Option<&'static str>, server: &mut Server, inventory: &mut Inventory) {
+        let mut aliases = Vec::new();
+        for variable in self.variables {
+            let Variable { name: written, value, location } = variable.clone();
+            // Debezium's word for both roles.
+            let value = if written == "NODE_ROLE" && value == "combined" {
+                "broker,controller".to_owned()
+            } else {
+                value
+            };
+            match (self.vendor.meaning(&written), ignored) {
+                (_, Some(NO_SCRIPT)) if self.script.used_variables.contains(&written) => {}
+                (Meaning::Dropped(reason), _) | (_, Some(reason)) => {
+                    inventory.remarks.add(&location, written, reason)
+                }
+                (Meaning::Topics, _) => {
+                    script::parse_topic_list(&value, &location, &server.names[0], inventory)
+                }
+                (Meaning::Setting(name), _) => {
+                    server.settings.push(Setting { name, value, written, location })
+                }
+                (Meaning::Alias(name), _) => aliases.push(Setting { name, value, written, location }),
+            }
+        }
+        server.settings.append(&mut aliases);
+    }
+}
+
+/// Adds settings that come from the image itself, and that the files therefore do not show.
+fn add_defaults(defaults: &[(&str, &str)], server: &mut Server) {
+    let location = server.location.clone();
+    server.settings.extend(defaults.iter().map(|(name, value)| Setting::from_image(name, value, &location)));
+}
