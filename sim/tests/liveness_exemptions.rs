@@ -16,9 +16,12 @@ use sim::scenario::{self, Scenario};
 use sim::world::World;
 
 /// Queries the exemptions of the given subjects after the last step.
+#[derive(Clone, Default)]
 struct Probe {
     subjects: Vec<Subject>,
     found: Vec<Option<LivenessExemption>>,
+    /// The clients that would repeat a transaction forever.
+    endless: Vec<String>,
 }
 
 impl Script for Probe {
@@ -28,6 +31,9 @@ impl Script for Probe {
 
     fn add_steps(&mut self, runner: &mut ScenarioRunner, world: &World) -> bool {
         self.found = self.subjects.iter().map(|of| excuse::find(of, &SimView { runner, world })).collect();
+        let view = SimView { runner, world };
+        let endless = runner.scenario.clients.iter().filter(|client| excuse::repeats_forever(client, &view));
+        self.endless = endless.map(|client| client.name.clone()).collect();
         false
     }
 }
@@ -39,14 +45,18 @@ fn parse(document: &Value) -> Scenario {
 }
 
 fn exemptions(document: &Value, subjects: &[Subject]) -> Vec<Option<LivenessExemption>> {
+    probe(document, subjects).found
+}
+
+fn probe(document: &Value, subjects: &[Subject]) -> Probe {
     let mut document = document.clone();
     document["finally"] = json!({ "within": "1s" });
-    let probe = Arc::new(Mutex::new(Probe { subjects: subjects.to_vec(), found: Vec::new() }));
+    let probe = Arc::new(Mutex::new(Probe { subjects: subjects.to_vec(), ..Probe::default() }));
     let options = RunOptions { script: Some(probe.clone()), ..RunOptions::of_seed(1) };
     let outcome = runner::run(&parse(&document), &options).unwrap();
     let probe = probe.lock().unwrap();
     assert!(!probe.found.is_empty(), "{}", reports::terminal::render(&outcome.report));
-    probe.found.clone()
+    probe.clone()
 }
 
 fn lag_exemption(document: &Value) -> Option<LivenessExemption> {
@@ -292,8 +302,11 @@ fn a_copier_to_a_compacted_topic_is_exempt_only_at_a_record_without_a_key() {
         },
         "steps": [{ "wait": "6s" }],
     });
-    assert_eq!(lag_exemption(&document), None);
+    let probed = probe(&document, &[Subject::Lag("billing".into())]);
+    assert_eq!((probed.found, probed.endless), (vec![None], vec![]));
     let command = "kafka-verifiable-producer --bootstrap-server broker-1:9092 --topic in --max-messages 1";
     document["steps"] = json!([{ "command": command }, { "wait": "6s" }]);
-    assert_eq!(lag_exemption(&document), Some(LivenessExemption::NoKeys));
+    let probed = probe(&document, &[Subject::Lag("billing".into())]);
+    assert_eq!(probed.found, [Some(LivenessExemption::NoKeys)]);
+    assert_eq!(probed.endless, ["copier"]);
 }

@@ -1,13 +1,13 @@
-//! Corrects generated node settings with which a large cluster could not make progress.
+//! Corrects generated settings with which a large cluster could not make progress.
 //!
 //! Settings, topics and the network are generated independently. The rules here depend on several of them, and
 //! use no randomness, so other scenarios are unchanged.
 
 use serde_json::{Value, json};
 
-use super::bounds::node_setting;
+use super::bounds::{client_setting, node_setting};
 use super::size::LARGE;
-use crate::scenario::Scenario;
+use crate::scenario::{Client, ClientKind, Scenario};
 use crate::world::link::{RTO_MIN, SEGMENT_BYTES};
 
 /// An upper bound for the size of one partition's record in an offset commit.
@@ -17,7 +17,8 @@ const COMMIT_RECORD_BYTES: u64 = 100;
 pub fn correct(document: &mut Value, scenario: &Scenario) -> bool {
     let segments_changed = remove_small_segments(document, scenario);
     let fetches_changed = limit_fetch_responses(document, scenario);
-    segments_changed || fetches_changed
+    let commits_changed = slow_down_commits(document, scenario);
+    segments_changed || fetches_changed || commits_changed
 }
 
 /// Removes a segment size that an offset commit may exceed. A commit is one batch, and a batch that is larger
@@ -57,6 +58,29 @@ fn limit_fetch_responses(document: &mut Value, scenario: &Scenario) -> bool {
     true
 }
 
+/// Lengthens the interval of automatic commits if they alone would fill half of a link between brokers. A consumer
+/// commits all its partitions each time, also when it is idle, so followers of the offsets topic would never catch up.
+fn slow_down_commits(document: &mut Value, scenario: &Scenario) -> bool {
+    const SETTING: &str = "auto.commit.interval.ms";
+    let commit_bytes = |client: &Client| {
+        let ClientKind::Consumer { topics, .. } = &client.kind else { return 0 };
+        let subscribed = scenario.topics.iter().filter(|topic| topics.contains(&topic.name));
+        subscribed.map(|topic| topic.partitions as u64).sum::<u64>() * COMMIT_RECORD_BYTES
+    };
+    let committers = || scenario.clients.iter().filter(|client| commit_bytes(client) > 0);
+    let bytes_per_second =
+        |client: &Client| commit_bytes(client) as f64 * 1e3 / client_setting(client, SETTING).max(1) as f64;
+    let factor = 2.0 * committers().map(bytes_per_second).sum::<f64>() * seconds_per_byte(scenario);
+    if factor <= 1.0 || scenario.cluster.brokers().len() == 1 {
+        return false;
+    }
+    for client in committers() {
+        let interval = (client_setting(client, SETTING).max(1) as f64 * factor).ceil() as u64;
+        document["clients"][&client.name]["consumer"]["config"][SETTING] = json!(interval);
+    }
+    true
+}
+
 /// Returns the average time that a byte adds to a long message; 0 on a network without loss or a bandwidth limit.
 fn seconds_per_byte(scenario: &Scenario) -> f64 {
     let network = &scenario.cluster.network;
@@ -91,6 +115,25 @@ mod tests {
             json!({ "brokers": 3, "controllers": 1, "config": { "internal.segment.bytes": 66_116 } });
         assert_eq!(corrected(cluster.clone(), 2_142), json!({}));
         assert_eq!(corrected(cluster.clone(), 600), cluster["config"]);
+    }
+
+    #[test]
+    fn automatic_commits_leave_half_of_a_link_free() {
+        let interval = |partitions: i32| {
+            let config = json!({ "auto.commit.interval.ms": 500 });
+            let (mut document, scenario) = prune(json!({
+                "title": "Test",
+                "cluster": { "brokers": 2, "network": { "bandwidth": "1000KiB/s" } },
+                "topics": [{ "name": "a", "partitions": partitions, "replication_factor": 1 }],
+                "clients": { "c": { "consumer": { "topics": ["a"], "group": "g", "config": config } } },
+                "steps": [{ "wait": "1s" }],
+            }))
+            .unwrap();
+            correct(&mut document, &scenario);
+            document["clients"]["c"]["consumer"]["config"]["auto.commit.interval.ms"].as_u64()
+        };
+        assert_eq!(interval(2_500), Some(500));
+        assert_eq!(interval(5_000), Some(977));
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //! 1. All faults end, all nodes run, and admin and hostile clients stop.
 //! 2. Every partition has a leader.
 //! 3. Every group becomes stable, and every producer gets acknowledgements.
-//! 4. The producers stop, and every group reads and commits all records.
+//! 4. The producers stop, as do copiers that would repeat a transaction forever, and every group reads and commits all records.
 //! 5. Some scenarios then idle for many minutes, during which groups must stay stable. The producers restart,
 //!    and 3 and 4 are repeated. Only this exercises Kafka's slow timers: those for rebalances, idle
 //!    connections, metadata age, retention and producer ids.
@@ -247,8 +247,9 @@ impl LivenessPhase {
     fn stop_producers(&mut self, view: &SimView<'_>) -> Stage {
         for client in &view.runner.scenario.clients {
             let is_running = |name: &String| excuse::is_running(view, name);
-            if matches!(client.kind, ClientKind::Producer { .. }) && client.processes().iter().any(is_running)
-            {
+            let never_ends =
+                matches!(client.kind, ClientKind::Producer { .. }) || excuse::repeats_forever(client, view);
+            if never_ends && client.processes().iter().any(is_running) {
                 self.add(json!({ "stop": client.name }));
                 self.stopped_producers.push(client.name.clone());
             }

@@ -48,6 +48,14 @@ pub fn allowed_lag(name: &str, sim: &SimView<'_>) -> i64 {
         + group.partitions().iter().filter(|at| group.not_expected(at).is_some()).filter_map(lag).sum::<i64>()
 }
 
+/// Returns true if a client copies records without keys to a compacted topic. Each of its transactions is rejected and
+/// repeated, so the topic grows for as long as the client runs.
+pub fn repeats_forever(client: &Client, sim: &SimView<'_>) -> bool {
+    let ClientKind::Transactional { from, to, group: name, .. } = &client.kind else { return false };
+    let is_stuck = |view| Group { name, view, members: Vec::new(), sim }.is_stuck_at_keyless_record(client);
+    is_compacted(to, sim) && (is_keyless(from, sim) || sim.group_view(name).is_some_and(is_stuck))
+}
+
 /// Returns true if there is no committed record at or after `offset`; `None` is the start of the log.
 pub(super) fn is_read(topic: &str, partition: i32, offset: Option<i64>, sim: &SimView<'_>) -> bool {
     let Some(log) = sim.log(topic, partition) else { return false };

@@ -9,7 +9,7 @@ mod lag;
 use broker_core::coordinator::GROUP_TOPIC;
 use wire::sorted::SortedSet;
 
-pub use self::lag::allowed_lag;
+pub use self::lag::{allowed_lag, repeats_forever};
 use super::bounds::{client_setting, is_member};
 use crate::runner::damage::Damage;
 use crate::runner::evaluate::View;
