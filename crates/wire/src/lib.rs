@@ -8,6 +8,7 @@
 #![no_std]
 extern crate alloc;
 
+pub mod acl;
 pub mod api;
 pub mod batch;
 pub mod codec;

@@ -5,6 +5,7 @@
 //! exception. The owner starts calls ([`Admin::list_topics`] …), passes every input to [`Admin::handle`],
 //! calls [`Admin::drive`] afterwards, and collects finished calls with [`Admin::take_result`].
 
+mod acls;
 mod cluster;
 mod configs;
 mod fetch;
@@ -13,6 +14,7 @@ mod leaders;
 mod offsets;
 mod partitions;
 mod quotas;
+mod scram;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -40,6 +42,7 @@ use crate::io::{Input, Outputs};
 use crate::metadata::Metadata;
 use crate::net::{Completion, NetworkClient, Outcome, SendOptions, min_deadline};
 pub use fetch::{FetchedBatch, FetchedPartition, ReplicaFetch};
+pub use scram::{ScramChange, ScramInfo, ScramUser};
 pub use topics::DEFAULT_PAGE_SIZE;
 pub use transactions::{
     AbortSpec, ProducerInfo, TransactionDescription, TransactionFilter, TransactionListing,
@@ -629,6 +632,12 @@ fn to_result<T>(code: i16, message: Option<&str>, value: impl FnOnce() -> T) -> 
         ErrorCode::NONE => Ok(value()),
         code => Err(ClientError::from_code(code, message)),
     }
+}
+
+/// Returns the step that retries a request if one of its results is NOT_CONTROLLER.
+fn retry_at_controller(mut codes: impl Iterator<Item = i16>) -> Option<Step> {
+    let code = ErrorCode::NOT_CONTROLLER;
+    codes.any(|found| found == code.0).then(|| Step::Failed(ClientError::from_code(code, None)))
 }
 
 /// Maps every key to the same error.

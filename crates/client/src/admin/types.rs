@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use wire::Uuid;
+use wire::acl::AclBinding;
 use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
 
@@ -361,7 +362,8 @@ pub enum AdminResult {
     TopicDescriptions(ResultMap<String, TopicDescription>),
     /// `createTopics`, by topic.
     Created(ResultMap<String, CreatedTopic>),
-    /// `deleteTopics`, `createPartitions`, `deleteConsumerGroups`: by topic or group.
+    /// `deleteTopics`, `createPartitions`, `deleteConsumerGroups`, `alterUserScramCredentials`: by topic,
+    /// group or user.
     Done(ResultMap<String, ()>),
     /// `describeConfigs`, by resource.
     Configs(ResultMap<ConfigResource, Vec<ConfigEntry>>),
@@ -400,6 +402,12 @@ pub enum AdminResult {
     Producers(ResultMap<TopicPartition, Vec<ProducerInfo>>),
     /// `listConsumerGroupOffsets`, by group.
     GroupOffsets(ResultMap<String, SortedMap<TopicPartition, CommittedOffset>>),
+    /// `describeAcls`, `deleteAcls`: the matching ACLs.
+    Acls(Result<Vec<AclBinding>, ClientError>),
+    /// `createAcls`, by ACL.
+    AclsCreated(ResultMap<AclBinding, ()>),
+    /// `describeUserScramCredentials`, in the order of the response.
+    ScramUsers(Result<Vec<super::ScramUser>, ClientError>),
     /// `fetch_replica`, by partition.
     Replicas(Result<SortedMap<TopicPartition, super::FetchedPartition>, ClientError>),
 }
