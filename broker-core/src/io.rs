@@ -53,7 +53,8 @@
 //!                 let other = out.next_conn();
 //!                 other_end.extend([(conn, other), (other, conn)]);
 //!                 let listener = if to.port == 9093 { Listener::Controller } else { Listener::Broker };
-//!                 inputs.push_back(Input::Accepted { conn: other, listener, peer: "127.0.0.1".into() });
+//!                 let peer = "127.0.0.1".into();
+//!                 inputs.push_back(Input::Accepted { conn: other, listener, peer, principal: None });
 //!                 inputs.push_back(Input::Connected { conn });
 //!             }
 //!             Output::Send { conn, frame } => {
@@ -75,6 +76,7 @@ use alloc::string::String;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Endpoint};
 
+use crate::Principal;
 use crate::disk::{DiskError, Ticket};
 use crate::event::Event;
 
@@ -94,12 +96,14 @@ pub enum Listener {
 /// An input to a node.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// An inbound connection was accepted.
+    /// An inbound connection was accepted, and its TLS handshake, if any, has succeeded.
     Accepted {
         conn: ConnId,
         listener: Listener,
         /// The peer's address as Kafka prints it, without the slash: `10.0.0.7`.
         peer: String,
+        /// The principal of the client's certificate. On a SASL listener, the SASL user counts instead.
+        principal: Option<Principal>,
     },
     /// An outbound connection was established.
     Connected {
@@ -147,7 +151,7 @@ pub enum Input {
 /// An action that the driver performs for a node.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Open a connection.
+    /// Open a connection, with TLS if `Node::outbound_tls` has settings for it.
     Connect {
         /// Id of the new connection, taken from the driver's counter in [`Outputs`].
         conn: ConnId,

@@ -22,10 +22,13 @@ pub mod metadata;
 pub mod mutant;
 pub mod net;
 pub mod node;
+mod principal;
 pub mod producer_ids;
 pub mod quota;
 pub mod raft;
 pub mod replica;
+
+pub use principal::Principal;
 
 /// Test helpers for this crate and others. Not used by a node.
 pub mod testing {

@@ -19,9 +19,7 @@ pub fn handle<'a>(
     version: i16,
     request: &ApiVersionsRequest<'_>,
 ) -> ApiVersionsResponse<'a> {
-    if version >= 3
-        && !(is_valid(&request.client_software_name) && is_valid(&request.client_software_version))
-    {
+    if !is_valid_request(version, request) {
         return ApiVersionsResponse {
             error_code: ErrorCode::INVALID_REQUEST.0,
             ..ApiVersionsResponse::default()
@@ -40,8 +38,15 @@ pub fn handle<'a>(
         finalized_features.push(finalized(feature::KRAFT_VERSION, view.kraft_version));
     }
     finalized_features.push(finalized(feature::METADATA_VERSION, features.metadata_version()));
+    let mut api_keys: Vec<_> = apis(listener).iter().copied().filter_map(range).collect();
+    if listener == Listener::Controller && view.config.security.of(listener).protocol.uses_sasl() {
+        // The connection's authenticator answers these.
+        let sasl = [ApiKey::SaslHandshake, ApiKey::SaslAuthenticate].into_iter();
+        api_keys.extend(sasl.filter_map(|key| Some(api(key, key.info().stable()?))));
+        api_keys.sort_by_key(|api| api.api_key);
+    }
     ApiVersionsResponse {
-        api_keys: apis(listener).iter().copied().filter_map(range).collect(),
+        api_keys,
         // Up to version 3, a minimum of 0 must not be sent: clients reject it as invalid (KAFKA-17011).
         supported_features: feature::SUPPORTED
             .iter()
@@ -71,6 +76,11 @@ pub fn unsupported_version_response(listener: Listener) -> ApiVersionsResponse<'
 
 fn api(key: ApiKey, range: VersionRange) -> ApiVersion {
     ApiVersion { api_key: key as i16, min_version: range.min, max_version: range.max }
+}
+
+/// Returns true if the name and version of the client's software are well-formed.
+pub fn is_valid_request(version: i16, request: &ApiVersionsRequest<'_>) -> bool {
+    version < 3 || is_valid(&request.client_software_name) && is_valid(&request.client_software_version)
 }
 
 /// `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?`

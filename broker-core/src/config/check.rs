@@ -176,13 +176,7 @@ fn listeners(config: &NodeConfig, controller_names: &[String]) -> Result<(), Con
     let protocols = protocols(config.given.get("listener.security.protocol.map").map(String::as_str))?;
     let mapped = |name: &str| protocols.as_ref().is_none_or(|all| all.iter().any(|(known, _)| known == name));
     if let Some(name) = controller_names.iter().find(|name| !mapped(name)) {
-        let text = format!(
-            "Controller listener with name {name} defined in controller.listener.names not found in \
-             listener.security.protocol.map  (an explicit security mapping for each controller listener is required if \
-             listener.security.protocol.map is non-empty, or if there are security protocols other than PLAINTEXT in \
-             use)"
-        );
-        return Err(conflict(MAP, text));
+        return Err(unmapped_controller_listener(name));
     }
     if let Some(listener) = config.listeners.iter().find(|l| !mapped(&l.name)) {
         return Err(conflict(MAP, format!("No security protocol defined for listener {}", listener.name)));
@@ -199,6 +193,16 @@ fn listeners(config: &NodeConfig, controller_names: &[String]) -> Result<(), Con
         return Err(conflict(&["advertised.listeners", "listeners"], text));
     }
     if config.roles.broker { inter_broker(config) } else { Ok(()) }
+}
+
+pub(super) fn unmapped_controller_listener(name: &str) -> ConfigError {
+    let text = format!(
+        "Controller listener with name {name} defined in controller.listener.names not found in \
+         listener.security.protocol.map  (an explicit security mapping for each controller listener is required if \
+         listener.security.protocol.map is non-empty, or if there are security protocols other than PLAINTEXT in \
+         use)"
+    );
+    conflict(&["listener.security.protocol.map"], text)
 }
 
 /// Checks the inter-broker listener.

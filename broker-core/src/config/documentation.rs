@@ -18,6 +18,9 @@ pub fn documentation(name: &str) -> Option<Cow<'static, str>> {
     let name = key.and_then(|key| key.server_synonym).unwrap_or(name);
     match SENTENCES.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')) {
         Some(sentence) => Some(sentence.into()),
+        None if name.starts_with("ssl.") => {
+            Some("A TLS setting, which the listeners of real nodes read at the start.".into())
+        }
         None => reason_for_name(name).map(|reason| format!("Has no effect in Highwater: {reason}.").into()),
     }
 }
@@ -43,7 +46,9 @@ mod tests {
     fn topic_and_group_settings_share_the_sentence_of_their_default() {
         assert_eq!(documentation("retention.ms"), documentation("log.retention.ms"));
         assert!(documentation("consumer.session.timeout.ms").unwrap().contains("heartbeat"));
-        assert!(documentation("ssl.protocol").unwrap().starts_with("Has no effect in Highwater: "));
+        assert!(
+            documentation("sasl.kerberos.service.name").unwrap().starts_with("Has no effect in Highwater: ")
+        );
         assert_eq!(documentation("log"), None);
     }
 }

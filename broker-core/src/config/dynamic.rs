@@ -406,10 +406,17 @@ pub fn validate_broker_override(name: &str, value: Option<&str>, per_broker: boo
     }
 }
 
-/// Strips the prefix of a per-listener setting, as in `listener.name.client.ssl.keystore.location`.
+/// Strips the prefix of a per-listener setting, as in `listener.name.client.ssl.keystore.location`, and that of a SASL
+/// mechanism, as in `listener.name.client.plain.sasl.jaas.config`.
 pub fn without_listener_prefix(name: &str) -> &str {
-    match name.strip_prefix("listener.name.") {
-        Some(rest) => rest.split_once('.').map_or(rest, |(_, base)| base),
-        None => name,
+    let Some(rest) = name.strip_prefix("listener.name.") else { return name };
+    let base = rest.split_once('.').map_or(rest, |(_, base)| base);
+    match base.split_once('.') {
+        Some(("plain" | "scram-sha-256" | "scram-sha-512" | "gssapi" | "oauthbearer", setting))
+            if setting.starts_with("sasl.") || setting == "connections.max.reauth.ms" =>
+        {
+            setting
+        }
+        _ => base,
     }
 }

@@ -6,6 +6,7 @@
 
 use super::dynamic::without_listener_prefix;
 use super::listeners::protocols;
+use super::security::is_listener_setting;
 use super::{Assignor, ConfigKey, NodeConfig, broker_key, group_key, node_key, topic_key};
 use crate::metadata::ResourceType;
 
@@ -15,7 +16,10 @@ type Unsupported = (&'static str, &'static [&'static str], &'static str);
 const CLASS: &str = "Java classes cannot be loaded";
 const ASSIGNORS: &str = "Java classes cannot be loaded: the available assignors are uniform and range";
 const TIERED: &str = "there is no tiered storage yet";
-const PLAIN: &str = "there is no TLS and no SASL yet: use PLAINTEXT";
+const TLS: &str = "TLS exists only on the real nodes of `highwater up` and `highwater broker`: use SASL_PLAINTEXT or PLAINTEXT";
+const MECHANISMS: &str = "the only SASL mechanisms are PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512";
+const AT_START: &str =
+    "the security of listeners is read at the start: change server.properties and restart the node";
 const CONNECTIONS: &str = "connections are not limited yet";
 
 #[rustfmt::skip]
@@ -37,7 +41,11 @@ const NODE: &[Unsupported] = &[
     ("principal.builder.class", &[], CLASS),
     ("remote.log.storage.system.enable", &[], TIERED),
     ("replica.selector.class", &["org.apache.kafka.common.replica.RackAwareReplicaSelector", "org.apache.kafka.common.replica.LeaderSelector"], CLASS),
-    ("security.inter.broker.protocol", &[], PLAIN),
+    ("sasl.client.callback.handler.class", &[], CLASS),
+    ("sasl.login.callback.handler.class", &[], CLASS),
+    ("sasl.login.class", &[], CLASS),
+    ("sasl.server.callback.handler.class", &[], CLASS),
+    ("security.inter.broker.protocol", &["SASL_PLAINTEXT"], TLS),
     ("security.providers", &[], CLASS),
     ("server.max.startup.time.ms", &[], "broker startup has no timeout"),
     ("transaction.two.phase.commit.enable", &[], "there is no two-phase commit yet"),
@@ -65,10 +73,8 @@ const IGNORED: &[(&str, &str)] = &[
     ("add.partitions.to.txn.retry.backoff.", "the retries of adding a partition to a transaction cannot be tuned"),
     ("alter.log.dirs.", MOVES),
     ("background.threads", THREADS),
-    ("connection.failed.authentication.delay.ms", PLAIN),
-    ("connections.max.reauth.ms", PLAIN),
     ("controller.performance.", METRICS),
-    ("delegation.token.", PLAIN),
+    ("delegation.token.", "there are no delegation tokens"),
     ("delete.records.purgatory.", PURGATORY),
     ("fetch.purgatory.", PURGATORY),
     ("follower.fetch.last.tiered.offset.enable", TIERED),
@@ -98,12 +104,13 @@ const IGNORED: &[(&str, &str)] = &[
     ("remote.", TIERED),
     ("replica.alter.log.dirs.", MOVES),
     ("replica.socket.receive.buffer.bytes", BUFFERS),
-    ("sasl.", PLAIN),
+    ("sasl.kerberos.", MECHANISMS),
+    ("sasl.login.", MECHANISMS),
+    ("sasl.oauthbearer.", MECHANISMS),
     ("share.", SHARE),
     ("socket.listen.backlog.size", BUFFERS),
     ("socket.receive.buffer.bytes", BUFFERS),
     ("socket.send.buffer.bytes", BUFFERS),
-    ("ssl.", PLAIN),
     ("streams.", STREAMS),
     ("telemetry.max.bytes", TELEMETRY),
     ("transaction.state.log.load.buffer.size", BUFFERS),
@@ -141,6 +148,9 @@ pub fn no_effect_reason(resource: ResourceType, name: &str, value: &str) -> Opti
         ResourceType::ClientMetrics => return Some(TELEMETRY),
     };
     let Some(key) = key else { return Some("there is no such setting") };
+    if is_listener_setting(key.name) {
+        return (!is_default(key, value)).then_some(AT_START);
+    }
     if key.name != name && !is_connection_limit(name) {
         return reason_for_name(key.name).or(Some("it cannot be set for a single listener"));
     }
@@ -149,8 +159,21 @@ pub fn no_effect_reason(resource: ResourceType, name: &str, value: &str) -> Opti
 
 /// Returns why this line of `server.properties` has no effect on a real node, if it has none.
 pub fn real_node_reason(name: &str, value: &str) -> Option<&'static str> {
-    // The map may name any protocol. Listeners that use one are refused.
-    if is_connection_limit(name) || name == "listener.security.protocol.map" {
+    let setting = without_listener_prefix(name);
+    // Only `connections.max.reauth.ms` and the JAAS entry can be set for a mechanism, and the entry must be.
+    let has_mechanism = name.matches('.').count() == setting.matches('.').count() + 4;
+    match (setting, has_mechanism) {
+        ("sasl.jaas.config", false) => {
+            return Some("a node needs it as listener.name.LISTENER.MECHANISM.sasl.jaas.config");
+        }
+        ("sasl.jaas.config" | "connections.max.reauth.ms", _) => return None,
+        (_, true) => return reason_for_name(setting).or(Some("it cannot be set for a single mechanism")),
+        (_, false) if is_listener_setting(setting) => return None,
+        _ => {}
+    }
+    if is_connection_limit(name)
+        || matches!(name, "listener.security.protocol.map" | "security.inter.broker.protocol")
+    {
         return None;
     }
     unsupported_reason(false, name, value).or_else(|| no_effect_reason(ResourceType::Broker, name, value))
@@ -162,6 +185,11 @@ pub fn override_refusal(config: &NodeConfig, name: &str, value: &str) -> Option<
         "listeners" | "listener.security.protocol.map" => {
             Some("listeners are opened at the start: change server.properties and restart the node")
         }
+        _ if is_listener_setting(without_listener_prefix(name))
+            && (config.security.uses_sasl() || config.security.uses_tls()) =>
+        {
+            Some(AT_START)
+        }
         _ if config.limits_connections && is_connection_limit(name) => None,
         _ => unsupported_reason(false, without_listener_prefix(name), value),
     }
@@ -171,7 +199,7 @@ pub fn override_refusal(config: &NodeConfig, name: &str, value: &str) -> Option<
 pub fn unsupported_reason(is_topic: bool, name: &str, value: &str) -> Option<&'static str> {
     if name == "listener.security.protocol.map" {
         let protocols = protocols(Some(value)).ok().flatten()?;
-        return protocols.iter().any(|(_, protocol)| protocol != "PLAINTEXT").then_some(PLAIN);
+        return protocols.iter().any(|(_, protocol)| protocol.ends_with("SSL")).then_some(TLS);
     }
     if name == "group.consumer.assignors" {
         return value.split(',').any(|name| Assignor::from_config(name).is_none()).then_some(ASSIGNORS);

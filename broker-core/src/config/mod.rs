@@ -16,6 +16,7 @@ mod index;
 mod listeners;
 mod node_keys;
 pub mod quota;
+mod security;
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -37,6 +38,7 @@ pub use effect::{
 pub use group::{GROUP_KEYS, GroupSetting, group_key, validate_group};
 pub use listeners::{ListenerSpec, Voter};
 pub use node_keys::{BROKER_QUOTA_KEYS, NODE_KEYS};
+pub use security::{ListenerSecurity, SaslConfig, SecurityConfig};
 pub use wire::config::{Check, ConfigKey, InvalidValue, Kind, TOPIC_KEYS, Update, Value};
 
 use crate::io::Listener;
@@ -267,6 +269,7 @@ pub struct NodeConfig {
     /// `transaction.max.timeout.ms`.
     pub max_transaction_timeout_ms: i32,
     pub transactions: TransactionsConfig,
+    pub security: SecurityConfig,
     /// True if the driver enforces the connection limits, as that of a real node does. Not a setting: the driver sets
     /// it.
     pub limits_connections: bool,
@@ -337,6 +340,7 @@ impl NodeConfig {
                 expiry_interval: raw.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
                 id_expiration_ms: raw.number("transactional.id.expiration.ms"),
             },
+            security: SecurityConfig::default(),
             limits_connections: false,
             mutants: Mutants::NONE,
             listeners,
@@ -347,6 +351,7 @@ impl NodeConfig {
         };
         check::check(&config, &controller_names)?;
         config.kinds = config.listeners.iter().enumerate().map(|(index, l)| config.kind(l, index)).collect();
+        config.security = SecurityConfig::parse(&config, &controller_names)?;
         Ok(config)
     }
 

@@ -1,6 +1,4 @@
 //! AlterUserScramCredentials (51, KIP-554). Follows `ScramControlManager`.
-//!
-//! As in a Kafka cluster without SASL listeners, credentials are stored and described, but nobody authenticates.
 
 use alloc::string::ToString;
 use alloc::sync::Arc;
@@ -12,16 +10,13 @@ use wire::messages::alter_user_scram_credentials_request::{
 };
 use wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use wire::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AnyResponse};
-use wire::records::{MetadataRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
+use wire::records::{MetadataRecord, RemoveUserScramCredentialRecord};
+use wire::security::scram::{Credential, Hash, MAX_ITERATIONS, MIN_ITERATIONS};
 
 use super::ControllerResult;
 use super::state::State;
 use crate::api::error::{ApiError, code_and_message, owned};
 
-const SCRAM_SHA_256: i8 = 1;
-const SCRAM_SHA_512: i8 = 2;
-const MIN_ITERATIONS: i32 = 4096;
-const MAX_ITERATIONS: i32 = 16384;
 /// 3.5-IV2, the first `metadata.version` with SCRAM records.
 const SCRAM_METADATA_VERSION: i16 = 11;
 
@@ -71,62 +66,32 @@ impl State {
     }
 
     fn upsert_credential(&self, new: &ScramCredentialUpsertion<'_>) -> Result<MetadataRecord, ApiError> {
-        self.check_user_and_mechanism(&new.name, new.mechanism)?;
+        let hash = self.check_user_and_mechanism(&new.name, new.mechanism)?;
         if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&new.iterations) {
             let message =
                 if new.iterations < MIN_ITERATIONS { "Too few iterations" } else { "Too many iterations" };
             return Err(ApiError::new(ErrorCode::UNACCEPTABLE_CREDENTIAL, message));
         }
-        let (stored_key, server_key) = keys(new.mechanism, &new.salted_password);
-        let record = UserScramCredentialRecord {
-            name: new.name.to_string(),
-            mechanism: new.mechanism,
-            salt: new.salt.to_vec(),
-            stored_key,
-            server_key,
-            iterations: new.iterations,
-        };
-        Ok(record.into())
+        let credential = Credential::from_salted_password(
+            hash,
+            &new.name,
+            &new.salted_password,
+            &new.salt,
+            new.iterations,
+        );
+        Ok(credential.to_record().into())
     }
 
-    fn check_user_and_mechanism(&self, user: &str, mechanism: i8) -> Result<(), ApiError> {
+    fn check_user_and_mechanism(&self, user: &str, mechanism: i8) -> Result<Hash, ApiError> {
         let (code, message) = if self.image.features.metadata_version() < SCRAM_METADATA_VERSION {
             (ErrorCode::UNSUPPORTED_VERSION, "The current metadata.version does not support SCRAM")
         } else if user.is_empty() {
             (ErrorCode::UNACCEPTABLE_CREDENTIAL, "Username must not be empty")
-        } else if !matches!(mechanism, SCRAM_SHA_256 | SCRAM_SHA_512) {
-            (ErrorCode::UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism")
+        } else if let Some(hash) = Hash::from_id(mechanism) {
+            return Ok(hash);
         } else {
-            return Ok(());
+            (ErrorCode::UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism")
         };
         Err(ApiError::new(code, message))
-    }
-}
-
-/// Returns the StoredKey and the ServerKey of RFC 5802, with which Apache Kafka can authenticate the user.
-fn keys(mechanism: i8, salted_password: &[u8]) -> (Vec<u8>, Vec<u8>) {
-    let labels = [b"Client Key", b"Server Key"];
-    if mechanism == SCRAM_SHA_256 {
-        let [client, server] = labels.map(|label| hmac_sha256::HMAC::mac(label, salted_password));
-        (hmac_sha256::Hash::hash(&client).into(), server.into())
-    } else {
-        let [client, server] = labels.map(|label| hmac_sha512::HMAC::mac(label, salted_password));
-        (hmac_sha512::Hash::hash(client).into(), server.into())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The expected prefixes were computed with Python's `hmac` and `hashlib`.
-    #[test]
-    fn keys_are_derived_as_in_rfc_5802() {
-        let summary = |mechanism| {
-            let (stored, server) = keys(mechanism, b"pencil");
-            (stored.len(), stored[..4].to_vec(), server[..4].to_vec())
-        };
-        assert_eq!(summary(SCRAM_SHA_256), (32, [79, 88, 207, 156].into(), [12, 109, 4, 203].into()));
-        assert_eq!(summary(SCRAM_SHA_512), (64, [121, 195, 103, 230].into(), [152, 86, 204, 239].into()));
     }
 }

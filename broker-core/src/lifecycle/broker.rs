@@ -21,8 +21,6 @@ use crate::net::{Call, CallOutcome, Peer};
 
 /// Maximum time that a controlled shutdown waits for the controller's approval (`KafkaBroker.shutdown`).
 const CONTROLLED_SHUTDOWN_TIMEOUT: Nanos = Nanos::from_secs(300);
-/// Id of the PLAINTEXT security protocol in registration requests.
-pub(super) const PLAINTEXT: i16 = 0;
 
 /// Lifecycle state of a broker (Kafka's `BrokerState`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -251,7 +249,7 @@ impl BrokerLifecycle {
             name: l.name.as_str().into(),
             host: (&*l.endpoint.host).into(),
             port: l.endpoint.port,
-            security_protocol: PLAINTEXT,
+            security_protocol: config.security.named(&l.name).protocol.id(),
         });
         let features = feature::SUPPORTED.iter().map(|(name, range)| Feature {
             name: (*name).into(),

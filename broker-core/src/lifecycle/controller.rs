@@ -6,7 +6,7 @@ use wire::messages::{ControllerRegistrationRequest, ControllerRegistrationRespon
 use wire::sans_io::{Instant, Nanos};
 use wire::{Message, Reader, Uuid};
 
-use super::broker::{PLAINTEXT, latest_version};
+use super::broker::latest_version;
 use super::{Attempt, LifecycleCall, Next, backoff};
 use crate::ctx::Ctx;
 use crate::metadata::{MetadataImage, feature};
@@ -102,7 +102,7 @@ impl ControllerRegistrar {
             name: l.name.as_str().into(),
             host: (&*l.endpoint.host).into(),
             port: l.endpoint.port,
-            security_protocol: PLAINTEXT,
+            security_protocol: config.security.named(&l.name).protocol.id(),
         });
         let features = feature::SUPPORTED.iter().map(|(name, range)| Feature {
             name: (*name).into(),

@@ -9,6 +9,7 @@
 //! end and a producer with acks=0 closes without waiting. The first response to a disconnected peer appears
 //! to succeed and the second fails, at which point Kafka drops the remaining requests.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -16,7 +17,11 @@ use alloc::sync::Arc;
 use wire::Rope;
 use wire::sans_io::{ConnId, Instant};
 
+use super::Requester;
+use super::authenticator::Authenticator;
+use crate::Principal;
 use crate::io::{Listener, Output, Outputs};
+use crate::quota::limits::Tags;
 
 /// Number of queued requests at which the connection is paused.
 const MAX_QUEUED: usize = 16;
@@ -33,7 +38,11 @@ const _: () =
 #[derive(Clone)]
 pub(super) struct Inbound {
     listener: Listener,
-    peer: String,
+    pub peer: Requester,
+    /// The client of the last request that the peer has forwarded.
+    pub forwarded: Option<Box<Requester>>,
+    /// Set on a SASL listener.
+    pub authenticator: Option<Box<Authenticator>>,
     /// True while a request is being handled.
     muted: bool,
     /// True while unsent responses apply backpressure.
@@ -65,7 +74,9 @@ impl Inbound {
     pub(super) fn new(listener: Listener, peer: String, now: Instant) -> Inbound {
         Inbound {
             listener,
-            peer,
+            peer: Requester { principal: Principal::ANONYMOUS, host: peer },
+            forwarded: None,
+            authenticator: None,
             muted: false,
             backpressured: false,
             paused: false,
@@ -83,8 +94,20 @@ impl Inbound {
         self.listener
     }
 
-    pub(super) fn peer(&self) -> &str {
-        &self.peer
+    pub(super) fn host(&self) -> &str {
+        &self.peer.host
+    }
+
+    /// Returns the sender of the current request.
+    #[inline]
+    pub(super) fn requester(&self, is_forwarded: bool) -> Option<&Requester> {
+        if is_forwarded { self.forwarded.as_deref() } else { Some(&self.peer) }
+    }
+
+    /// Returns the user and client id to which the current request is charged, if the client id was recorded.
+    pub(super) fn quota_tags(&self, is_forwarded: bool) -> Option<Tags<'_>> {
+        let user = self.requester(is_forwarded).unwrap_or(&self.peer).principal.name();
+        Some(Tags { user, client_id: &self.client.as_ref()?.id })
     }
 
     /// Returns the time of the last frame, or `None` while a request is being handled, since the connection
@@ -155,7 +178,7 @@ impl Inbound {
 
     /// Keeps the connection muted until `until`. The response to the current request is still sent.
     pub(super) fn throttle(&mut self, until: Instant) {
-        assert!(self.muted, "the channel of {} is throttled without a request in progress", self.peer);
+        assert!(self.muted, "the channel of {} is throttled without a request in progress", self.host());
         self.throttled_until = self.throttled_until.max(Some(until));
     }
 
@@ -167,14 +190,14 @@ impl Inbound {
 
     /// Ends throttling. Returns true if a queued request can be handled now.
     pub(super) fn end_throttle(&mut self) -> bool {
-        assert!(self.throttled_until.take().is_some(), "the channel of {} is not throttled", self.peer);
+        assert!(self.throttled_until.take().is_some(), "the channel of {} is not throttled", self.host());
         self.unmute()
     }
 
     /// Completes the current request. Returns true if a queued request can be handled now.
     #[inline]
     pub(super) fn unmute(&mut self) -> bool {
-        assert!(self.muted, "a request from {} got two responses", self.peer);
+        assert!(self.muted, "a request from {} got two responses", self.host());
         self.muted = false;
         self.has_ready_request()
     }

@@ -9,12 +9,15 @@
 //! No work here is proportional to the number of connections, except when a timer is due. The deadline is a lower bound:
 //! it may fire early, never late.
 
+mod authenticator;
 mod call;
 mod inbound;
 mod outbound;
+mod security;
 mod throttle;
 mod token;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -30,6 +33,7 @@ use wire::{ApiKey, EncodeError, Message, Request, Rope};
 pub use call::{
     AlterPartitionCall, Call, CallOutcome, ConnClass, FetchCall, Peer, RaftCall, TransactionCall, VerifyCall,
 };
+pub use security::Requester;
 pub use token::{EnvelopeToken, RequestToken};
 
 use crate::config::NodeConfig;
@@ -91,6 +95,11 @@ impl Conns {
         self.slots[slot as usize].take().map(|(_, conn)| conn)
     }
 
+    #[inline]
+    fn get(&self, id: ConnId) -> Option<&Conn> {
+        self.slots[*self.index.get(&id)? as usize].as_ref().map(|(_, conn)| conn)
+    }
+
     #[inline(always)]
     fn get_mut(&mut self, id: ConnId) -> Option<&mut Conn> {
         let slot = *self.index.get(&id)?;
@@ -134,13 +143,14 @@ pub struct Net {
     max_idle: Option<Nanos>,
     setup_timeout: Nanos,
     setup_timeout_max: Nanos,
-    /// Lower bound on the next request timeout or end of a backoff.
+    /// Lower bound on the next request timeout, end of a backoff, or deadline of an authentication.
     calls_due: Option<Instant>,
     /// Lower bound on the next idle timeout.
     idle_due: Option<Instant>,
     quotas: ClientQuotas,
     /// Throttled inbound connections, ordered by the time at which they are unmuted.
     throttled: DueSet<(Instant, ConnId)>,
+    sasl: Option<Box<security::Sasl>>,
 }
 
 impl Net {
@@ -169,6 +179,7 @@ impl Net {
             idle_due: None,
             quotas: ClientQuotas::new(config),
             throttled: DueSet::default(),
+            sasl: None,
         }
     }
 
@@ -257,7 +268,7 @@ impl Net {
             encode_response_at(token.key, token.version, body_version, token.correlation_id, response);
         let frame = frame
             .unwrap_or_else(|e| panic!("cannot encode the response to {} v{}: {e}", token.key, body_version));
-        self.complete_request(out, token, Some(frame));
+        self.complete(out, token.conn, Some(frame));
     }
 
     /// Fails the Envelope of a forwarded request. On NOT_CONTROLLER, the forwarding broker looks up the
@@ -277,9 +288,9 @@ impl Net {
         response: &EnvelopeResponse<'_>,
     ) {
         let frame = encode_response(ApiKey::Envelope, envelope.version, envelope.correlation_id, response);
-        self.complete_request(
+        self.complete(
             out,
-            token,
+            token.conn,
             Some(frame.expect("an EnvelopeResponse is limited only by the frame size")),
         );
     }
@@ -289,7 +300,7 @@ impl Net {
         assert!(token.envelope.is_none(), "a forwarded request must not be forwarded again");
         let mut frame = Rope::from(bytes::Bytes::copy_from_slice(&(response.len() as u32).to_be_bytes()));
         frame.append(response);
-        self.complete_request(out, token, Some(frame));
+        self.complete(out, token.conn, Some(frame));
     }
 
     /// Sends an encoded response frame that includes its size prefix.
@@ -303,29 +314,29 @@ impl Net {
                     self.ready.push_back(token.conn);
                 }
             }
-            _ => self.complete_request(out, token, Some(frame)),
+            _ => self.complete(out, token.conn, Some(frame)),
         }
     }
 
     /// Completes a request that has no response (acks=0).
     pub fn complete_without_response(&mut self, out: &mut Outputs, token: RequestToken) {
-        self.complete_request(out, token, None);
+        self.complete(out, token.conn, None);
     }
 
     #[inline(never)]
-    fn complete_request(&mut self, out: &mut Outputs, token: RequestToken, frame: Option<Rope>) {
-        let Some(inbound) = self.conns.inbound(token.conn) else { return };
+    fn complete(&mut self, out: &mut Outputs, conn: ConnId, frame: Option<Rope>) {
+        let Some(inbound) = self.conns.inbound(conn) else { return };
         match frame {
             Some(_) if inbound.is_disconnected() => inbound.drop_response(),
-            Some(frame) => out.items.push(Output::Send { conn: token.conn, frame }),
+            Some(frame) => out.items.push(Output::Send { conn, frame }),
             None => {}
         }
         if let Some(until) = inbound.throttled_until() {
-            self.throttled.insert((until, token.conn));
+            self.throttled.insert((until, conn));
         } else if inbound.unmute() {
-            self.ready.push_back(token.conn);
+            self.ready.push_back(conn);
         } else if inbound.is_disconnected() {
-            self.conns.remove(token.conn);
+            self.conns.remove(conn);
         }
     }
 
@@ -336,7 +347,7 @@ impl Net {
 
     /// The address of the peer of an inbound connection, as Kafka prints it.
     pub fn peer_address(&mut self, conn: ConnId) -> Option<&str> {
-        self.conns.inbound(conn).map(|inbound| inbound.peer())
+        self.conns.inbound(conn).map(|inbound| inbound.host())
     }
 
     /// Closes a connection because of invalid data from the peer.
@@ -349,7 +360,7 @@ impl Net {
         }
         let reason = reason.into();
         let peer = match &state {
-            Conn::In(inbound) => String::from(inbound.peer()),
+            Conn::In(inbound) => String::from(inbound.host()),
             Conn::Out(peer, _) => self.endpoints.get(peer).map(|e| alloc::format!("{e}")).unwrap_or_default(),
         };
         out.items.push(Output::Close { conn, reason: reason.clone() });
@@ -419,8 +430,9 @@ impl Net {
     /// Handles the establishment of an outbound connection.
     pub fn on_connected(&mut self, now: Now, out: &mut Outputs, conn: ConnId) {
         let Some(&mut Conn::Out(peer, class)) = self.conns.get_mut(conn) else { return };
+        let mechanism = self.mechanism_for(peer);
         if let Some(channel) = self.channels.get_mut(&(peer, class)) {
-            channel.on_connected(now.mono, conn, out);
+            channel.on_connected(now.mono, conn, mechanism, out);
         }
         self.arm_idle(now.mono);
     }
@@ -506,6 +518,10 @@ impl Net {
         frame: &mut Rope,
     ) -> Received {
         let channel = self.channels.get_mut(&key).expect("a connection to a peer belongs to a channel");
+        if channel.session.as_ref().is_some_and(|session| session.expects(frame)) {
+            self.on_sasl_response(now, out, conn, key, frame);
+            return Received::Nothing;
+        }
         match channel.on_response(now.mono, frame) {
             Ok((call, version)) => Received::Response { call, version },
             Err(reason) => {
@@ -575,6 +591,7 @@ impl Net {
 
     fn expire_calls(&mut self, now: Instant, out: &mut Outputs) {
         self.calls_due = None;
+        self.expire_authentications(now, out);
         let keys: Vec<_> = self.channels.keys().copied().collect();
         for key in keys {
             let channel = self.channels.get_mut(&key).expect("the key was collected from `channels` above");

@@ -1,5 +1,6 @@
 //! An outbound connection of one class to one peer, and its requests.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
@@ -7,6 +8,7 @@ use alloc::string::String;
 use wire::fast_path::fetch;
 use wire::frame::ResponseHeader;
 use wire::sans_io::{ConnError, ConnId, Instant, Nanos};
+use wire::security::{ClientSession, Mechanism};
 use wire::{ApiKey, Reader, Rope};
 
 use super::{Call, CallOutcome, ConnClass};
@@ -60,6 +62,8 @@ pub(super) struct Channel {
     /// Encoded, waiting for the connection, in order.
     waiting: VecDeque<(PendingRequest, Rope)>,
     last_active: Instant,
+    /// The SASL session of the last connection. Frames that it holds back count as in flight.
+    pub session: Option<Box<ClientSession>>,
 }
 
 impl Channel {
@@ -84,6 +88,7 @@ impl Channel {
             in_flight: VecDeque::new(),
             waiting: VecDeque::new(),
             last_active: Instant::default(),
+            session: None,
         }
     }
 
@@ -116,7 +121,7 @@ impl Channel {
         match self.state {
             State::Connected { conn } => {
                 self.last_active = now;
-                out.items.push(Output::Send { conn, frame });
+                self.transmit(now, conn, frame, out);
                 self.in_flight.push_back(pending);
                 true
             }
@@ -124,6 +129,14 @@ impl Channel {
                 self.waiting.push_back((pending, frame));
                 false
             }
+        }
+    }
+
+    #[inline(always)]
+    fn transmit(&mut self, now: Instant, conn: ConnId, frame: Rope, out: &mut Outputs) {
+        match &mut self.session {
+            None => out.items.push(Output::Send { conn, frame }),
+            Some(session) => transmit_in_session(session, now, conn, frame, out),
         }
     }
 
@@ -144,15 +157,27 @@ impl Channel {
         self.state = State::Connecting { conn, connect_deadline: now + timeout };
     }
 
-    /// Records that the connection is established, and sends the queued requests.
-    pub(super) fn on_connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
+    /// Records that the connection is established, and sends the queued requests, after a login if there is a
+    /// `mechanism`.
+    pub(super) fn on_connected(
+        &mut self,
+        now: Instant,
+        conn: ConnId,
+        mechanism: Option<Mechanism>,
+        out: &mut Outputs,
+    ) {
         debug_assert_eq!(self.conn(), Some(conn));
         self.state = State::Connected { conn };
         self.failures = 0;
         self.connect_timeouts = 0;
         self.last_active = now;
-        for (pending, frame) in self.waiting.drain(..) {
+        if let Some(mechanism) = mechanism {
+            let (session, frame) = ClientSession::start(mechanism, &self.client_id);
+            self.session = Some(Box::new(session));
             out.items.push(Output::Send { conn, frame });
+        }
+        while let Some((pending, frame)) = self.waiting.pop_front() {
+            self.transmit(now, conn, frame, out);
             self.in_flight.push_back(pending);
         }
     }
@@ -304,4 +329,15 @@ impl Channel {
         };
         [in_flight, waiting, state].into_iter().flatten().min()
     }
+}
+
+#[inline(never)]
+fn transmit_in_session(
+    session: &mut ClientSession,
+    now: Instant,
+    conn: ConnId,
+    frame: Rope,
+    out: &mut Outputs,
+) {
+    out.items.extend(session.send(now, frame).map(|frame| Output::Send { conn, frame }));
 }

@@ -37,8 +37,8 @@ impl Net {
             return 0;
         }
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return 0 };
-        let Some(client) = inbound.client() else { return 0 };
-        let violation = self.quotas.record_produce(now, &client.id, client.request_bytes);
+        let (Some(client), Some(tags)) = (inbound.client(), inbound.quota_tags(false)) else { return 0 };
+        let violation = self.quotas.record_produce(now, tags, client.request_bytes);
         self.apply_violation(now, out, token, violation)
     }
 
@@ -52,7 +52,7 @@ impl Net {
         bytes: usize,
     ) -> Option<i32> {
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return None };
-        let violation = self.quotas.record_fetch(now, &inbound.client()?.id, bytes);
+        let violation = self.quotas.record_fetch(now, inbound.quota_tags(false)?, bytes);
         Some(self.apply_violation(now, out, token, violation)).filter(|ms| *ms > 0)
     }
 
@@ -63,8 +63,8 @@ impl Net {
             return i32::MAX;
         }
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return i32::MAX };
-        let Some(client) = inbound.client() else { return i32::MAX };
-        let max = self.quotas.max_fetch_bytes(now, &client.id);
+        let Some(tags) = inbound.quota_tags(false) else { return i32::MAX };
+        let max = self.quotas.max_fetch_bytes(now, tags);
         max.map_or(i32::MAX, |max| i32::try_from(max).unwrap_or(i32::MAX))
     }
 
@@ -75,8 +75,10 @@ impl Net {
             return MutationQuota::UNBOUNDED;
         }
         let Some(Conn::In(inbound)) = self.conns.get_mut(token.conn) else { return MutationQuota::UNBOUNDED };
-        let Some(client) = inbound.client() else { return MutationQuota::UNBOUNDED };
-        self.quotas.mutation_quota(now, &client.id, token.key, token.version)
+        let Some(tags) = inbound.quota_tags(token.envelope.is_some()) else {
+            return MutationQuota::UNBOUNDED;
+        };
+        self.quotas.mutation_quota(now, tags, token.key, token.version)
     }
 
     /// Keeps a request's connection muted until `until`. Call this before sending the response.

@@ -19,8 +19,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use wire::sans_io::{ConnId, Instant, Now};
+use wire::security::TlsSettings;
 use wire::{Codecs, Rope};
 
+use crate::Principal;
 use crate::api::forward::Forwarder;
 use crate::config::{ListenerSpec, NodeConfig};
 use crate::controller::Controller;
@@ -172,6 +174,25 @@ impl Node {
                 self.config.socket_request_max_bytes.max(0) as usize
             }
         }
+    }
+
+    /// Returns the maximum frame size of a new connection, which is smaller on a SASL listener.
+    pub fn initial_frame_limit(&self, listener: Listener) -> usize {
+        let sasl = self.config.security.of(listener).sasl.as_ref();
+        sasl.map_or(usize::MAX, |sasl| sasl.max_frame_bytes).min(self.frame_limit(listener))
+    }
+
+    /// Returns the maximum frame size of an inbound connection, which rises once it has authenticated.
+    pub fn connection_frame_limit(&self, conn: ConnId) -> usize {
+        self.net
+            .unauthenticated_frame_limit(conn)
+            .unwrap_or(usize::MAX)
+            .min(self.frame_limit(Listener::Broker))
+    }
+
+    /// Returns the TLS settings for the connection of an [`Output::Connect`], or `None` if it is plain TCP.
+    pub fn outbound_tls(&self, conn: ConnId) -> Option<&Arc<TlsSettings>> {
+        self.config.security.of(self.net.destination(conn)?).tls.as_ref()
     }
 
     /// Returns the listeners that currently accept connections. A broker's open once it knows that it is
@@ -332,7 +353,11 @@ impl Core {
     #[inline(always)]
     fn on_frame(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, mut frame: Rope) -> Affected {
         match (ctx.net.frame(ctx.now, ctx.out, conn, &mut frame), &mut self.broker) {
-            (Received::Request { listener }, _) => return self.handle_request(ctx, conn, listener, &frame),
+            (Received::Request { listener }, _) => {
+                if ctx.net.admit(ctx.now.mono, ctx.out, conn, &frame, &self.image.security) {
+                    return self.handle_request(ctx, conn, listener, &frame);
+                }
+            }
             (Received::Response { call: Call::Fetcher(call), version }, Some(broker)) => {
                 broker.replicas.handle_fetch_outcome(
                     ctx,
@@ -357,7 +382,9 @@ impl Core {
             Input::Sent { conn, bytes_left } => ctx.net.on_sent(ctx.out, conn, bytes_left),
             Input::Timer => self.on_timer(ctx),
             Input::Synced { ticket, result } => self.on_synced(ctx, ticket, result),
-            Input::Accepted { conn, listener, peer } => self.on_accepted(ctx, conn, listener, peer),
+            Input::Accepted { conn, listener, peer, principal } => {
+                self.on_accepted(ctx, conn, listener, peer, principal)
+            }
             Input::Connected { conn } => ctx.net.on_connected(ctx.now, ctx.out, conn),
             Input::ConnectFailed { conn, reason } | Input::Closed { conn, reason } => {
                 ctx.net.on_closed(ctx.now, conn, reason);
@@ -368,16 +395,29 @@ impl Core {
         Affected::AnyComponent
     }
 
-    fn on_accepted(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, listener: Listener, peer: String) {
+    fn on_accepted(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        conn: ConnId,
+        listener: Listener,
+        peer: String,
+        principal: Option<Principal>,
+    ) {
         if self.accepts(listener) {
             ctx.net.on_accepted(ctx.now, conn, listener, peer);
+            if let Some(sasl) = &ctx.config.security.of(listener).sasl {
+                ctx.net.require_sasl(ctx.now.mono, conn, sasl.clone());
+            } else if let Some(principal) = principal {
+                ctx.net.set_principal(conn, principal);
+            }
         } else {
             ctx.out.items.push(Output::Close { conn, reason: "the listener is not open".into() });
         }
     }
 
     fn on_oversized(&mut self, ctx: &mut Ctx<'_>, conn: ConnId, announced: i32) {
-        let limit = ctx.config.socket_request_max_bytes;
+        let limit = ctx.config.socket_request_max_bytes.max(0) as usize;
+        let limit = ctx.net.unauthenticated_frame_limit(conn).map_or(limit, |small| small.min(limit));
         let reason = match announced {
             ..0 => alloc::format!("Invalid receive (size = {announced})"),
             _ => alloc::format!("Invalid receive (size = {announced} larger than {limit})"),
@@ -555,7 +595,9 @@ impl Core {
             if let Some((call, outcome)) = ctx.net.next_outcome() {
                 self.on_call_outcome(ctx, call, outcome);
             } else if let Some((conn, listener, frame)) = ctx.net.next_request(ctx.out) {
-                self.handle_request(ctx, conn, listener, &frame);
+                if ctx.net.admit(ctx.now.mono, ctx.out, conn, &frame, &self.image.security) {
+                    self.handle_request(ctx, conn, listener, &frame);
+                }
             } else if !signalled && !self.handle_failed_directories(ctx) && !self.advance_coordinators(ctx) {
                 break;
             }

@@ -174,13 +174,14 @@ impl Node {
             log_dirs.push((dir.to_string(), id));
         }
         let has_new_metadata_log = log_dirs.iter().any(|(dir, _)| *dir == config.metadata.dir);
+        let users = config.security.initial_users.iter().map(|user| user.to_record().into());
         let options = FormatOptions {
             cluster_id: cluster.id.clone(),
             node_id: config.node_id,
             log_dirs,
             metadata_dir: config.metadata.dir.clone(),
             voters: cluster.voters.clone().filter(|_| has_new_metadata_log),
-            records: default_bootstrap_records(),
+            records: default_bootstrap_records().into_iter().chain(users).collect(),
             now_ms: now.wall_ms,
         };
         raft::format::format(disk, codecs, &options)
@@ -291,7 +292,8 @@ impl Node {
             others_due: now.mono,
             halted: false,
         };
-        let net = Net::new(&config);
+        let mut net = Net::new(&config);
+        net.enable_sasl(&config.security, &mut rng);
         let deadline = core.deadline(&net);
         Ok(Node { net, config: Arc::new(config), codecs, rng, core, deadline })
     }

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use wire::ApiKey;
 use wire::sans_io::{Instant, Nanos};
 
-use super::limits::{ANONYMOUS, Limits, Tags};
+use super::limits::{Limits, Tags};
 use super::rate::{Bound, Rate, TokenBucket};
 use crate::config::NodeConfig;
 use crate::config::quota::SampleWindow;
@@ -91,8 +91,8 @@ impl<M> QuotaManager<M> {
         }
     }
 
-    fn sensor(&mut self, now: Instant, client_id: &str, new: fn(SampleWindow) -> M) -> &mut Sensor<M> {
-        let tags = self.limits.tags(ANONYMOUS, client_id);
+    fn sensor(&mut self, now: Instant, client: Tags<'_>, new: fn(SampleWindow) -> M) -> &mut Sensor<M> {
+        let tags = self.limits.tags(client.user, client.client_id);
         let index = match self.sensors.binary_search_by(|sensor| sensor.tags().cmp(&tags)) {
             Ok(index) => index,
             Err(index) => {
@@ -131,9 +131,9 @@ impl<M> QuotaManager<M> {
 }
 
 impl QuotaManager<Rate> {
-    fn record(&mut self, now: Instant, client_id: &str, amount: i64) -> Option<Violation> {
+    fn record(&mut self, now: Instant, client: Tags<'_>, amount: i64) -> Option<Violation> {
         let key = self.key;
-        let sensor = self.sensor(now, client_id, Rate::new);
+        let sensor = self.sensor(now, client, Rate::new);
         sensor.stat.record(amount, now);
         let throttle = sensor.stat.throttle_time(sensor.bound?, now);
         sensor.record_violation(key, throttle)
@@ -184,34 +184,34 @@ impl ClientQuotas {
     }
 
     /// Records a Produce request of `bytes` bytes.
-    pub fn record_produce(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
+    pub fn record_produce(&mut self, now: Instant, client: Tags<'_>, bytes: usize) -> Option<Violation> {
         if self.produce.limits.is_empty() {
             return None;
         }
-        self.produce.record(now, client_id, bytes as i64)
+        self.produce.record(now, client, bytes as i64)
     }
 
     /// Records a fetch response of `bytes` bytes. On a violation the response must be sent empty, and the
     /// bytes are not counted.
-    pub fn record_fetch(&mut self, now: Instant, client_id: &str, bytes: usize) -> Option<Violation> {
+    pub fn record_fetch(&mut self, now: Instant, client: Tags<'_>, bytes: usize) -> Option<Violation> {
         if self.fetch.limits.is_empty() {
             return None;
         }
-        let violation = self.fetch.record(now, client_id, bytes as i64);
+        let violation = self.fetch.record(now, client, bytes as i64);
         if violation.is_some() {
-            self.fetch.sensor(now, client_id, Rate::new).stat.record(-(bytes as i64), now);
+            self.fetch.sensor(now, client, Rate::new).stat.record(-(bytes as i64), now);
         }
         violation
     }
 
     /// Returns the largest fetch response that a client without recent usage can get. A larger one would be
     /// throttled forever.
-    pub fn max_fetch_bytes(&mut self, now: Instant, client_id: &str) -> Option<u64> {
+    pub fn max_fetch_bytes(&mut self, now: Instant, client: Tags<'_>) -> Option<u64> {
         if self.fetch.limits.is_empty() {
             return None;
         }
         let SampleWindow { num, seconds } = self.fetch.samples;
-        let bound = self.fetch.sensor(now, client_id, Rate::new).bound?;
+        let bound = self.fetch.sensor(now, client, Rate::new).bound?;
         Some(bound.times_seconds(u64::from(num - 1) * u64::from(seconds)))
     }
 
@@ -219,7 +219,7 @@ impl ClientQuotas {
     pub fn mutation_quota(
         &mut self,
         now: Instant,
-        client_id: &str,
+        client: Tags<'_>,
         key: ApiKey,
         version: i16,
     ) -> MutationQuota<'_> {
@@ -232,7 +232,7 @@ impl ClientQuotas {
         if self.mutation.limits.is_empty() {
             return MutationQuota::UNBOUNDED;
         }
-        let sensor = self.mutation.sensor(now, client_id, TokenBucket::new);
+        let sensor = self.mutation.sensor(now, client, TokenBucket::new);
         MutationQuota { sensor: Some(sensor), strict: version >= strict_since, now, violation: None }
     }
 }
@@ -315,28 +315,32 @@ mod tests {
         Instant::default().plus_millis(ms)
     }
 
+    fn client(client_id: &str) -> Tags<'_> {
+        Tags { user: "ANONYMOUS", client_id }
+    }
+
     #[test]
     fn producer_is_throttled_until_its_rate_drops() {
         let mut quotas = quotas(&[("p", "producer_byte_rate", 1_000)]);
         assert!(quotas.enabled());
-        assert_eq!(quotas.record_produce(at(0), "p", 10_000), None);
-        let violation = quotas.record_produce(at(0), "p", 2_000).expect("over the quota");
+        assert_eq!(quotas.record_produce(at(0), client("p"), 10_000), None);
+        let violation = quotas.record_produce(at(0), client("p"), 2_000).expect("over the quota");
         assert_eq!((violation.throttle_ms(), violation.first), (2_000, true));
         assert_eq!(violation.quota, "producer_byte_rate");
-        let again = quotas.record_produce(at(500), "p", 0).expect("still over the quota");
+        let again = quotas.record_produce(at(500), client("p"), 0).expect("still over the quota");
         assert_eq!((again.throttle_ms(), again.first), (1_500, false));
-        assert_eq!(quotas.record_produce(at(0), "q", 1_000_000), None, "others have no quota");
+        assert_eq!(quotas.record_produce(at(0), client("q"), 1_000_000), None, "others have no quota");
     }
 
     #[test]
     fn throttled_fetch_is_not_counted() {
         let mut quotas = quotas(&[("c", "consumer_byte_rate", 100)]);
-        assert_eq!(quotas.max_fetch_bytes(at(0), "c"), Some(1_000));
-        assert_eq!(quotas.max_fetch_bytes(at(0), "d"), None);
-        assert_eq!(quotas.record_fetch(at(0), "c", 900), None);
-        assert_eq!(quotas.record_fetch(at(0), "c", 200).map(|v| v.throttle_ms()), Some(1_000));
+        assert_eq!(quotas.max_fetch_bytes(at(0), client("c")), Some(1_000));
+        assert_eq!(quotas.max_fetch_bytes(at(0), client("d")), None);
+        assert_eq!(quotas.record_fetch(at(0), client("c"), 900), None);
+        assert_eq!(quotas.record_fetch(at(0), client("c"), 200).map(|v| v.throttle_ms()), Some(1_000));
         assert_eq!(
-            quotas.record_fetch(at(0), "c", 100),
+            quotas.record_fetch(at(0), client("c"), 100),
             None,
             "the 200 bytes of the throttled fetch are not counted"
         );
@@ -345,18 +349,18 @@ mod tests {
     #[test]
     fn quota_change_applies_immediately_and_keeps_usage() {
         let mut quotas = quotas(&[("p", "producer_byte_rate", 1_000)]);
-        assert_eq!(quotas.record_produce(at(0), "p", 10_000), None);
+        assert_eq!(quotas.record_produce(at(0), client("p"), 10_000), None);
         quotas.update(&image(&[("p", "producer_byte_rate", 500)]));
-        assert_eq!(quotas.record_produce(at(0), "p", 0).map(|v| v.throttle_ms()), Some(10_000));
+        assert_eq!(quotas.record_produce(at(0), client("p"), 0).map(|v| v.throttle_ms()), Some(10_000));
         quotas.update(&image(&[]));
         assert!(!quotas.enabled());
-        assert_eq!(quotas.record_produce(at(0), "p", 1_000_000), None);
+        assert_eq!(quotas.record_produce(at(0), client("p"), 1_000_000), None);
     }
 
     #[test]
     fn only_strict_mutation_quota_rejects_when_exhausted() {
         let create = |quotas: &mut ClientQuotas, ms, version, partitions| {
-            let mut quota = quotas.mutation_quota(at(ms), "a", ApiKey::CreateTopics, version);
+            let mut quota = quotas.mutation_quota(at(ms), client("a"), ApiKey::CreateTopics, version);
             let done = quota.record(partitions).is_ok();
             (done, quota.violation().map_or(0, |v| v.throttle_ms()))
         };
@@ -379,10 +383,10 @@ mod tests {
     fn idle_sensors_expire_after_an_hour() {
         let mut quotas = quotas(&[("p", "producer_byte_rate", 1_000)]);
         for (i, client_id) in ["a", "b", "p"].into_iter().enumerate() {
-            quotas.record_produce(at(i as u64), client_id, 1);
+            quotas.record_produce(at(i as u64), client(client_id), 1);
         }
         assert_eq!(quotas.produce.sensors.len(), 3);
-        quotas.record_produce(at(3_600_001), "c", 1);
+        quotas.record_produce(at(3_600_001), client("c"), 1);
         let left: Vec<&str> = quotas.produce.sensors.iter().map(|s| &*s.client_id).collect();
         assert_eq!(left, ["c", "p"]);
     }

@@ -22,9 +22,6 @@ use alloc::vec::Vec;
 use super::rate::Bound;
 use crate::metadata::{ClientQuotasImage, QuotaEntity};
 
-/// The user of a connection that did not authenticate.
-pub const ANONYMOUS: &str = "ANONYMOUS";
-
 /// One component (user or client id) of a quota entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum EntityPart<T> {

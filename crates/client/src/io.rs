@@ -15,9 +15,11 @@
 
 use alloc::boxed::Box;
 use alloc::string::String;
+use alloc::sync::Arc;
 
 use bytes::Bytes;
 use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
+use wire::security::TlsSettings;
 use wire::{Codecs, Rope};
 
 use crate::command::CommandProcess;
@@ -40,6 +42,8 @@ pub enum Input {
         conn: ConnId,
         reason: ConnError,
     },
+    /// The TLS handshake of a requested connection has failed. The id is no longer valid.
+    HandshakeFailed { conn: ConnId, message: String },
     /// One complete frame, without its four-byte size prefix.
     Frame { conn: ConnId, frame: Rope },
     /// A connection was closed. The id is no longer valid.
@@ -62,6 +66,8 @@ pub enum Output {
         /// Id of the new connection, taken from the driver's counter in [`Outputs`].
         conn: ConnId,
         to: Endpoint,
+        /// Set if the connection uses TLS. It is then established once the handshake has succeeded.
+        tls: Option<Arc<TlsSettings>>,
     },
     /// Send a frame, size prefix included.
     Send {

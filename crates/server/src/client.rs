@@ -236,7 +236,7 @@ impl ClientDriver {
         for output in out.items.drain(..) {
             match output {
                 Output::Send { conn, frame } => self.net.send(conn, frame),
-                Output::Connect { conn, to } => self.net.connect(conn, to),
+                Output::Connect { conn, to, .. } => self.net.connect(conn, to),
                 Output::Close { conn } => self.net.close(conn, ""),
                 Output::Stdout(text) => emit(ClientOutput::Stdout(text)),
                 Output::StdoutBytes(bytes) => emit(ClientOutput::StdoutBytes(bytes)),

@@ -350,7 +350,7 @@ impl NodeDriver {
         }
         let input = match event {
             SocketEvent::Accepted { conn, listener, origin } => {
-                Input::Accepted { conn, listener, peer: origin.from.ip().to_string() }
+                Input::Accepted { conn, listener, peer: origin.from.ip().to_string(), principal: None }
             }
             SocketEvent::Connected(conn) => Input::Connected { conn },
             SocketEvent::ConnectFailed(conn, reason) => Input::ConnectFailed { conn, reason },

@@ -27,6 +27,7 @@ pub mod records;
 pub mod rope;
 pub mod sans_io;
 pub mod schema;
+pub mod security;
 pub mod sorted;
 pub mod text;
 pub mod topic_partition;

@@ -51,7 +51,7 @@ pub(super) struct Io {
     next_machine: u64,
     sockets: BTreeMap<ConnId, Socket>,
     /// Connections wait for the next slice, which brings the current host names.
-    connects: Vec<(ConnId, Endpoint)>,
+    connects: Vec<(ConnId, Endpoint, bool)>,
     hosts: Vec<(String, Ipv4Addr)>,
     stop: Stop,
 }
@@ -131,8 +131,8 @@ impl Io {
             self.update(id, now, |machine, out| machine.handle(now, Input::Timer, out));
         }
         while !self.connects.is_empty() {
-            for (conn, to) in std::mem::take(&mut self.connects) {
-                self.connect(now, conn, &to);
+            for (conn, to, uses_tls) in std::mem::take(&mut self.connects) {
+                self.connect(now, conn, &to, uses_tls);
             }
         }
         for entry in self.machines.values_mut() {
@@ -198,13 +198,19 @@ impl Io {
     /// Passes an input to the owner of a connection, unless that has closed it.
     fn deliver(&mut self, now: Now, conn: ConnId, input: Input) {
         let Some(id) = self.sockets.get(&conn).map(|socket| socket.machine) else { return };
-        if matches!(input, Input::ConnectFailed { .. } | Input::Closed { .. }) {
+        if matches!(input, Input::ConnectFailed { .. } | Input::HandshakeFailed { .. } | Input::Closed { .. })
+        {
             self.sockets.remove(&conn);
         }
         self.update(id, now, |machine, out| machine.handle(now, input, out));
     }
 
-    fn connect(&mut self, now: Now, conn: ConnId, to: &Endpoint) {
+    fn connect(&mut self, now: Now, conn: ConnId, to: &Endpoint, uses_tls: bool) {
+        if uses_tls {
+            let message =
+                "functions cannot use TLS: set security.protocol to SASL_PLAINTEXT or PLAINTEXT".into();
+            return self.deliver(now, conn, Input::HandshakeFailed { conn, message });
+        }
         let known = self.hosts.iter().find(|(name, _)| **name == *to.host).map(|(_, address)| *address);
         let local = (&*to.host == "localhost").then_some(Ipv4Addr::LOCALHOST);
         match known.or(local).or_else(|| to.host.parse().ok()) {
@@ -233,10 +239,10 @@ impl Io {
         entry.waiters.wake();
         for output in self.out.items.drain(..) {
             match output {
-                Output::Connect { conn, to } => {
+                Output::Connect { conn, to, tls } => {
                     let frames = entry.machine.is_framed().then(|| FrameBuffer::new(i32::MAX));
                     self.sockets.insert(conn, Socket { machine: id, frames });
-                    self.connects.push((conn, to));
+                    self.connects.push((conn, to, tls.is_some()));
                 }
                 Output::Send { conn, frame } => {
                     let bytes = frame.pieces().concat();

@@ -32,7 +32,7 @@ impl Stream {
         let handle = io.add(|_| State::default());
         handle.update(|state, _, out| {
             state.conn = out.next_conn();
-            out.items.push(Output::Connect { conn: state.conn, to });
+            out.items.push(Output::Connect { conn: state.conn, to, tls: None });
         });
         handle.wait(|state| state.is_connected || state.end.is_some()).await;
         match handle.read(|state| state.end.filter(|_| !state.is_connected)) {

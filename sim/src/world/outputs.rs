@@ -20,7 +20,14 @@ impl World {
             match output {
                 ClientOutput::Send { conn, frame } => self.send(p, conn, frame),
                 ClientOutput::Event(event) => self.emit(Some(ProcId(p)), SimEventKind::Client(event)),
-                ClientOutput::Connect { conn, to } => self.connect(p, conn, &to),
+                ClientOutput::Connect { conn, to, tls: None } => self.connect(p, conn, &to),
+                ClientOutput::Connect { tls: Some(_), .. } => {
+                    let text =
+                        "the simulator has no TLS: use security.protocol=SASL_PLAINTEXT or PLAINTEXT\n";
+                    self.push_event(Some(ProcId(p)), SimEventKind::Stderr(text.into()));
+                    self.exit(p, 1);
+                    break;
+                }
                 ClientOutput::Close { conn } => self.close(p, conn, ""),
                 ClientOutput::Stdout(text) => {
                     self.digest.text(ItemKind::Stdout, self.now, p, 1, &text);

@@ -349,7 +349,9 @@ impl IntoInput for InboxItem {
 
     fn for_node(self) -> Option<Input> {
         Some(match self {
-            InboxItem::Accepted { conn, listener, peer, .. } => Input::Accepted { conn, listener, peer },
+            InboxItem::Accepted { conn, listener, peer, .. } => {
+                Input::Accepted { conn, listener, peer, principal: None }
+            }
             InboxItem::Connected { conn } => Input::Connected { conn },
             InboxItem::ConnectFailed { conn, error } => Input::ConnectFailed { conn, reason: error },
             InboxItem::Frame { conn, frame, .. } => Input::Frame { conn, frame },

@@ -76,7 +76,7 @@ impl FuzzNode {
     pub fn connect(&mut self, listener: Listener) -> ConnId {
         let conn = self.out.next_conn();
         self.clients.insert(conn);
-        self.inputs.push_back(Input::Accepted { conn, listener, peer: "127.0.0.1".into() });
+        self.inputs.push_back(Input::Accepted { conn, listener, peer: "127.0.0.1".into(), principal: None });
         conn
     }
 
@@ -126,7 +126,7 @@ impl FuzzNode {
                 let other = self.out.next_conn();
                 self.other_end.extend([(conn, other), (other, conn)]);
                 let listener = if to.port == 9093 { Listener::Controller } else { Listener::Broker };
-                self.inputs.push_back(Input::Accepted { conn: other, listener, peer: "127.0.0.1".into() });
+                self.inputs.push_back(Input::Accepted { conn: other, listener, peer: "127.0.0.1".into(), principal: None });
                 self.inputs.push_back(Input::Connected { conn });
             }
             Output::Send { conn, frame } if self.clients.contains(&conn) => self.response = Some(frame),

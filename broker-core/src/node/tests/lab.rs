@@ -544,7 +544,7 @@ impl TestCluster {
 
     fn accept(&mut self, to: &str, listener: Listener, _from: End) -> ConnId {
         let conn = self.hosts.get_mut(to).unwrap().out.next_conn();
-        self.deliver(to, Input::Accepted { conn, listener, peer: "10.0.0.7".into() });
+        self.deliver(to, Input::Accepted { conn, listener, peer: "10.0.0.7".into(), principal: None });
         conn
     }
 

@@ -268,6 +268,20 @@ impl Admin {
         while let Some(done) = self.net.next_completion() {
             self.on_request_done(now, done, out);
         }
+        if let Some(failure) = self.net.take_authentication_failure() {
+            let waits_for_node = |request: &OpenRequest| match request.state {
+                State::Pending => true,
+                State::Assigned { node } => node == failure.node,
+                State::InFlight { .. } => false,
+            };
+            let failed: Vec<u64> =
+                self.requests.iter().filter(|(_, it)| waits_for_node(it)).map(|(&id, _)| id).collect();
+            for id in failed {
+                let mut request = self.requests.remove(&id).expect("the id was collected above");
+                let result = request.op.on_failure(failure.error.clone());
+                self.close_request(request.call, Some(result));
+            }
+        }
     }
 
     /// Sends all requests that are ready. Must be called after every input and after starting calls.

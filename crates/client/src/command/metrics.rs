@@ -139,7 +139,9 @@ impl Meter {
                 self.connections += 1;
                 self.io(now, "connection-creation", 1);
             }
-            Input::ConnectFailed { .. } => self.io(now, "connection-close", 1),
+            Input::ConnectFailed { .. } | Input::HandshakeFailed { .. } => {
+                self.io(now, "connection-close", 1)
+            }
             Input::Closed { .. } => self.closed(now),
             Input::Frame { frame, .. } => {
                 self.io(now, "response", 1);

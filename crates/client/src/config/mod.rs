@@ -5,6 +5,7 @@
 //! validated with the rules and messages of Kafka's `ConfigDef`. Settings that do not apply to a state
 //! machine (socket buffers, metrics, serializers) are accepted and ignored.
 
+mod security;
 mod table;
 mod typed;
 
@@ -13,6 +14,7 @@ use alloc::string::{String, ToString};
 
 use wire::sorted::SortedMap;
 
+pub use security::ClientSecurity;
 pub use table::{SETTINGS, Setting};
 pub use typed::{
     Acks, AdminConfig, CommonConfig, ConsumerConfig, GroupProtocol, Isolation, OffsetReset, ProducerConfig,
@@ -100,8 +102,7 @@ pub fn names(kind: ClientKind) -> impl Iterator<Item = &'static str> {
 /// Validates one setting in isolation.
 pub fn check(kind: ClientKind, name: &str, value: &str) -> Result<(), ConfigError> {
     let Some(setting) = setting(kind, name) else {
-        // Only plaintext connections are supported.
-        if name.starts_with("ssl.") || name.starts_with("sasl.") {
+        if ["sasl.kerberos.", "sasl.oauthbearer.", "sasl.login."].iter().any(|it| name.starts_with(it)) {
             return Err(ConfigError::Unsupported { name: name.to_string() });
         }
         return Err(ConfigError::Unknown {

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use wire::Compression;
 use wire::sans_io::Nanos;
 
-use super::{ClientKind, ConfigError, Settings, check, setting};
+use super::{ClientKind, ClientSecurity, ConfigError, Settings, check, setting};
 use crate::backoff::Backoff;
 use crate::consumer::assignor::Assignor;
 use crate::metadata::MetadataSettings;
@@ -75,17 +75,18 @@ pub struct CommonConfig {
     pub rebootstrap: bool,
     /// `metadata.recovery.rebootstrap.trigger.ms`.
     pub rebootstrap_after: Nanos,
+    pub security: ClientSecurity,
     /// Enabled mutants (injected bugs). Not a Kafka setting; empty by default.
     pub mutants: Mutants,
 }
 
 impl CommonConfig {
-    fn read(values: &Values<'_>) -> CommonConfig {
+    fn read(values: &Values<'_>) -> Result<CommonConfig, ConfigError> {
         let max_idle = match values.long("connections.max.idle.ms") {
             negative if negative < 0 => Nanos(u64::MAX),
             _ => values.millis("connections.max.idle.ms"),
         };
-        CommonConfig {
+        Ok(CommonConfig {
             client_id: values.text("client.id").filter(|id| !id.is_empty()).map(Arc::from),
             request_timeout: values.millis("request.timeout.ms"),
             retry_backoff: values.backoff("retry.backoff.ms", "retry.backoff.max.ms"),
@@ -98,8 +99,9 @@ impl CommonConfig {
                 .text("metadata.recovery.strategy")
                 .is_some_and(|s| s.eq_ignore_ascii_case("none")),
             rebootstrap_after: values.millis("metadata.recovery.rebootstrap.trigger.ms"),
+            security: ClientSecurity::read(values.given)?,
             mutants: Mutants::NONE,
-        }
+        })
     }
 
     /// Returns the settings for [`crate::net`].
@@ -112,6 +114,7 @@ impl CommonConfig {
             max_idle: self.max_idle,
             max_in_flight,
             rebootstrap: self.rebootstrap,
+            security: self.security.clone(),
         }
     }
 
@@ -212,7 +215,7 @@ impl ProducerConfig {
             Compression::None | Compression::Snappy => None,
         };
         let mut config = ProducerConfig {
-            common: CommonConfig::read(&values),
+            common: CommonConfig::read(&values)?,
             acks,
             batch_size: values.long("batch.size") as usize,
             buffer_memory: values.long("buffer.memory") as u64,
@@ -478,7 +481,7 @@ impl ConsumerConfig {
             ConsumerConfig::check_instance(instance)?;
         }
         Ok(ConsumerConfig {
-            common: CommonConfig::read(&values),
+            common: CommonConfig::read(&values)?,
             group_instance: set("group.instance.id"),
             remote_assignor: set("group.remote.assignor"),
             assignors: ConsumerConfig::assignors(&values)?,
@@ -576,7 +579,7 @@ impl AdminConfig {
     pub fn parse(given: &Settings) -> Result<AdminConfig, ConfigError> {
         let values = Values::new(ClientKind::Admin, given)?;
         let mut config = AdminConfig {
-            common: CommonConfig::read(&values),
+            common: CommonConfig::read(&values)?,
             api_timeout: values.millis("default.api.timeout.ms"),
             retries: values.long("retries") as u32,
         };

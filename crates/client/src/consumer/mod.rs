@@ -299,6 +299,9 @@ impl Consumer {
         while let Some(completion) = self.net.next_completion() {
             self.on_request_completed(now, completion, out);
         }
+        if let Some(failure) = self.net.take_authentication_failure() {
+            self.fail(failure.error);
+        }
     }
 
     /// Looks up and validates positions, and fetches. Call this after every input and every poll.

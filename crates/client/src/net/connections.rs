@@ -21,7 +21,7 @@ impl<C> NetworkClient<C> {
         self.nodes.binary_search_by_key(&id, |node| node.id).ok()
     }
 
-    fn index_of_connection(&self, conn: ConnId) -> Option<usize> {
+    pub(super) fn index_of_connection(&self, conn: ConnId) -> Option<usize> {
         self.nodes.iter().position(|node| node.conn == Some(conn))
     }
 
@@ -59,7 +59,11 @@ impl<C> NetworkClient<C> {
         assert!(node.conn.is_none(), "a node has at most one connection");
         let conn = out.next_conn();
         node.on_connecting(now, conn);
-        out.items.push(Output::Connect { conn, to: node.endpoint.clone() });
+        out.items.push(Output::Connect {
+            conn,
+            to: node.endpoint.clone(),
+            tls: self.settings.security.tls.clone(),
+        });
     }
 
     #[cold]
@@ -67,6 +71,7 @@ impl<C> NetworkClient<C> {
     pub(super) fn on_connected(&mut self, now: Instant, conn: ConnId, out: &mut Outputs) {
         let Some(index) = self.index_of_connection(conn) else { return };
         self.nodes[index].state = State::CheckingVersions;
+        self.start_session(index, conn, out);
         let latest = ApiKey::ApiVersions.info().stable().map_or(0, |range| range.max);
         self.send_api_versions(now, index, latest, out);
     }
@@ -85,6 +90,9 @@ impl<C> NetworkClient<C> {
         let Some(index) = self.index_of_connection(conn) else { return };
         let node = &mut self.nodes[index];
         node.last_used = now;
+        if node.session.as_ref().is_some_and(|session| session.expects(&received)) {
+            return self.on_sasl_response(now, index, conn, &received, out);
+        }
         let correlation = Reader::new(&received).i32().ok();
         let matches_oldest =
             node.in_flight.front().is_some_and(|first| Some(first.correlation) == correlation);
@@ -136,6 +144,7 @@ impl<C> NetworkClient<C> {
                     self.features = reported;
                 }
                 self.nodes[index].on_ready(&mut self.rng);
+                self.authentication_failure = None;
             }
             Ok(ErrorCode::UNSUPPORTED_VERSION) if version > 0 => {
                 let latest =
@@ -215,7 +224,7 @@ impl<C> NetworkClient<C> {
     }
 
     /// Fails the requests in flight on a lost connection and requests a metadata update.
-    fn on_disconnected(&mut self, now: Instant, index: usize, timed_out: bool) {
+    pub(super) fn on_disconnected(&mut self, now: Instant, index: usize, timed_out: bool) {
         let node = &mut self.nodes[index];
         node.on_disconnected(now, &mut self.rng);
         let mut metadata_lost = false;

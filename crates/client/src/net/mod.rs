@@ -6,12 +6,15 @@
 //! Reconnects back off from `reconnect.backoff.ms` to `reconnect.backoff.max.ms`, and a connection attempt is
 //! abandoned after `socket.connection.setup.timeout.ms`.
 //!
+//! With SASL, a session below the requests authenticates each connection first: see [`wire::security::ClientSession`].
+//!
 //! After a response with a throttle time, nothing is sent to that broker until the time has passed (KIP-219).
 //!
 //! Each request carries a context of type `C`, which [`NetworkClient::next_completion`] returns exactly once.
 //! After each input, the owner takes the completions, sends what it can, and stores
 //! [`NetworkClient::next_deadline`].
 
+mod authentication;
 mod connections;
 mod node;
 mod refresh;
@@ -19,6 +22,7 @@ mod refresh;
 mod tests;
 mod throttle;
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -30,8 +34,10 @@ use wire::{ApiKey, DecodeError, Request, Rope, VersionRange};
 
 use crate::Rng;
 use crate::backoff::Backoff;
+use crate::config::ClientSecurity;
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Metadata, MetadataSettings};
+pub use authentication::AuthenticationFailure;
 pub use node::Features;
 use node::{InFlight, Node, RequestKind};
 
@@ -55,6 +61,7 @@ pub struct NetSettings {
     pub max_in_flight: usize,
     /// True if `metadata.recovery.strategy` is `rebootstrap`.
     pub rebootstrap: bool,
+    pub security: ClientSecurity,
 }
 
 /// Endpoint type of controllers in DescribeCluster.
@@ -118,6 +125,8 @@ pub struct NetworkClient<C> {
     next_correlation: i32,
     completions: VecDeque<Completion<C>>,
     rng: Rng,
+    /// The last failed authentication that the owner has not taken, until a connection succeeds.
+    authentication_failure: Option<Box<AuthenticationFailure>>,
 }
 
 impl<C> NetworkClient<C> {
@@ -140,6 +149,7 @@ impl<C> NetworkClient<C> {
             next_correlation: 0,
             completions: VecDeque::new(),
             rng,
+            authentication_failure: None,
         };
         client.update_nodes();
         client
@@ -177,6 +187,7 @@ impl<C> NetworkClient<C> {
             Input::Connected { conn } => self.on_connected(now, conn, out),
             Input::ConnectFailed { conn, reason } => self.on_closed(now, conn, reason, out),
             Input::Closed { conn, reason } => self.on_closed(now, conn, reason, out),
+            Input::HandshakeFailed { conn, message } => self.on_handshake_failed(now, conn, message, out),
             Input::Frame { conn, frame } => self.received(now, conn, frame, out),
             // Fast path: most timers belong to the owner.
             Input::Timer
@@ -403,8 +414,7 @@ impl<C> NetworkClient<C> {
         let frame = encode(correlation, &self.settings.client_id);
         let node = &mut self.nodes[index];
         node.last_used = now;
-        let conn = node.conn.expect("a node is connected before a request is sent to it");
-        out.items.push(Output::Send { conn, frame });
+        node.transmit(now, frame, out);
         correlation
     }
 

@@ -1,5 +1,6 @@
 //! One broker's connection (`ClusterConnectionStates.java`, `InFlightRequests.java`, `NodeApiVersions.java`).
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -7,10 +8,12 @@ use wire::error::ErrorCode;
 use wire::frame::ResponseHeader;
 use wire::messages::api_versions_response::ApiVersionsResponse;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos};
+use wire::security::ClientSession;
 use wire::{ApiKey, DecodeError, Message, Reader, Rope, VersionRange};
 
 use crate::Rng;
 use crate::backoff::Backoff;
+use crate::io::{Output, Outputs};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
@@ -103,6 +106,8 @@ pub(super) struct Node<C> {
     pub pinned: bool,
     pub state: State,
     pub conn: Option<ConnId>,
+    /// The SASL session of the connection. Frames that it holds back count as in flight.
+    pub session: Option<Box<ClientSession>>,
     pub versions: Versions,
     pub in_flight: VecDeque<InFlight<C>>,
     /// Earliest deadline of `in_flight`; valid only while that is not empty.
@@ -130,6 +135,7 @@ impl<C> Node<C> {
             pinned: false,
             state: State::Disconnected,
             conn: None,
+            session: None,
             versions: Versions::default(),
             in_flight: VecDeque::new(),
             response_deadline: Instant::NEVER,
@@ -196,6 +202,15 @@ impl<C> Node<C> {
         self.setup_timeout = self.setup.after(0, rng);
     }
 
+    #[inline(always)]
+    pub fn transmit(&mut self, now: Instant, frame: Rope, out: &mut Outputs) {
+        let conn = self.conn.expect("a node is connected before a request is sent to it");
+        match &mut self.session {
+            None => out.items.push(Output::Send { conn, frame }),
+            Some(session) => super::authentication::transmit(session, now, conn, frame, out),
+        }
+    }
+
     pub fn on_sent(&mut self, now: Instant, request: InFlight<C>) {
         self.last_used = now;
         self.response_deadline =
@@ -219,7 +234,7 @@ impl<C> Node<C> {
             self.setup_failures = 0;
         }
         self.setup_timeout = self.setup.after(self.setup_failures, rng);
-        self.state = State::Disconnected;
+        (self.state, self.session) = (State::Disconnected, None);
         self.last_attempt = Some(now);
         self.reconnect_after = self.backoff.after(self.failures, rng);
         self.failures = self.failures.saturating_add(1);

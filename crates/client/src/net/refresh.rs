@@ -14,7 +14,7 @@ use super::node::{InFlight, RequestKind, State};
 use super::{CONTROLLER_ENDPOINT_TYPE, Choice, NetworkClient};
 use crate::backoff::below;
 use crate::event::{ClientEvent, WarningKind};
-use crate::io::{Output, Outputs};
+use crate::io::Outputs;
 
 /// Converts a list of controllers to a Metadata response, so that the cache can treat them as brokers.
 fn as_metadata<'a>(response: &'a DescribeClusterResponse<'_>) -> MetadataResponse<'a> {
@@ -92,8 +92,7 @@ impl<C> NetworkClient<C> {
         let correlation = self.correlation();
         let node = &mut self.nodes[index];
         node.on_sent(now, InFlight { correlation, key, version, deadline, kind: RequestKind::Metadata });
-        let conn = node.conn.expect("a ready node has a connection");
-        out.items.push(Output::Send { conn, frame });
+        node.transmit(now, frame, out);
         self.metadata.on_request_sent();
     }
 

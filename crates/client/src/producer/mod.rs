@@ -180,6 +180,12 @@ impl Producer {
         while let Some(completion) = self.net.next_completion() {
             self.on_request_completed(now.mono, completion, codecs, out);
         }
+        if let Some(transactions) = &mut self.transactions
+            && transactions.operation.is_some()
+            && let Some(failure) = self.net.take_authentication_failure()
+        {
+            transactions.fail(failure.error);
+        }
     }
 
     /// Sends the batches that are ready. Call this after every input, once the new records are submitted.
@@ -342,6 +348,11 @@ impl Producer {
         let since = *self.blocked_since.get_or_insert(now);
         if exhausted.is_none() {
             self.net.metadata.request_update();
+            // Only a send that waits for metadata fails at once. Batches are retried until their delivery timeout.
+            if let Some(failure) = self.net.take_authentication_failure() {
+                self.blocked_since = None;
+                return self.fail_record(topic, record, failure.error, out);
+            }
         }
         if since + self.config.max_block > now {
             return SendError::Blocked;

@@ -307,7 +307,7 @@ impl FakeCluster {
 
     fn execute(&mut self, output: Output) {
         match output {
-            Output::Connect { conn, to } => {
+            Output::Connect { conn, to, .. } => {
                 let node = to.host.strip_prefix("broker-").and_then(|id| id.parse().ok());
                 let Some(node) = node.filter(|node| (1..=self.brokers).contains(node)) else {
                     let input = Input::ConnectFailed { conn, reason: ConnError::UnknownHost };

@@ -74,7 +74,10 @@ impl AdminClient {
     /// Forwards an input to the running command and tracks its connections and exit.
     fn forward(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {
         let Some(command) = &mut self.running else { return };
-        if let Input::Closed { conn, .. } | Input::ConnectFailed { conn, .. } = &input {
+        if let Input::Closed { conn, .. }
+        | Input::ConnectFailed { conn, .. }
+        | Input::HandshakeFailed { conn, .. } = &input
+        {
             self.open.remove(conn);
         }
         let first = out.items.len();
