@@ -43,8 +43,11 @@ pub fn apply(
     }
     let mut overrides = overrides.to_vec();
     let mut scenario = file.with_overrides(variant, &overrides).map_err(Error::from_options)?;
-    if let Some(enable_mutants) = mutants::add_override(&scenario.cluster.mutants, mutants) {
-        overrides.push(enable_mutants);
+    if !mutants.is_empty() {
+        for cluster in scenario.clusters() {
+            let enable_mutants = mutants::add_override(&cluster.mutants, mutants);
+            overrides.extend(enable_mutants.map(|change| change.replacen("/cluster", &cluster.pointer(), 1)));
+        }
         scenario = file.with_overrides(variant, &overrides).map_err(Error::from_options)?;
     }
     Ok((scenario, overrides))

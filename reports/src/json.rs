@@ -90,6 +90,8 @@ pub struct Violation<'a> {
     evidence: Option<&'a str>,
     at_seconds: f64,
     subject: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster: Option<&'a str>,
     explanation: &'a str,
     count: u64,
     events: Option<Vec<KeyEvent<'a>>>,
@@ -280,6 +282,7 @@ fn violation(violation: &ViolationReport) -> Violation<'_> {
         evidence: violation.evidence.as_deref(),
         at_seconds: round(violation.at_seconds, 3),
         subject: &violation.subject,
+        cluster: violation.cluster.as_deref(),
         explanation: &violation.explanation,
         count: violation.count,
         events,

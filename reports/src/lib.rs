@@ -199,6 +199,8 @@ pub struct ViolationReport {
     pub at_seconds: f64,
     /// The affected partition or client, or the quorum.
     pub subject: String,
+    /// The name of its cluster, if the scenario has `clusters`.
+    pub cluster: Option<String>,
     /// At most five sentences that name the message, offset, epoch and nodes.
     pub explanation: String,
     /// Number of occurrences of this kind on this subject.

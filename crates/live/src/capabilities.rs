@@ -29,6 +29,7 @@ impl Capabilities for NodeKind {
             DeletionCauses => {
                 "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
             }
+            NamedClusters => "real nodes run one cluster, which has no name: \"clusters\" is not supported",
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
             Jam => "real links can be cut, but not jammed",

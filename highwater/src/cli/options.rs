@@ -8,13 +8,17 @@ use sim::scenario::Scenario;
 
 /// Returns a line for each effective option. A setting that many topics, nodes or clients share is one line.
 pub fn lines(scenario: &Scenario) -> Vec<String> {
-    let topics = scenario.topics.iter().map(|topic| (("topics", "topic "), &topic.name, &topic.config));
-    let nodes = scenario.cluster.nodes.iter().map(|node| (("nodes", ""), &node.name, &node.config));
-    let clients = scenario.clients.iter().map(|client| (("clients", ""), &client.name, &client.config));
-    let mut shared: BTreeMap<_, Vec<&String>> = BTreeMap::new();
+    let topics = scenario.clusters().flat_map(|cluster| {
+        let topics = scenario.topics_of(cluster.id).iter();
+        topics.map(|topic| (("topics", "topic "), cluster.qualify(&topic.name), &topic.config))
+    });
+    let nodes = scenario.all_nodes().map(|node| (("nodes", ""), node.name.clone(), &node.config));
+    let clients =
+        scenario.clients.iter().map(|client| (("clients", ""), client.name.clone(), &client.config));
+    let mut shared: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for (kind, owner, config) in topics.chain(nodes).chain(clients) {
         for (key, value) in config {
-            shared.entry((kind, key, value)).or_default().push(owner);
+            shared.entry((kind, key, value)).or_default().push(owner.clone());
         }
     }
     shared.retain(|_, owners| owners.len() > MAX_ITEMS);

@@ -41,10 +41,12 @@ pub fn check(scenario: &Scenario, text: &str, path: &Path) -> Result<(), Request
 }
 
 fn uses_codec(scenario: &Scenario, name: &str, number: &str) -> bool {
-    let cluster = &scenario.cluster;
-    let settings = std::iter::once(&cluster.config)
-        .chain(cluster.nodes.iter().map(|node| &node.config))
-        .chain(scenario.topics.iter().map(|topic| &topic.config))
+    let topics = scenario.clusters().flat_map(|cluster| scenario.topics_of(cluster.id));
+    let settings = scenario
+        .clusters()
+        .map(|cluster| &cluster.config)
+        .chain(scenario.all_nodes().map(|node| &node.config))
+        .chain(topics.map(|topic| &topic.config))
         .chain(scenario.clients.iter().map(|client| &client.config));
     let set = |(setting, value): (&String, &String)| {
         setting.contains("compression") && (value == name || setting.ends_with(".codec") && value == number)

@@ -91,9 +91,10 @@ pub(crate) fn named(report: &RunReport) -> BTreeSet<&str> {
     texts.flat_map(|text| words(text)).collect()
 }
 
-/// Splits a text at everything that cannot be part of a name.
+/// Splits a text at everything that cannot be part of a name. `dc1/orders-0` is a name, and so are its parts.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    let parts = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '.' | '_' | '-'));
+    let parts = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '.' | '_' | '-' | '/'));
+    let parts = parts.flat_map(|part| part.split('/').chain(part.contains('/').then_some(part)));
     parts.map(|word| word.trim_end_matches('.')).filter(|word| !word.is_empty())
 }
 

@@ -147,6 +147,7 @@ mod tests {
             evidence: None,
             at_seconds: 1.5,
             subject: "purchases-0".into(),
+            cluster: None,
             explanation: explanation.into(),
             count: 1,
             analysis: Some(ExplanationReport {

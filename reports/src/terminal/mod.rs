@@ -372,6 +372,7 @@ mod tests {
                 evidence: None,
                 at_seconds: 31.0,
                 subject: "purchases-0".into(),
+                cluster: None,
                 explanation: long.into(),
                 count: 2,
                 analysis: Some(ExplanationReport {

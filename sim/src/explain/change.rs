@@ -41,7 +41,13 @@ impl<'a> Change<'a> {
     }
 
     fn clients(&mut self, selected: impl Fn(&Client) -> bool, settings: &[(&str, &str)]) {
-        for client in self.scenario.clients.iter_mut().filter(|client| selected(client)) {
+        let cluster = self.scenario.cluster.id;
+        for client in self
+            .scenario
+            .clients
+            .iter_mut()
+            .filter(|client| client.clusters.contains(&cluster) && selected(client))
+        {
             let by_default = |name| matches!(name, "acks" | "enable.idempotence");
             let changed: Vec<String> = settings
                 .iter()
@@ -80,7 +86,8 @@ impl<'a> Change<'a> {
         if let Some(topic) = topic
             && set(&mut topic.config, setting, value)
         {
-            self.settings.push(format!("topic {}: {setting}={value}", topic.name));
+            self.settings
+                .push(format!("topic {}: {setting}={value}", self.scenario.cluster.qualify(&topic.name)));
         }
     }
 
@@ -93,7 +100,7 @@ impl<'a> Change<'a> {
         }
         const SETTING: &str = "log.flush.interval.messages";
         if self.topic.is_some() && set(&mut self.scenario.cluster.config, SETTING, "1") {
-            self.settings.push(format!("cluster: {SETTING}=1"));
+            self.settings.push(format!("{}: {SETTING}=1", self.scenario.cluster.title()));
         }
     }
 
@@ -113,7 +120,7 @@ impl<'a> Change<'a> {
     pub fn cluster(&mut self, setting: &str, value: &str) {
         let config = &mut self.scenario.cluster.config;
         if config.contains_key(setting) && set(config, setting, value) {
-            self.settings.push(format!("cluster: {setting}={value}"));
+            self.settings.push(format!("{}: {setting}={value}", self.scenario.cluster.title()));
         }
     }
 

@@ -12,7 +12,7 @@ pub mod explanation;
 pub mod remedy;
 pub mod trial;
 
-use reports::{ExplanationReport, RemedyReport, RunReport};
+use reports::{ExplanationReport, RemedyReport, RunReport, ViolationReport};
 
 use crate::checkers::evidence::settings::Settings;
 use crate::checkers::suite::Finding;
@@ -44,12 +44,24 @@ pub fn explain(
     // Remedies apply to the scenario as resolved for this seed.
     let scenario = &runner::drawn(scenario, options)?;
     let watched = |f: &Finding| Watch { subject: f.violation.subject.clone(), offset: f.violation.offset };
-    let recordings: Vec<Recording> = explained.iter().map(|f| Recording::new(watched(f))).collect();
+    let cluster_of = |violation: &ViolationReport| {
+        violation
+            .cluster
+            .as_ref()
+            .and_then(|name| scenario.cluster_named(name))
+            .unwrap_or(&scenario.cluster)
+            .id
+    };
+    let recordings = explained.iter().zip(&report.violations);
+    let recordings = recordings
+        .map(|(finding, violation)| Recording::new(watched(finding)).in_cluster(cluster_of(violation)))
+        .collect();
     let replay = runner::run(scenario, &RunOptions { recordings, ..RunOptions::of_seed(options.seed) })?;
     let mut explanations = Vec::new();
-    let mut trials = Trials::new(scenario, options, report, findings, unlimited);
+    let mut trials = Trials::new(scenario, options, report, unlimited);
     for ((finding, recording), violation) in explained.iter().zip(&replay.recordings).zip(&report.violations)
     {
+        let scenario = &scenario.seen_from(recording.cluster);
         let explanation = explanation::build(&Context {
             violation: &finding.violation,
             found_at: finding.at,
@@ -58,7 +70,7 @@ pub fn explain(
             facts: &recording.facts,
         });
         let remedies = remedy::candidates(scenario, finding, &report.steps, violation.at_seconds);
-        let remedy = trials.first_effective(finding, remedies);
+        let remedy = trials.first_effective(violation, remedies);
         let remedy = remedy.map(|r| RemedyReport { text: r.text, settings: r.settings, helps: Some(true) });
         explanations.push((explanation.text, ExplanationReport { rows: explanation.rows, remedy }));
     }

@@ -194,7 +194,7 @@ fn without_mutant(scenario: &Scenario, mutant: Mutant) -> Remedy {
     fixed.cluster.mutants.retain(|other| *other != mutant);
     Remedy {
         text: format!("the bug that was switched on is fixed: {mutant} ({})", mutant.origin()),
-        settings: vec![format!("cluster: no mutant {mutant}")],
+        settings: vec![format!("{}: no mutant {mutant}", scenario.cluster.title())],
         scenario: fixed,
     }
 }

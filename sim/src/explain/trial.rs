@@ -7,10 +7,10 @@
 
 use std::collections::BTreeMap;
 
-use reports::{ClientReport, RunReport, StepReport};
+use reports::{ClientReport, RunReport, StepReport, ViolationReport};
 
 use super::remedy::Remedy;
-use crate::checkers::suite::Finding;
+
 use crate::runner::{self, Outcome, RunOptions};
 use crate::scenario::{Client, ClientKind, Duration, Scenario, VerbKind};
 
@@ -25,7 +25,7 @@ pub struct Trials<'a> {
     options: &'a RunOptions,
     /// The run that is explained.
     report: &'a RunReport,
-    findings: &'a [Finding],
+
     /// The group of each consumer and transactional client, by client name.
     groups: BTreeMap<String, String>,
     /// The remaining budget in virtual seconds.
@@ -39,7 +39,7 @@ impl<'a> Trials<'a> {
         scenario: &Scenario,
         options: &'a RunOptions,
         report: &'a RunReport,
-        findings: &'a [Finding],
+
         unlimited: bool,
     ) -> Trials<'a> {
         // A virtual second of a program costs hundreds of times as much as one of the cluster.
@@ -53,12 +53,12 @@ impl<'a> Trials<'a> {
             _ => None,
         };
         let groups = scenario.clients.iter().filter_map(group).collect();
-        Trials { options, report, findings, groups, remaining, tried: Vec::new() }
+        Trials { options, report, groups, remaining, tried: Vec::new() }
     }
 
     /// Returns the first remedy that prevents a finding. Remedies already tried for other findings are
     /// considered first.
-    pub fn first_effective(&mut self, finding: &Finding, remedies: Vec<Remedy>) -> Option<Remedy> {
+    pub fn first_effective(&mut self, finding: &ViolationReport, remedies: Vec<Remedy>) -> Option<Remedy> {
         if let Some((remedy, _)) = self.tried.iter().find(|(_, attempt)| self.helps(finding, attempt)) {
             return Some(remedy.clone());
         }
@@ -110,14 +110,13 @@ impl<'a> Trials<'a> {
         })
     }
 
-    fn helps(&self, finding: &Finding, attempt: &Outcome) -> bool {
+    fn helps(&self, finding: &ViolationReport, attempt: &Outcome) -> bool {
+        let is_same =
+            |a: &ViolationReport, b: &ViolationReport| (&a.name, &a.subject) == (&b.name, &b.subject);
         let known =
-            |found: &Finding| self.findings.iter().any(|known| known.has_same_checker_and_subject(found));
+            |found: &ViolationReport| self.report.violations.iter().any(|known| is_same(known, found));
         attempt.failure.is_none()
-            && !attempt
-                .findings
-                .iter()
-                .any(|found| found.has_same_checker_and_subject(finding) || !known(found))
+            && !attempt.report.violations.iter().any(|found| is_same(found, finding) || !known(found))
             && self.report.steps.iter().all(|step| fault_recurred(step, &attempt.report.steps))
             && self.made_similar_progress(&attempt.report.clients)
     }

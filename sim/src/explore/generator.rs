@@ -357,7 +357,9 @@ impl ScenarioGenerator {
             (ObjectId::Cluster, "controllers") if self.is_combined() => json!("combined"),
             (ObjectId::Cluster, "controllers") => json!(self.controllers.len()),
             (ObjectId::Cluster, "config") => self.node_settings(),
-            (ObjectId::Cluster, "mutants") => return Some(Choice::Omit),
+            (ObjectId::Cluster, "mutants" | "topics") | (_, "cluster" | "location") => {
+                return Some(Choice::Omit);
+            }
             // A node with an empty disk must receive one MiB of the metadata log within one request timeout.
             (ObjectId::Network, "bandwidth") => {
                 json!(format!("{}KiB/s", self.rng.log_uniform(1_024 * self.speedup, 20_000)))

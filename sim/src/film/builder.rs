@@ -12,6 +12,7 @@ use super::messages::Messages;
 use super::{Fate, Film};
 use crate::checkers::Subject;
 use crate::checkers::history::Message as Known;
+use crate::scenario::{ClusterId, Scenario};
 use crate::world::{SimEvent, SimEventKind, World};
 
 /// An event with the identity of its process.
@@ -34,9 +35,11 @@ pub(crate) struct FilmBuilder {
     pub keeps_bytes: bool,
     pub(super) film: Film,
     pub(super) messages: Messages,
-    partition_indexes: SortedMap<TopicPartition, u32>,
-    /// The process of each node id.
-    pub(super) nodes: SortedMap<i32, u32>,
+    /// The cluster of the current event.
+    selected: ClusterId,
+    partition_indexes: SortedMap<(ClusterId, TopicPartition), u32>,
+    /// The process of each node.
+    pub(super) nodes: SortedMap<(ClusterId, i32), u32>,
     /// The process of each producer index.
     producers: SortedMap<u32, u32>,
     /// The partitions that each consumer process owns.
@@ -53,6 +56,18 @@ pub(crate) struct FilmBuilder {
 }
 
 impl FilmBuilder {
+    /// Sets the clusters of the run.
+    pub fn set_clusters(&mut self, scenario: &Scenario) {
+        self.selected = scenario.cluster.id;
+        self.film.clusters =
+            scenario.clusters().map(|cluster| cluster.name.clone()).filter(|name| !name.is_empty()).collect();
+    }
+
+    /// Sets the cluster of the events that follow.
+    pub fn select(&mut self, cluster: ClusterId) {
+        self.selected = cluster;
+    }
+
     /// Records the relevant parts of an event.
     pub fn on_event(&mut self, input: ProcessEvent<'_>) {
         let ProcessEvent { sim_event, proc, node, producer, reader } = input;
@@ -63,7 +78,7 @@ impl FilmBuilder {
             self.producers.insert(producer, proc);
         }
         if let Some(node) = node {
-            self.nodes.insert(node, proc);
+            self.nodes.insert((self.selected, node), proc);
         }
         let kind = match &sim_event.kind {
             SimEventKind::Node(event) => {
@@ -88,13 +103,18 @@ impl FilmBuilder {
         };
         if let Some(kind) = kind {
             self.open_fact = Some(self.film.facts.len());
-            self.film.facts.push(Fact { frame: sim_event.frame, ..Fact::new(at, Some(proc), kind) });
+            self.film.facts.push(Fact {
+                frame: sim_event.frame,
+                cluster: Some(self.selected),
+                ..Fact::new(at, Some(proc), kind)
+            });
         }
     }
 
     /// Returns the index of a partition, and adds it if it is new. Partitions of internal topics have none.
     pub(super) fn partition_index(&mut self, partition: &TopicPartition) -> Option<u32> {
-        if let Some(partition_index) = self.partition_indexes.get(partition) {
+        let key = (self.selected, partition.clone());
+        if let Some(partition_index) = self.partition_indexes.get(&key) {
             return Some(*partition_index);
         }
         if partition.topic.starts_with("__") {
@@ -102,16 +122,19 @@ impl FilmBuilder {
         }
         let partition_index = self.film.partitions.len() as u32;
         self.film.partitions.push(partition.clone());
-        self.partition_indexes.insert(partition.clone(), partition_index);
+        self.film.partition_clusters.push(self.selected);
+        self.partition_indexes.insert(key, partition_index);
         Some(partition_index)
     }
 
     fn group(&mut self, group: &Arc<str>) -> i64 {
-        let groups = &mut self.film.groups;
-        let known = groups.iter().position(|known| known == group);
+        let film = &mut self.film;
+        let known =
+            film.groups.iter().zip(&film.group_clusters).position(|known| known == (group, &self.selected));
         known.unwrap_or_else(|| {
-            groups.push(group.clone());
-            groups.len() - 1
+            film.groups.push(group.clone());
+            film.group_clusters.push(self.selected);
+            film.groups.len() - 1
         }) as i64
     }
 
@@ -253,14 +276,21 @@ impl FilmBuilder {
         };
         let known = matches!(kind, FactKind::Line { .. }).then_some((proc, frame));
         let (proc, frame) = known.unwrap_or_default();
-        self.film.facts.push(Fact { frame, line: Some(line), ..Fact::new(at, proc, kind) });
+        self.film.facts.push(Fact {
+            frame,
+            line: Some(line),
+            cluster: proc.map(|_| self.selected),
+            ..Fact::new(at, proc, kind)
+        });
     }
 
     /// Records that the timeline entry with index `line` reports a violation.
     pub fn violation(&mut self, at: crate::world::SimTime, line: usize) {
-        self.film
-            .facts
-            .push(Fact { line: Some(line), ..Fact::new(at, None, FactKind::Violation { number: 0 }) });
+        self.film.facts.push(Fact {
+            line: Some(line),
+            cluster: Some(self.selected),
+            ..Fact::new(at, None, FactKind::Violation { number: 0 })
+        });
     }
 
     /// Attributes the next timeline line to an event that has no fact of its own.
@@ -278,8 +308,10 @@ impl FilmBuilder {
         self.film.origin = origin;
         let mut known = SortedSet::new();
         let facts = std::mem::take(&mut self.film.facts);
-        let last =
-            facts.into_iter().rev().filter(|fact| fact.state_key().is_some_and(|key| known.insert(key)));
+        let last = facts
+            .into_iter()
+            .rev()
+            .filter(|fact| fact.state_key().is_some_and(|key| known.insert((fact.cluster, key))));
         self.film.facts = last.map(|fact| Fact { at: origin, frame: None, ..fact }).collect();
         self.film.facts.reverse();
     }
@@ -290,7 +322,7 @@ impl FilmBuilder {
         mut self,
         world: &mut World,
         lost: impl Iterator<Item = Known>,
-        subjects: impl Iterator<Item = &'a Subject>,
+        subjects: impl Iterator<Item = (ClusterId, &'a Subject)>,
     ) -> Film {
         for known in lost {
             let producer = self.producers.get(&known.client);
@@ -311,12 +343,13 @@ impl FilmBuilder {
     pub(super) fn complete<'a>(
         self,
         end: crate::world::SimTime,
-        subjects: impl Iterator<Item = &'a Subject>,
+        subjects: impl Iterator<Item = (ClusterId, &'a Subject)>,
     ) -> Film {
-        let index = |subject: &Subject| match subject {
-            Subject::Partition(topic, partition) => {
-                self.partition_indexes.get(&TopicPartition::new(topic.as_str(), *partition)).copied()
-            }
+        let index = |(cluster, subject): (ClusterId, &Subject)| match subject {
+            Subject::Partition(topic, partition) => self
+                .partition_indexes
+                .get(&(cluster, TopicPartition::new(topic.as_str(), *partition)))
+                .copied(),
             _ => None,
         };
         let subjects = subjects.map(index).collect();
@@ -327,6 +360,7 @@ impl FilmBuilder {
         film.add_stalls();
         film.number_violations();
         film.find_causes(&self.nodes);
+        film.qualify_names();
         film
     }
 }

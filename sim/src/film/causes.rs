@@ -13,6 +13,7 @@ use wire::sorted::SortedMap;
 
 use super::Film;
 use super::fact::{Fact, FactKind};
+use crate::scenario::ClusterId;
 use crate::world::{ProcEvent, SimTime};
 
 /// A category whose latest fact is remembered.
@@ -56,13 +57,19 @@ struct CauseFinder<'a> {
 }
 
 impl Film {
-    /// Finds the cause of each fact. `nodes` maps node ids to processes.
-    pub(super) fn find_causes(&mut self, nodes: &SortedMap<i32, u32>) {
-        let mut causes = CauseFinder { film: self, nodes, latest: SortedMap::new() };
-        let mut found = Vec::with_capacity(self.facts.len());
-        for index in 0..self.facts.len() {
-            found.push(causes.cause_of(index).filter(|cause| *cause != index));
-            causes.remember(index);
+    /// Finds the cause of each fact, among those of its own cluster and those of none. `nodes` maps node ids to processes.
+    pub(super) fn find_causes(&mut self, nodes: &SortedMap<(ClusterId, i32), u32>) {
+        let mut found = vec![None; self.facts.len()];
+        for cluster in (0..self.clusters.len().max(1) as u8).map(ClusterId) {
+            let own = nodes.iter().filter(|((of, _), _)| *of == cluster);
+            let nodes = &own.map(|((_, id), proc)| (*id, *proc)).collect();
+            let mut causes = CauseFinder { film: self, nodes, latest: SortedMap::new() };
+            for (index, fact) in self.facts.iter().enumerate() {
+                if fact.cluster.is_none_or(|of| of == cluster) {
+                    found[index] = found[index].or(causes.cause_of(index).filter(|cause| *cause != index));
+                    causes.remember(index);
+                }
+            }
         }
         for (fact, cause) in self.facts.iter_mut().zip(found) {
             fact.cause = cause;
@@ -85,7 +92,7 @@ impl CauseFinder<'_> {
         let now = self.film.facts[index].at;
         let next = self.film.facts[index..].iter().take_while(|fact| fact.at == now);
         next.enumerate()
-            .find(|(_, fact)| is_match(&fact.kind))
+            .find(|(_, fact)| fact.cluster == self.film.facts[index].cluster && is_match(&fact.kind))
             .map(|(i, _)| index + i)
             .or_else(|| self.last(key))
     }

@@ -7,7 +7,7 @@ use super::format;
 use super::table::{Table, column};
 use super::{Fate, Film, Message};
 use crate::scenario::program::Sink;
-use crate::scenario::{Client, ClientKind, Scenario};
+use crate::scenario::{Client, ClientKind, Cluster, ClusterId, NodeDef, Scenario};
 use crate::world::SimTime;
 
 /// The format version. Incremented when a reader of earlier films would misread a new one.
@@ -78,6 +78,7 @@ impl Film {
             topic: &partition.topic,
             partition: partition.partition,
             replicas: self.replicas(index as u32),
+            cluster: self.cluster_name(self.partition_clusters.get(index).copied()),
         });
         let reports::json::Document { steps, violations, clients, groups, options, .. } =
             reports::json::Document::of(report);
@@ -99,8 +100,12 @@ impl Film {
             reproduce: &report.reproduce,
             end: self.micros(self.end),
             processes: self.processes.iter().map(|name| &**name).collect(),
-            nodes: scenario.cluster.nodes.iter().map(node).collect(),
-            clients: scenario.clients.iter().map(client).collect(),
+            clusters: &self.clusters,
+            nodes: scenario
+                .clusters()
+                .flat_map(|cluster| cluster.nodes.iter().map(|def| node(cluster, def)))
+                .collect(),
+            clients: scenario.clients.iter().map(|def| client(scenario, def)).collect(),
             groups: self.groups.iter().map(|name| &**name).collect(),
             partitions: partitions.collect(),
             fates: &Fate::NAMES,
@@ -110,6 +115,10 @@ impl Film {
             violations,
             facts: self.facts.iter().map(|fact| self.fact(fact, report)).collect(),
         }
+    }
+
+    fn cluster_name(&self, id: Option<ClusterId>) -> Option<&str> {
+        self.clusters.get(id?.index()).map(String::as_str)
     }
 
     /// Returns the replicas of a partition in its first recorded state.
@@ -143,6 +152,7 @@ impl Film {
             at: self.micros(fact.at),
             kind: (&fields).into(),
             who: source.filter(|source| !source.is_empty()),
+            cluster: self.cluster_name(fact.cluster),
             cause: fact.cause,
             frame: fact.frame,
             text: line.map(|line| line.text.as_str()),
@@ -200,13 +210,23 @@ fn tone(tone: Tone) -> Option<&'static str> {
     }
 }
 
-fn node(node: &crate::scenario::NodeDef) -> format::Node<'_> {
-    let roles = [("broker", node.broker), ("controller", node.controller)];
-    let roles = roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect();
-    format::Node { name: &node.name, id: node.id, roles, rack: node.rack.as_deref() }
+fn name_of(cluster: &Cluster) -> Option<&str> {
+    Some(cluster.name.as_str()).filter(|name| !name.is_empty())
 }
 
-fn client(client: &Client) -> format::Client<'_> {
+fn node<'a>(cluster: &'a Cluster, node: &'a NodeDef) -> format::Node<'a> {
+    let roles = [("broker", node.broker), ("controller", node.controller)];
+    let roles = roles.iter().filter(|(_, has)| *has).map(|(role, _)| *role).collect();
+    format::Node {
+        name: &node.name,
+        id: node.id,
+        roles,
+        rack: node.rack.as_deref(),
+        cluster: name_of(cluster),
+    }
+}
+
+fn client<'a>(scenario: &'a Scenario, client: &'a Client) -> format::Client<'a> {
     let (kind, group, topics) = match &client.kind {
         ClientKind::Producer { topic, .. } => ("producer", None, vec![topic.clone()]),
         ClientKind::Consumer { topics, group, partitions, .. } => {
@@ -228,5 +248,14 @@ fn client(client: &Client) -> format::Client<'_> {
             ("program", None, topics.cloned().collect())
         }
     };
-    format::Client { name: &client.name, kind, processes: client.processes(), group, topics }
+    let first = scenario.cluster_by_id(client.clusters[0]);
+    let clusters = client.clusters.iter().map(|id| scenario.cluster_by_id(*id));
+    format::Client {
+        name: &client.name,
+        kind,
+        processes: client.processes(),
+        group: group.map(|group| first.qualify(&group)),
+        topics: clusters.flat_map(|cluster| topics.iter().map(|topic| cluster.qualify(topic))).collect(),
+        cluster: name_of(first),
+    }
 }

@@ -8,6 +8,7 @@ use client::TopicPartition;
 use reports::VerbKind;
 
 use super::format::{FactFields, Member};
+use crate::scenario::ClusterId;
 use crate::world::{ProcEvent, SimTime};
 
 /// An event in a film.
@@ -22,12 +23,14 @@ pub struct Fact {
     pub line: Option<usize>,
     /// Index of the fact that caused this one, if known.
     pub cause: Option<usize>,
+    /// The cluster whose ids, topics and groups the fact names. A step or a note has none.
+    pub cluster: Option<ClusterId>,
     pub kind: FactKind,
 }
 
 impl Fact {
     pub(super) fn new(at: SimTime, proc: Option<u32>, kind: FactKind) -> Fact {
-        Fact { at, proc, frame: None, line: None, cause: None, kind }
+        Fact { at, proc, frame: None, line: None, cause: None, cluster: None, kind }
     }
 
     /// For a fact that describes state, returns a key for that state. A later fact with the same key

@@ -19,6 +19,8 @@ pub(super) struct Head<'a> {
     pub reproduce: &'a str,
     pub end: i64,
     pub processes: Vec<&'a str>,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    pub clusters: &'a [String],
     pub nodes: Vec<Node<'a>>,
     pub clients: Vec<Client<'a>>,
     pub groups: Vec<&'a str>,
@@ -48,6 +50,8 @@ pub(super) struct Node<'a> {
     pub id: i32,
     pub roles: Vec<&'static str>,
     pub rack: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -57,6 +61,8 @@ pub(super) struct Client<'a> {
     pub processes: Vec<String>,
     pub group: Option<String>,
     pub topics: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -64,6 +70,8 @@ pub(super) struct Partition<'a> {
     pub topic: &'a str,
     pub partition: i32,
     pub replicas: Vec<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<&'a str>,
 }
 
 /// The names of requests, written as an object whose keys are their API keys.
@@ -88,6 +96,8 @@ pub(super) struct Fact<'a> {
     pub kind: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub who: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -10,7 +10,7 @@ use wire::{Reader, Rope};
 use super::{Fate, Film, FilmBuilder, Message, ProcessEvent};
 use crate::checkers::Subject;
 use crate::checkers::program::{Operations, Outcome};
-use crate::scenario::BROKER_PORT;
+use crate::scenario::{BROKER_PORT, ClusterId};
 use crate::world::{CapturedFrame, ProgramEvent, SimEvent, SimEventKind, SimTime};
 
 /// A film under construction. Its calls must be in the order of their times.
@@ -32,7 +32,7 @@ impl LiveFilm {
         };
         for (name, id) in nodes {
             let proc = film.process(name);
-            film.builder.nodes.insert(id, proc);
+            film.builder.nodes.insert((ClusterId::FIRST, id), proc);
         }
         film
     }
@@ -84,7 +84,7 @@ impl LiveFilm {
             ProgramEvent::Request { conn, broker, frame } => {
                 let mut reader = Reader::new(frame);
                 let (Ok(api), Ok(_), Ok(id)) = (reader.i16(), reader.i16(), reader.i32()) else { return };
-                let Some(&to) = self.builder.nodes.get(broker) else { return };
+                let Some(&to) = self.builder.nodes.get(&(ClusterId::FIRST, *broker)) else { return };
                 self.requests.insert((*conn, id), frames);
                 CapturedFrame {
                     sent: at,
@@ -153,6 +153,6 @@ impl LiveFilm {
                 self.builder.film.reads.push([at, proc, partition.into(), run[0].0, run[run.len() - 1].0]);
             }
         }
-        self.builder.complete(end, subjects)
+        self.builder.complete(end, subjects.map(|subject| (ClusterId::FIRST, subject)))
     }
 }

@@ -10,6 +10,7 @@
 
 mod builder;
 pub mod causes;
+mod clusters;
 pub mod document;
 pub mod fact;
 mod format;
@@ -22,6 +23,7 @@ pub mod table;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::scenario::ClusterId;
 use crate::world::{CapturedFrame, SimTime};
 pub(crate) use builder::{FilmBuilder, ProcessEvent};
 use client::{MessageId, TopicPartition};
@@ -45,8 +47,10 @@ impl Clone for Recorder {
 
 impl Recorder {
     /// Starts recording. `bytes` also keeps the contents of frames.
-    pub fn start(&mut self, bytes: bool) {
-        self.0.get_or_insert_default().keeps_bytes = bytes;
+    pub fn start(&mut self, bytes: bool) -> &mut FilmBuilder {
+        let builder = self.0.get_or_insert_default();
+        builder.keeps_bytes = bytes;
+        builder
     }
 
     #[inline]
@@ -80,6 +84,11 @@ pub struct Film {
     pub partitions: Vec<TopicPartition>,
     /// The names of the groups, which are also referred to by index.
     pub groups: Vec<Arc<str>>,
+    /// The names of the clusters; empty for the short form `cluster`.
+    pub clusters: Vec<String>,
+    /// The cluster of each partition, and of each group.
+    pub partition_clusters: Vec<ClusterId>,
+    pub group_clusters: Vec<ClusterId>,
     /// In chronological order.
     pub facts: Vec<Fact>,
     /// The host name and address of each process.

@@ -28,7 +28,8 @@ impl Film {
                     count: stall.count,
                     since: SimTime(stall.since),
                 };
-                self.facts.push(Fact::new(SimTime(stall.until), Some(*proc), kind));
+                let cluster = stall.partition.map(|index| self.partition_clusters[index as usize]);
+                self.facts.push(Fact { cluster, ..Fact::new(SimTime(stall.until), Some(*proc), kind) });
             }
         }
         self.facts.sort_by_key(|fact| fact.at);

@@ -20,14 +20,14 @@ use wire::sorted::SortedMap;
 use super::hostile::{Hostile, HostileSpec};
 use crate::mutants;
 use crate::scenario::{
-    Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, DurationRange, LAB,
+    Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, Cluster, DurationRange, LAB,
     LinkSettings, NodeDef, Scenario, StartPosition, node_config,
 };
-use crate::world::net::is_localhost;
+use crate::world::net::{Port, is_localhost};
 use crate::world::rng::derive;
 use crate::world::{
     Between, ClientBoot, ClientFactory, ClientStartError, DiskSpec, LinkSpec, MachineFactory, NodeSetup,
-    ProcSpec, ProcessFactory, ProgramCode, ProgramSpec, VerbError, World, WorldSpec,
+    ProcSpec, ProcessFactory, ProgramCode, ProgramSpec, Sites, VerbError, World, WorldSpec,
 };
 
 /// The reason why a scenario's node cannot be set up.
@@ -49,13 +49,12 @@ pub fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, 
 
 /// Builds a world with the lab host and the scenario's nodes, which are formatted but not started.
 pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
-    let cost = &scenario.cluster.host;
-    let mut spec = WorldSpec {
-        seed,
-        link: link_spec(&scenario.cluster.network, LinkSpec::default()),
-        disk: DiskSpec::default(),
+    let link = match scenario.has_named_clusters() {
+        true => LinkSpec::default(),
+        false => link_spec(&scenario.cluster.network, LinkSpec::default()),
     };
-    spec.disk.fsync = nanos_range(cost.fsync);
+    #[cfg_attr(not(feature = "nondeterministic"), expect(unused_mut))]
+    let mut spec = WorldSpec { seed, link, disk: DiskSpec::default() };
     #[cfg(feature = "nondeterministic")]
     {
         // Deliberate nondeterminism, so that the meta-test can prove that it detects it.
@@ -66,7 +65,51 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
     if !scenario.functions.is_empty() {
         world.enable_functions();
     }
-    let cluster = NewCluster { id: cluster_id(seed).to_text(), voters: None };
+    let mut published = Vec::new();
+    if scenario.has_named_clusters() {
+        world.set_sites(sites(scenario));
+        for cluster in scenario.clusters() {
+            published.extend(add_nodes(&mut world, &scenario.seen_from(cluster.id), seed)?);
+        }
+    } else {
+        published = add_nodes(&mut world, scenario, seed)?;
+    }
+    let lab = world.add_host(LAB);
+    for (port, to) in published {
+        world.publish((lab, port), to);
+    }
+    Ok(world)
+}
+
+/// Returns the data centres: each cluster's nodes, the clients that are located there, and the links between them.
+fn sites(scenario: &Scenario) -> Sites {
+    let mut hosts = SortedMap::new();
+    for cluster in scenario.clusters() {
+        hosts.extend(hosts_at(scenario, cluster).map(|host| (host, cluster.id.index())));
+    }
+    let link = |a: &Cluster, b: &Cluster| {
+        let between = scenario.links.iter().find(|link| link.between == [a.id.min(b.id), a.id.max(b.id)]);
+        let settings = if a.id == b.id { Some(&a.network) } else { between.map(|link| &link.settings) };
+        settings.map_or_else(LinkSpec::default, |settings| link_spec(settings, LinkSpec::default()))
+    };
+    let links = scenario.clusters().map(|a| scenario.clusters().map(|b| link(a, b)).collect()).collect();
+    Sites { hosts, links }
+}
+
+/// Returns the hosts in a cluster's data centre.
+pub(super) fn hosts_at<'a>(
+    scenario: &'a Scenario,
+    cluster: &'a Cluster,
+) -> impl Iterator<Item = String> + 'a {
+    let clients = scenario.clients.iter().filter(|client| client.location == Some(cluster.id));
+    cluster.nodes.iter().map(|node| node.name.clone()).chain(clients.flat_map(Client::processes))
+}
+
+/// Adds the nodes of `scenario.cluster`. Returns the ports that they publish, each with its host and port.
+fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u16, Port)>, BuildError> {
+    let cost = &scenario.cluster.host;
+    world.set_disk_spec(DiskSpec { fsync: nanos_range(cost.fsync), ..DiskSpec::default() });
+    let cluster = NewCluster { id: id_of_cluster(seed, &scenario.cluster).to_text(), voters: None };
     let voters = initial_voters(scenario, seed);
     let mut published = Vec::new();
     for node in &scenario.cluster.nodes {
@@ -83,11 +126,7 @@ pub fn world(scenario: &Scenario, seed: u64) -> Result<World, BuildError> {
         let id = world.add_proc(proc);
         world.format(id).map_err(|error| BuildError::Format { node: node.name.clone(), error })?;
     }
-    let lab = world.add_host(LAB);
-    for (port, to) in published {
-        world.publish((lab, port), to);
-    }
-    Ok(world)
+    Ok(published)
 }
 
 /// Returns each port that a node advertises at `localhost`, paired with the port of its listener. Compose
@@ -104,7 +143,16 @@ fn published_ports(config: &NodeConfig) -> impl Iterator<Item = (u16, u16)> {
 
 /// Derives the cluster id from the seed.
 pub fn cluster_id(seed: u64) -> Uuid {
-    let mut rng = derive(seed, "cluster id");
+    id_from_stream(seed, "cluster id")
+}
+
+/// Derives the id of a cluster from the seed and its name. Without a name, it is [`cluster_id`].
+pub fn id_of_cluster(seed: u64, cluster: &Cluster) -> Uuid {
+    id_from_stream(seed, &cluster.qualify("cluster id"))
+}
+
+fn id_from_stream(seed: u64, stream: &str) -> Uuid {
+    let mut rng = derive(seed, stream);
     let mut bytes = [0; 16];
     for half in bytes.chunks_exact_mut(8) {
         half.copy_from_slice(&rng.below(u64::MAX).to_be_bytes());
@@ -238,8 +286,10 @@ fn hostile_factory(
 }
 
 fn client_factory(scenario: &Scenario, client: &Client, process: &str, first: (u64, u64)) -> ClientFactory {
-    let bootstrap = match client.config.get("bootstrap.servers") {
-        Some(list) => list.split(',').filter_map(endpoint).collect(),
+    // A client that was moved leaves the bootstrap servers of its first cluster behind.
+    let is_at_home = scenario.cluster.id == client.clusters[0];
+    let bootstrap = match client.config.get("bootstrap.servers").filter(|_| is_at_home) {
+        Some(list) => scenario.expand_bootstrap(list).split(',').filter_map(endpoint).collect(),
         None => bootstrap(scenario),
     };
     let mut config = client.config.clone();
@@ -430,5 +480,7 @@ pub fn reader(scenario: &Scenario, topics: &[String], in_full: &[String]) -> Pro
         reader.report_in_full(in_full.clone());
         Ok(Process::Reader(Box::new(reader)))
     });
-    ProcSpec::client("final-reader", LAB, factory)
+    // A host of its own is behind no cut, so a data centre that is still isolated can be read.
+    let name = scenario.cluster.host_name("final-reader");
+    ProcSpec::client(&name, if scenario.has_named_clusters() { &name } else { LAB }, factory)
 }

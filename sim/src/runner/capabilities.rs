@@ -13,6 +13,8 @@ use crate::scenario::{
 /// processes, and evaluate expectations on what a client can observe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Capability {
+    /// The key `clusters`.
+    NamedClusters,
     Mutants,
     /// A quorum that is formatted with its initial voters (KIP-853).
     DynamicQuorum,
@@ -105,6 +107,9 @@ fn span_of_key(text: &str, start: usize, key: &str) -> Range<usize> {
 /// Returns the first feature of a scenario that the environment does not support, as an error.
 pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), UnsupportedFeature> {
     let check = Check { scenario, environment, deletes_records: deletes_records(scenario) };
+    if scenario.has_named_clusters() {
+        check.require(Capability::NamedClusters, Origin::File, "clusters")?;
+    }
     if !scenario.cluster.mutants.is_empty() {
         check.require(Capability::Mutants, Origin::File, "mutants")?;
     }

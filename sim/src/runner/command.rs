@@ -58,6 +58,12 @@ impl ScenarioRunner {
         report: &mut StepReport,
     ) -> Result<(), RunFailure> {
         self.log_step(env.now(), step, command.line.clone());
+        let host = command.on.as_deref().and_then(|host| self.scenario.cluster_of_node(host));
+        let cluster = self
+            .scenario
+            .cluster_of_command(&command.words)
+            .or(step.placement.as_ref().map(|placement| placement.cluster));
+        self.select(cluster.or(host.map(|cluster| cluster.id)).unwrap_or(self.selected()));
         // Commands are numbered in the order of the file, so those of chaos do not count.
         self.commands += u32::from(!self.in_chaos);
         let number = if self.in_chaos { 0 } else { self.commands };
@@ -141,7 +147,10 @@ impl ScenarioRunner {
         probe: &impl ClusterProbe,
         command: &Command,
     ) -> Result<CommandSpec, CommandError> {
-        let given = command.files.iter().map(|(path, text)| (path.clone(), Bytes::from(text.clone())));
+        let given = command
+            .files
+            .iter()
+            .map(|(path, text)| (path.clone(), Bytes::from(self.scenario.expand_bootstrap_properties(text))));
         let mut files: SortedMap<String, Bytes> = given.collect();
         match command.words[0].as_str() {
             "kafka-dump-log" => files.extend(self.node_files(probe, &command.words)),
@@ -150,13 +159,19 @@ impl ScenarioRunner {
         }
         let host = command.on.as_deref().unwrap_or(LAB);
         let expand =
-            |word| self.expand_placeholders(probe, word).map(|word| probe.command_argument(host, word));
-        let words = command.words.iter().map(|word| expand(word.as_str()));
+            |word: &str| self.expand_placeholders(probe, word).map(|word| probe.command_argument(host, word));
+        let words = self.scenario.expand_bootstrap_options(&command.words);
+        let words = words.iter().map(|word| expand(word.as_str()));
         Ok(CommandSpec { words: words.collect::<Result<_, _>>()?, files, ..CommandSpec::default() })
     }
 
     fn node_named(&self, name: &str) -> Option<&NodeDef> {
-        self.scenario.cluster.nodes.iter().find(|node| node.name == name)
+        self.scenario.all_nodes().find(|node| node.name == name)
+    }
+
+    fn config_of(&self, node: &NodeDef) -> SortedMap<String, String> {
+        let cluster = self.scenario.cluster_of_node(&node.name).map_or(self.selected(), |cluster| cluster.id);
+        node_config(self.scenario_of(cluster), node)
     }
 
     /// Reads the files that the arguments name as `broker-1:/var/lib/kafka/data/purchases-0/….log`.
@@ -176,7 +191,7 @@ impl ScenarioRunner {
         for word in words {
             let node = word.split_once(":server.properties").and_then(|(name, _)| self.node_named(name));
             let Some(node) = node else { continue };
-            let config = node_config(&self.scenario, node);
+            let config = self.config_of(node);
             let text: String = config.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
             files.push((word.clone(), Bytes::from(text)));
             let path = meta_properties_path(&config);
@@ -216,7 +231,7 @@ impl ScenarioRunner {
     }
 
     fn directory_id(&self, probe: &impl ClusterProbe, node: &NodeDef) -> Result<String, CommandError> {
-        let path = meta_properties_path(&node_config(&self.scenario, node));
+        let path = meta_properties_path(&self.config_of(node));
         let content = probe.read_file(&node.name, path.trim_start_matches('/')).unwrap_or_default();
         let text = String::from_utf8_lossy(&content);
         let id = text.lines().find_map(|line| line.strip_prefix("directory.id="));

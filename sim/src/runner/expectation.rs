@@ -26,7 +26,9 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         let started = env.now();
         let expect = self.bind_targets(env.probe(), written)?;
-        let mut poller = ExpectationPoller::new(&expect);
+        let (cluster, local) = self.localize(&expect);
+        self.select(cluster);
+        let mut poller = ExpectationPoller::new(&local);
         let mut held = match expect.within.or(E::EXPECTATION_GRACE) {
             Some(within) => poller.poll_until(self, env, within, true)?,
             None => {
@@ -60,8 +62,10 @@ impl ScenarioRunner {
 
     pub(super) fn check_final_expectations<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         for expect in &self.scenario.clone().finally.expect {
-            env.refresh(self, &inputs_of(expect));
-            let result = evaluate::holds(expect, &env.probe().view(self));
+            let (cluster, local) = self.localize(expect);
+            env.refresh(self, &inputs_of(&local));
+            let result =
+                self.in_cluster(cluster, |runner| evaluate::holds(&local, &env.probe().view(runner)));
             result.map_err(|found| unmet(format!("finally: expected {expect}"), found))?;
         }
         Ok(())
@@ -221,7 +225,7 @@ impl<'a> ExpectationPoller<'a> {
     /// since a new leader may lack acknowledged records. So does the deadline.
     fn begin_scan_if_due(&mut self, runner: &ScenarioRunner, view: &dyn View) -> bool {
         let (now, observer) = (view.now(), &runner.observer);
-        let changes = (observer.cluster.partition_changes, observer.checkers.findings.len());
+        let changes = observer.change_counts();
         let is_due = self.last_scan.is_none_or(|scan| {
             scan.changes != changes || now >= scan.expires_at || now >= self.deadline && now > scan.at
         });

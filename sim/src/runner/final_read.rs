@@ -48,7 +48,10 @@ impl ScenarioRunner {
         let describe = |(topic, partition): &PartitionKey| {
             let high = env.probe().view(self).leader_log(topic, *partition).map_or(-1, |(_, high)| high);
             let position = self.observer.final_read_offset(topic, *partition).unwrap_or(0);
-            format!("{topic}-{partition} (at {position}, the high watermark is {high})")
+            format!(
+                "{}-{partition} (at {position}, the high watermark is {high})",
+                self.scenario.cluster.qualify(topic)
+            )
         };
         let partitions = condense::list(unread.iter().map(describe), ", ");
         Err(RunFailure::Liveness(format!("{partitions} could not be read to the end within {within}")))
@@ -130,6 +133,7 @@ impl ScenarioRunner {
             replicated.find_map(|((topic, partition), _)| {
                 let (log_end, high) = probe.view(runner).leader_log(topic, *partition)?;
                 (high < log_end).then(|| {
+                    let topic = runner.scenario.cluster.qualify(topic);
                     format!("{topic}-{partition} stayed at {high}, below its log end offset {log_end},")
                 })
             })

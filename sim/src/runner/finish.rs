@@ -6,7 +6,7 @@ use wire::sans_io::Nanos;
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use super::evaluate::View;
 use super::{RunFailure, ScenarioRunner, build, chaos};
-use crate::scenario::ClientKind;
+use crate::scenario::{ClientKind, ClusterId};
 use crate::world::{ProcId, ProcState};
 
 impl ScenarioRunner {
@@ -14,43 +14,54 @@ impl ScenarioRunner {
     pub async fn finish<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         self.end_intercepts(env)?;
         let drained = self.drain(env).await;
+        self.select(ClusterId::FIRST);
         if matches!(drained, Ok(()) | Err(RunFailure::Liveness(_))) {
-            let hanging = env.probe().hanging_transactions(self);
-            self.observer.hanging(env.now(), &hanging);
+            self.for_each_cluster(|runner| {
+                let hanging = env.probe().hanging_transactions(runner);
+                runner.observer.hanging(env.now(), &hanging);
+            });
         }
         drained?;
-        self.observer.check_history(env.now());
+        self.for_each_cluster(|runner| runner.observer.check_history(env.now()));
         self.check_intercepts_fired()?;
-        let unchecked = self.observer.check_programs(&self.scenario, env.now());
+        let unchecked = self.in_cluster(self.observer.cluster_of_programs(), |runner| {
+            runner.observer.check_programs(&runner.scenario, env.now())
+        });
         self.stalled_clients.extend(unchecked);
         self.check_final_expectations(env)?;
-        self.stalled_clients.extend(self.clients_without_progress());
+        self.for_each_cluster(|runner| runner.stalled_clients.extend(runner.clients_without_progress()));
         Ok(())
     }
 
     /// Returns a copy of the runner whose history was validated against the leaders' current logs, as if the run ended
     /// now. Messages in flight and open transactions are not counted as lost.
     pub(super) fn validated_against_logs(&self, probe: &impl ClusterProbe) -> ScenarioRunner {
-        let (now, names) = (probe.now(), build::names(&self.scenario));
         let mut copy = self.clone();
+        copy.for_each_cluster(|runner| runner.validate_against_logs(probe));
+        copy
+    }
+
+    fn validate_against_logs(&mut self, probe: &impl ClusterProbe) {
+        let (now, names) = (probe.now(), build::names(&self.scenario));
         for topic in self.written_topics() {
-            for partition in probe.view(self).partitions(&topic) {
+            let partitions = probe.view(self).partitions(&topic);
+            for partition in partitions {
                 if let Some(content) = probe.log_content(self, &topic, partition) {
-                    copy.observer.set_final_log(&topic, partition, &content, &names);
+                    self.observer.set_final_log(&topic, partition, &content, &names);
                 }
             }
         }
         let is_up =
             |name: &str| probe.process(name).is_some_and(|p| probe.process_state(p) != ProcState::Down);
-        copy.observer.checkers.exclude_in_flight(is_up);
-        copy.observer.hanging(now, &probe.hanging_transactions(self));
-        copy.observer.check_history(now);
-        copy
+        self.observer.checkers.exclude_in_flight(is_up);
+        let hanging = probe.hanging_transactions(self);
+        self.observer.hanging(now, &hanging);
+        self.observer.check_history(now);
     }
 
     /// Returns the existing topics that the scenario's clients write to or that a program's guarantee names, sorted.
     pub(super) fn written_topics(&self) -> Vec<String> {
-        let written = self.scenario.clients.iter().filter_map(|client| match &client.kind {
+        let written = self.scenario.local_clients().filter_map(|client| match &client.kind {
             ClientKind::Producer { topic, .. } | ClientKind::Transactional { to: topic, .. } => Some(topic),
             _ => None,
         });
@@ -78,22 +89,29 @@ impl ScenarioRunner {
         if restores {
             self.restore_cluster(env).await?;
         }
+        self.select(self.observer.cluster_of_programs());
         self.finish_programs(env).await?;
-        if restores {
-            self.await_recovery(env).await?;
-        } else {
-            self.await_consumers(env)?;
+        for id in self.cluster_ids() {
+            self.select(id);
+            if restores {
+                self.await_recovery(env).await?;
+            } else {
+                self.await_consumers(env)?;
+            }
+            env.refresh(self, &ConditionInputs::consumption(&self.scenario));
+            self.stalled_clients.extend(self.consumers_without_progress(env.probe()));
         }
-        env.refresh(self, &ConditionInputs::consumption(&self.scenario));
-        self.stalled_clients = self.consumers_without_progress(env.probe());
         self.stop_clients(env, is_consumer).await?;
-        // A program's results count only once a consumer can read them.
-        if has_delivery {
-            self.await_high_watermarks(env)?;
-        }
-        self.final_read(env).await?;
-        if restores {
-            self.await_high_watermarks(env)?;
+        for id in self.cluster_ids() {
+            self.select(id);
+            // A program's results count only once a consumer can read them.
+            if has_delivery {
+                self.await_high_watermarks(env)?;
+            }
+            self.final_read(env).await?;
+            if restores {
+                self.await_high_watermarks(env)?;
+            }
         }
         env.check_invariants()
     }
@@ -124,7 +142,7 @@ impl ScenarioRunner {
     /// Ends all faults, and gets every node running again.
     async fn restore_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         env.heal_everything();
-        let nodes = self.scenario.cluster.nodes.iter();
+        let nodes = self.scenario.all_nodes();
         let procs: Vec<ProcId> = nodes.filter_map(|node| env.probe().process(&node.name)).collect();
         for &proc in &procs {
             if !env.probe().is_alive(proc) {
@@ -168,7 +186,7 @@ impl ScenarioRunner {
     /// Returns whether a transaction is open in the output topic of a transactional client. The coordinator aborts that
     /// of a killed client after its timeout.
     fn has_open_transactions(&self, probe: &impl ClusterProbe) -> bool {
-        self.scenario.clients.iter().any(|client| {
+        self.scenario.local_clients().any(|client| {
             let ClientKind::Transactional { to, .. } = &client.kind else { return false };
             let partitions = probe.view(self).partitions(to);
             partitions.into_iter().any(|partition| probe.has_open_transaction(self, to, partition))

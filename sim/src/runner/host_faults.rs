@@ -119,7 +119,7 @@ impl ScenarioRunner {
         host: u32,
         fault: &DiskFault,
     ) -> Result<Vec<String>, DiskFaultError> {
-        let cluster = &self.scenario.cluster;
+        let cluster = self.scenario.cluster_of_node(name).unwrap_or(&self.scenario.cluster);
         let node = cluster.nodes.iter().find(|node| node.name == name);
         let known = cluster.log_dirs(node.ok_or_else(|| DiskFaultError::NotANode(name.to_owned()))?);
         if let Some(dir) = fault.dir.as_ref().filter(|dir| !known.iter().any(|known| same_dir(known, dir))) {

@@ -102,7 +102,11 @@ impl ScenarioRunner {
                 }
                 false => "something was lost that the configuration does not protect",
             };
-            let text = format!("{}-{} does not recover by itself: {reason}", at.0, at.1);
+            let text = format!(
+                "{}-{} does not recover by itself: {reason}",
+                self.scenario.cluster.qualify(&at.0),
+                at.1
+            );
             self.observer.add_entry(world.now(), "cluster", text, reports::Tone::Bad);
         }
     }
@@ -327,10 +331,14 @@ fn transactions(view: &SimView<'_>, limit: usize, found: &mut Vec<Reason>) {
     }
 }
 
-/// Returns the running processes of a client.
+/// Returns the running processes of a client that use the selected cluster.
 fn running<'a>(view: &'a SimView<'_>, client: &Client) -> impl Iterator<Item = String> + use<'a> {
-    let runs =
-        |name: &String| view.world.proc(name).is_some_and(|p| view.world.state(p) == ProcState::Running);
+    let observer = &view.runner.observer;
+    let runs = move |name: &String| {
+        view.world.proc(name).is_some_and(|p| {
+            view.world.state(p) == ProcState::Running && observer.cluster_of(p) == observer.selected()
+        })
+    };
     client.processes().into_iter().filter(runs)
 }
 

@@ -23,8 +23,10 @@ impl ScenarioRunner {
         let fail = |reason: &str| RunFailure::in_verb(step.verb.word(), reason);
         let (group, who) = (&removal.group, removal.client.as_deref().unwrap_or("all members"));
         self.log_step(env.now(), step, format!("remove {who} from group {group}"));
+        let (cluster, local_group) = self.scenario.split_name(group);
+        self.select(cluster);
         let bootstrap = self.running_brokers(env.probe()).ok_or_else(|| fail("no broker is running"))?;
-        let mut words = vec![step.verb.word().to_owned(), bootstrap, group.clone()];
+        let mut words = vec![step.verb.word().to_owned(), bootstrap, local_group.to_owned()];
         words.extend(removal.client.iter().flat_map(|client| self.client_ids(client)));
         let spec = CommandSpec { words, ..CommandSpec::default() };
         let launch =

@@ -8,6 +8,7 @@
 pub mod build;
 pub mod capabilities;
 pub mod chaos;
+mod clusters;
 pub mod command;
 pub mod damage;
 pub mod determinism;
@@ -220,8 +221,8 @@ pub fn run(scenario: &Scenario, options: &RunOptions) -> Result<Outcome, RunErro
         trace,
         traced_calls,
         origin: runner.observer.origin,
-        findings: runner.observer.checkers.findings.clone(),
-        waits: if is_stuck { liveness::pending(&runner, &world) } else { Vec::new() },
+        findings: runner.observer.findings().into_iter().map(|(_, finding)| finding.clone()).collect(),
+        waits: if is_stuck { runner.pending_in_all_clusters(&world) } else { Vec::new() },
         only_lacks_progress: result.is_ok()
             && !runner.stalled_clients.is_empty()
             && runner.violation_mismatch().is_none(),
@@ -257,7 +258,7 @@ pub fn stopwatch() -> impl Fn() -> f64 {
 }
 
 fn keep_disks(world: &World, scenario: &Scenario, dir: &Path) -> std::io::Result<()> {
-    for node in &scenario.cluster.nodes {
+    for node in scenario.all_nodes() {
         if let Some(host) = world.host(&node.name) {
             world.export_disk(host, &dir.join(&node.name))?;
         }

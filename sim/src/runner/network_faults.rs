@@ -2,7 +2,7 @@
 
 use super::environment::{ClusterProbe, Environment, Links, NetworkChange};
 use super::target::join;
-use super::{RunFailure, ScenarioRunner, TargetError};
+use super::{RunFailure, ScenarioRunner, TargetError, build};
 use crate::scenario::{Cut, Direction, Heal, LAB, Link, LinkSettings, NamesFault, Step, Target};
 
 /// The target that selects all hosts which neither side names.
@@ -130,7 +130,15 @@ impl ScenarioRunner {
                 Target::Name(name) if name == LAB => hosts.extend(probe.host(LAB)),
                 Target::OutsideClient(id) => hosts.extend(probe.outside_client(id)),
                 target => {
-                    for name in self.resolve(probe, target)? {
+                    let site = self
+                        .scenario
+                        .clusters()
+                        .find(|cluster| matches!(target, Target::Name(name) if *name == cluster.name));
+                    let names = match site {
+                        Some(cluster) => build::hosts_at(&self.scenario, cluster).collect(),
+                        None => self.resolve(probe, target)?,
+                    };
+                    for name in names {
                         hosts.push(probe.host(&name).ok_or(TargetError::NotStarted(name))?);
                     }
                 }

@@ -11,7 +11,7 @@ use super::capabilities::any_verb;
 use super::environment::ClusterProbe;
 use super::evaluate::{number, word};
 use super::stats::ClientStats;
-use crate::scenario::{Client, ClientKind, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
+use crate::scenario::{Client, ClientKind, Cluster, Expect, ExpectField, Matcher, Scenario, Subject, Verb};
 
 impl ScenarioRunner {
     /// Describes the running consumers that have received nothing although records are available to them.
@@ -62,18 +62,21 @@ impl ScenarioRunner {
         messages
     }
 
-    /// Returns the producers and consumers for which no expectation allows zero progress.
+    /// Returns the producers and consumers of the selected cluster for which no expectation allows zero progress.
     fn clients_that_must_progress(&self) -> impl Iterator<Item = (&Client, &ClientStats)> {
         let scenario = &self.scenario;
         let is_exempt = |client: &Client| {
-            let allows = |expect: &Expect| allows_no_progress(expect, client);
+            let allows = |expect: &Expect| allows_no_progress(expect, client, &scenario.cluster);
             matches!(
                 client.kind,
                 ClientKind::Hostile { .. } | ClientKind::Admin { .. } | ClientKind::Program(_)
             ) || any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Expect(expect) if allows(expect)))
                 || scenario.finally.expect.iter().any(allows)
         };
-        let clients = scenario.clients.iter().filter(move |client| !is_exempt(client));
+        let clients = scenario
+            .clients
+            .iter()
+            .filter(move |client| self.cluster_of_client(client) == self.selected() && !is_exempt(client));
         clients.filter_map(|client| Some((client, self.observer.stats(&client.name)?)))
     }
 
@@ -138,7 +141,7 @@ impl ScenarioRunner {
 
 /// Returns whether all consumers of a group have `isolation.level=read_committed`.
 fn reads_committed(scenario: &Scenario, group: &str) -> bool {
-    scenario.clients.iter().all(|client| match &client.kind {
+    scenario.local_clients().all(|client| match &client.kind {
         ClientKind::Consumer { group: Some(name), .. } if name == group => {
             client.config.get("isolation.level").is_some_and(|level| level == "read_committed")
         }
@@ -154,7 +157,7 @@ fn message(client: &Client, field: ExpectField, reason: &str) -> String {
 }
 
 /// Returns whether an expectation is about a client or its group, and holds for one that makes no progress.
-fn allows_no_progress(expect: &Expect, client: &Client) -> bool {
+fn allows_no_progress(expect: &Expect, client: &Client, cluster: &Cluster) -> bool {
     let group = match &client.kind {
         ClientKind::Consumer { group, .. } => group.as_deref(),
         ClientKind::Transactional { group, .. } => Some(group.as_str()),
@@ -164,7 +167,9 @@ fn allows_no_progress(expect: &Expect, client: &Client) -> bool {
         Subject::Client(name) if *name == client.name || client.processes().contains(name) => {
             holds_for_idle_client
         }
-        Subject::Group(name) if group == Some(name) => holds_for_idle_group,
+        Subject::Group(name) if group.is_some_and(|group| cluster.qualify(group) == *name) => {
+            holds_for_idle_group
+        }
         _ => return false,
     };
     expect.fields.iter().any(|(field, matcher)| allows(*field, matcher))

@@ -8,9 +8,9 @@ use super::chaos::Scheduled;
 use super::environment::ClusterProbe;
 use super::evaluate::View;
 use super::{RunFailure, ScenarioRunner, liveness};
-use crate::checkers::Detail;
 use crate::checkers::suite::Finding;
-use crate::scenario::{ClientKind, ExpectedViolation, ExpectedViolations, Scenario};
+use crate::checkers::{Detail, Subject};
+use crate::scenario::{ClientKind, Cluster, ClusterId, ExpectedViolation, ExpectedViolations, Scenario};
 
 impl ScenarioRunner {
     /// Returns the report of a run that ended with `result`. The digest, the real time and the counts of events and
@@ -24,13 +24,21 @@ impl ScenarioRunner {
         let (verdict, why) = match result {
             Ok(()) => self.final_verdict(),
             Err(RunFailure::Expectation(reason)) => (Verdict::Expectation, Some(reason.to_string())),
-            Err(RunFailure::Liveness(reason)) => {
-                (Verdict::Liveness, Some(liveness::failure_message(reason, &probe.pending(self))))
-            }
+            Err(RunFailure::Liveness(reason)) => (
+                Verdict::Liveness,
+                Some(liveness::failure_message(reason, &self.pending_in_all_clusters(probe))),
+            ),
             Err(RunFailure::Crash(reason)) => (Verdict::Crash, Some(reason.clone())),
             Err(RunFailure::Interrupted) => (Verdict::Interrupted, None),
         };
-        let (scenario, view) = (&self.scenario, probe.view(self));
+        let scenario = &self.scenario;
+        let (mut programs, mut groups, mut partitions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        self.inspect_each_cluster(|runner| {
+            let view = probe.view(runner);
+            programs.extend(runner.observer.verdicts.iter().flat_map(|verdicts| verdicts.reports.clone()));
+            groups.extend(group_reports(&runner.scenario, &view));
+            partitions.extend(runner.partition_reports(&view));
+        });
         RunReport {
             scenario: scenario.name.clone(),
             variant: scenario.variant.clone(),
@@ -48,16 +56,11 @@ impl ScenarioRunner {
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
             clients: self.client_reports(),
-            programs: self
-                .observer
-                .verdicts
-                .as_ref()
-                .map(|verdicts| verdicts.reports.clone())
-                .unwrap_or_default(),
-            groups: group_reports(scenario, &view),
+            programs,
+            groups,
             options: effective_options(scenario),
             timeline: self.observer.timeline.entries.clone(),
-            partitions: self.partition_reports(&view),
+            partitions,
             coverage: self.observer.coverage.report(&scenario.sometimes),
             warnings: scenario
                 .warnings
@@ -85,24 +88,31 @@ impl ScenarioRunner {
     /// Describes the first difference between the findings and `finally.violations`. Without that key, only exempt
     /// findings are allowed.
     pub fn violation_mismatch(&self) -> Option<String> {
-        let findings = &self.observer.checkers.findings;
-        let matches = |wanted: &ExpectedViolation, finding: &Finding| {
-            let topic = finding.violation.subject.topic();
-            finding.matches_name(&wanted.name) && (wanted.topic.is_none() || wanted.topic.as_deref() == topic)
+        type Found<'a> = (ClusterId, &'a Finding);
+        let findings = self.observer.findings();
+        let matches = |wanted: &ExpectedViolation, (cluster, finding): &Found<'_>| {
+            let topic = finding
+                .violation
+                .subject
+                .topic()
+                .map(|topic| self.scenario.cluster_by_id(*cluster).qualify(topic));
+            finding.matches_name(&wanted.name) && (wanted.topic.is_none() || wanted.topic == topic)
         };
         let is_listed =
-            |list: &[ExpectedViolation], finding: &Finding| list.iter().any(|w| matches(w, finding));
+            |list: &[ExpectedViolation], found: &Found<'_>| list.iter().any(|w| matches(w, found));
         let missing = |required: &[ExpectedViolation]| {
             let missing = required.iter().find(|wanted| !findings.iter().any(|f| matches(wanted, f)))?;
             Some(format!("{} was expected and not found", missing.name))
         };
-        let describe = |finding: Option<&Finding>, problem: &str| {
-            finding.map(|f| format!("{} on {} {problem}", f.violation.checker, f.violation.subject))
+        let describe = |found: Option<&Found<'_>>, problem: &str| {
+            let (cluster, Finding { violation, .. }) = found?;
+            let subject = describe_subject(self.scenario.cluster_by_id(*cluster), &violation.subject);
+            Some(format!("{} on {subject} {problem}", violation.checker))
         };
         match &self.scenario.finally.violations {
             None => {
-                let violation = findings.iter().find(|finding| finding.exemption_kind.is_none());
-                match violation.map(|finding| &finding.violation.detail) {
+                let violation = findings.iter().find(|(_, finding)| finding.exemption_kind.is_none());
+                match violation.map(|(_, finding)| &finding.violation.detail) {
                     Some(Detail::Program { summary, .. }) => Some(summary.clone()),
                     _ => describe(violation, "violates a guarantee of this configuration"),
                 }
@@ -119,18 +129,23 @@ impl ScenarioRunner {
     }
 
     fn violation_reports(&self) -> Vec<ViolationReport> {
-        let report = |finding: &Finding| ViolationReport {
+        let report = |cluster: &Cluster, finding: &Finding| ViolationReport {
             name: finding.violation.checker.name().to_owned(),
             guaranteed: finding.exemption_kind.is_none(),
             reason: finding.exemption_kind.map(|excuse| excuse.label().to_owned()),
             evidence: finding.evidence.clone(),
             at_seconds: self.observer.seconds(finding.at),
-            subject: finding.violation.subject.to_string(),
+            subject: describe_subject(cluster, &finding.violation.subject),
+            cluster: Some(cluster.name.clone()).filter(|name| !name.is_empty()),
             explanation: finding.violation.text.clone(),
             count: finding.count,
             analysis: None,
         };
-        self.observer.checkers.findings.iter().map(report).collect()
+        self.observer
+            .findings()
+            .into_iter()
+            .map(|(id, finding)| report(self.scenario.cluster_by_id(id), finding))
+            .collect()
     }
 
     fn client_reports(&self) -> BTreeMap<String, ClientReport> {
@@ -173,7 +188,7 @@ impl ScenarioRunner {
             .map(|((topic, partition), state)| {
                 let log = view.leader_log(topic, *partition);
                 PartitionReport {
-                    partition: format!("{topic}-{partition}"),
+                    partition: format!("{}-{partition}", self.scenario.cluster.qualify(topic)),
                     leader: (state.leader >= 0).then_some(state.leader),
                     leader_epoch: state.leader_epoch,
                     replicas: state.replicas.clone(),
@@ -187,9 +202,18 @@ impl ScenarioRunner {
     }
 }
 
-/// Returns the group of each client that has one.
+fn describe_subject(cluster: &Cluster, subject: &Subject) -> String {
+    match subject {
+        Subject::Quorum if !cluster.name.is_empty() => format!("{subject} of {}", cluster.name),
+        Subject::Node(_) => cluster.host_name(&subject.to_string()),
+        Subject::Program(name) => name.clone(),
+        _ => cluster.qualify(&subject.to_string()),
+    }
+}
+
+/// Returns the group of each client of the selected cluster that has one.
 pub(super) fn client_groups(scenario: &Scenario) -> impl Iterator<Item = &String> {
-    scenario.clients.iter().filter_map(|client| match &client.kind {
+    scenario.local_clients().filter_map(|client| match &client.kind {
         ClientKind::Consumer { group, .. } => group.as_ref(),
         ClientKind::Transactional { group, .. } => Some(group),
         _ => None,
@@ -211,7 +235,7 @@ fn group_reports(scenario: &Scenario, view: &dyn View) -> BTreeMap<String, Group
             reprocessed: group.reprocessed,
             missed: view.missed(name),
         };
-        groups.insert(name.clone(), report);
+        groups.insert(scenario.cluster.qualify(name), report);
     }
     groups
 }
@@ -219,27 +243,11 @@ fn group_reports(scenario: &Scenario, view: &dyn View) -> BTreeMap<String, Group
 /// Returns the nodes of a scenario and every setting that differs from its default, as printed before a run.
 pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
-    let join = |ids: Vec<i32>| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
-    options.insert("brokers".to_owned(), join(scenario.cluster.brokers()));
-    options.insert("controllers".to_owned(), join(scenario.cluster.controllers()));
     for (pointer, value) in &scenario.drawn {
         options.insert(format!("drawn {pointer}"), value.clone());
     }
-    for (key, value) in &scenario.cluster.config {
-        options.insert(format!("cluster.{key}"), value.clone());
-    }
-    for mutant in &scenario.cluster.mutants {
-        options.insert(format!("mutant {mutant}"), "on".to_owned());
-    }
-    for node in &scenario.cluster.nodes {
-        for (key, value) in &node.config {
-            options.insert(format!("{}.{key}", node.name), value.clone());
-        }
-    }
-    for topic in &scenario.topics {
-        for (key, value) in &topic.config {
-            options.insert(format!("topic {}.{key}", topic.name), value.clone());
-        }
+    for cluster in scenario.clusters() {
+        add_cluster_options(scenario, cluster, &mut options);
     }
     for client in &scenario.clients {
         for (key, value) in &client.config {
@@ -250,4 +258,26 @@ pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
         options.insert(format!("{}.command", client.name), program.command_line());
     }
     options
+}
+
+fn add_cluster_options(scenario: &Scenario, cluster: &Cluster, options: &mut BTreeMap<String, String>) {
+    let join = |ids: Vec<i32>| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
+    options.insert(cluster.qualify("brokers"), join(cluster.brokers()));
+    options.insert(cluster.qualify("controllers"), join(cluster.controllers()));
+    for (key, value) in &cluster.config {
+        options.insert(cluster.qualify(&format!("cluster.{key}")), value.clone());
+    }
+    for mutant in &cluster.mutants {
+        options.insert(format!("mutant {mutant}"), "on".to_owned());
+    }
+    for node in &cluster.nodes {
+        for (key, value) in &node.config {
+            options.insert(format!("{}.{key}", node.name), value.clone());
+        }
+    }
+    for topic in scenario.topics_of(cluster.id) {
+        for (key, value) in &topic.config {
+            options.insert(format!("topic {}.{key}", cluster.qualify(&topic.name)), value.clone());
+        }
+    }
 }

@@ -16,7 +16,7 @@ use super::observer::Observer;
 use super::script::{NoScript, Script};
 use super::{RunFailure, RunOptions};
 use crate::checkers::Checker;
-use crate::scenario::{Scenario, Step, Target, Verb};
+use crate::scenario::{ClusterId, Scenario, Step, Target, Verb};
 use crate::world::SimTime;
 use crate::world::rng::{SimRng, derive};
 
@@ -49,7 +49,12 @@ pub type StepListener = Arc<dyn Fn(VerbKind, &str) + Send + Sync>;
 /// clones reach the same end.
 #[derive(Clone)]
 pub struct ScenarioRunner {
+    /// The scenario, seen from the selected cluster.
     pub scenario: Arc<Scenario>,
+    /// The scenario, seen from each cluster.
+    pub(super) scenarios: Vec<Arc<Scenario>>,
+    /// The cluster of each process that a `start` step has moved.
+    pub(super) moved: SortedMap<String, ClusterId>,
     pub observer: Observer,
     /// The reports of the steps that were executed.
     pub reports: Vec<StepReport>,
@@ -80,15 +85,22 @@ pub struct ScenarioRunner {
     pub(super) stalled_clients: Vec<String>,
     pub(super) max_clock_skew: u64,
     /// The ids of the nodes that have lost power or their disk.
-    pub(super) damaged: SortedSet<i32>,
+    pub(super) damaged: SortedSet<(ClusterId, i32)>,
 }
 
 impl ScenarioRunner {
     /// Creates a runner for a scenario whose `swarm` was already drawn.
     pub fn new(scenario: Arc<Scenario>, seed: u64) -> ScenarioRunner {
         let plan = PlannedStep::expand(&scenario.steps);
+        let seen_from =
+            |id| if id == scenario.cluster.id { scenario.clone() } else { Arc::new(scenario.seen_from(id)) };
+        let scenarios: Vec<Arc<Scenario>> =
+            scenario.clusters().map(|cluster| seen_from(cluster.id)).collect();
+        let scenario = scenarios[0].clone();
         ScenarioRunner {
             observer: Observer::new(&scenario),
+            scenarios,
+            moved: SortedMap::new(),
             scenario,
             reports: Vec::new(),
             step_listener: None,
@@ -123,10 +135,10 @@ impl ScenarioRunner {
             runner.observer.start_export(Export::new(&runner.scenario, options.seed));
         }
         if options.film || options.frame_bytes {
-            runner.observer.recorder.start(options.frame_bytes);
+            runner.observer.recorder.start(options.frame_bytes).set_clusters(&runner.scenario);
         }
         if options.skip_checkers {
-            runner.observer.checkers.disable_checks();
+            runner.for_each_cluster(|runner| runner.observer.checkers.disable_checks());
         }
         runner
     }
@@ -201,7 +213,7 @@ impl ScenarioRunner {
         let problem = self.observer.programs.final_problem(env.simulator().is_some());
         // The finding of a program that has not caught up says at which input it crashes.
         let has_stalled =
-            self.observer.checkers.findings.iter().any(|f| f.violation.checker == Checker::NoProgress);
+            self.observer.findings().iter().any(|(_, f)| f.violation.checker == Checker::NoProgress);
         let problem = problem.filter(|problem| !(has_stalled && problem.is_crash()));
         match problem.filter(|_| !matches!(finished, Err(RunFailure::Interrupted | RunFailure::Crash(_)))) {
             Some(problem) => Err(RunFailure::expectation(problem)),
@@ -244,6 +256,7 @@ impl ScenarioRunner {
         self.label = label;
         let mut report = self.begin_step(env.now(), &step);
         let result = self.execute(env, &step, &mut report).await;
+        self.select(ClusterId::FIRST);
         self.end_step(env.now(), &step, report, &result);
         result
     }

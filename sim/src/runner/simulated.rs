@@ -100,6 +100,11 @@ impl Environment for Simulation {
             NetworkChange::ResetConnections(Links { a, b, .. }) => world.break_connections(a, b),
             NetworkChange::Heal(Links { a, b, direction }) => world.heal(a, b, direction),
             NetworkChange::HealAllCuts => world.heal_cuts(),
+            NetworkChange::Configure {
+                links: Links { a, b, direction }, settings: Some(settings), ..
+            } if world.has_sites() => {
+                world.change_links(a, b, direction, |initial| build::link_spec(settings, initial));
+            }
             NetworkChange::Configure { links: Links { a, b, direction }, settings, defaults } => {
                 let defaults = build::link_spec(defaults, LinkSpec::default());
                 world.set_link(
@@ -131,7 +136,7 @@ impl Environment for Simulation {
         let broker = build::bootstrap(&runner.scenario).swap_remove(0);
         let maker = TopicCreator::new(&runner.scenario.topics, broker);
         let proc = self.add_process(ProcSpec {
-            name: "topic-maker".to_owned(),
+            name: runner.scenario.cluster.host_name("topic-maker"),
             host: LAB.to_owned(),
             start: Between::exactly(Nanos::ZERO),
             cost: WorkCost::NONE,
@@ -192,8 +197,8 @@ fn advance(
             stage.run_until_event(limit, poll_at)?;
             let had_events = runner.observer.observe(stage.world_mut());
             // Fast path: `poll_at` stays valid unless consumers process records or a config change is propagating.
-            let is_busy = runner.observer.clients.processing.due().is_some()
-                || runner.observer.checkers.config_change_pending();
+            let is_busy =
+                runner.observer.clients.processing.due().is_some() || runner.observer.config_change_pending();
             if is_busy || timed_change.is_some() || stage.world().must_poll(limit, poll_at) {
                 break had_events;
             }
@@ -235,7 +240,7 @@ pub(super) fn next_timed_change(
 /// Returns the time from which the world must return after each step even without an event: the next poll interval, the
 /// end of a record's processing, or the run's time limit. It is `now` while a config change is propagating.
 pub(super) fn next_poll(runner: &ScenarioRunner, now: SimTime) -> SimTime {
-    if runner.observer.checkers.config_change_pending() {
+    if runner.observer.config_change_pending() {
         return now;
     }
     let processed = runner.observer.clients.processing.due().map_or(SimTime::END, SimTime);

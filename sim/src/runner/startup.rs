@@ -5,7 +5,7 @@ use wire::sans_io::Nanos;
 
 use super::environment::{ClusterProbe, ConditionInputs, Environment, ProcessAction};
 use super::{RunFailure, ScenarioRunner, build, capabilities};
-use crate::scenario::Client;
+use crate::scenario::{Client, ClusterId};
 use crate::world::{ProcId, ProcSpec, ProcState};
 
 /// The first line of the timeline describes each topic up to this many, and counts them above it.
@@ -17,16 +17,15 @@ impl ScenarioRunner {
         let scenario = self.scenario.clone();
         scenario.check_programs_allowed().map_err(RunFailure::expectation)?;
         capabilities::check(&scenario, env).map_err(RunFailure::expectation)?;
-        for node in &scenario.cluster.nodes {
-            let proc = env.probe().process(&node.name).expect("an environment has a process for each node");
-            self.observer.register_node(proc, &node.name, node.id);
-            // An environment may have to start its nodes in order to allocate their ports.
-            if env.probe().process_state(proc) == ProcState::Down {
-                start(env, proc).await?;
-            }
+        for id in self.cluster_ids() {
+            self.select(id);
+            self.start_nodes(env).await?;
         }
-        self.await_cluster(env).await?;
-
+        for id in self.cluster_ids() {
+            self.select(id);
+            self.await_cluster(env).await?;
+        }
+        self.select(ClusterId::FIRST);
         let origin = env.now();
         self.observer.start(origin);
         if let (Some(reel), Some(stage)) = (self.observer.recorder.builder(), env.simulator()) {
@@ -35,10 +34,12 @@ impl ScenarioRunner {
         if let Some(stage) = env.simulator().filter(|_| super::uses_intercepts(&scenario)) {
             stage.world_mut().enable_intercepts();
         }
-        self.update_features(env);
         self.changed_at = origin;
-        let summary = self.cluster_summary();
-        self.observer.add_entry(origin, "cluster", summary, Tone::Plain);
+        self.for_each_cluster(|runner| {
+            runner.update_features(env);
+            let summary = runner.scenario.cluster.label(&runner.cluster_summary());
+            runner.observer.add_entry(origin, "cluster", summary, Tone::Plain);
+        });
         for client in &scenario.clients {
             for process in client.processes() {
                 let proc = self.prepare_client(env, client, &process);
@@ -50,10 +51,24 @@ impl ScenarioRunner {
         Ok(())
     }
 
+    async fn start_nodes<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
+        for node in &self.scenario.clone().cluster.nodes {
+            let proc = env.probe().process(&node.name).expect("an environment has a process for each node");
+            self.observer.register_node(proc, &node.name, node.id);
+            // An environment may have to start its nodes in order to allocate their ports.
+            if env.probe().process_state(proc) == ProcState::Down {
+                start(env, proc).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Waits for the brokers, creates the declared topics and waits for their full ISR.
     async fn await_cluster<E: Environment>(&mut self, env: &mut E) -> Result<(), RunFailure> {
         let (deadline, inputs) = (env.now() + Nanos(E::STARTUP_TIMEOUT.0), ConditionInputs::metadata());
+        let scenario = self.scenario.clone();
         let timeout = |problem: &str| {
+            let problem = scenario.cluster.label(problem);
             let seconds = E::STARTUP_TIMEOUT.0 / 1_000_000_000;
             Err(RunFailure::Liveness(format!("{problem} within {seconds} s of the start")))
         };
@@ -122,6 +137,20 @@ impl ScenarioRunner {
 
     /// Prepares the next incarnation of a client's process, which continues with the next message and transaction.
     pub(super) fn prepare_client<E: Environment>(
+        &mut self,
+        env: &mut E,
+        client: &Client,
+        process: &str,
+    ) -> ProcId {
+        self.in_cluster(self.cluster_of_process(client, process), |runner| {
+            // A consumer can have other topics in this cluster.
+            let scenario = runner.scenario.clone();
+            let client = scenario.clients.iter().find(|known| known.name == client.name).unwrap_or(client);
+            runner.prepare_local_client(env, client, process)
+        })
+    }
+
+    fn prepare_local_client<E: Environment>(
         &mut self,
         env: &mut E,
         client: &Client,

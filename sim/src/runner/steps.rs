@@ -1,6 +1,7 @@
 //! Dispatches each verb, and implements those that act on processes.
 
 use reports::StepReport;
+use wire::sorted::SortedSet;
 
 use super::capabilities::Capability;
 use super::environment::{ClusterProbe, Environment, ProcessAction};
@@ -72,7 +73,7 @@ impl ScenarioRunner {
         }
         env.deliver_events(self);
         if step.covered && !self.in_chaos {
-            self.observer.checkers.covered(false);
+            self.for_each_cluster(|runner| runner.observer.checkers.covered(false));
         }
         Ok(())
     }
@@ -114,9 +115,24 @@ impl ScenarioRunner {
     ) -> Result<(), RunFailure> {
         let scenario = self.scenario.clone();
         let mut started = Vec::new();
-        for name in self.resolve_step(env.probe(), step, "start", targets, report)? {
+        let action = match &step.placement {
+            Some(placement) => format!("start against {}:", scenario.cluster_by_id(placement.cluster).name),
+            None => "start".to_owned(),
+        };
+        for name in self.resolve_step(env.probe(), step, &action, targets, report)? {
             let alive = env.probe().process(&name).is_some_and(|proc| env.probe().is_alive(proc));
             let client = scenario.clients.iter().find(|client| client.processes().contains(&name));
+            if let Some(placement) = &step.placement {
+                if alive {
+                    return Err(RunFailure::in_verb(
+                        "start",
+                        format!("{name} is running: stop or kill it before it moves"),
+                    ));
+                }
+                // The last events of the previous incarnation belong to the previous cluster.
+                env.deliver_events(self);
+                self.move_process(&name, placement)?;
+            }
             // The timing of a restart is not the scenario's to know.
             if alive && self.observer.restarts.applies_to(&name) {
                 continue;
@@ -208,13 +224,19 @@ impl ScenarioRunner {
         step: &Step,
         names: &[String],
     ) -> Result<(), RunFailure> {
-        let nodes = self.scenario.cluster.nodes.iter();
-        let ids = nodes.filter(|node| names.contains(&node.name)).map(|node| node.id).collect();
-        if step.covered && !self.in_chaos {
-            let covered = chaos::keep::covers(self, simulator(env, Capability::CoveredLoss)?.world(), &ids);
-            self.observer.checkers.covered(covered);
+        for id in self.cluster_ids() {
+            let nodes = self.scenario.cluster_by_id(id).nodes.iter();
+            let ids: SortedSet<i32> =
+                nodes.filter(|node| names.contains(&node.name)).map(|node| node.id).collect();
+            if step.covered && !self.in_chaos {
+                let world = simulator(env, Capability::CoveredLoss)?.world();
+                self.in_cluster(id, |runner| {
+                    let covered = chaos::keep::covers(runner, world, &ids);
+                    runner.observer.checkers.covered(covered);
+                });
+            }
+            self.damaged.extend(ids.into_iter().map(|node| (id, node)));
         }
-        self.damaged.extend(ids);
         Ok(())
     }
 }

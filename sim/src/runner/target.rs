@@ -5,7 +5,7 @@ use broker_core::event::PartitionState;
 
 use super::environment::ClusterProbe;
 use super::{ScenarioRunner, build};
-use crate::scenario::{Client, Target};
+use crate::scenario::{Client, ClusterId, NodeDef, Target};
 use crate::world::ProcId;
 
 /// The reason why a target selects no process at the moment.
@@ -15,6 +15,8 @@ pub enum TargetError {
     UnknownNodeId(i32),
     #[error("{0} is not a node")]
     NotANode(String),
+    #[error("{0} belongs to another cluster")]
+    OtherCluster(String),
     #[error("{0} has not started yet")]
     NotStarted(String),
     #[error("there is no partition {0}-{1}")]
@@ -40,17 +42,25 @@ impl ScenarioRunner {
             Target::Name(name) => return self.resolve_name(name),
             Target::LeaderOf(topic, partition) => match self.partition_state(topic, *partition)?.leader {
                 ..0 => return Err(TargetError::NoLeader(topic.clone(), *partition)),
-                leader => self.broker_name(leader)?,
+                leader => self.broker_name(self.scenario.split_name(topic).0, leader)?,
             },
             Target::FollowerOf(topic, partition) => {
                 let state = self.partition_state(topic, *partition)?;
                 let follower = state.replicas.iter().find(|replica| **replica != state.leader);
                 self.broker_name(
+                    self.scenario.split_name(topic).0,
                     *follower.ok_or_else(|| TargetError::NoFollower(topic.clone(), *partition))?,
                 )?
             }
             Target::CoordinatorOf(id) => self.coordinator_name(probe, id)?,
             Target::OutsideClient(id) => return Err(TargetError::OutsideClient(id.clone())),
+            Target::ActiveControllerOf(cluster) => {
+                let scenario =
+                    self.scenario.cluster_named(cluster).map(|cluster| self.scenario_of(cluster.id));
+                scenario
+                    .and_then(|scenario| probe.active_controller(scenario))
+                    .ok_or(TargetError::NoActiveController)?
+            }
             Target::ActiveController => {
                 probe.active_controller(&self.scenario).ok_or(TargetError::NoActiveController)?
             }
@@ -74,7 +84,10 @@ impl ScenarioRunner {
         }
         let id = |name: String| {
             let node = self.scenario.cluster.nodes.iter().find(|node| node.name == name);
-            node.map(|node| node.id).ok_or(TargetError::NotANode(name))
+            node.map(|node| node.id).ok_or_else(|| match self.scenario.cluster_of_node(&name) {
+                Some(_) => TargetError::OtherCluster(name),
+                None => TargetError::NotANode(name),
+            })
         };
         self.resolve(probe, target)?.into_iter().map(id).collect()
     }
@@ -85,11 +98,8 @@ impl ScenarioRunner {
     }
 
     fn resolve_name(&self, name: &str) -> Result<Vec<String>, TargetError> {
-        let mut nodes = self.scenario.cluster.nodes.iter();
-        match name {
-            "brokers" => return Ok(nodes.filter(|n| n.broker).map(|n| n.name.clone()).collect()),
-            "controllers" => return Ok(nodes.filter(|n| n.controller).map(|n| n.name.clone()).collect()),
-            _ => {}
+        if let Some(nodes) = self.node_group(name) {
+            return Ok(nodes);
         }
         if let Some(names) = self.aliases.get(name) {
             return Ok(names.clone());
@@ -98,43 +108,78 @@ impl ScenarioRunner {
             return Ok(client.processes());
         }
         let Ok(id) = name.parse() else { return Ok(vec![name.to_owned()]) };
-        let node = nodes.find(|node| node.id == id).ok_or(TargetError::UnknownNodeId(id))?;
+        let node = self
+            .scenario
+            .cluster
+            .nodes
+            .iter()
+            .find(|node| node.id == id)
+            .ok_or(TargetError::UnknownNodeId(id))?;
         Ok(vec![node.name.clone()])
     }
 
-    fn broker_name(&self, id: i32) -> Result<String, TargetError> {
-        let broker = self.scenario.cluster.nodes.iter().find(|node| node.id == id && node.broker);
+    /// Returns the nodes behind `dc1`, `dc1/brokers`, `brokers` and the like.
+    fn node_group(&self, name: &str) -> Option<Vec<String>> {
+        let (cluster, role) = match name.split_once('/') {
+            Some((cluster, role)) => (Some(self.scenario.cluster_named(cluster)?), role),
+            None => (self.scenario.cluster_named(name), name),
+        };
+        let has_role: fn(&&NodeDef) -> bool = match role {
+            "brokers" => |node| node.broker,
+            "controllers" => |node| node.controller,
+            _ if cluster.is_some_and(|cluster| cluster.name == name) => |_| true,
+            _ => return None,
+        };
+        let clusters =
+            self.scenario.clusters().filter(|other| cluster.is_none_or(|cluster| cluster.id == other.id));
+        Some(
+            clusters
+                .flat_map(|cluster| &cluster.nodes)
+                .filter(has_role)
+                .map(|node| node.name.clone())
+                .collect(),
+        )
+    }
+
+    fn broker_name(&self, cluster: ClusterId, id: i32) -> Result<String, TargetError> {
+        let broker =
+            self.scenario.cluster_by_id(cluster).nodes.iter().find(|node| node.id == id && node.broker);
         broker.map(|node| node.name.clone()).ok_or(TargetError::UnknownNodeId(id))
     }
 
     /// Returns the coordinator of a group or of a transactional id.
-    fn coordinator_name(&self, probe: &impl ClusterProbe, id: &str) -> Result<String, TargetError> {
-        let is_transactional = self.is_transactional_id(id) || probe.is_outside_transactional_id(id);
+    fn coordinator_name(&self, probe: &impl ClusterProbe, name: &str) -> Result<String, TargetError> {
+        let (cluster, id) = self.scenario.split_name(name);
+        let is_transactional = self.is_transactional_id(cluster, id) || probe.is_outside_transactional_id(id);
         let topic = if is_transactional { TRANSACTION_TOPIC } else { GROUP_TOPIC };
-        let count = self.observer.cluster.partitions.keys().filter(|(known, _)| known == topic).count();
+        let count =
+            self.observer.state_of(cluster).partitions.keys().filter(|(known, _)| known == topic).count();
         if count == 0 {
-            return Err(TargetError::NoCoordinatorTopic { id: id.to_owned(), topic });
+            return Err(TargetError::NoCoordinatorTopic { id: name.to_owned(), topic });
         }
-        match self.partition_state(topic, partition_for(id, count as i32))?.leader {
-            ..0 => Err(TargetError::NoCoordinator { id: id.to_owned(), topic }),
-            leader => self.broker_name(leader),
+        let qualified = self.scenario.cluster_by_id(cluster).qualify(topic);
+        match self.partition_state(&qualified, partition_for(id, count as i32))?.leader {
+            ..0 => Err(TargetError::NoCoordinator { id: name.to_owned(), topic }),
+            leader => self.broker_name(cluster, leader),
         }
     }
 
     /// Returns whether `id` is the transactional id of a client. A group of the same name takes precedence.
-    fn is_transactional_id(&self, id: &str) -> bool {
+    fn is_transactional_id(&self, cluster: ClusterId, id: &str) -> bool {
+        let scenario = self.scenario_of(cluster);
         let uses_id = |client: &Client| {
             client
                 .processes()
                 .iter()
                 .any(|process| build::transactional_id(client, process).as_deref() == Some(id))
         };
-        self.scenario.topics_of_group(id).is_empty() && self.scenario.clients.iter().any(uses_id)
+        scenario.topics_of_group(id).is_empty() && scenario.local_clients().any(uses_id)
     }
 
     fn partition_state(&self, topic: &str, partition: i32) -> Result<&PartitionState, TargetError> {
-        let key = (topic.to_owned(), partition);
-        self.observer.cluster.partitions.get(&key).ok_or(TargetError::UnknownPartition(key.0, partition))
+        let (cluster, name) = self.scenario.split_name(topic);
+        let state = self.observer.state_of(cluster).partitions.get(&(name.to_owned(), partition));
+        state.ok_or_else(|| TargetError::UnknownPartition(topic.to_owned(), partition))
     }
 }
 

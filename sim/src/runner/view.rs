@@ -213,7 +213,7 @@ impl View for SimView<'_> {
     }
 
     fn has_violation(&self, name: &str) -> bool {
-        self.runner.observer.checkers.findings.iter().any(|finding| finding.matches_name(name))
+        self.runner.observer.findings().iter().any(|(_, finding)| finding.matches_name(name))
     }
 
     fn resolve(&self, target: &Target) -> Result<Vec<i32>, TargetError> {
@@ -294,7 +294,9 @@ impl SimView<'_> {
 
     /// Returns true if a broker is fenced in the newest metadata image of any running node.
     fn is_fenced(&self, name: &str) -> bool {
-        let nodes = &self.runner.scenario.cluster.nodes;
+        let Some(nodes) = self.runner.scenario.cluster_of_node(name).map(|cluster| &cluster.nodes) else {
+            return false;
+        };
         let Some(def) = nodes.iter().find(|n| n.name == name && n.broker) else { return false };
         let images =
             nodes.iter().filter_map(|n| self.world.node(self.world.proc(&n.name)?)).map(|n| n.image());

@@ -104,11 +104,11 @@ pub(super) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Fina
     let violations = match field("violations") {
         None => None,
         Some(list) if matches!(list.kind, Kind::List(_)) => {
-            Some(ExpectedViolations::Exactly(expected_violations(Some(list))?))
+            Some(ExpectedViolations::Exactly(expected_violations(Some(list), names)?))
         }
         Some(both) => Some(ExpectedViolations::HasLacks(
-            expected_violations(both.field("has"))?,
-            expected_violations(both.field("lacks"))?,
+            expected_violations(both.field("has"), names)?,
+            expected_violations(both.field("lacks"), names)?,
         )),
     };
     let expect = match field("expect") {
@@ -127,13 +127,14 @@ pub(super) fn finally(tree: Option<&Tree>, names: &mut Names<'_>) -> Result<Fina
     })
 }
 
-fn expected_violations(tree: Option<&Tree>) -> Result<Vec<ExpectedViolation>, Diagnostic> {
-    tree.map_or(&[][..], Tree::one_or_many).iter().map(expected_violation).collect()
+fn expected_violations(tree: Option<&Tree>, names: &Names<'_>) -> Result<Vec<ExpectedViolation>, Diagnostic> {
+    tree.map_or(&[][..], Tree::one_or_many).iter().map(|tree| expected_violation(tree, names)).collect()
 }
 
-fn expected_violation(tree: &Tree) -> Result<ExpectedViolation, Diagnostic> {
+fn expected_violation(tree: &Tree, names: &Names<'_>) -> Result<ExpectedViolation, Diagnostic> {
     let name_tree = tree.field("name").unwrap_or(tree);
     let name = read::string(name_tree)?;
     expect::check_checker_name(&name, &name_tree.span)?;
-    Ok(ExpectedViolation { name, topic: tree.field("topic").and_then(Tree::text).map(str::to_owned) })
+    let topic = tree.optional("topic", |topic| names.qualified(read::text(topic)?, &topic.span))?;
+    Ok(ExpectedViolation { name, topic })
 }

@@ -233,8 +233,11 @@ impl ScenarioFile {
             scenario.about = Some(about);
         }
         scenario.program_host.clone_from(&self.program_host);
-        settings::check_combined(root, &scenario)?;
-        super::limits::check(root, &scenario)?;
+        for (cluster, root) in scenario.clusters().zip(build::short_forms(root)) {
+            let other = (cluster.id != scenario.cluster.id).then(|| scenario.seen_from(cluster.id));
+            settings::check_combined(&root, other.as_ref().unwrap_or(&scenario))?;
+            super::limits::check(&root, other.as_ref().unwrap_or(&scenario))?;
+        }
         scenario.swarm = swarm::swarm(root, &scenario, &self.text, &self.variants)?;
         Ok(scenario)
     }

@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 
 use super::Attack;
 use super::end::FINALLY;
+use super::placement;
 use super::schema::{Field, Object, ObjectId, Schema, opt, req};
 use super::step::STEP;
 use super::values::TAIL;
@@ -25,7 +26,9 @@ const SCENARIO_OBJECT: Object = Object {
         req("title", Schema::Text, "A one-line summary."),
         opt("about", Schema::Text, "The question that the scenario answers."),
         opt("from", Schema::Text, "The source: a lab sheet, a paper or a bug."),
-        req("cluster", CLUSTER, "The brokers and controllers."),
+        opt("cluster", CLUSTER, "The brokers and controllers. A scenario has either cluster or clusters."),
+        opt("clusters", Schema::Map(&CLUSTER), "Several clusters, by name. clusters.md explains them."),
+        opt("links", Schema::List(&CLUSTER_LINK), "Initial settings of the links between clusters."),
         opt("topics", Schema::List(&TOPIC), "Topics that exist from the start."),
         opt("clients", Schema::Map(&CLIENT), "The clients, by name."),
         req("steps", Schema::List(&STEP), "The steps, in order."),
@@ -74,6 +77,7 @@ const CLUSTER: Schema = Schema::Object(&Object {
             "The controllers. \"combined\" gives every broker both roles. Default: 1.",
         ),
         opt("config", CONFIG, "Kafka settings for every node."),
+        opt("topics", Schema::List(&TOPIC), "In \"clusters\": the topics that exist from the start."),
         opt("network", NETWORK, "Initial settings of all network links."),
         opt("host", HOST, "Processing times of the nodes and their disks."),
         opt("mutants", NAMES, "Known bugs to enable in all nodes and clients. docs/mutants.md lists them."),
@@ -100,6 +104,20 @@ const NETWORK: Schema = Schema::Object(&Object {
     name: "a network",
     doc: "These settings apply to every link, in each direction.",
     fields: &[
+        opt("latency", Schema::DurationRange, "One-way latency. Default: 200us..600us."),
+        opt("bandwidth", Schema::Bandwidth, "Bandwidth from one host to another. Default: unlimited."),
+        opt("loss", Schema::Share, "Fraction of packets that are lost and retransmitted. Default: 0."),
+        opt("tail", TAIL, "Tail latency: a different latency for a fraction of the messages."),
+        opt("connect", Schema::DurationRange, "Extra time for connection setup. Default: none."),
+    ],
+});
+
+const CLUSTER_LINK: Schema = Schema::Object(&Object {
+    id: ObjectId::ClusterLink,
+    name: "a link between clusters",
+    doc: "These settings apply between each host of one data centre and each host of the other, in each direction.",
+    fields: &[
+        req("between", Schema::Pair(&Schema::Text), "The two clusters."),
         opt("latency", Schema::DurationRange, "One-way latency. Default: 200us..600us."),
         opt("bandwidth", Schema::Bandwidth, "Bandwidth from one host to another. Default: unlimited."),
         opt("loss", Schema::Share, "Fraction of packets that are lost and retransmitted. Default: 0."),
@@ -212,6 +230,8 @@ const PRODUCER: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         req("topic", Schema::Text, "The topic to send to."),
         opt("rate", Schema::Rate, "Messages per second, minute or hour. Default: 10/s."),
         opt(
@@ -239,6 +259,8 @@ const CONSUMER: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         COMMON[3],
         opt("topics", NAMES, "Topics to read as a member of group."),
         opt(
@@ -280,6 +302,8 @@ const TRANSACTIONAL: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         COMMON[3],
         req("from", Schema::Text, "The topic to read."),
         req("to", Schema::Text, "The topic to write to."),
@@ -303,6 +327,8 @@ const ADMIN: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         req("every", Schema::DurationRange, "The pause between two runs of the command."),
         req("command", Schema::Text, "A kafka-* command line."),
     ],
@@ -316,6 +342,8 @@ const HOSTILE: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         opt("rate", Schema::Rate, "Frames per second, minute or hour. Default: 20/s."),
         opt(
             "count",
@@ -347,6 +375,8 @@ const PROGRAM: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         req("command", NAMES, "The executable and its arguments. No shell interprets them."),
         opt(
             "dir",
@@ -366,6 +396,8 @@ const FUNCTION: Schema = Schema::Object(&Object {
         COMMON[1],
         COMMON[2],
         RESTART,
+        placement::CLUSTER,
+        placement::LOCATION,
         opt("env", CONFIG, "Values that the function reads with Context::env."),
         opt("delivery", DELIVERY, "The guarantee that the function must give."),
     ],

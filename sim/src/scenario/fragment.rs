@@ -66,7 +66,7 @@ impl<'a> Fragment<'a> {
     pub fn steps(&self, scenario: &Scenario, scope: Scope) -> Result<Vec<Step>, Diagnostic> {
         let trees = self.root.one_or_many();
         trees.iter().try_for_each(|tree| STEP.check(tree))?;
-        let mut names = Names::new(&scenario.cluster, &[], &[], self.text, &[]);
+        let mut names = Names::new(scenario.clusters(), [].iter(), &[], self.text, &[]);
         (names.aliases, names.background) = (scope.aliases, scope.background);
         (names.intercepts, names.outside_clients) = (scope.intercepts, Some(scope.client_ids));
         let mut steps = steps(trees, &mut names, None)?;

@@ -42,7 +42,7 @@ pub(super) fn check(root: &Tree, scenario: &Scenario) -> Result<(), Diagnostic> 
 }
 
 fn internal_topic_fits(root: &Tree, scenario: &Scenario, topic: &InternalTopic) -> Result<(), Diagnostic> {
-    let Some(client) = scenario.clients.iter().find(|client| (topic.is_needed_by)(&client.kind)) else {
+    let Some(client) = scenario.local_clients().find(|client| (topic.is_needed_by)(&client.kind)) else {
         return Ok(());
     };
     let max = MAX_RECORDS - topic.other_records;

@@ -6,6 +6,7 @@
 
 mod attack;
 mod build;
+mod clusters;
 mod end;
 mod file;
 pub mod format;
@@ -14,6 +15,7 @@ mod limits;
 mod model;
 mod names;
 pub mod nearest;
+mod placement;
 pub mod program;
 mod properties;
 mod read;
@@ -31,11 +33,13 @@ mod values;
 mod verbs;
 
 pub use attack::Attack;
+pub use clusters::{ClusterId, ClusterLink, Placement};
 pub use end::{ExpectedViolation, ExpectedViolations, Finally};
 pub use file::{LoadError, ScenarioFile, load, parse};
 pub(crate) use model::same_dir;
 pub use model::*;
 pub use names::{LAB, RESERVED, Target};
+pub use placement::MoveError;
 pub use properties::{BROKER_PORT, CONTROLLER_PORT, node_config};
 pub use step::{Step, parse_step};
 pub use swarm::Swarm;

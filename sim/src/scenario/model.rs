@@ -5,7 +5,7 @@ use std::sync::Arc;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::program::{Program, ProgramHost};
-use super::{Attack, Duration, DurationRange, Finally, Step, Swarm};
+use super::{Attack, ClusterId, ClusterLink, Duration, DurationRange, Finally, Step, Swarm};
 use crate::mutants::Mutant;
 
 /// A runnable scenario, with its variant already applied.
@@ -20,10 +20,14 @@ pub struct Scenario {
     pub about: Option<String>,
     /// The lab sheet, paper or bug report that the scenario is based on.
     pub from: Option<String>,
+    /// The cluster from which the scenario is seen: the first one, unless [`Scenario::seen_from`] chose another.
     pub cluster: Cluster,
-    /// Topics that exist at 0.0 s.
+    /// Its topics that exist at 0.0 s.
     pub topics: Vec<Topic>,
-    /// Clients, in file order.
+    /// The remaining clusters with their topics, in no particular order.
+    pub other_clusters: Vec<(Cluster, Vec<Topic>)>,
+    pub links: Vec<ClusterLink>,
+    /// The clients of all clusters, in file order.
     pub clients: Vec<Client>,
     /// Steps in order, without those of other variants.
     pub steps: Vec<Step>,
@@ -46,6 +50,9 @@ pub struct Scenario {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
+    pub id: ClusterId,
+    /// The key in `clusters`; empty for the short form `cluster`.
+    pub name: String,
     /// Sorted by id.
     pub nodes: Vec<NodeDef>,
     /// Settings for all nodes.
@@ -95,7 +102,7 @@ pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 /// Definition of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeDef {
-    /// Role and id: `broker-1`, `controller-101`.
+    /// Role and id, after the name of its cluster if that has one: `broker-1`, `dc1-controller-101`.
     pub name: String,
     pub id: i32,
     /// Has the broker role.
@@ -163,6 +170,10 @@ pub struct Client {
     pub instances: u32,
     /// `client.rack`
     pub rack: Option<String>,
+    /// The cluster that the client uses first, followed by the others that it uses.
+    pub clusters: Vec<ClusterId>,
+    /// The cluster in whose data centre its hosts are.
+    pub location: Option<ClusterId>,
     pub kind: ClientKind,
 }
 
@@ -198,7 +209,7 @@ impl Scenario {
     /// Returns the topics that the clients of a group read.
     pub fn topics_of_group(&self, group: &str) -> SortedSet<String> {
         let mut topics = SortedSet::new();
-        for client in &self.clients {
+        for client in self.local_clients() {
             match &client.kind {
                 ClientKind::Consumer { topics: read, group: Some(client_group), .. }
                     if client_group == group =>

@@ -6,6 +6,7 @@ use wire::sorted::SortedSet;
 
 use super::build::check_topic_name;
 use super::nearest::{nearest, suggestion};
+use super::placement::cluster_named;
 use super::read;
 use super::schema::{Object, ObjectId, Schema, opt};
 use super::tree::Tree;
@@ -16,11 +17,11 @@ use crate::diagnostic::Diagnostic;
 /// The host on which commands and the final reader run.
 pub const LAB: &str = "lab";
 
-/// The node, client or host that a step applies to.
+/// The node, client or host that a step applies to. Topics and groups of named clusters keep their prefix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
-    /// A node, a client, an instance, an alias defined with `as`, or one of `brokers`, `controllers`, `lab`
-    /// and `rest`.
+    /// A node, a client, an instance, an alias defined with `as`, a cluster, `CLUSTER/brokers`,
+    /// `CLUSTER/controllers`, or one of `brokers`, `controllers`, `lab` and `rest`.
     Name(String),
     /// The leader of a partition.
     LeaderOf(String, i32),
@@ -30,6 +31,8 @@ pub enum Target {
     CoordinatorOf(String),
     /// The active controller.
     ActiveController,
+    /// The active controller of a named cluster.
+    ActiveControllerOf(String),
     /// The connections with this `client.id`, of a process that is not part of the scenario.
     OutsideClient(String),
 }
@@ -45,6 +48,7 @@ impl std::fmt::Display for Target {
             Target::FollowerOf(t, p) => write!(f, "a follower of {t}-{p}"),
             Target::CoordinatorOf(g) => write!(f, "the coordinator of {g}"),
             Target::ActiveController => f.write_str("the active controller"),
+            Target::ActiveControllerOf(cluster) => write!(f, "the active controller of {cluster}"),
         }
     }
 }
@@ -61,7 +65,11 @@ const REF: Object = Object {
             "The first replica of a partition, in assignment order, that is not the leader.",
         ),
         opt("coordinator_of", Schema::Text, "The coordinator of a consumer group or a transactional id."),
-        opt("controller", Schema::Words(&["active"]), "The active controller."),
+        opt(
+            "controller",
+            Schema::Text,
+            "The active controller: \"active\", or with \"clusters\" the name of its cluster.",
+        ),
     ],
 };
 
@@ -85,11 +93,14 @@ pub const RESERVED: [&str; 9] =
 
 /// The names in scope while the steps are parsed.
 pub(super) struct Names<'a> {
+    /// The named clusters. It is empty for the short form.
+    pub clusters: Vec<Cluster>,
     pub nodes: Vec<String>,
     pub brokers: Vec<String>,
     pub clients: Vec<String>,
     /// The `client.id`s that have connected, if the cluster has outside clients. Others may connect later.
     pub outside_clients: Option<SortedSet<String>>,
+    /// The declared topics of all clusters, without prefix.
     pub topics: Vec<String>,
     pub aliases: SortedSet<String>,
     pub background: SortedSet<String>,
@@ -105,27 +116,30 @@ pub(super) struct Names<'a> {
 
 impl<'a> Names<'a> {
     /// Creates the scope for the first step of the file `text`.
-    pub(super) fn new(
-        cluster: &Cluster,
-        topics: &[Topic],
+    pub(super) fn new<'s>(
+        clusters: impl Iterator<Item = &'s Cluster> + Clone,
+        topics: impl Iterator<Item = &'s Topic>,
         clients: &[Client],
         text: &str,
         variants: &'a [String],
     ) -> Names<'a> {
+        let nodes =
+            || clusters.clone().flat_map(|cluster| cluster.nodes.iter().map(move |node| (cluster, node)));
         Names {
-            nodes: cluster.nodes.iter().map(|n| n.name.clone()).collect(),
-            brokers: cluster.nodes.iter().filter(|n| n.broker).map(|n| n.name.clone()).collect(),
+            clusters: clusters.clone().filter(|cluster| !cluster.name.is_empty()).cloned().collect(),
+            nodes: nodes().map(|(_, n)| n.name.clone()).collect(),
+            brokers: nodes().filter(|(_, n)| n.broker).map(|(_, n)| n.name.clone()).collect(),
             clients: clients
                 .iter()
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
                 .collect(),
             outside_clients: None,
-            topics: topics.iter().map(|t| t.name.clone()).collect(),
+            topics: topics.map(|t| t.name.clone()).collect(),
             aliases: SortedSet::new(),
             background: SortedSet::new(),
             snapshots: SortedSet::new(),
             intercepts: SortedSet::new(),
-            log_dirs: cluster.nodes.iter().map(|n| (n.name.clone(), cluster.log_dirs(n))).collect(),
+            log_dirs: nodes().map(|(cluster, n)| (n.name.clone(), cluster.log_dirs(n))).collect(),
             line_breaks: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             variants,
             warnings: Vec::new(),
@@ -146,11 +160,81 @@ impl<'a> Names<'a> {
                 None => diagnostic,
             });
         }
+        // A mirror creates `dc1.orders`.
+        if self.clusters.iter().any(|cluster| topic.starts_with(&cluster.name)) {
+            return Ok(());
+        }
         if let Some(near) = nearest(topic, self.topics.iter().map(String::as_str)) {
             let warning = format!("the topic \"{topic}\" is not declared; did you mean \"{near}\"?");
             if !self.warnings.contains(&warning) {
                 self.warnings.push(warning);
             }
+        }
+        Ok(())
+    }
+
+    /// Splits a topic, partition or group into its prefix, such as `dc1/`, and the rest. The prefix is required if there
+    /// are several clusters, and empty for the short form.
+    fn split<'n>(&self, name: &'n str, span: &Range<usize>) -> Result<(String, &'n str), Diagnostic> {
+        let is_cluster = |prefix: &str| self.clusters.iter().any(|cluster| cluster.name == prefix);
+        match (name.split_once('/').filter(|(prefix, _)| is_cluster(prefix)), &self.clusters[..]) {
+            (Some((prefix, rest)), _) => Ok((format!("{prefix}/"), rest)),
+            (None, []) => Ok((String::new(), name)),
+            (None, [only]) => Ok((only.qualify(""), name)),
+            (None, all) => {
+                let rest = name.split_once('/').map_or(name, |(_, rest)| rest);
+                let choices: Vec<String> =
+                    all.iter().map(|cluster| format!("\"{}\"", cluster.qualify(rest))).collect();
+                Err(Diagnostic::new(
+                    span.clone(),
+                    format!("\"{name}\" does not begin with the name of a cluster"),
+                )
+                .help(format!("write {}", choices.join(" or "))))
+            }
+        }
+    }
+
+    /// Returns a topic or a group with the prefix of its cluster.
+    pub(super) fn qualified(&self, name: &str, span: &Range<usize>) -> Result<String, Diagnostic> {
+        self.split(name, span).map(|(prefix, rest)| prefix + rest)
+    }
+
+    /// Parses and checks a topic. The result has the prefix of its cluster.
+    pub(super) fn topic(&mut self, tree: &Tree) -> Result<String, Diagnostic> {
+        let (prefix, topic) = self.split(read::text(tree)?, &tree.span)?;
+        self.check_topic(topic, &tree.span)?;
+        Ok(prefix + topic)
+    }
+
+    /// Parses and checks a partition. Its topic has the prefix of its cluster.
+    pub(super) fn partition(&mut self, tree: &Tree) -> Result<(String, i32), Diagnostic> {
+        let (prefix, rest) = self.split(read::text(tree)?, &tree.span)?;
+        let (topic, partition) = parse_partition(rest, &tree.span)?;
+        self.check_topic(&topic, &tree.span)?;
+        Ok((prefix + &topic, partition))
+    }
+
+    /// Parses the value that selects a quorum or its leader: the name of a cluster, or else `true` or `"active"`.
+    pub(super) fn quorum_cluster(
+        &self,
+        tree: &Tree,
+        is_short_form: bool,
+    ) -> Result<Option<String>, Diagnostic> {
+        match &self.clusters[..] {
+            [first, _, ..] if is_short_form => Err(Diagnostic::new(
+                tree.span.clone(),
+                "each cluster has its own quorum, expected the name of one",
+            )
+            .help(format!("write \"{}\"", first.name))),
+            _ if is_short_form => Ok(None),
+            clusters => Ok(Some(cluster_named(clusters, tree)?.name.clone())),
+        }
+    }
+
+    pub(super) fn check_not_a_cluster(&self, name: &str, tree: &Tree) -> Result<(), Diagnostic> {
+        if self.clusters.iter().any(|cluster| cluster.name == name) {
+            let text = format!("\"{name}\" is already the name of a cluster");
+            return Err(Diagnostic::new(tree.span.clone(), text).help("choose another name"));
         }
         Ok(())
     }
@@ -181,21 +265,36 @@ pub(super) fn target(tree: &Tree, names: &mut Names<'_>) -> Result<Target, Diagn
     let text = read::text(&entry.value)?;
     Ok(match entry.key.as_str() {
         "leader_of" | "follower_of" => {
-            let (topic, partition) = parse_partition(text, &entry.value.span)?;
-            names.check_topic(&topic, &entry.value.span)?;
+            let (topic, partition) = names.partition(&entry.value)?;
             if entry.key == "leader_of" {
                 Target::LeaderOf(topic, partition)
             } else {
                 Target::FollowerOf(topic, partition)
             }
         }
-        "coordinator_of" => Target::CoordinatorOf(text.to_owned()),
-        _ => Target::ActiveController,
+        "coordinator_of" => Target::CoordinatorOf(names.qualified(text, &entry.value.span)?),
+        _ if names.clusters.is_empty() => {
+            Schema::Words(&["active"]).check(&entry.value)?;
+            Target::ActiveController
+        }
+        _ => names
+            .quorum_cluster(&entry.value, text == "active")?
+            .map_or(Target::ActiveController, Target::ActiveControllerOf),
     })
 }
 
 fn check_name(name: &str, tree: &Tree, names: &Names<'_>) -> Result<(), Diagnostic> {
-    let defined = names.nodes.iter().chain(&names.clients).chain(&names.aliases).chain(&names.background);
+    let groups = |cluster: &Cluster| {
+        [cluster.name.clone(), cluster.qualify("brokers"), cluster.qualify("controllers")]
+    };
+    let groups: Vec<String> = names.clusters.iter().flat_map(groups).collect();
+    let defined = names
+        .nodes
+        .iter()
+        .chain(&names.clients)
+        .chain(&names.aliases)
+        .chain(&names.background)
+        .chain(&groups);
     let known = || defined.clone().map(String::as_str).chain(["brokers", "controllers"]);
     if known().any(|known| known == name) {
         return Ok(());
@@ -272,7 +371,7 @@ fn node_or_outside_client(name: &str, tree: &Tree, names: &mut Names<'_>) -> Res
 
 /// Rejects a link between a host and itself.
 pub(super) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<(), Diagnostic> {
-    let groups = ["brokers", "controllers", "rest"];
+    let is_group = |name: &str| matches!(name.rsplit('/').next(), Some("brokers" | "controllers" | "rest"));
     let is_outside = |target: &Target| matches!(target, Target::OutsideClient(_));
     let is_no_broker = |target: &Target| {
         is_outside(target) || matches!(target, Target::Name(name) if name == LAB || name == "controllers")
@@ -287,7 +386,7 @@ pub(super) fn check_distinct(a: &[Target], b: &[Target], tree: &Tree) -> Result<
         .help("a name that is no node is taken as a client.id"));
     }
     match (a, b) {
-        ([Target::Name(one)], [Target::Name(other)]) if one == other && !groups.contains(&one.as_str()) => {
+        ([Target::Name(one)], [Target::Name(other)]) if one == other && !is_group(one) => {
             Err(Diagnostic::new(
                 tree.span.clone(),
                 format!("both sides are {one}: there is no network between them"),

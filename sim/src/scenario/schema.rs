@@ -72,6 +72,7 @@ pub enum ObjectId {
     Client,
     ClockChange,
     Cluster,
+    ClusterLink,
     Consumer,
     Cut,
     Delivery,

@@ -2,7 +2,6 @@
 
 use wire::sorted::SortedSet;
 
-use super::Scenario;
 use super::names::Names;
 use super::nearest::suggestion;
 use super::read;
@@ -10,6 +9,7 @@ use super::schema::{Field, Object, ObjectId, Schema, opt};
 use super::tree::{self, Entry, Kind, Tree};
 use super::values::strings;
 use super::verbs::{VERB_KEYS, VERBS, Verb, VerbInput, VerbSpec, keys};
+use super::{Placement, Scenario, placement};
 use crate::diagnostic::Diagnostic;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -29,6 +29,8 @@ pub struct Step {
     pub alias: Option<String>,
     /// If true, data lost in this step exempts no violation, provided that enough other nodes hold the data.
     pub covered: bool,
+    /// The cluster that the key `cluster` names.
+    pub placement: Option<Placement>,
 }
 
 pub(super) static STEP: Schema = Schema::Object(&Object {
@@ -37,7 +39,7 @@ pub(super) static STEP: Schema = Schema::Object(&Object {
     doc: "A step has exactly one verb (the keys from wait to repeat), and optionally keys that accompany it.",
     fields: &KEYS,
 });
-static KEYS: [Field; 48] = keys(VERB_KEYS, &COMMON);
+static KEYS: [Field; 50] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 const COMMON: [Field; 7] = [
@@ -106,9 +108,11 @@ pub(super) fn step(
         }
     }
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
-    let verb = (spec.parse)(&VerbInput { value, step: tree, variant }, names)?;
+    let mut verb = (spec.parse)(&VerbInput { value, step: tree, variant }, names)?;
+    let placement = placement::of_step(tree, &mut verb, names)?;
     let alias = text("as");
     if let Some(name) = &alias {
+        names.check_not_a_cluster(name, tree.required("as")?)?;
         let scope =
             if matches!(verb, Verb::Intercept(_)) { &mut names.intercepts } else { &mut names.aliases };
         scope.insert(name.clone());
@@ -121,6 +125,7 @@ pub(super) fn step(
         section: text("section"),
         label: text("label"),
         alias,
+        placement,
         covered: tree.field("covered").and_then(Tree::boolean).unwrap_or(false),
     })
 }
@@ -161,7 +166,8 @@ pub fn parse_step(
     let text = json.to_string();
     let tree = tree::parse(&text)?;
     STEP.check(&tree)?;
-    let mut names = Names::new(&scenario.cluster, &scenario.topics, &scenario.clients, &text, &[]);
+    let topics = scenario.clusters().flat_map(|cluster| scenario.topics_of(cluster.id));
+    let mut names = Names::new(scenario.clusters(), topics, &scenario.clients, &text, &[]);
     names.snapshots.clone_from(defined);
     names.intercepts.clone_from(defined);
     step(index, &tree, &mut names, None)

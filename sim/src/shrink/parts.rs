@@ -16,11 +16,50 @@ pub fn candidates(file: &Value, keep_deadline: bool) -> Vec<Value> {
         shorter_deadlines(file, &mut all);
     }
     clients(file, &mut all);
-    topics(file, &mut all);
-    nodes(file, &mut all);
+    clusters(file, &mut all);
+    in_each_cluster(file, &mut all, topics);
+    in_each_cluster(file, &mut all, nodes);
     workloads(file, &mut all);
+    in_each_cluster(file, &mut all, cluster_settings);
     settings(file, &mut all);
     all
+}
+
+/// Removes a cluster with its links, or the settings of a link.
+fn clusters(file: &Value, all: &mut Vec<Value>) {
+    let links = file["links"].as_array().map_or(&[][..], Vec::as_slice);
+    for name in keys(&file["clusters"]) {
+        let is_kept =
+            |link: &&Value| link["between"].as_array().is_none_or(|ends| !ends.contains(&json!(name)));
+        all.push(changed(file, |map| {
+            map["clusters"]
+                .as_object_mut()
+                .expect("`clusters` has keys, so it is an object")
+                .shift_remove(&name);
+            if !links.is_empty() {
+                map["links"] = links.iter().filter(is_kept).cloned().collect();
+            }
+        }));
+    }
+    if file.get("links").is_some() {
+        all.push(changed(file, |map| drop(map.shift_remove("links"))));
+    }
+}
+
+/// Applies reductions that are written for the keys `cluster` and `topics` to each of `clusters`.
+fn in_each_cluster(file: &Value, all: &mut Vec<Value>, reduce: fn(&Value, &mut Vec<Value>)) {
+    let Some(clusters) = file["clusters"].as_object() else { return reduce(file, all) };
+    for (name, cluster) in clusters {
+        let mut smaller = Vec::new();
+        reduce(&json!({ "cluster": cluster, "topics": cluster["topics"] }), &mut smaller);
+        for mut short_form in smaller {
+            let mut cluster = short_form["cluster"].take();
+            if short_form["topics"].is_array() {
+                cluster["topics"] = short_form["topics"].take();
+            }
+            all.push(changed(file, |map| map["clusters"][name] = cluster));
+        }
+    }
 }
 
 /// Returns the candidates that reduce only the load. With fewer replicas, weaker settings, a shorter deadline or without
@@ -31,15 +70,19 @@ fn candidates_with_programs(file: &Value) -> Vec<Value> {
     let programs: Vec<String> =
         keys(&file["clients"]).into_iter().filter(|name| is_program(file, name)).collect();
     all.retain(|less| programs.iter().all(|name| is_program(less, name)));
+    in_each_cluster(file, &mut all, partitions);
+    workloads(file, &mut all);
+    let has_keys = |file: &Value, name: &str| file["clients"][name]["producer"].get("keys").is_some();
+    all.retain(|less| keys(&less["clients"]).iter().all(|name| has_keys(less, name) == has_keys(file, name)));
+    all
+}
+
+fn partitions(file: &Value, all: &mut Vec<Value>) {
     for (index, topic) in file["topics"].as_array().into_iter().flatten().enumerate() {
         for less in smaller(topic["partitions"].as_u64().unwrap_or(1)) {
             all.push(changed(file, |map| map["topics"][index]["partitions"] = json!(less)));
         }
     }
-    workloads(file, &mut all);
-    let has_keys = |file: &Value, name: &str| file["clients"][name]["producer"].get("keys").is_some();
-    all.retain(|less| keys(&less["clients"]).iter().all(|name| has_keys(less, name) == has_keys(file, name)));
-    all
 }
 
 fn is_program(file: &Value, client: &str) -> bool {
@@ -224,7 +267,7 @@ fn workloads(file: &Value, all: &mut Vec<Value>) {
     }
 }
 
-fn settings(file: &Value, all: &mut Vec<Value>) {
+fn cluster_settings(file: &Value, all: &mut Vec<Value>) {
     for key in ["network", "host", "config"] {
         if file["cluster"].get(key).is_some() {
             all.push(changed(file, |map| {
@@ -235,6 +278,9 @@ fn settings(file: &Value, all: &mut Vec<Value>) {
             }));
         }
     }
+}
+
+fn settings(file: &Value, all: &mut Vec<Value>) {
     let mut paths = Vec::new();
     configs(file, &mut String::new(), &mut paths);
     for path in paths {

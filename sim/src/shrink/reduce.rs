@@ -200,11 +200,13 @@ impl Reducer<'_> {
             Value::Object(map) => map.len(),
             _ => 0,
         };
-        let controllers = file["cluster"].get("controllers").map_or(1, count);
+        let nodes =
+            |cluster: &Value| count(&cluster["brokers"]) + cluster.get("controllers").map_or(1, count);
+        let named = file["clusters"].as_object().map(|clusters| clusters.values().map(nodes).sum());
         Progress {
             attempts: self.attempts,
             steps: self.best.steps(),
-            nodes: count(&file["cluster"]["brokers"]) + controllers,
+            nodes: named.unwrap_or_else(|| nodes(&file["cluster"])),
             clients: count(&file["clients"]),
             virtual_seconds: self.report.virtual_seconds,
             phase: self.phase,

@@ -12,6 +12,7 @@
 use wire::sans_io::Nanos;
 
 use super::rng::{SimRng, derive};
+use super::sites::Sites;
 use super::time::{Between, SimTime};
 
 /// Behaviour of a link.
@@ -58,7 +59,7 @@ pub const SEGMENT_BYTES: u64 = 1_448;
 #[derive(Clone, Debug)]
 pub struct Link {
     spec: LinkSpec,
-    is_loopback: bool,
+
     /// If true, nothing arrives.
     pub cut: bool,
     /// If true, connections are accepted, but their data does not arrive.
@@ -76,6 +77,7 @@ pub struct Links {
     seed: u64,
     default: LinkSpec,
     names: Vec<String>,
+    pub sites: Sites,
     /// `indexes[from][to]` is the 1-based index of the link in `links`. It is 0 or out of range if the link
     /// does not exist yet.
     indexes: Vec<Vec<u32>>,
@@ -86,7 +88,15 @@ pub struct Links {
 
 impl Links {
     pub fn new(seed: u64, default: LinkSpec) -> Links {
-        Links { seed, default, names: Vec::new(), indexes: Vec::new(), links: Vec::new(), all_open: true }
+        Links {
+            seed,
+            default,
+            sites: Sites::default(),
+            names: Vec::new(),
+            indexes: Vec::new(),
+            links: Vec::new(),
+            all_open: true,
+        }
     }
 
     /// Adds a host, linked to all others and to itself.
@@ -125,13 +135,13 @@ impl Links {
 
     #[cold]
     fn create(&mut self, from: u32, to: u32) -> usize {
+        let spec = self.initial(from, to);
         let indexes = &mut self.indexes[from as usize];
         if indexes.len() <= to as usize {
             indexes.resize(to as usize + 1, 0);
         }
         self.links.push(Link {
-            spec: if from == to { LOOPBACK } else { self.default },
-            is_loopback: from == to,
+            spec,
             cut: false,
             jam: false,
             free_at: SimTime::ZERO,
@@ -260,9 +270,9 @@ impl Links {
 
     /// Changes a link's behaviour; `None` restores the initial one.
     pub fn set(&mut self, from: u32, to: u32, spec: Option<LinkSpec>) {
-        let default = self.default;
+        let spec = spec.unwrap_or_else(|| self.initial(from, to));
         let link = self.link(from, to);
-        link.spec = spec.unwrap_or(if link.is_loopback { LOOPBACK } else { default });
+        link.spec = spec;
         if link.spec.bandwidth.is_none() {
             link.free_at = SimTime::ZERO;
         }
@@ -270,15 +280,24 @@ impl Links {
 
     /// Returns a link's current behaviour.
     pub fn spec(&self, from: u32, to: u32) -> LinkSpec {
-        let default = if from == to { LOOPBACK } else { self.default };
-        self.existing(from, to).map_or(default, |link| link.spec)
+        self.existing(from, to).map_or_else(|| self.initial(from, to), |link| link.spec)
+    }
+
+    /// Returns a link's behaviour before any fault.
+    pub fn initial(&self, from: u32, to: u32) -> LinkSpec {
+        if from == to {
+            return LOOPBACK;
+        }
+        self.sites.link(&self.names[from as usize], &self.names[to as usize]).unwrap_or(self.default)
     }
 
     /// Ends all cuts and jams, and restores the initial behaviour of every link.
     pub fn heal_all(&mut self) {
         self.end_cuts();
-        for link in &mut self.links {
-            link.spec = if link.is_loopback { LOOPBACK } else { self.default };
+        for (from, indexes) in (0..).zip(&self.indexes) {
+            for (to, index) in (0..).zip(indexes).filter(|(_, index)| **index != 0) {
+                self.links[*index as usize - 1].spec = self.initial(from, to);
+            }
         }
     }
 

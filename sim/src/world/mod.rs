@@ -27,6 +27,7 @@ pub mod queue;
 pub mod rng;
 mod running_hash;
 pub mod runtime;
+mod sites;
 mod step;
 #[cfg(test)]
 mod tests;
@@ -52,6 +53,7 @@ pub use process::{
 };
 pub use program::{ProgramCode, ProgramError, ProgramSpec};
 pub use runtime::{Crash, Runtime, Simulation, run, run_in};
+pub use sites::Sites;
 pub use step::{Step, WorldError};
 pub use time::{Between, SimTime};
 pub use traffic::Traffic;
@@ -179,6 +181,20 @@ impl World {
             disk: SimDisk::new(self.spec.seed, name, self.spec.disk),
         });
         host
+    }
+
+    /// Sets the disk of the hosts that are added from now on.
+    pub fn set_disk_spec(&mut self, disk: DiskSpec) {
+        self.spec.disk = disk;
+    }
+
+    /// Divides the hosts into data centres. This precedes the first use of a link.
+    pub fn set_sites(&mut self, sites: Sites) {
+        self.net.links.sites = sites;
+    }
+
+    pub fn has_sites(&self) -> bool {
+        !self.net.links.sites.hosts.is_empty()
     }
 
     /// Forwards a port on a host's `localhost` to a port of another host, like `ports` in a Compose file.

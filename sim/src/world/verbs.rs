@@ -361,6 +361,21 @@ impl World {
         }
     }
 
+    /// Like [`set_link`](Self::set_link), but derives each link's new behaviour from its own initial one.
+    pub fn change_links(
+        &mut self,
+        a: &[u32],
+        b: &[u32],
+        direction: Direction,
+        change: impl Fn(LinkSpec) -> LinkSpec,
+    ) {
+        self.record_link_verb(&format!("link {:?}", change(LinkSpec::default())), a, b, direction);
+        for (from, to) in Self::pairs(a, b, direction) {
+            let spec = change(self.net.links.initial(from, to));
+            self.net.links.set(from, to, Some(spec));
+        }
+    }
+
     /// Adds a disk fault, which starts now or after its delay.
     pub fn disk_fault(&mut self, host: u32, fault: DiskFault) {
         let text = format!("{}: {fault}", self.hosts[host as usize].name);

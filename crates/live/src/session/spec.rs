@@ -64,6 +64,9 @@ impl SessionSpec {
     }
 
     fn apply(&self, cluster: &scenario::Cluster, spec: &mut ClusterSpec) -> Result<(), Unusable> {
+        if !cluster.name.is_empty() {
+            return Err(Unusable::NamedClusters);
+        }
         if !cluster.mutants.is_empty() {
             return Err(Unusable::Mutants);
         }
@@ -114,6 +117,8 @@ impl SessionSpec {
 /// The reason why the cluster of a scenario cannot be started.
 #[derive(Debug, thiserror::Error)]
 enum Unusable {
+    #[error("real nodes run one cluster: replace \"clusters\" by \"cluster\", or use `highwater run`")]
+    NamedClusters,
     #[error("\"mutants\" cannot be enabled in this cluster: remove them, or use `highwater run --live`")]
     Mutants,
     #[error("this cluster has a fixed quorum: remove \"{BOOTSTRAP_SERVERS}\", or use `highwater run --live`")]

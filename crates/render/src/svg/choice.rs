@@ -87,8 +87,8 @@ impl Run<'_> {
             + messages / (messages + 1e4)
     }
 
-    /// Returns the picture with the highest score, the first one in case of a tie.
-    pub fn best(&self) -> Option<Subject<'_>> {
+    /// Returns the highest score and its picture, the first one in case of a tie.
+    pub fn best(&self) -> Option<(f64, Subject<'_>)> {
         let subjects =
             |kind| self.partitions.iter().map(move |partition| Subject::Partition(partition, kind));
         let pictures =
@@ -103,7 +103,7 @@ impl Run<'_> {
                 best = Some((score, picture));
             }
         }
-        best.map(|(_, picture)| picture)
+        best
     }
 
     /// Returns the default time of a picture: the failure of the run, or its turning point.

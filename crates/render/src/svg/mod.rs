@@ -83,19 +83,36 @@ pub fn draw(
     selection: Option<&Selection>,
     at: Option<Micros>,
 ) -> Result<String, String> {
-    let run = Run::new(film, scenario, report);
-    let subject = match selection {
+    // Node ids are unique only within a cluster, so each cluster is a run of its own.
+    let named = scenario.clusters().filter(|cluster| !cluster.name.is_empty());
+    let parts: Vec<(Film, Scenario)> =
+        named.map(|cluster| (film.of_cluster(cluster.id), scenario.seen_from(cluster.id))).collect();
+    let mut runs: Vec<Run<'_>> =
+        parts.iter().map(|(film, scenario)| Run::new(film, scenario, report)).collect();
+    if runs.is_empty() {
+        runs.push(Run::new(film, scenario, report));
+    }
+    let partitions =
+        || runs.iter().flat_map(|run| run.partitions.iter().map(move |partition| (run, partition)));
+    let groups = || runs.iter().flat_map(|run| run.groups.iter().map(move |group| (run, group)));
+    let (run, subject) = match selection {
         Some(Selection::Partition(kind, name)) => {
-            let found = run.partitions.iter().find(|known| known.name == *name);
-            let names = run.partitions.iter().map(|known| &*known.name);
-            Subject::Partition(found.ok_or_else(|| unknown("partition", name, names))?, *kind)
+            let found = partitions().find(|(_, known)| known.name == *name);
+            let names = partitions().map(|(_, known)| &*known.name);
+            let (run, partition) = found.ok_or_else(|| unknown("partition", name, names))?;
+            (run, Subject::Partition(partition, *kind))
         }
         Some(Selection::Group(name)) => {
-            let found = run.groups.iter().find(|known| *known.name == **name);
-            let names = run.groups.iter().map(|known| &*known.name);
-            Subject::Group(found.ok_or_else(|| unknown("group", name, names))?)
+            let found = groups().find(|(_, known)| *known.name == **name);
+            let names = groups().map(|(_, known)| &*known.name);
+            let (run, group) = found.ok_or_else(|| unknown("group", name, names))?;
+            (run, Subject::Group(group))
         }
-        None => run.best().ok_or("this run has no partitions to draw")?,
+        None => {
+            let best = runs.iter().filter_map(|run| Some((run, run.best()?)));
+            let best = best.reduce(|best, next| if next.1.0 > best.1.0 { next } else { best });
+            best.map(|(run, (_, subject))| (run, subject)).ok_or("this run has no partitions to draw")?
+        }
     };
     let at = at.unwrap_or_else(|| match subject {
         Subject::Partition(partition, kind) => run.default_time(partition, kind),
@@ -107,7 +124,7 @@ pub fn draw(
             "the run ended at {end}, before {at}\n  = help: choose an earlier time with --svg-at"
         ));
     }
-    Ok(picture(&run, subject, at))
+    Ok(picture(run, subject, at))
 }
 
 fn unknown<'a>(kind: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {

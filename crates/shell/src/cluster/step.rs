@@ -120,7 +120,17 @@ impl SessionStep {
             SessionStep::Start(name) => Verb::Start(targets(name)),
         };
         let (line, covered) = (0, false);
-        Step { index, line, verb, note: None, section: None, label: None, alias: None, covered }
+        Step {
+            index,
+            line,
+            verb,
+            note: None,
+            section: None,
+            label: None,
+            alias: None,
+            placement: None,
+            covered,
+        }
     }
 
     /// Converts this to a step of a scenario file.

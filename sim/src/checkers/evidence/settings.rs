@@ -95,7 +95,9 @@ impl Settings {
                     settings.producers.extend(processes.map(|name| Producer::new(name, topic, client)));
                 }
                 // A hostile client sends arbitrary requests, including ElectLeaders.
-                ClientKind::Hostile { .. } => _ = settings.unclean_requests.insert((None, None)),
+                ClientKind::Hostile { .. } if client.clusters.contains(&scenario.cluster.id) => {
+                    _ = settings.unclean_requests.insert((None, None))
+                }
                 _ => {}
             }
         }

@@ -13,7 +13,7 @@ impl Topology {
     /// Returns the copies that a scenario's clients make.
     pub fn from_scenario(scenario: &Scenario) -> Topology {
         let mut topology = Topology::default();
-        for client in &scenario.clients {
+        for client in scenario.local_clients() {
             if let ClientKind::Transactional { from, to, group, .. } = &client.kind {
                 topology.add(from, to, group);
             }

@@ -56,12 +56,6 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Returns true if both findings have the same checker and subject, whatever their causes.
-    pub fn has_same_checker_and_subject(&self, other: &Finding) -> bool {
-        (self.violation.checker, &self.violation.subject)
-            == (other.violation.checker, &other.violation.subject)
-    }
-
     /// Returns true if `name` in a scenario file refers to this finding. Files from release 0.1.0 use
     /// `precommitted-read` for an aborted record that a `read_uncommitted` consumer read.
     pub fn matches_name(&self, name: &str) -> bool {

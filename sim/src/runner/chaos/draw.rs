@@ -53,6 +53,8 @@ pub struct Draw<'a> {
     pub slot: &'a Slot,
     /// Remaining time of the chaos step, which limits the duration of a fault.
     pub remaining: Nanos,
+    /// Another cluster that gets faults, if there is one. The fault is for the selected cluster.
+    pub other_cluster: Option<&'a str>,
 }
 
 /// Draws a fault duration, from a few milliseconds to longer than the cluster's default timeouts.
@@ -124,7 +126,7 @@ impl Draw<'_> {
 
     /// Returns the processes of all started clients, except admin clients.
     fn clients(&self) -> Vec<String> {
-        let clients = self.runner.scenario.clients.iter();
+        let clients = self.runner.scenario.local_clients();
         let workloads = clients.filter(|c| !matches!(c.kind, ClientKind::Admin { .. }));
         workloads.flat_map(|c| c.processes()).filter(|name| self.world.proc(name).is_some()).collect()
     }
@@ -246,7 +248,7 @@ impl Draw<'_> {
 
     /// Starts a hostile client that is not running.
     fn hostile(&self, duration: Nanos) -> Vec<Candidate> {
-        let clients = self.runner.scenario.clients.iter();
+        let clients = self.runner.scenario.local_clients();
         let hostile = clients.filter(|c| matches!(c.kind, ClientKind::Hostile { .. }));
         let names: Vec<String> = hostile.flat_map(|c| c.processes()).collect();
         let is_down =
@@ -317,6 +319,10 @@ impl Draw<'_> {
             all.map(|n| n.name.clone()).collect()
         };
         let mut sides = Vec::new();
+        // Two data centres from each other.
+        if let Some(other) = self.other_cluster.filter(|_| half.is_multiple_of(5)) {
+            sides.push((vec![self.runner.scenario.cluster.name.clone()], vec![other.to_owned()]));
+        }
         match shape {
             // One node from all other nodes; clients can still reach it.
             0 | 1 => sides.extend(nodes.iter().map(|n| (vec![n.clone()], others(n)))),

@@ -313,7 +313,9 @@ pub fn cluster_health(
         }
         let mut holders: SortedSet<i32> = state.isr.iter().chain(&state.elr).copied().collect();
         // The controller learns that a broker has lost data only when the broker registers again.
-        let is_doubtful = |id: &i32| runner.damaged.contains(id) && health.brokers.get(id) != Some(&true);
+        let is_doubtful = |id: &i32| {
+            runner.damaged.contains(&(runner.selected(), *id)) && health.brokers.get(id) != Some(&true)
+        };
         if holders.iter().all(is_doubtful) {
             // No eligible replica is known to have the committed records, so any replica may have the last
             // copy.

@@ -22,7 +22,7 @@ use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::{RunFailure, ScenarioRunner};
-use crate::scenario::{Chaos, Step, Verb, parse_step};
+use crate::scenario::{Chaos, ClusterId, Step, Verb, parse_step};
 use crate::world::{ProcState, SimTime, Simulation, World};
 use draw::{Candidate, Draw, Recovery};
 use keep::{ClusterHealth, FaultImpact};
@@ -58,6 +58,7 @@ mod keys {
 
 #[derive(Clone, Debug)]
 struct ActiveFault {
+    cluster: ClusterId,
     until: SimTime,
     recovery: Recovery,
     impact: FaultImpact,
@@ -70,17 +71,20 @@ struct Nemesis<'a> {
     step: &'a Step,
     started_at: SimTime,
     until: SimTime,
+    /// The clusters that get faults. Each fault is drawn for one of them, which is selected meanwhile.
+    clusters: Vec<ClusterId>,
     plan: Plan,
     next: usize,
     active: Vec<ActiveFault>,
     /// Follow-up faults, each with the time of its next attempt.
-    follow_ups: Vec<(SimTime, Candidate)>,
+    follow_ups: Vec<(SimTime, ClusterId, Candidate)>,
     /// Brokers that the rolling restart has yet to restart; `next_restart` is the time of the next attempt.
     rolling: Vec<String>,
     next_restart: SimTime,
     /// Nodes that were running when the step started.
     initially_running: Vec<String>,
-    monitor: MinIsrMonitor,
+    /// One for each of `clusters`.
+    monitors: Vec<MinIsrMonitor>,
     /// Names of the disk snapshots and of the intercepts so far.
     defined: SortedSet<String>,
 }
@@ -101,7 +105,15 @@ pub async fn play(
     let now = sim.world().now();
     let runs =
         |name: &String| sim.world().proc(name).is_some_and(|p| sim.world().state(p) != ProcState::Down);
-    let nodes = runner.scenario.cluster.nodes.iter().map(|n| n.name.clone());
+    let only = step.placement.as_ref().map(|placement| placement.cluster);
+    let clusters: Vec<ClusterId> =
+        runner.cluster_ids().filter(|id| only.is_none_or(|only| only == *id)).collect();
+    let monitor = |id: &ClusterId| {
+        runner.in_cluster(*id, |runner| MinIsrMonitor::new(runner, sim.world(), chaos.keep.min_isr))
+    };
+    let monitors = clusters.iter().map(monitor).collect();
+    let nodes =
+        clusters.iter().flat_map(|id| &runner.scenario.cluster_by_id(*id).nodes).map(|n| n.name.clone());
     let mut nemesis = Nemesis {
         chaos,
         step,
@@ -114,16 +126,19 @@ pub async fn play(
         rolling: Vec::new(),
         next_restart: now,
         initially_running: nodes.filter(runs).collect(),
-        monitor: MinIsrMonitor::new(runner, sim.world(), chaos.keep.min_isr),
+        monitors,
+        clusters,
         defined: SortedSet::new(),
     };
     runner.in_chaos = true;
-    runner.observer.checkers.covered(chaos.keep.min_isr && chaos.keep.quorum);
+    for id in &nemesis.clusters {
+        runner.observer.checkers_of_mut(*id).covered(chaos.keep.min_isr && chaos.keep.quorum);
+    }
     let result = nemesis.run(runner, sim).await;
-    runner.observer.checkers.covered(false);
+    runner.for_each_cluster(|runner| runner.observer.checkers.covered(false));
     runner.in_chaos = false;
     runner.chaos_count += 1;
-    runner.chaos_warnings.append(&mut nemesis.monitor.violations);
+    runner.chaos_warnings.extend(nemesis.monitors.into_iter().flat_map(|monitor| monitor.violations));
     result
 }
 
@@ -145,8 +160,10 @@ impl Nemesis<'_> {
                 self.next += 1;
                 self.inject_for_slot(runner, sim, &slot).await?;
             }
-            for (_, candidate) in self.follow_ups.extract_if(.., |(when, _)| *when <= at).collect::<Vec<_>>()
+            for (_, cluster, candidate) in
+                self.follow_ups.extract_if(.., |(when, ..)| *when <= at).collect::<Vec<_>>()
             {
+                runner.select(cluster);
                 self.inject_follow_up(runner, sim, candidate).await?;
             }
             if !self.rolling.is_empty() && self.next_restart <= at {
@@ -160,7 +177,7 @@ impl Nemesis<'_> {
         let slot = self.plan.slots.get(self.next).map(|slot| self.started_at + slot.at);
         let next_restart = (!self.rolling.is_empty()).then_some(self.next_restart);
         let ends = self.active.iter().map(|fault| fault.until);
-        let follow_ups = self.follow_ups.iter().map(|(when, _)| *when);
+        let follow_ups = self.follow_ups.iter().map(|(when, ..)| *when);
         ends.chain(slot)
             .chain(follow_ups)
             .chain(next_restart)
@@ -176,13 +193,18 @@ impl Nemesis<'_> {
         sim: &mut Simulation,
         at: SimTime,
     ) -> Result<(), RunFailure> {
-        let span = at.since(sim.world().now());
-        let monitor = &mut self.monitor;
-        runner.run_until(sim, span.0, |runner, world| {
-            monitor.check(runner, world);
-            false
-        })?;
-        for text in monitor.take_new() {
+        runner.select(self.clusters[0]);
+        let (first, others) = self.monitors.split_first_mut().expect("chaos has at least one cluster");
+        // A condition sees only the selected cluster, so a change in another one interrupts the wait.
+        while runner.run_until(sim, at.since(sim.world().now()).0, |runner, world| {
+            first.check(runner, world);
+            others.iter().any(|monitor| monitor.is_outdated(runner))
+        })? {
+            for monitor in others.iter_mut() {
+                runner.in_cluster(monitor.cluster, |runner| monitor.check(runner, sim.world()));
+            }
+        }
+        for text in self.monitors.iter_mut().flat_map(MinIsrMonitor::take_new) {
             runner.observer.add_entry(sim.world().now(), "chaos", text, Tone::Bad);
         }
         Ok(())
@@ -190,15 +212,16 @@ impl Nemesis<'_> {
 
     /// Returns the cluster's state, including the effects that active faults have yet to cause.
     fn health(&self, runner: &ScenarioRunner, world: &World) -> ClusterHealth {
+        let active = || self.active.iter().filter(|fault| fault.cluster == runner.selected());
         let mut separated: SortedMap<keep::Pair, u64> = SortedMap::new();
-        for fault in &self.active {
+        for fault in active() {
             for pair in &fault.impact.separated {
                 let left = separated.entry(*pair).or_insert(0);
                 *left = (*left).max(fault.until.since(world.now()).0);
             }
         }
         let mut health = keep::cluster_health(runner, world, &separated);
-        for id in self.active.iter().flat_map(|fault| &fault.impact.down) {
+        for id in active().flat_map(|fault| &fault.impact.down) {
             health.brokers.entry(*id).and_modify(|healthy| *healthy = false);
             health.voters.entry(*id).and_modify(|healthy| *healthy = false);
         }
@@ -218,7 +241,19 @@ impl Nemesis<'_> {
     ) -> Result<(), RunFailure> {
         let remaining = self.until.since(sim.world().now());
         let world = sim.world();
-        let draw = Draw { runner, world, plan: &self.plan, slot, remaining };
+        let names: Vec<String> =
+            self.clusters.iter().map(|id| runner.scenario.cluster_by_id(*id).name.clone()).collect();
+        let names = if names.len() > 1 { self.plan.order(slot, &names) } else { names };
+        runner
+            .select(runner.scenario.cluster_named(&names[0]).map_or(ClusterId::FIRST, |cluster| cluster.id));
+        let draw = Draw {
+            runner,
+            world,
+            plan: &self.plan,
+            slot,
+            remaining,
+            other_cluster: names.get(1).map(String::as_str),
+        };
         let candidates = draw.candidates();
         let health = self.health(runner, world);
         let chosen = candidates.into_iter().find(|candidate| self.is_allowed(candidate, world, &health));
@@ -271,7 +306,7 @@ impl Nemesis<'_> {
         };
         let health = self.health(runner, world);
         if !candidate.recovery.recover.iter().all(is_alive) || !self.is_allowed(&candidate, world, &health) {
-            self.follow_ups.push((world.now() + RETRY_INTERVAL, candidate));
+            self.follow_ups.push((world.now() + RETRY_INTERVAL, runner.selected(), candidate));
             return Ok(());
         }
         candidate.duration = Nanos(candidate.duration.0.min(self.until.since(world.now()).0));
@@ -284,13 +319,16 @@ impl Nemesis<'_> {
         sim: &mut Simulation,
         candidate: Candidate,
     ) -> Result<(), RunFailure> {
+        let cluster = runner.selected();
         for json in candidate.inject {
             self.execute(runner, sim, json).await?;
         }
         let now = sim.world().now();
-        self.follow_ups.extend(candidate.follow_ups.into_iter().map(|(after, next)| (now + after, next)));
+        self.follow_ups
+            .extend(candidate.follow_ups.into_iter().map(|(after, next)| (now + after, cluster, next)));
         if !candidate.keys.is_empty() {
             self.active.push(ActiveFault {
+                cluster,
                 until: sim.world().now() + candidate.duration,
                 recovery: candidate.recovery,
                 impact: candidate.impact,
@@ -309,6 +347,7 @@ impl Nemesis<'_> {
         let now = sim.world().now();
         self.next_restart = now + RETRY_INTERVAL;
         let name = self.rolling[0].clone();
+        runner.select(runner.scenario.cluster_of_node(&name).map_or(runner.selected(), |cluster| cluster.id));
         let def = runner
             .scenario
             .cluster
@@ -424,6 +463,7 @@ impl Nemesis<'_> {
 
 /// Checks on every partition change that the ISR still has `min.insync.replicas` members.
 struct MinIsrMonitor {
+    cluster: ClusterId,
     enabled: bool,
     seen: u64,
     /// Partitions that had enough replicas in sync at the last check.
@@ -435,6 +475,7 @@ struct MinIsrMonitor {
 impl MinIsrMonitor {
     fn new(runner: &ScenarioRunner, world: &World, enabled: bool) -> MinIsrMonitor {
         let mut monitor = MinIsrMonitor {
+            cluster: runner.selected(),
             enabled,
             seen: u64::MAX,
             healthy: SortedSet::new(),
@@ -445,8 +486,13 @@ impl MinIsrMonitor {
         monitor
     }
 
+    fn is_outdated(&self, runner: &ScenarioRunner) -> bool {
+        self.enabled && self.seen != runner.observer.state_of(self.cluster).partition_changes
+    }
+
+    /// The monitor's cluster must be selected.
     fn check(&mut self, runner: &ScenarioRunner, world: &World) {
-        if !self.enabled || self.seen == runner.observer.cluster.partition_changes {
+        if !self.is_outdated(runner) {
             return;
         }
         self.seen = runner.observer.cluster.partition_changes;
@@ -461,7 +507,7 @@ impl MinIsrMonitor {
                 let seconds = runner.observer.seconds(world.now());
                 self.violations.push(format!(
                     "chaos should have kept min_isr, but at {seconds:.3} s the ISR of {}-{} was {:?}, {min} needed",
-                    at.0, at.1, state.isr
+                    runner.scenario.cluster.qualify(&at.0), at.1, state.isr
                 ));
             }
         }

@@ -81,7 +81,7 @@ impl Export {
                 ranges(processes)
             );
         }
-        if let Some(reader) = self.reader {
+        for reader in self.readers.values() {
             let _ = writeln!(text, "; the reader of everything at the end: process {reader}");
         }
         if self.foreign > 0 {
@@ -142,7 +142,7 @@ impl Export {
             let keys: Vec<String> = rebalanced.iter().map(usize::to_string).collect();
             let _ = write!(text, ", :rebalance-log [{{:keys [{}]}}]", keys.join(" "));
         }
-        if *f == F::Assign && Some(*process) == self.reader {
+        if *f == F::Assign && self.readers.values().any(|reader| reader == process) {
             text.push_str(", :seek-to-beginning? true");
         }
         text.push_str("}\n");

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{ClientEvent, FailureOutcome, MessageId, Polled};
 
 use crate::checkers::jepsen::{F, Kind};
-use crate::scenario::{Client, ClientKind, Scenario};
+use crate::scenario::{Client, ClientKind, ClusterId, Scenario};
 
 /// A Jepsen process number.
 type Process = u32;
@@ -120,7 +120,10 @@ pub struct Export {
     has_programs: bool,
     /// The Jepsen processes of each process of a program.
     program_processes: Vec<(String, Vec<Process>)>,
-    /// Topic and partition of each key.
+    /// The prefix of each cluster's topics, and the cluster of the current event.
+    prefixes: Vec<String>,
+    selected: ClusterId,
+    /// Topic, with its prefix, and partition of each key.
     keys: Vec<(String, i32)>,
     key_index: BTreeMap<(String, i32), usize>,
     /// Topics that clients write to, which the final reader reads. `copied_to` is the subset that copiers
@@ -131,7 +134,8 @@ pub struct Export {
     processes: Process,
     /// Keyed by the process's index among the observer's clients.
     clients: BTreeMap<usize, ClientState>,
-    reader: Option<Process>,
+    /// The final reader of each cluster.
+    readers: BTreeMap<ClusterId, Process>,
     /// Number of the final reader's last poll.
     last_read: u64,
     /// Number of times that each message was sent to each key in a transaction.
@@ -158,17 +162,23 @@ impl Export {
             entries: Vec::new(),
             processes: 0,
             clients: BTreeMap::new(),
-            reader: None,
+            readers: BTreeMap::new(),
+            prefixes: scenario.clusters().map(|cluster| cluster.qualify("")).collect(),
+            selected: scenario.cluster.id,
             last_read: 0,
             copies: BTreeMap::new(),
             copy_at_offset: BTreeMap::new(),
             foreign: 0,
         };
-        for topic in &scenario.topics {
-            for partition in 0..topic.partitions {
-                export.key(&topic.name, partition);
+        for cluster in scenario.clusters() {
+            export.select(cluster.id);
+            for topic in scenario.topics_of(cluster.id) {
+                for partition in 0..topic.partitions {
+                    export.key(&topic.name, partition);
+                }
             }
         }
+        export.select(scenario.cluster.id);
         for client in &scenario.clients {
             match &client.kind {
                 ClientKind::Producer { topic, .. } => drop(export.written.insert(topic.clone())),
@@ -182,6 +192,11 @@ impl Export {
         export
     }
 
+    /// Sets the cluster of the events that follow. Equal partitions of different clusters are different keys.
+    pub fn select(&mut self, cluster: ClusterId) {
+        self.selected = cluster;
+    }
+
     /// Returns the time of each acknowledgement of a send outside a transaction, in seconds since `origin`.
     pub fn ack_seconds(&self, origin: u64) -> Vec<f64> {
         let acks = self.entries.iter().filter(|entry| entry.kind == Kind::Ok && entry.f == F::Send);
@@ -189,16 +204,22 @@ impl Export {
     }
 
     fn key(&mut self, topic: &str, partition: i32) -> usize {
-        if let Some(&key) = self.key_index.get(&(topic.to_owned(), partition)) {
+        let name = ([&self.prefixes[self.selected.index()], topic].concat(), partition);
+        if let Some(&key) = self.key_index.get(&name) {
             return key;
         }
-        self.keys.push((topic.to_owned(), partition));
-        self.key_index.insert((topic.to_owned(), partition), self.keys.len() - 1);
+        self.keys.push(name.clone());
+        self.key_index.insert(name, self.keys.len() - 1);
         self.keys.len() - 1
     }
 
+    /// Returns the keys of topics of the selected cluster.
     fn topic_keys(&self, topics: &[String]) -> Vec<usize> {
-        let matching = self.keys.iter().enumerate().filter(|(_, (topic, _))| topics.contains(topic));
+        let prefix = self.prefixes[self.selected.index()].as_str();
+        let is_listed = |name: &str| {
+            name.strip_prefix(prefix).is_some_and(|name| topics.iter().any(|topic| topic == name))
+        };
+        let matching = self.keys.iter().enumerate().filter(|(_, (topic, _))| is_listed(topic));
         matching.map(|(key, _)| key).collect()
     }
 
@@ -396,12 +417,12 @@ impl Export {
     }
 
     pub fn on_reader_event(&mut self, at: u64, event: &ClientEvent) {
-        let process = match self.reader {
-            Some(process) => process,
+        let process = match self.readers.get(&self.selected) {
+            Some(process) => *process,
             None => {
                 let process = self.processes;
                 self.processes += 1;
-                self.reader = Some(process);
+                self.readers.insert(self.selected, process);
                 let topics: Vec<String> = self.written.iter().cloned().collect();
                 let keys = self.topic_keys(&topics);
                 self.record_instant_op(at, process, F::Assign, Payload::Keys(keys), Kind::Ok);

@@ -75,7 +75,8 @@ impl Export {
         }
         let mut read_keys = Vec::new();
         for entry in &mut self.entries {
-            let (Payload::Mops(mops), is_final) = (&mut entry.payload, Some(entry.process) == self.reader)
+            let (Payload::Mops(mops), is_final) =
+                (&mut entry.payload, Some(&entry.process) == self.readers.get(&self.selected))
             else {
                 continue;
             };
@@ -103,7 +104,9 @@ impl Export {
                 self.foreign += (before - records.len()) as u64;
             }
         }
-        for entry in self.entries.iter_mut().filter(|entry| Some(entry.process) == self.reader) {
+        for entry in
+            self.entries.iter_mut().filter(|entry| Some(&entry.process) == self.readers.get(&self.selected))
+        {
             if let Payload::Keys(keys) = &mut entry.payload {
                 keys.extend(&read_keys);
                 keys.sort_unstable();

@@ -11,6 +11,9 @@ use crate::world::{ProcId, SimEvent, SimEventKind, SimTime, World};
 impl Observer {
     /// Dispatches the world's pending events. Returns true if there was one besides traffic.
     pub fn observe(&mut self, world: &mut World) -> bool {
+        if !self.parked.is_empty() {
+            return self.observe_clusters(world);
+        }
         let any = self.dispatch_pending(world);
         self.advance_to(world.now());
         any
@@ -34,18 +37,23 @@ impl Observer {
         if world.has_events() {
             self.dispatch_events(world);
         }
+        self.end_world_step(world);
+        any
+    }
+
+    #[inline(always)]
+    pub(super) fn end_world_step(&mut self, world: &World) {
         if self.checkers.compare_isrs(Nodes { world, procs: &self.cluster.nodes }) {
             self.collect_findings(world.now());
         }
         if let Some(builder) = self.recorder.builder() {
             builder.clear_current_event();
         }
-        any
     }
 
     /// The fast path: checks and counts traffic in place. Returns false if it has to be dispatched as ordinary events.
     #[inline(always)]
-    fn dispatch_traffic(&mut self, world: &World, proc: ProcId, at: SimTime) -> bool {
+    pub(super) fn dispatch_traffic(&mut self, world: &World, proc: ProcId, at: SimTime) -> bool {
         for_each_subscriber!(self, |subscriber| if subscriber.needs_traffic() {
             return false;
         });
@@ -86,7 +94,7 @@ impl Observer {
     }
 
     #[inline(never)]
-    fn dispatch(&mut self, world: Option<&World>, sim_event: &SimEvent) {
+    pub(super) fn dispatch(&mut self, world: Option<&World>, sim_event: &SimEvent) {
         let at = sim_event.at;
         self.checkers.set_time(at);
         let known = sim_event.proc.and_then(|proc| Some((proc, self.roles.get(proc.0 as usize)?.clone()?)));
@@ -153,8 +161,13 @@ impl Observer {
     #[cold]
     #[inline(never)]
     pub(super) fn add_finding_entries(&mut self, at: SimTime, from: usize) {
-        for finding in &self.checkers.findings[from..] {
-            let entry = self.timeline.push(at, CHECKER, finding.headline(), Tone::Bad);
+        for (index, finding) in self.checkers.findings.iter().enumerate().skip(from) {
+            self.finding_order.push((self.selected, index));
+            let text = match self.cluster_names[self.selected.index()].as_str() {
+                "" => finding.headline(),
+                cluster => format!("{cluster}: {}", finding.headline()),
+            };
+            let entry = self.timeline.push(at, CHECKER, text, Tone::Bad);
             if let Some((reel, index)) = self.recorder.builder().zip(entry) {
                 reel.violation(at, index);
             }

@@ -13,6 +13,7 @@ mod programs;
 mod recorders;
 pub mod recording;
 mod roles;
+mod selection;
 mod subscriber;
 mod timeline;
 
@@ -36,7 +37,7 @@ use crate::checkers::suite::{Checkers, ClientInfo};
 use crate::checkers::transactions::OpenTransactions;
 use crate::coverage::Coverage;
 use crate::film::{Film, Recorder};
-use crate::scenario::Scenario;
+use crate::scenario::{ClusterId, Scenario};
 use crate::world::{ProcId, SimEvent, SimTime, World};
 pub use clients::Clients;
 pub use cluster::ClusterState;
@@ -44,6 +45,7 @@ use node_events::NodeEvents;
 use programs::ProgramVerdicts;
 use recorders::Consoles;
 use recording::Recording;
+use selection::ParkedCluster;
 pub use timeline::Timeline;
 
 /// A process's name and its role in the scenario.
@@ -51,6 +53,8 @@ pub use timeline::Timeline;
 struct ProcessInfo {
     name: Arc<str>,
     role: Role,
+    /// The cluster of a node, or the one that this incarnation of a client uses.
+    cluster: ClusterId,
     offset_reset: Option<OffsetReset>,
 }
 
@@ -84,6 +88,9 @@ struct ClientRole {
     /// Index of the client that this process is an instance of; equal to its own index if it is the only
     /// instance.
     parent: usize,
+    /// The cluster that this incarnation uses.
+    #[allow(dead_code, reason = "for subscribers that span clusters")]
+    cluster: ClusterId,
 }
 
 /// Output of a process.
@@ -102,13 +109,20 @@ pub struct Observer {
     voter_removals: Vec<ProcId>,
     /// The instant that reports show as 0.0 s.
     pub origin: SimTime,
+    /// The cluster whose state and checkers the fields below are. `selection.rs` lists those fields.
+    selected: ClusterId,
+    parked: Vec<ParkedCluster>,
+    /// The name of each cluster.
+    cluster_names: Vec<String>,
+    /// The cluster and the index of each finding, in the order of their timeline entries.
+    finding_order: Vec<(ClusterId, usize)>,
     pub cluster: ClusterState,
     /// The events being dispatched; kept to reuse the allocation.
     event_buffer: Vec<SimEvent>,
 
     // Subscribers.
     /// The checkers, with the guarantees and the findings.
-    pub checkers: Checkers,
+    pub checkers: Box<Checkers>,
     pub clients: Clients,
     pub timeline: Timeline,
     pub coverage: Coverage,
@@ -135,13 +149,18 @@ pub struct Observer {
 
 impl Observer {
     pub fn new(scenario: &Scenario) -> Observer {
+        let others = scenario.other_clusters.iter().map(|(cluster, _)| scenario.seen_from(cluster.id));
         Observer {
+            selected: scenario.cluster.id,
+            parked: others.map(|other| ParkedCluster::new(&other)).collect(),
+            cluster_names: scenario.clusters().map(|cluster| cluster.name.clone()).collect(),
+            finding_order: Vec::new(),
             roles: Vec::new(),
             voter_removals: Vec::new(),
             origin: SimTime::ZERO,
             cluster: ClusterState::default(),
             event_buffer: Vec::new(),
-            checkers: Checkers::new(scenario),
+            checkers: Box::new(Checkers::new(scenario)),
             clients: Clients::new(scenario),
             timeline: Timeline::new(scenario),
             coverage: Coverage::default(),
@@ -172,8 +191,10 @@ impl Observer {
     /// Finishes the film and returns it, if one was recorded.
     pub fn finish_film(&mut self, world: &mut World) -> Option<Film> {
         let builder = self.recorder.take()?;
-        let subjects = self.checkers.findings.iter().map(|finding| &finding.violation.subject);
-        Some(builder.finish(world, self.checkers.lost_messages().into_iter(), subjects))
+        let subjects =
+            self.findings().into_iter().map(|(cluster, finding)| (cluster, &finding.violation.subject));
+        let lost = self.cluster_ids().flat_map(|id| self.checkers_of(id).lost_messages());
+        Some(builder.finish(world, lost, subjects))
     }
 
     /// Starts recording the clients' history for export.
@@ -188,11 +209,12 @@ impl Observer {
 
     /// Returns the clients' history as EDN, if it was recorded.
     pub fn take_history(&mut self) -> Option<String> {
-        let export = self.export.take()?;
-        let programs = self
-            .verdicts
-            .as_ref()
-            .map(|verdicts| verdicts.programs.operations(&self.evidence(&verdicts.scenario)));
+        let mut export = self.export.take()?;
+        export.select(self.cluster_of_programs());
+        let programs = self.in_cluster(self.cluster_of_programs(), |observer| {
+            let verdicts = observer.verdicts.as_ref()?;
+            Some(verdicts.programs.operations(&observer.evidence(&verdicts.scenario)))
+        });
         Some(export.into_edn(self.origin.0, programs.as_ref()))
     }
 
@@ -236,7 +258,9 @@ impl Observer {
     /// Starts the timeline, with `origin` as time zero.
     pub fn start(&mut self, origin: SimTime) {
         self.origin = origin;
-        self.checkers.set_origin(origin);
+        for id in self.cluster_ids() {
+            self.checkers_of_mut(id).set_origin(origin);
+        }
         self.timeline.begin(origin);
         if let Some(builder) = self.recorder.builder() {
             builder.set_origin(origin);
@@ -322,6 +346,6 @@ impl Observer {
 
     /// Returns the names of all checkers that have findings.
     pub fn finding_names(&self) -> SortedSet<String> {
-        self.checkers.findings.iter().map(|f| f.violation.checker.name().to_owned()).collect()
+        self.findings().iter().map(|(_, f)| f.violation.checker.name().to_owned()).collect()
     }
 }

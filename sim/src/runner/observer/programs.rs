@@ -27,7 +27,8 @@ pub struct ProgramVerdicts {
 
 impl ProgramVerdicts {
     pub(super) fn new(scenario: &Scenario) -> Option<Box<ProgramVerdicts>> {
-        scenario.programs().next()?;
+        // All programs use the same cluster.
+        scenario.programs().next().filter(|(client, _)| client.clusters[0] == scenario.cluster.id)?;
         let (mut programs, mut indexes) = (Vec::new(), BTreeMap::new());
         for (index, (client, program)) in scenario.programs().enumerate() {
             programs.push((client.name.clone(), program.delivery.clone()));

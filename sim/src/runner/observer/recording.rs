@@ -9,6 +9,7 @@ use broker_core::event::{BatchMark, ChangeReason, Event, PartitionState};
 use client::ClientEvent;
 
 use crate::checkers::Subject;
+use crate::scenario::ClusterId;
 use crate::world::{ProcEvent, SimEventKind, SimTime};
 
 /// Selects the events that a recording keeps.
@@ -102,6 +103,8 @@ pub enum FactKind {
 #[derive(Clone, Debug)]
 pub struct Recording {
     watch: Watch,
+    /// The cluster of the finding.
+    pub cluster: ClusterId,
     /// In chronological order.
     pub facts: Vec<Fact>,
 }
@@ -111,7 +114,11 @@ const MAX_FACTS: usize = 10_000;
 
 impl Recording {
     pub fn new(watch: Watch) -> Recording {
-        Recording { watch, facts: Vec::new() }
+        Recording { watch, cluster: ClusterId::FIRST, facts: Vec::new() }
+    }
+
+    pub fn in_cluster(self, cluster: ClusterId) -> Recording {
+        Recording { cluster, ..self }
     }
 
     /// Records an event if it concerns the finding.

@@ -1,4 +1,4 @@
-//! Registers the role of each process with the observer.
+//! Registers the role of each process with the observer. The process belongs to the selected cluster.
 
 use super::{ClientRole, Observer, OffsetReset, ProcessInfo, Role};
 use crate::checkers::suite::ClientInfo;
@@ -12,7 +12,7 @@ impl Observer {
             self.roles.resize(at + 1, None);
         }
         let offset_reset = offset_reset.or_else(|| self.roles[at].take()?.offset_reset);
-        self.roles[at] = Some(ProcessInfo { name: name.into(), role, offset_reset });
+        self.roles[at] = Some(ProcessInfo { name: name.into(), role, cluster: self.selected, offset_reset });
     }
 
     pub fn register_node(&mut self, proc: ProcId, name: &str, id: i32) {
@@ -33,7 +33,7 @@ impl Observer {
             transactional,
             reads_committed: transactional || isolation.is_some_and(|level| level == "read_committed"),
         };
-        let role = ClientRole { identity, parent: index_of(&client.name) };
+        let role = ClientRole { identity, parent: index_of(&client.name), cluster: self.selected };
         let mut offset_reset = None;
         if let ClientKind::Admin { words, .. } = &client.kind {
             offset_reset = OffsetReset::of(words);

@@ -11,14 +11,16 @@ use crate::scenario::settings::{ConfigScope, check_client_config, settings};
 use crate::scenario::tree::Tree;
 use crate::scenario::values::{parse_partition, strings};
 use crate::scenario::verbs::command;
-use crate::scenario::{Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, read, units};
+use crate::scenario::{
+    Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, placement, read, units,
+};
 
-pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Diagnostic> {
+pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, Diagnostic> {
     let mut clients = Vec::new();
     let mut processes = SortedSet::new();
     for entry in root.field("clients").map_or(&[][..], Tree::entries) {
         if RESERVED.contains(&entry.key.as_str())
-            || cluster.nodes.iter().any(|n| n.name == entry.key)
+            || clusters.iter().flat_map(|c| &c.nodes).any(|n| n.name == entry.key)
             || entry.key.is_empty()
         {
             return Err(Diagnostic::new(
@@ -28,6 +30,10 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Dia
                     entry.key
                 ),
             ));
+        }
+        if clusters.iter().any(|cluster| cluster.name == entry.key) {
+            let text = format!("\"{}\" cannot be a client's name: it is the name of a cluster", entry.key);
+            return Err(Diagnostic::new(entry.key_span.clone(), text));
         }
         let kinds = entry.value.entries();
         let [kind] = kinds else {
@@ -40,7 +46,8 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Dia
                 ),
             ));
         };
-        let client = client(&entry.key, &kind.key, &kind.value, cluster)?;
+        let client = client(&entry.key, &kind.key, &kind.value, clusters)?;
+        check_program_cluster(&client, &clients, &kind.value)?;
         for process in client.processes() {
             if let Some(process) = processes.replace(process) {
                 let text = format!("two clients have a process named \"{process}\"");
@@ -53,7 +60,28 @@ pub(super) fn clients(root: &Tree, cluster: &Cluster) -> Result<Vec<Client>, Dia
     Ok(clients)
 }
 
-fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Client, Diagnostic> {
+/// The checkers of programs follow records from one program to the next, within one cluster.
+fn check_program_cluster(client: &Client, earlier: &[Client], tree: &Tree) -> Result<(), Diagnostic> {
+    let is_program = |client: &Client| matches!(client.kind, ClientKind::Program(_));
+    match earlier
+        .iter()
+        .find(|other| is_program(client) && is_program(other) && other.clusters != client.clusters)
+    {
+        Some(other) => {
+            let text = format!("{} uses another cluster than {}", client.name, other.name);
+            Err(Diagnostic::new(tree.field("cluster").unwrap_or(tree).span.clone(), text)
+                .help("all programs and functions of a scenario must use the same cluster"))
+        }
+        None => Ok(()),
+    }
+}
+
+fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<Client, Diagnostic> {
+    let words = match kind {
+        "admin" => command::tool_words(tree.required("command")?)?,
+        _ => Vec::new(),
+    };
+    let cluster = placement::client_cluster(clusters, name, tree, &words)?;
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
     let processing = tree.optional("processing", read::duration)?.unwrap_or(Duration(0));
     if let Some(rate) = tree.field("rate")
@@ -97,11 +125,10 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
         "program" => ClientKind::Program(Box::new(program::program(tree)?)),
         _ => {
             let line = tree.required("command")?;
-            let nodes: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
             ClientKind::Admin {
                 every: read::duration_range(tree.required("every")?)?,
                 command: read::string(line)?,
-                words: command::client_words(line, &nodes)?,
+                words: command::client_words(line, cluster)?,
             }
         }
     };
@@ -112,6 +139,8 @@ fn client(name: &str, kind: &str, tree: &Tree, cluster: &Cluster) -> Result<Clie
         restart: tree.optional("restart", restart_delay)?,
         instances: tree.optional("instances", read::integer)?.unwrap_or(1),
         rack: tree.optional("rack", read::protocol_string)?,
+        clusters: vec![cluster.id],
+        location: tree.optional("location", |name| Ok(placement::cluster_named(clusters, name)?.id))?,
         kind,
     };
     check_client_config(tree, &client)?;

@@ -9,9 +9,12 @@ use crate::mutants::Mutant;
 use crate::scenario::settings::{ConfigScope, settings};
 use crate::scenario::tree::{Kind, Tree};
 use crate::scenario::values::link_settings;
-use crate::scenario::{BOOTSTRAP_SERVERS, Cluster, Duration, DurationRange, HostCost, NodeDef, read};
+use crate::scenario::{
+    BOOTSTRAP_SERVERS, Cluster, ClusterId, Duration, DurationRange, HostCost, NodeDef, read,
+};
 
-pub(super) fn cluster(tree: &Tree) -> Result<Cluster, Diagnostic> {
+/// `name` is empty for the short form.
+pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster, Diagnostic> {
     let combined = tree.field("controllers").and_then(Tree::text) == Some("combined");
     let brokers = node_list(tree.required("brokers")?, 1)?;
     let mut nodes: Vec<NodeDef> = Vec::new();
@@ -28,6 +31,9 @@ pub(super) fn cluster(tree: &Tree) -> Result<Cluster, Diagnostic> {
         }
     }
     nodes.sort_by_key(|n| n.id);
+    if !name.is_empty() {
+        nodes.iter_mut().for_each(|node| node.name = format!("{name}-{}", node.name));
+    }
     for (is_broker, role) in [(true, "brokers"), (false, "controllers")] {
         let any = nodes.iter().any(|n| if is_broker { n.broker } else { n.controller });
         if !any {
@@ -40,6 +46,8 @@ pub(super) fn cluster(tree: &Tree) -> Result<Cluster, Diagnostic> {
     let config = settings(tree.field("config"), ConfigScope::Node)?;
     check_voters(tree, &nodes, &config)?;
     Ok(Cluster {
+        id,
+        name: name.to_owned(),
         nodes,
         config,
         network: link_settings(tree.field("network"))?,

@@ -3,6 +3,7 @@
 
 mod clients;
 mod cluster;
+mod clusters;
 mod program;
 mod program_expectations;
 mod topics;
@@ -14,9 +15,10 @@ use super::step::steps;
 use super::tree::Tree;
 use super::values::strings;
 use super::verbs::expect;
-use super::{Duration, Scenario, end, read};
+use super::{Duration, Scenario, end, placement, read};
 use crate::coverage;
 use crate::diagnostic::Diagnostic;
+pub(super) use clusters::short_forms;
 pub(super) use topics::{check_topic_name, topics};
 
 /// Builds a scenario from a tree that has passed the schema check.
@@ -27,19 +29,22 @@ pub(super) fn scenario(
     variant: Option<&str>,
     variants: &[String],
 ) -> Result<Scenario, Diagnostic> {
-    let cluster = cluster::cluster(root.required("cluster")?)?;
-    let topics = topics(root, &cluster)?;
-    let clients = clients::clients(root, &cluster)?;
-    let mut names = Names::new(&cluster, &topics, &clients, text, variants);
+    let (clusters, topics) = clusters::clusters(root)?;
+    let links = clusters::links(root, &clusters)?;
+    let mut clients = clients::clients(root, &clusters)?;
+    let mut names = Names::new(clusters.iter(), topics.iter().flatten(), &clients, text, variants);
     clients::check_topic_references(root, &mut names)?;
     let trees = root.required("steps")?.one_or_many();
     let steps = steps(trees, &mut names, variant)?;
+    placement::record_moves(&steps, trees, &names, &mut clients)?;
     expect::check_rate_windows(&steps, trees, &mut 0)?;
     let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
     totals::check(trees, &steps, limit)?;
     let finally = end::finally(root.field("finally"), &mut names)?;
     program_expectations::check(root, &clients)?;
     let optional_text = |key: &str| root.field(key).and_then(Tree::text).map(str::to_owned);
+    let mut other_clusters: Vec<_> = clusters.into_iter().zip(topics).collect();
+    let (cluster, topics) = other_clusters.remove(0);
     Ok(Scenario {
         name: name.to_owned(),
         variant: variant.map(str::to_owned),
@@ -48,6 +53,8 @@ pub(super) fn scenario(
         from: optional_text("from"),
         cluster,
         topics,
+        other_clusters,
+        links,
         clients,
         steps,
         finally,

@@ -9,7 +9,7 @@ use crate::scenario::{Verb, read};
 
 pub(super) static CHAOS: VerbSpec = VerbSpec {
     key: opt("chaos", CHAOS_SCHEMA, "Inject random faults, drawn from the seed."),
-    extra_keys: &[],
+    extra_keys: &["cluster"],
     parse: |verb, _| Ok(Verb::Chaos(Box::new(chaos(verb.value)?))),
 };
 

@@ -9,11 +9,12 @@ use wire::sorted::SortedMap;
 
 use super::{VerbInput, VerbSpec};
 use crate::diagnostic::Diagnostic;
+use crate::scenario::clusters::{expand_bootstrap, map_bootstrap_lists};
 use crate::scenario::names::{LAB, Names, RESERVED};
 use crate::scenario::nearest::suggestion;
 use crate::scenario::schema::{Field, Schema, opt};
 use crate::scenario::tree::{Kind, Tree};
-use crate::scenario::{Duration, Verb, read};
+use crate::scenario::{Cluster, Duration, Verb, placement, read};
 
 const TEXTS: Schema = Schema::List(&Schema::Text);
 
@@ -29,6 +30,7 @@ pub(super) static COMMAND: VerbSpec = VerbSpec {
         "files",
         "timeout",
         "background",
+        "cluster",
     ],
     parse: |verb, names| Ok(Verb::Command(Box::new(command(verb, names)?))),
 };
@@ -246,13 +248,24 @@ fn background(tree: &Tree, names: &mut Names<'_>) -> Result<String, Diagnostic> 
             Diagnostic::new(tree.span.clone(), text).help("later steps stop the command by this name")
         );
     }
+    names.check_not_a_cluster(&name, tree)?;
     names.background.insert(name.clone());
     Ok(name)
 }
 
-/// Parses an admin client's command line into arguments.
-pub(in crate::scenario) fn client_words(value: &Tree, nodes: &[&str]) -> Result<Vec<String>, Diagnostic> {
-    let CommandLine { on, words } = tool_line(value)?;
+/// Splits a command line into arguments.
+pub(in crate::scenario) fn tool_words(value: &Tree) -> Result<Vec<String>, Diagnostic> {
+    Ok(tool_line(value)?.words)
+}
+
+/// Parses the command line of an admin client of `cluster` into arguments.
+pub(in crate::scenario) fn client_words(value: &Tree, cluster: &Cluster) -> Result<Vec<String>, Diagnostic> {
+    let CommandLine { on, mut words } = tool_line(value)?;
+    if !cluster.name.is_empty() {
+        words = placement::with_hosts_of(cluster, &words, on.is_some());
+        words = map_bootstrap_lists(&words, |servers| expand_bootstrap([cluster].into_iter(), servers));
+    }
+    let nodes: &[&str] = &cluster.nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>();
     check_node(value, on.as_deref(), nodes)?;
     // An admin client runs repeatedly on its own host, even while the named node is down.
     if on.is_some() && words.iter().any(|w| w.contains("localhost")) {

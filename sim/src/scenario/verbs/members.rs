@@ -11,9 +11,10 @@ pub(super) static REMOVE_MEMBER: VerbSpec = VerbSpec {
         "Remove members from a consumer group, as an admin client does. Running consumers then join again.",
     ),
     extra_keys: &[],
-    parse: |verb, _| {
+    parse: |verb, names| {
+        let group = verb.value.required("group")?;
         Ok(Verb::RemoveMember(RemoveMember {
-            group: read::protocol_string(verb.value.required("group")?)?,
+            group: names.qualified(&read::protocol_string(group)?, &group.span)?,
             client: verb.value.optional("client", read::protocol_string)?,
         }))
     },

@@ -226,8 +226,15 @@ const COVERED: Field = opt(
 /// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
 /// verbs.
 pub(super) const fn keys<const ALL: usize>(verbs: [Field; 25], common: &[Field]) -> [Field; ALL] {
-    let groups: [&[Field]; 6] =
-        [&verbs, common, &expect::EXTRA_KEYS, &command::EXTRA_KEYS, &processes::EXTRA_KEYS, &[COVERED]];
+    let groups: [&[Field]; 7] = [
+        &verbs,
+        common,
+        &expect::EXTRA_KEYS,
+        &command::EXTRA_KEYS,
+        &processes::EXTRA_KEYS,
+        &[COVERED],
+        &super::placement::STEP_KEYS,
+    ];
     let mut keys = [COVERED; ALL];
     let (mut index, mut part) = (0, 0);
     while part < groups.len() {

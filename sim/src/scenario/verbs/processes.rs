@@ -73,7 +73,7 @@ pub(super) static RESUME: VerbSpec = VerbSpec {
 
 pub(super) static START: VerbSpec = VerbSpec {
     key: opt("start", TARGETS, "Start a new process with the same configuration."),
-    extra_keys: &[],
+    extra_keys: &["cluster", "topics"],
     parse: |verb, names| Ok(Verb::Start(targets(verb.value, names)?)),
 };
 

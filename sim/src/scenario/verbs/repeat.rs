@@ -62,6 +62,7 @@ fn repeat(tree: &Tree, names: &mut Names<'_>, variant: Option<&str>) -> Result<R
         ));
     }
     if let Some(name) = &name {
+        names.check_not_a_cluster(name, tree.required("as")?)?;
         names.aliases.insert(name.clone());
     }
     Ok(Repeat {

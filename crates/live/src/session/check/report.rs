@@ -139,6 +139,7 @@ fn violation(
 ) -> ViolationReport {
     let (ProgramFinding { violation, exemption, count }, rows) = (finding, causes.key_events(clue));
     ViolationReport {
+        cluster: None,
         name: violation.checker.name().to_owned(),
         guaranteed: exemption.is_none(),
         reason: exemption.as_ref().map(|exemption| exemption.kind.label().to_owned()),
@@ -230,6 +231,8 @@ fn with_clients(scenario: &Scenario, processes: &[Arc<str>]) -> Scenario {
         restart: None,
         instances: 1,
         rack: None,
+        clusters: vec![scenario.cluster.id],
+        location: None,
         kind: ClientKind::Program(Box::new(Program {
             command: Vec::new(),
             dir: None,

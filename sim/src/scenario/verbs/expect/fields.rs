@@ -150,7 +150,11 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
              \"printed\" is available.",
         ),
         opt("group", Schema::Text, "A consumer group."),
-        opt("quorum", Schema::Bool, "Set to true to select the metadata quorum."),
+        opt(
+            "quorum",
+            Schema::Either(&[Schema::Bool, Schema::Text], "true, or the name of a cluster"),
+            "The metadata quorum.",
+        ),
         opt("node", TARGET, "A node."),
         opt(
             "intercept",

@@ -53,6 +53,8 @@ pub(super) const EXTRA_KEYS: [Field; 3] = [
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expect {
     pub subject: Subject,
+    /// The named cluster whose quorum is the subject.
+    pub cluster: Option<String>,
     /// Field names and their matchers, in file order.
     pub fields: Vec<(ExpectField, Matcher)>,
     /// Maximum time to wait for the condition to become true.
@@ -80,7 +82,7 @@ impl Expect {
     }
 }
 
-/// The subject of an expectation.
+/// The subject of an expectation. Topics and groups of named clusters keep their prefix.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Subject {
     Partition(String, i32),
@@ -155,6 +157,10 @@ pub(in crate::scenario) fn expect(
 ) -> Result<Expect, Diagnostic> {
     let subject = subject_of(tree)?;
     let on = read_subject(subject, names)?;
+    let cluster = match on {
+        Subject::Quorum => names.quorum_cluster(&subject.value, subject.value.text().is_none())?,
+        _ => None,
+    };
     let allowed = expectation_fields(&on);
     let known: Vec<&str> = allowed.iter().map(|field| field.key()).collect();
     let mut fields = Vec::new();
@@ -181,6 +187,7 @@ pub(in crate::scenario) fn expect(
     let (within, holds_for) = (within.map(read::duration), holds_for.map(read::duration));
     Ok(Expect {
         subject: on,
+        cluster,
         fields,
         within: within.transpose()?,
         holds_for: holds_for.transpose()?,
@@ -276,15 +283,10 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Diagnos
     let text = || read::text(&entry.value);
     Ok(match entry.key.as_str() {
         "partition" => {
-            let (topic, partition) = parse_partition(text()?, &entry.value.span)?;
-            names.check_topic(&topic, &entry.value.span)?;
+            let (topic, partition) = names.partition(&entry.value)?;
             Subject::Partition(topic, partition)
         }
-        "topic" => {
-            let topic = text()?.to_owned();
-            names.check_topic(&topic, &entry.value.span)?;
-            Subject::Topic(topic)
-        }
+        "topic" => Subject::Topic(names.topic(&entry.value)?),
         "client" => {
             let name = text()?.to_owned();
             let known: Vec<&str> =
@@ -299,9 +301,9 @@ fn read_subject(entry: &Entry, names: &mut Names<'_>) -> Result<Subject, Diagnos
             }
             Subject::Client(name)
         }
-        "group" => Subject::Group(text()?.to_owned()),
+        "group" => Subject::Group(names.qualified(text()?, &entry.value.span)?),
         "quorum" => {
-            if entry.value.boolean() != Some(true) {
+            if entry.value.boolean() == Some(false) {
                 return Err(Diagnostic::new(
                     entry.value.span.clone(),
                     "found false, expected \"quorum\": true",

@@ -9,6 +9,9 @@ use crate::scenario::{Duration, Target};
 impl fmt::Display for Expect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.subject)?;
+        if let Some(cluster) = &self.cluster {
+            write!(f, " of {cluster}")?;
+        }
         for (index, (field, want)) in self.fields.iter().enumerate() {
             f.write_str(if index == 0 { ": " } else { ", " })?;
             match want {
@@ -103,8 +106,15 @@ mod tests {
 
     fn of_client(field: ExpectField, want: Matcher) -> String {
         let subject = Subject::Client("shop".to_owned());
-        Expect { subject, fields: vec![(field, want)], within: None, holds_for: None, optional: false }
-            .to_string()
+        Expect {
+            subject,
+            cluster: None,
+            fields: vec![(field, want)],
+            within: None,
+            holds_for: None,
+            optional: false,
+        }
+        .to_string()
     }
 
     #[test]
