@@ -487,6 +487,8 @@ pub enum Event {
         quota: &'static str,
         throttle_ms: u64,
     },
+    /// The authorizer denied an operation, for the first time since the ACLs changed.
+    AuthorizationDenied(Box<crate::authorizer::Denial>),
     /// A condition that Kafka logs as a warning or error and that no other event covers.
     Warning { text: String },
 }

@@ -9,12 +9,14 @@
 extern crate alloc;
 
 pub mod api;
+pub mod authorizer;
 pub mod config;
 pub mod controller;
 pub mod coordinator;
 pub mod ctx;
 pub mod disk;
 pub mod event;
+mod hash;
 pub mod io;
 pub mod lifecycle;
 pub mod log;

@@ -234,8 +234,8 @@ fn cluster_of_a_scenario_ends_when_its_parent_is_killed() {
 
 #[test]
 fn ignored_hangup_stays_ignored_and_a_failed_node_is_reported() {
-    let mut up = Up::start(r#"trap '' HUP; exec "$@" --brokers 1 --set authorizer.class.name=x"#);
-    line_with(&up.stderr, "authorizer.class.name=x has no effect");
+    let mut up = Up::start(r#"trap '' HUP; exec "$@" --brokers 1 --set create.topic.policy.class.name=x"#);
+    line_with(&up.stderr, "create.topic.policy.class.name=x has no effect");
     up.process.signal("HUP");
     let dir = Path::new(up.text("dir"));
     std::fs::rename(dir.join("broker-1"), dir.join("elsewhere")).unwrap();

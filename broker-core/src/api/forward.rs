@@ -18,18 +18,18 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Message, Reader, Rope};
 
+use super::envelope::{encode_host, encode_principal};
 use super::error::ApiError;
 use super::error_response::fail;
+use crate::Principal;
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::lifecycle::{Attempt, Next};
 use crate::metadata::MetadataImage;
-use crate::net::{Call, CallOutcome, Peer, RequestToken};
+use crate::net::{Call, CallOutcome, Peer, RequestToken, Requester};
 
 /// Maximum time to retry a request (the `NodeToControllerChannelManager` named "forwarding").
 const RETRY_TIMEOUT: Nanos = Nanos::from_secs(60);
-/// Principal of an unauthenticated client, `User:ANONYMOUS`, serialized as by `DefaultKafkaPrincipalBuilder`.
-const ANONYMOUS: &[u8] = b"\x00\x00\x05User\x0aANONYMOUS\x00\x00";
 /// CreateTopics version used for automatic topic creation.
 const CREATE_TOPICS_VERSION: i16 = 7;
 
@@ -79,8 +79,9 @@ struct Pending {
     origin: Origin,
     /// The request, header included.
     data: Bytes,
-    /// The client's address.
-    host: [u8; 4],
+    /// The client for which the request is sent. With `None` the broker sends it in its own name, without an
+    /// Envelope.
+    client: Option<Requester>,
     attempt: Attempt,
 }
 
@@ -97,19 +98,28 @@ pub struct Forwarder {
 impl Forwarder {
     /// Forwards a client's request. `frame` holds its header and body.
     pub fn forward(&mut self, ctx: &mut Ctx<'_>, token: RequestToken, frame: &Rope) {
-        let host = ctx.net.peer_address(token.conn).and_then(parse_ipv4).unwrap_or([127, 0, 0, 1]);
-        self.enqueue(ctx, Origin::Client(token), frame.to_bytes(), host);
+        let Some(client) = ctx.net.requester(token).cloned() else { return };
+        self.enqueue(ctx, Origin::Client(token), frame.to_bytes(), Some(client));
     }
 
-    /// Sends CreateTopics for those of `names` whose creation is not already in progress.
-    pub fn create_topics(&mut self, ctx: &mut Ctx<'_>, names: &[Cow<'_, str>]) {
+    /// Sends CreateTopics for those of `names` whose creation is not already in progress. The controller checks the
+    /// rights of `client`, or else those of this broker.
+    pub fn create_topics(&mut self, ctx: &mut Ctx<'_>, names: &[Cow<'_, str>], client: Option<Requester>) {
         let mut new: Vec<String> = names.iter().map(|n| n.to_string()).collect();
         new.retain(|name| self.creating.insert(name.clone()));
         if new.is_empty() {
             return;
         }
         let topics = new.iter().map(|name| creatable_topic(ctx.config, name)).collect();
-        self.create(ctx, new, topics);
+        // Without an authorizer only the principal matters, for its quota, and one path serves both cases.
+        let client = match ctx.config.authorizer {
+            Some(_) => client,
+            None => {
+                let principal = client.map_or(Principal::ANONYMOUS, |client| client.principal);
+                Some(Requester { principal, host: "127.0.0.1".into() })
+            }
+        };
+        self.create(ctx, new, topics, client);
     }
 
     /// Requests creation of a coordinator's topic, unless it exists or is being created. The broker count is
@@ -117,11 +127,17 @@ impl Forwarder {
     pub fn create_internal_topic(&mut self, ctx: &mut Ctx<'_>, image: &MetadataImage, topic: InternalTopic) {
         let (name, _) = topic.names();
         if image.topics.topic_named(name).is_none() {
-            self.create_topics(ctx, &[Cow::Borrowed(name)]);
+            self.create_topics(ctx, &[Cow::Borrowed(name)], None);
         }
     }
 
-    fn create(&mut self, ctx: &mut Ctx<'_>, names: Vec<String>, topics: Vec<CreatableTopic<'_>>) {
+    fn create(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        names: Vec<String>,
+        topics: Vec<CreatableTopic<'_>>,
+        client: Option<Requester>,
+    ) {
         let request = CreateTopicsRequest {
             topics,
             timeout_ms: ctx.config.lifecycle.request_timeout.as_millis() as i32,
@@ -132,13 +148,13 @@ impl Forwarder {
         let frame = frame.expect("topic names fit into a request");
         // Strip the size prefix: the Envelope carries the length of its request.
         let data = frame.slice(4, frame.len() - 4).to_bytes();
-        self.enqueue(ctx, Origin::AutoCreation(names), data, [127, 0, 0, 1]);
+        self.enqueue(ctx, Origin::AutoCreation(names), data, client);
     }
 
-    fn enqueue(&mut self, ctx: &mut Ctx<'_>, origin: Origin, data: Bytes, host: [u8; 4]) {
+    fn enqueue(&mut self, ctx: &mut Ctx<'_>, origin: Origin, data: Bytes, client: Option<Requester>) {
         let id = self.next_id;
         self.next_id += 1;
-        self.pending.insert(id, Pending { origin, data, host, attempt: Attempt::new(ctx.now.mono) });
+        self.pending.insert(id, Pending { origin, data, client, attempt: Attempt::new(ctx.now.mono) });
         self.maybe_send(ctx, id);
     }
 
@@ -173,6 +189,10 @@ impl Forwarder {
             pending.attempt.failed(ctx.now.mono);
             return self.maybe_send(ctx, call.id);
         };
+        if pending.client.is_none() {
+            // If the topic was not created, the next request that needs it tries again.
+            return self.complete(ctx, call.id, Ok(Bytes::new()));
+        }
         let Ok(response) = EnvelopeResponse::decode(&mut Reader::new(&body), version) else {
             return self.complete(ctx, call.id, Err(ErrorCode::UNKNOWN_SERVER_ERROR));
         };
@@ -279,13 +299,20 @@ fn creatable_internal_topic(config: &NodeConfig, topic: InternalTopic) -> Creata
 }
 
 fn send(ctx: &mut Ctx<'_>, id: u64, pending: &Pending, to: Peer) {
-    let request = EnvelopeRequest {
-        request_data: Cow::Borrowed(&pending.data),
-        request_principal: Some(Cow::Borrowed(ANONYMOUS)),
-        client_host_address: Cow::Borrowed(&pending.host),
-    };
     let timeout = ctx.config.lifecycle.controller_socket_timeout.min(RETRY_TIMEOUT);
     let call = Call::Forward(ForwardCall { id });
+    let Some(client) = &pending.client else {
+        let mut reader = Reader::from_slice(&pending.data);
+        let request = RequestHeader::decode(&mut reader)
+            .and_then(|_| CreateTopicsRequest::decode(&mut reader, CREATE_TOPICS_VERSION))
+            .expect("the broker has encoded this request");
+        return ctx.net.call(ctx.now, ctx.out, to, &request, CREATE_TOPICS_VERSION, timeout, call);
+    };
+    let request = EnvelopeRequest {
+        request_data: Cow::Borrowed(&pending.data),
+        request_principal: Some(encode_principal(&client.principal).into()),
+        client_host_address: encode_host(&client.host).into(),
+    };
     ctx.net.call(ctx.now, ctx.out, to, &request, 0, timeout, call);
 }
 
@@ -305,12 +332,4 @@ fn throttle_time(token: RequestToken, response: &[u8]) -> Option<Nanos> {
     ResponseHeader::decode(&mut reader, token.key, token.version).ok()?;
     let ms = u64::try_from(reader.i32().ok()?).ok()?;
     (ms > 0).then(|| Nanos::from_millis(ms))
-}
-
-/// Parses a dotted IPv4 address such as `10.0.0.7`.
-fn parse_ipv4(text: &str) -> Option<[u8; 4]> {
-    let mut parts = text.split('.').map(|part| part.parse::<u8>().ok());
-    let mut next = || parts.next().flatten();
-    let address = [next()?, next()?, next()?, next()?];
-    parts.next().is_none().then_some(address)
 }

@@ -67,7 +67,7 @@ pub fn handle<'a>(
 
 /// Before version 12, topics may only be requested by name. Returns an error for every topic if the request
 /// violates this.
-fn invalid_request_errors<'a>(
+pub(crate) fn invalid_request_errors<'a>(
     version: i16,
     request: &MetadataRequest<'a>,
 ) -> Option<Vec<MetadataResponseTopic<'a>>> {

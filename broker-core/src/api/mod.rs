@@ -6,8 +6,10 @@
 //! through [`forward`]; the node routes all others to the component that owns them. Follows `KafkaApis`,
 //! `ControllerApis` and `KRaftMetadataCache`.
 
+pub mod acls;
 pub mod cluster;
 pub mod configs;
+pub mod envelope;
 pub mod error;
 pub mod error_response;
 pub mod forward;
@@ -28,7 +30,7 @@ const TOPIC_OPERATIONS: i32 = 3576;
 /// configs and idempotent write.
 const CLUSTER_OPERATIONS: i32 = 8096;
 /// Authorized operations were not requested or are unknown.
-const NO_OPERATIONS: i32 = i32::MIN;
+pub(crate) const NO_OPERATIONS: i32 = i32::MIN;
 
 /// Read-only state available to the handlers of this module.
 #[derive(Clone, Copy)]

@@ -25,8 +25,7 @@ pub fn handle<'a>(
     let all = request.topics.is_empty();
     let names: SortedSet<&str> =
         request.topics.iter().map(|t| &*t.name).filter(|name| *name >= from).collect();
-    let without_cursor_topic = !all && request.cursor.is_some() && !names.contains(from);
-    if without_cursor_topic || first_partition < 0 {
+    if has_invalid_cursor(request) {
         return invalid_request_response(request);
     }
     let limit = request.response_partition_limit.min(view.config.replica.max_request_partitions).max(1);
@@ -51,6 +50,15 @@ pub fn handle<'a>(
         }
     }
     page.response
+}
+
+/// Returns true if the cursor has a negative partition, or a topic that is not among the requested ones.
+pub(crate) fn has_invalid_cursor(request: &DescribeTopicPartitionsRequest<'_>) -> bool {
+    request.cursor.as_ref().is_some_and(|cursor| {
+        let is_requested =
+            request.topics.is_empty() || request.topics.iter().any(|t| t.name == cursor.topic_name);
+        !is_requested || cursor.partition_index < 0
+    })
 }
 
 /// Builds a response with INVALID_REQUEST for every requested topic.

@@ -7,6 +7,7 @@
 //! [`NodeConfig`]; [`Dynamic`] layers them on top.
 
 mod assignor;
+mod authorizer;
 mod check;
 mod documentation;
 mod dynamic;
@@ -41,6 +42,7 @@ pub use node_keys::{BROKER_QUOTA_KEYS, NODE_KEYS};
 pub use security::{ListenerSecurity, SaslConfig, SecurityConfig};
 pub use wire::config::{Check, ConfigKey, InvalidValue, Kind, TOPIC_KEYS, Update, Value};
 
+use crate::authorizer::AuthorizerConfig;
 use crate::io::Listener;
 use crate::mutant::Mutants;
 use quota::SampleWindow;
@@ -258,6 +260,8 @@ pub struct NodeConfig {
     pub controller: ControllerConfig,
     pub lifecycle: LifecycleConfig,
     pub replica: ReplicaConfig,
+    /// `None` without `authorizer.class.name`: everything is allowed.
+    pub authorizer: Option<Arc<AuthorizerConfig>>,
     /// `socket.request.max.bytes`.
     pub socket_request_max_bytes: i32,
     /// `connections.max.idle.ms`; `None` if negative, which disables the idle timeout.
@@ -328,6 +332,7 @@ impl NodeConfig {
             controller: raw.controller(),
             lifecycle: raw.lifecycle(),
             replica: raw.replica(),
+            authorizer: raw.authorizer()?,
             socket_request_max_bytes: raw.int("socket.request.max.bytes"),
             connections_max_idle: Some(raw.number("connections.max.idle.ms"))
                 .filter(|ms| *ms >= 0)

@@ -183,7 +183,8 @@ fn client_gets_the_endpoints_of_the_listener_it_connected_to() {
 #[test]
 fn unsupported_settings_are_detected() {
     for (is_topic, name, value, missing) in [
-        (false, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", true),
+        (false, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", false),
+        (false, "authorizer.class.name", "my.Authorizer", true),
         (false, "authorizer.class.name", "", false),
         (false, "listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_SSL", true),
         (false, "listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT", false),
@@ -381,7 +382,8 @@ fn controller_listener_on_all_addresses_is_advertised_as_in_kafka() {
 #[test]
 fn real_node_warns_of_every_value_without_effect() {
     for (name, value, warns) in [
-        ("authorizer.class.name", "my.Authorizer", true),
+        ("create.topic.policy.class.name", "my.Policy", true),
+        ("super.users", "User:admin", false),
         ("num.replica.fetchers", "4", true),
         ("num.replica.fetchers", " 1", false),
         ("ssl.keystore.location", "/keys", false),
@@ -399,4 +401,14 @@ fn real_node_warns_of_every_value_without_effect() {
         broker(&[(name, value)]).unwrap();
         assert_eq!(real_node_reason(name, value).is_some(), warns, "{name}={value}");
     }
+}
+
+#[test]
+fn authorizer_settings_are_parsed_or_refused() {
+    let class = ("authorizer.class.name", crate::authorizer::STANDARD_AUTHORIZER);
+    let config = broker(&[class, ("super.users", " User:a; ;User:CN=b,O=c;")]).unwrap();
+    assert_eq!(config.authorizer.unwrap().super_users, ["User:a", "User:CN=b,O=c"]);
+    assert!(broker(&[("super.users", "User:a")]).unwrap().authorizer.is_none());
+    assert!(broker(&[class, ("super.users", "admin")]).is_err());
+    assert!(broker(&[("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")]).is_err());
 }

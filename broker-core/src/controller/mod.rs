@@ -18,6 +18,7 @@
 //! There is one module for each of Kafka's managers. Each adds methods to `State` that read the state and
 //! return records and a response. [`partition_change`] and [`placement`] are pure functions.
 
+mod acls;
 pub mod bootstrap;
 mod cluster_control;
 mod configs;
@@ -49,6 +50,7 @@ use wire::{ApiKey, ErrorCode, Rope};
 pub use self::cluster_control::PRODUCER_ID_BLOCK_SIZE;
 pub use self::metadata_log::MetadataLog;
 use self::state::{Env, State};
+pub(crate) use self::topics::CLUSTER_METADATA_TOPIC;
 pub use self::topics::validate_topic_name;
 use crate::api::error::ApiError;
 use crate::api::error_response::{error_response, fail};
@@ -189,7 +191,7 @@ impl Controller {
         self.active.as_ref().map(|a| &a.state.image)
     }
 
-    /// Returns true if the controller handles this API.
+    /// Returns true if the controller handles this API. With an authorizer it also handles CreateAcls and DeleteAcls.
     pub fn handles(key: ApiKey) -> bool {
         matches!(
             key,
@@ -476,6 +478,8 @@ fn process(
         AnyRequest::AlterClientQuotas(r) => Ok(state.alter_client_quotas(r)),
         AnyRequest::AlterUserScramCredentials(r) => Ok(state.alter_user_scram_credentials(r)),
         AnyRequest::UpdateFeatures(r) => state.update_features(env, r, version),
+        AnyRequest::CreateAcls(r) => state.create_acls(env, r),
+        AnyRequest::DeleteAcls(r) => state.delete_acls(r),
         other => unreachable!("the controller does not serve {}", other.key()),
     }
 }

@@ -24,11 +24,11 @@ use crate::config::{Dynamic, NodeConfig, Overrides};
 use crate::event::ChangeReason;
 use crate::metadata::{ConfigKey, PartitionRegistration, Replicas, TopicIdPartition};
 
-const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+pub(crate) const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 const MAX_NAME_LENGTH: usize = 249;
 
 /// Maximum number of records, and of new partitions, for one request.
-const MAX_RECORDS_PER_USER_OP: usize = 10_000;
+pub(super) const MAX_RECORDS_PER_USER_OP: usize = 10_000;
 
 type Created = (CreatableTopicResult<'static>, Vec<MetadataRecord>);
 
@@ -48,7 +48,8 @@ impl State {
         let (mut records, mut results) = (Vec::new(), Vec::new());
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             let created = if topic.name == CLUSTER_METADATA_TOPIC {
-                Err(ApiError::without_message(ErrorCode::TOPIC_AUTHORIZATION_FAILED))
+                let message = format!("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.");
+                Err(ApiError::new(ErrorCode::INVALID_REQUEST, message))
             } else {
                 self.create_topic(env, topic)
             };
@@ -453,7 +454,7 @@ impl State {
 }
 
 /// Fails the whole request if it generated too many records.
-fn check_record_limit(records: Vec<MetadataRecord>) -> Result<Vec<MetadataRecord>, ApiError> {
+pub(super) fn check_record_limit(records: Vec<MetadataRecord>) -> Result<Vec<MetadataRecord>, ApiError> {
     if records.len() <= MAX_RECORDS_PER_USER_OP {
         return Ok(records);
     }

@@ -15,8 +15,8 @@ use crate::ctx::Ctx;
 use crate::metadata::{BrokerRegistration, MetadataImage, NO_LEADER};
 use crate::net::RequestToken;
 
-const GROUP: i8 = 0;
-const TRANSACTION: i8 = 1;
+pub(crate) const GROUP: i8 = 0;
+pub(crate) const TRANSACTION: i8 = 1;
 
 /// Handles a FindCoordinator request.
 pub fn handle(

@@ -11,6 +11,7 @@
 //! `metadata.BrokerRegistration`) and KIP-500, KIP-858 (log directories), KIP-868 (metadata transactions) and
 //! KIP-966 (eligible leader replicas).
 
+mod acls;
 mod cluster;
 mod configs;
 mod delta;
@@ -23,6 +24,8 @@ mod security;
 mod sparse_replicas;
 mod topics;
 
+pub use acls::AclImage;
+pub(crate) use acls::acl_to_record;
 pub use cluster::{BrokerRegistration, ControllerRegistration, FeatureRange, ListenerEndpoint};
 pub use configs::{ConfigKey, ConfigurationsImage, ResourceType};
 pub use delta::ImageDelta;

@@ -2,13 +2,13 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use wire::Uuid;
 use wire::records::client_quota_record::EntityData;
 use wire::records::{
-    AccessControlEntryRecord, ClientQuotaRecord, DelegationTokenRecord, RemoveUserScramCredentialRecord,
-    UserScramCredentialRecord,
+    ClientQuotaRecord, DelegationTokenRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord,
 };
 use wire::sorted::SortedMap;
+
+use super::AclImage;
 
 /// Entity of a quota: pairs of type (`user`, `client-id`, `ip`) and name (`None` for the default), sorted by
 /// type.
@@ -58,11 +58,10 @@ impl ClientQuotasImage {
     }
 }
 
-/// ACLs, SCRAM credentials and delegation tokens, stored as their records.
+/// ACLs, SCRAM credentials and delegation tokens.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct SecurityImage {
-    /// ACLs by id.
-    pub acls: SortedMap<Uuid, AccessControlEntryRecord>,
+    pub acls: AclImage,
     /// SCRAM credentials by mechanism and user.
     pub scram: SortedMap<(i8, Arc<str>), UserScramCredentialRecord>,
     /// Delegation tokens by token id.

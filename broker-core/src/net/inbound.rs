@@ -60,6 +60,7 @@ pub(super) struct Inbound {
     client: Option<RequestClient>,
     /// Time until which the connection stays muted after the current request.
     throttled_until: Option<Instant>,
+    pub authorization: Option<alloc::boxed::Box<super::authorization::ConnAuthorization>>,
 }
 
 /// Client id and size of a request, for quota accounting.
@@ -87,6 +88,7 @@ impl Inbound {
             last_active: now,
             client: None,
             throttled_until: None,
+            authorization: None,
         }
     }
 

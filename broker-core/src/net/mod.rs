@@ -10,6 +10,7 @@
 //! it may fire early, never late.
 
 mod authenticator;
+mod authorization;
 mod call;
 mod inbound;
 mod outbound;
@@ -36,6 +37,7 @@ pub use call::{
 pub use security::Requester;
 pub use token::{EnvelopeToken, RequestToken};
 
+use crate::authorizer::DenialLog;
 use crate::config::NodeConfig;
 use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
@@ -148,6 +150,9 @@ pub struct Net {
     /// Lower bound on the next idle timeout.
     idle_due: Option<Instant>,
     quotas: ClientQuotas,
+    /// True once the authorizer has amended a response.
+    amends_responses: bool,
+    denial_log: DenialLog,
     /// Throttled inbound connections, ordered by the time at which they are unmuted.
     throttled: DueSet<(Instant, ConnId)>,
     sasl: Option<Box<security::Sasl>>,
@@ -178,6 +183,8 @@ impl Net {
             calls_due: None,
             idle_due: None,
             quotas: ClientQuotas::new(config),
+            amends_responses: false,
+            denial_log: DenialLog::default(),
             throttled: DueSet::default(),
             sasl: None,
         }
@@ -229,6 +236,8 @@ impl Net {
     }
 
     fn respond_frame(&mut self, out: &mut Outputs, token: RequestToken, frame: Result<Rope, EncodeError>) {
+        let frame =
+            if self.amends_responses { frame.and_then(|frame| self.amended(token, frame)) } else { frame };
         let frame = match frame {
             Ok(frame) => frame,
             Err(error) => return self.on_encode_error(out, token, &error),

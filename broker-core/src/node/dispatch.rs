@@ -12,7 +12,10 @@ use wire::{ApiKey, DecodeError, Message, Reader, Rope};
 
 use super::{Affected, Core};
 use crate::api::incoming::{self, Incoming};
-use crate::api::{View, cluster, configs, metadata, quotas, security, topic_partitions, versions};
+use crate::api::{
+    View, acls, cluster, configs, envelope, metadata, quotas, security, topic_partitions, versions,
+};
+use crate::authorizer::{self, Verdict};
 use crate::controller::Controller;
 use crate::coordinator::group::membership::Sender;
 use crate::coordinator::{BrokerParts, GroupCoordinator, find};
@@ -71,6 +74,11 @@ fn record_client(ctx: &mut Ctx<'_>, conn: ConnId, mut reader: Reader<'_>, bytes:
     {
         ctx.net.set_client(conn, header.client_id.as_deref().unwrap_or(""), bytes);
     }
+}
+
+/// Returns true for the requests that change ACLs. Without an authorizer, the node that gets them refuses them.
+fn changes_acls(ctx: &Ctx<'_>, key: ApiKey) -> bool {
+    matches!(key, ApiKey::CreateAcls | ApiKey::DeleteAcls) && ctx.config.authorizer.is_some()
 }
 
 #[cold]
@@ -135,11 +143,40 @@ impl Core {
         }
         let mut reader = Reader::new(frame);
         reader.skip(incoming.body_position)?;
+        if ctx.config.authorizer.is_some()
+            && matches!(token.key, ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls)
+            && acls::has_unknown_elements(&AnyRequest::decode(token.key, token.version, &mut reader.clone())?)
+        {
+            ctx.net.close(ctx.out, token.conn, alloc::format!("{} contains UNKNOWN elements", token.key));
+            return Ok(());
+        }
+        self.authorize_and_dispatch(ctx, token, reader, frame)
+    }
+
+    /// The only way to a handler, apart from the fast path of Produce and Fetch.
+    fn authorize_and_dispatch(
+        &mut self,
+        ctx: &mut Ctx<'_>,
+        token: RequestToken,
+        body: Reader<'_>,
+        frame: &Rope,
+    ) -> Result<(), DecodeError> {
+        // A broker opens its listeners only after it has caught up.
+        let acls_loaded = self.acls_loaded || token.listener != Listener::Controller;
+        let reduced;
+        let mut body = match authorizer::authorize(ctx, &self.image, acls_loaded, token, &body)? {
+            Verdict::Answered => return Ok(()),
+            Verdict::Handle => body,
+            Verdict::HandleReduced(body) => {
+                reduced = body;
+                Reader::new(&reduced)
+            }
+        };
         match token.listener {
             Listener::Broker | Listener::Client(_) => {
-                self.dispatch_broker_request(ctx, token, &mut reader, frame)
+                self.dispatch_broker_request(ctx, token, &mut body, frame)
             }
-            Listener::Controller => self.dispatch_controller_request(ctx, token, &mut reader),
+            Listener::Controller => self.dispatch_controller_request(ctx, token, &mut body, frame),
         }
     }
 
@@ -214,7 +251,7 @@ impl Core {
                 let mut parts = BrokerParts { ctx, image, replicas };
                 dispatch_group_request(&mut broker.groups, &mut parts, token, r, frame)?;
             }
-            key if key.info().forwardable && !security::handles(key) => {
+            key if changes_acls(ctx, key) || (key.info().forwardable && !security::handles(key)) => {
                 // A malformed request must not reach the controller.
                 AnyRequest::decode(key, v, r)?;
                 broker.forwarder.forward(ctx, token, frame);
@@ -229,6 +266,7 @@ impl Core {
         ctx: &mut Ctx<'_>,
         token: RequestToken,
         r: &mut Reader<'_>,
+        frame: &Rope,
     ) -> Result<(), DecodeError> {
         let v = token.version;
         match token.key {
@@ -257,8 +295,10 @@ impl Core {
             ApiKey::UpdateRaftVoter => {
                 self.raft.handle_update_voter(ctx, token, &decode::<UpdateRaftVoterRequest<'_>>(r, v)?);
             }
-            ApiKey::Envelope => self.handle_envelope(ctx, token, &decode::<EnvelopeRequest<'_>>(r, v)?)?,
-            key if Controller::handles(key) => {
+            ApiKey::Envelope => {
+                self.handle_envelope(ctx, token, &decode::<EnvelopeRequest<'_>>(r, v)?, frame)?
+            }
+            key if Controller::handles(key) || changes_acls(ctx, key) => {
                 let role = self
                     .controller
                     .as_mut()
@@ -276,17 +316,26 @@ impl Core {
         ctx: &mut Ctx<'_>,
         token: RequestToken,
         request: &EnvelopeRequest<'_>,
+        frame: &Rope,
     ) -> Result<(), DecodeError> {
-        let Ok(inner) = incoming::parse_enveloped(token, &request.request_data) else {
-            let response =
-                EnvelopeResponse { error_code: ErrorCode::INVALID_REQUEST.0, ..Default::default() };
-            ctx.net.respond(ctx.out, token, &response);
-            return Ok(());
+        let inner =
+            incoming::parse_enveloped(token, &request.request_data).map_err(|_| ErrorCode::INVALID_REQUEST);
+        let (inner, client) = match inner.and_then(|inner| Ok((inner, envelope::requester(request)?))) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                ctx.net.respond(
+                    ctx.out,
+                    token,
+                    &EnvelopeResponse { error_code: error.0, ..Default::default() },
+                );
+                return Ok(());
+            }
         };
+        ctx.net.set_forwarded(token.conn, client);
         record_client(ctx, token.conn, Reader::from_slice(&request.request_data), request.request_data.len());
         let mut reader = Reader::from_slice(&request.request_data);
         reader.skip(inner.body_position)?;
-        self.dispatch_controller_request(ctx, inner.token, &mut reader)
+        self.authorize_and_dispatch(ctx, inner.token, reader, frame)
     }
 
     /// Handles the requests, on either listener, that need only the metadata image.
@@ -313,11 +362,13 @@ impl Core {
             ApiKey::Metadata => {
                 let request = decode::<MetadataRequest<'_>>(r, v)?;
                 let result = metadata::handle(view, v, &request, ctx.rng.next_u32());
+                let client = ctx.net.requester(token).filter(|_| !result.missing.is_empty()).cloned();
                 ctx.net.respond(ctx.out, token, &result.response);
                 if ctx.config.lifecycle.auto_create_topics_enable
+                    && client.is_some()
                     && let Some(broker) = &mut self.broker
                 {
-                    broker.forwarder.create_topics(ctx, &result.missing);
+                    broker.forwarder.create_topics(ctx, &result.missing, client);
                 }
             }
             ApiKey::DescribeTopicPartitions => {
@@ -345,6 +396,10 @@ impl Core {
             ApiKey::ListConfigResources => {
                 let request = decode::<ListConfigResourcesRequest>(r, v)?;
                 let response = configs::list(view, v, &request);
+                ctx.net.respond(ctx.out, token, &response);
+            }
+            ApiKey::DescribeAcls if ctx.config.authorizer.is_some() => {
+                let response = acls::describe(view.image, &decode(r, v)?);
                 ctx.net.respond(ctx.out, token, &response);
             }
             key if security::handles(key) => {

@@ -108,6 +108,8 @@ struct Core {
     delta: ImageDelta,
     /// The epoch of the last record applied.
     image_epoch: i32,
+    /// True once the image has reached the high watermark. Until then a controller serves only super users.
+    acls_loaded: bool,
     broker: Option<Broker>,
     controller: Option<ControllerRole>,
     stopping: Option<Shutdown>,

@@ -284,6 +284,7 @@ impl Node {
             image: MetadataImage::default(),
             delta: ImageDelta::default(),
             image_epoch: 0,
+            acls_loaded: config.authorizer.is_none(),
             broker,
             controller,
             stopping: None,

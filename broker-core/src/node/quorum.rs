@@ -34,6 +34,9 @@ impl Core {
                 return true;
             }
         }
+        self.acls_loaded = self.acls_loaded
+            || (self.raft.high_watermark().is_some_and(|end| self.image.offset + 1 >= end)
+                && !self.image.is_empty());
         self.publish(ctx);
         self.snapshot_if_needed(ctx);
         true

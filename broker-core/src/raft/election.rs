@@ -164,6 +164,14 @@ impl Raft {
             return true;
         }
         let peer = call.peer;
+        if error == ErrorCode::CLUSTER_AUTHORIZATION_FAILED {
+            // Kafka's quorum thread throws here, and its fault handler ends the process.
+            self.fail(format!(
+                "Received cluster authorization error in response to {:?} from node {peer}: this node's principal must be a super user or have ClusterAction on the cluster",
+                call.api
+            ));
+            return false;
+        }
         self.warn(io, || format!("{} in the answer of replica {peer} to {:?}", error.name(), call.api));
         false
     }

@@ -29,24 +29,27 @@ pub(super) struct ProducePartition<'a> {
     pub topic: TopicRef<'a>,
     pub index: i32,
     pub records: Option<&'a Rope>,
+    /// The authorizer's error, or NONE. A refused partition has no records.
+    pub refusal: ErrorCode,
 }
 
 /// Owned copies of a request's partitions, kept while the request waits.
-pub(super) type OwnedPartitions = Vec<(TopicKey, i32, Option<Rope>)>;
+pub(super) type OwnedPartitions = Vec<(TopicKey, i32, Option<Rope>, ErrorCode)>;
 
 pub(super) fn to_owned_partitions(
     image: &MetadataImage,
     partitions: &[ProducePartition<'_>],
 ) -> OwnedPartitions {
-    partitions.iter().map(|i| (topic_key(image, i.topic), i.index, i.records.cloned())).collect()
+    partitions.iter().map(|i| (topic_key(image, i.topic), i.index, i.records.cloned(), i.refusal)).collect()
 }
 
 pub(super) fn borrow_partitions(parts: &OwnedPartitions) -> SmallVec<[ProducePartition<'_>; 4]> {
     (parts.iter())
-        .map(|(topic, index, records)| ProducePartition {
+        .map(|(topic, index, records, refusal)| ProducePartition {
             topic: topic.as_ref(),
             index: *index,
             records: records.as_ref(),
+            refusal: *refusal,
         })
         .collect()
 }

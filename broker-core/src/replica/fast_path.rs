@@ -7,10 +7,11 @@
 use smallvec::SmallVec;
 use wire::fast_path::{fetch, produce};
 use wire::messages::{FetchRequest, ProduceRequest};
-use wire::{DecodeError, Message, Reader, Rope};
+use wire::{DecodeError, ErrorCode, Message, Reader, Rope};
 
 use super::ReplicaManager;
 use super::append::{AppendParams, PartitionResult, ProducePartition, ResponseKind};
+use super::authorize::authorize_produce;
 use super::fetch::{FetchOp, Isolation, PartitionRead, RequestPath};
 use super::session::{ContextIx, PartitionFetch, TopicKey, TopicRef};
 use crate::ctx::Ctx;
@@ -67,7 +68,15 @@ impl ReplicaManager {
         let topic = TopicRef::Id(request.topic_id);
         let mut partitions: SmallVec<[ProducePartition<'_>; 4]> = SmallVec::new();
         for part in &request.partitions {
-            partitions.push(ProducePartition { topic, index: part.index, records: Some(&part.records) });
+            partitions.push(ProducePartition {
+                topic,
+                index: part.index,
+                records: Some(&part.records),
+                refusal: ErrorCode::NONE,
+            });
+        }
+        if ctx.config.authorizer.is_some() {
+            authorize_produce(ctx, image, token, &mut partitions, None);
         }
         let deadline = ctx.now.mono.plus_millis(request.timeout_ms.max(0) as u64);
         let params =

@@ -97,7 +97,7 @@ pub(super) struct FetchOp {
 pub(super) struct PartitionRead {
     pub entry: u32,
     pub error: ErrorCode,
-    /// True if the partition is not in the metadata. Such errors do not force an immediate response.
+    /// True if the partition is not in the metadata or is denied. Such errors do not force an immediate response.
     pub unknown: bool,
     pub high_watermark: i64,
     pub last_stable_offset: i64,
@@ -239,6 +239,7 @@ impl ReplicaManager {
         let context = self.fetch_contexts.get_mut(context_ix);
         if context.follower != follower || context.isolation != isolation {
             (context.follower, context.isolation) = (follower, isolation);
+            context.checked_for = None;
             context.mark_all_dirty();
         }
         context.last_fetch_at = ctx.now.mono;
@@ -259,6 +260,9 @@ impl ReplicaManager {
         if kind == FetchKind::Incremental && self.fetch_contexts.get(context_ix).is_empty() {
             self.fetch_contexts.uncache(context_ix);
             kind = FetchKind::Sessionless;
+        }
+        if ctx.config.authorizer.is_some() {
+            self.authorize_fetch(ctx, image, token, context_ix);
         }
         let mut max_bytes = params.max_bytes.min(self.settings.client_fetch_max_bytes);
         if params.replica_id < 0 {

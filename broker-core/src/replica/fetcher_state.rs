@@ -9,11 +9,11 @@ use wire::sorted::{Cursor, SortedMap};
 use wire::{ErrorCode, Uuid};
 
 use super::fetcher::FetchCall;
-use super::hash::{LookupMap, LookupSet};
 use super::partition::{Partition, PartitionIx};
 use super::session::{FINAL_EPOCH, INVALID_SESSION_ID, next_epoch};
 use super::slab::Slab;
 use super::table::ReplicaTable;
+use crate::hash::{LookupMap, LookupSet};
 use crate::log::Log;
 use crate::metadata::TopicIdPartition;
 use crate::mutant::Mutant;

@@ -30,6 +30,7 @@
 mod alter;
 mod append;
 mod assignments;
+mod authorize;
 mod caught_up;
 mod changes;
 mod cleaning;
@@ -40,7 +41,6 @@ mod fetch_codec;
 mod fetch_response;
 mod fetcher;
 mod fetcher_state;
-mod hash;
 mod hints;
 pub mod isr;
 mod log_dirs;
@@ -62,6 +62,8 @@ mod throttle;
 mod truncation;
 mod verify;
 mod watch;
+
+pub(crate) use authorize::WriteGrants;
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;

@@ -19,6 +19,7 @@ use super::append::{
     AppendEffect, AppendParams, OwnedPartitions, PartitionResult, PartitionResults, ProducePartition,
     ResponseKind, borrow_partitions, to_owned_partitions, topic_key,
 };
+use super::authorize::authorize_produce;
 use super::fast_path::encode_produce_response_fast;
 use super::hints::LeaderHint;
 use super::partition::PartitionIx;
@@ -60,8 +61,12 @@ impl ReplicaManager {
                     topic: name,
                     index: p.index,
                     records: p.records.as_ref(),
+                    refusal: ErrorCode::NONE,
                 });
             }
+        }
+        if ctx.config.authorizer.is_some() {
+            authorize_produce(ctx, image, token, &mut partitions, request.transactional_id.as_deref());
         }
         let deadline = ctx.now.mono.plus_millis(request.timeout_ms.max(0) as u64);
         let params =
@@ -179,6 +184,9 @@ impl ReplicaManager {
         part: &mut PartitionResult,
         effects: &mut SmallVec<[AppendEffect; 4]>,
     ) -> Result<(), ErrorCode> {
+        if data.refusal.is_error() {
+            return Err(data.refusal);
+        }
         let located = ix.ok_or_else(|| super::not_hosted_error(image, data.topic, data.index));
         // Unknown partitions are rejected before the records are validated, and partitions on other brokers
         // after.
@@ -371,6 +379,6 @@ fn validate_records(version: i16, records: Option<&Rope>) -> Result<&Rope, Error
     }
 }
 
-fn is_transactional(records: &Rope) -> bool {
+pub(super) fn is_transactional(records: &Rope) -> bool {
     matches!(batch_at(records, 0), Ok(Some(head)) if head.magic == 2 && head.attributes & 0x10 != 0)
 }

@@ -18,13 +18,13 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 use rand_core::Rng as _;
-use wire::sans_io::{Instant, Nanos};
+use wire::sans_io::{ConnId, Instant, Nanos};
 use wire::{ErrorCode, Uuid};
 
 use super::fetch::{FetchOp, Isolation, PartitionRead};
-use super::hash::{LookupMap, hash_of};
 use super::partition::PartitionIx;
 use crate::ctx::Rng;
+use crate::hash::{LookupMap, hash_of};
 
 /// Index into [`FetchContexts`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +121,8 @@ pub(super) struct CachedPartition {
     pub withheld: usize,
     /// True if the response being built has records, an error or a diverging epoch for this partition.
     pub in_response: bool,
+    /// The authorizer's error, or NONE. A refused entry has no `partition_ix`.
+    pub refusal: ErrorCode,
     dirty: bool,
     /// Sort key for reads. A partition that returned data moves to the end.
     order: u64,
@@ -164,6 +166,8 @@ pub(super) struct FetchContext {
     pub accumulated: usize,
     /// True if already queued for completion.
     pub ready: bool,
+    /// The connection and the version of the ACLs for which all entries were authorized.
+    pub checked_for: Option<(ConnId, i64)>,
 }
 
 impl FetchContext {
@@ -188,6 +192,7 @@ impl FetchContext {
             parked: None,
             accumulated: 0,
             ready: false,
+            checked_for: None,
         }
     }
 
@@ -253,10 +258,12 @@ impl FetchContext {
             available: 0,
             withheld: 0,
             in_response: false,
+            refusal: ErrorCode::NONE,
             dirty: false,
             order: self.next_order,
         };
         self.next_order += 1;
+        self.checked_for = None;
         let slot = match self.free.pop() {
             Some(slot) => {
                 self.entries[slot as usize] = Some(entry);

@@ -5,9 +5,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use wire::Uuid;
 
-use super::hash::LookupMap;
 use super::partition::{Partition, PartitionIx};
 use super::session::TopicRef;
+use crate::hash::LookupMap;
 
 const NONE: u32 = u32::MAX;
 

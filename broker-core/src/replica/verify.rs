@@ -336,7 +336,12 @@ impl ReplicaManager {
         match AddPartitionsToTxnResponse::decode(&mut Reader::new(&body), version) {
             Err(_) => self.complete_verification(ctx, image, op, &|_, _| ErrorCode::NETWORK_EXCEPTION),
             Ok(response) if response.error_code != ErrorCode::NONE.0 => {
-                self.complete_verification(ctx, image, op, &|_, _| ErrorCode(response.error_code));
+                // It is this broker that lacks ClusterAction, and the producer must not be told that it does.
+                let error = match ErrorCode(response.error_code) {
+                    ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
+                    error => error,
+                };
+                self.complete_verification(ctx, image, op, &|_, _| error);
             }
             Ok(response) => {
                 let found = |topic: &str, index: i32| {

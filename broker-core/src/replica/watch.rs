@@ -30,6 +30,9 @@ impl ReplicaManager {
         let context = self.fetch_contexts.get(context_ix);
         let watching = context.watching;
         let e = context.entry(entry);
+        if e.refusal.is_error() {
+            return Err(ReadFailure { error: e.refusal, unknown: true });
+        }
         match self.table.find(e.topic.as_ref(), e.requested.partition) {
             Some(ix) => {
                 if watching {
@@ -58,7 +61,9 @@ impl ReplicaManager {
         }
         for entry in 0..self.fetch_contexts.get(context_ix).slots() {
             let Some(e) = self.fetch_contexts.get(context_ix).live_entry(entry) else { continue };
-            if let Some(ix) = self.table.find(e.topic.as_ref(), e.requested.partition) {
+            if e.refusal.is_none()
+                && let Some(ix) = self.table.find(e.topic.as_ref(), e.requested.partition)
+            {
                 self.watch(context_ix, entry, ix);
             }
         }
@@ -86,7 +91,7 @@ impl ReplicaManager {
 
     /// Marks an entry dirty, so that the next response reads it.
     #[inline(always)]
-    fn touch(&mut self, context_ix: ContextIx, entry: u32) -> &mut FetchContext {
+    pub(super) fn touch(&mut self, context_ix: ContextIx, entry: u32) -> &mut FetchContext {
         if !self.fetch_contexts.get(context_ix).is_dirty(entry) {
             self.record_idle_fetches(context_ix, entry);
             self.fetch_contexts.get_mut(context_ix).mark_dirty(entry);

@@ -42,6 +42,7 @@ use Constraint::{Between, Never, OneOf};
 
 /// Keyed by a prefix of the setting's name; the longest match wins.
 const CONSTRAINTS: &[(&str, Constraint)] = &[
+    ("allow.everyone.if.no.acl.found", Never),
     ("broker.id", Never),
     ("node.id", Never),
     ("remote.", Never),

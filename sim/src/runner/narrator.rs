@@ -124,6 +124,7 @@ pub fn node_event(event: &Event) -> Option<(String, Tone)> {
             format!("client {client_id} exceeds its {quota}, throttled for {throttle_ms} ms"),
             Tone::Bad,
         ),
+        Event::AuthorizationDenied(denial) => entry(denial.to_string(), Tone::Bad),
         Event::Warning { text } => entry(text.clone(), Tone::Bad),
         _ => None,
     }
@@ -307,6 +308,7 @@ pub fn event_name(event: &Event) -> Option<(&'static str, Option<&TopicPartition
         Event::FetchFailed { partition, .. } => ("FetchFailed", Some(partition)),
         Event::ProduceRefused { partition, .. } => ("ProduceRefused", Some(partition)),
         Event::ClientThrottled { .. } => ("ClientThrottled", None),
+        Event::AuthorizationDenied(_) => ("AuthorizationDenied", None),
         Event::Warning { .. } => ("Warning", None),
         Event::CoordinatorLoaded { partition, .. } => ("CoordinatorLoaded", Some(partition)),
         Event::CoordinatorUnloaded { partition } => ("CoordinatorUnloaded", Some(partition)),

@@ -99,7 +99,11 @@ fn invalid_topics_are_rejected() {
             "Topic name is invalid: 'bad name!' contains one or more characters other than ASCII alphanumerics, '.', \
              '_' and '-'",
         ),
-        (sized("__cluster_metadata", 1, 1), ErrorCode::TOPIC_AUTHORIZATION_FAILED, ""),
+        (
+            sized("__cluster_metadata", 1, 1),
+            ErrorCode::INVALID_REQUEST,
+            "Creation of internal topic __cluster_metadata is prohibited.",
+        ),
         (
             sized("x", 1, 4),
             ErrorCode::INVALID_REPLICATION_FACTOR,

@@ -202,7 +202,13 @@ impl Shard for GroupShard {
 
     fn on_metadata(&mut self, cx: &mut ShardCx<'_, '_, DeferredEvent>, delta: &ImageDelta) {
         let topics = !delta.topics_created.is_empty() || !delta.topics_deleted.is_empty();
-        if topics || delta.everything || !delta.partitions.is_empty() || !delta.brokers.is_empty() {
+        // ACLs decide which topics a regular expression matches.
+        if topics
+            || delta.everything
+            || delta.security
+            || !delta.partitions.is_empty()
+            || !delta.brokers.is_empty()
+        {
             self.consumer.on_topics_changed();
         }
         if !delta.topics_deleted.is_empty() && !self.mutants.has(Mutant::OffsetsOutliveTopic) {

@@ -27,6 +27,8 @@ use crate::net::RequestToken;
 
 /// Value of `authorized_operations` when they were not requested.
 const NO_OPERATIONS: i32 = i32::MIN;
+/// All operations on a group: read, delete, describe, describe configs and alter configs.
+const GROUP_OPERATIONS: i32 = 3400;
 
 /// A DeleteGroups request with deletions still in progress.
 #[derive(Clone, Debug)]
@@ -190,7 +192,12 @@ impl GroupCoordinator {
         token: RequestToken,
         request: &DescribeGroupsRequest<'_>,
     ) {
-        let groups = request.groups.iter().map(|g| self.describe(parts.ctx, token.version, g)).collect();
+        let mut groups: Vec<_> =
+            request.groups.iter().map(|g| self.describe(parts.ctx, token.version, g)).collect();
+        for group in groups.iter_mut().filter(|g| request.include_authorized_operations && g.error_code == 0)
+        {
+            group.authorized_operations = GROUP_OPERATIONS;
+        }
         let response = DescribeGroupsResponse { groups, ..DescribeGroupsResponse::default() };
         parts.ctx.net.respond(parts.ctx.out, token, &response);
     }
@@ -291,7 +298,8 @@ impl GroupCoordinator {
             };
             if let Some(group) = shard.consumer.get(id) {
                 let mut described = consumer::describe(parts.ctx.config, parts.image, group);
-                described.authorized_operations = NO_OPERATIONS;
+                described.authorized_operations =
+                    if request.include_authorized_operations { GROUP_OPERATIONS } else { NO_OPERATIONS };
                 return described;
             }
             let problem =

@@ -11,6 +11,7 @@ use wire::records::{
 };
 use wire::sorted::SortedMap;
 
+use super::acls::acl_from_record;
 use super::cluster::{BrokerRegistration, ControllerRegistration};
 use super::configs::{ConfigKey, ConfigurationsImage, ResourceType};
 use super::delta::ImageDelta;
@@ -134,6 +135,8 @@ impl MetadataImage {
             .apply_all(records, |_| end_offset - 1, &mut ImageDelta::default())
             .map_err(|(_, error)| error)?;
         image.offset = end_offset - 1;
+        // The snapshot may lack ACLs that the image before it had.
+        image.security.acls.set_version(image.offset);
         Ok(image)
     }
 
@@ -274,7 +277,7 @@ impl MetadataImage {
             | R::UserScramCredential(_)
             | R::RemoveUserScramCredential(_)
             | R::DelegationToken(_)
-            | R::RemoveDelegationToken(_) => self.change_security(record, delta),
+            | R::RemoveDelegationToken(_) => self.change_security(record, offset, delta),
             // Migration state "none", which 3.x wrote when it created a cluster without ZooKeeper.
             R::ZkMigrationState(state) if state.zk_migration_state == 0 => {}
             R::ZkMigrationState(_) => return obsolete(),
@@ -304,7 +307,7 @@ impl MetadataImage {
             let next_producer_id = self.producer_ids.next_producer_id;
             out.push(ProducerIdsRecord { broker_id, broker_epoch, next_producer_id }.into());
         }
-        out.extend(self.security.acls.values().cloned().map(MetadataRecord::from));
+        out.extend(self.security.acls.to_records().map(MetadataRecord::from));
         out.extend(self.security.scram.values().cloned().map(MetadataRecord::from));
         out.extend(self.security.delegation_tokens.values().cloned().map(MetadataRecord::from));
         out
@@ -450,13 +453,13 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn change_security(&mut self, record: &MetadataRecord, delta: &mut ImageDelta) {
+    fn change_security(&mut self, record: &MetadataRecord, offset: i64, delta: &mut ImageDelta) {
         use MetadataRecord as R;
         delta.security = true;
         let security = &mut self.security;
         match record {
-            R::AccessControlEntry(acl) => drop(security.acls.insert(acl.id, acl.clone())),
-            R::RemoveAccessControlEntry(acl) => drop(security.acls.remove(&acl.id)),
+            R::AccessControlEntry(acl) => security.acls.insert(acl.id, acl_from_record(acl), offset),
+            R::RemoveAccessControlEntry(acl) => security.acls.remove(acl.id, offset),
             R::UserScramCredential(scram) => security.set_scram(scram),
             R::RemoveUserScramCredential(scram) => security.remove_scram(scram),
             R::DelegationToken(token) => {

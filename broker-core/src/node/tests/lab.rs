@@ -536,15 +536,15 @@ impl TestCluster {
             self.schedule(LATENCY, Action::Input(from.0, incarnation, input));
             return;
         };
-        let conn = self.accept(to, listener, from.clone());
+        let conn = self.accept(to, listener, None);
         self.links.insert((to.into(), conn), from.clone());
         self.links.insert(from.clone(), (to.into(), conn));
         self.schedule(LATENCY, Action::Input(from.0, incarnation, Input::Connected { conn: from.1 }));
     }
 
-    fn accept(&mut self, to: &str, listener: Listener, _from: End) -> ConnId {
+    fn accept(&mut self, to: &str, listener: Listener, principal: Option<crate::Principal>) -> ConnId {
         let conn = self.hosts.get_mut(to).unwrap().out.next_conn();
-        self.deliver(to, Input::Accepted { conn, listener, peer: "10.0.0.7".into(), principal: None });
+        self.deliver(to, Input::Accepted { conn, listener, peer: "10.0.0.7".into(), principal });
         conn
     }
 
@@ -552,9 +552,14 @@ impl TestCluster {
 
     /// Connects to a listener of a node.
     pub fn dial(&mut self, to: &str, listener: Listener) -> Client {
+        self.dial_as(to, listener, None)
+    }
+
+    /// Connects with the principal that a driver would take from a certificate.
+    pub fn dial_as(&mut self, to: &str, listener: Listener, principal: Option<crate::Principal>) -> Client {
         self.client_conns += 1;
         let mine = ConnId(self.client_conns);
-        let node_conn = self.accept(to, listener, (CLIENT.into(), mine));
+        let node_conn = self.accept(to, listener, principal);
         self.links.insert((to.into(), node_conn), (CLIENT.into(), mine));
         self.links.insert((CLIENT.into(), mine), (to.into(), node_conn));
         Client { conn: mine, to: to.into(), node_conn, next_id: 0 }

@@ -1,5 +1,6 @@
 //! Integration tests of whole nodes and small clusters.
 
+mod authorization;
 mod consumer_groups;
 mod directories;
 mod group_frames;

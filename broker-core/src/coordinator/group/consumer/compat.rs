@@ -440,8 +440,14 @@ impl GroupShard {
         }
         let is_new = !group.members.contains_key(&member_id);
         let reported = reported(cx.image, &subscribed);
-        let change =
-            MemberChange { group, before, replaces: replaced.as_ref(), member, reported: Some(&reported) };
+        let change = MemberChange {
+            group,
+            before,
+            replaces: replaced.as_ref(),
+            member,
+            reported: Some(&reported),
+            token: sender.token,
+        };
         let outcome = change.apply(cx, &mut records)?;
         joined.epoch = outcome.member.epoch;
         let session = millis(request.session_timeout_ms);

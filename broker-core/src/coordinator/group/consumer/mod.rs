@@ -53,7 +53,7 @@ pub struct PendingWrite {
 }
 
 /// Returns true if the consumer protocol is enabled both in the cluster and on this broker.
-pub(super) fn is_enabled(config: &NodeConfig, image: &MetadataImage) -> bool {
+pub(crate) fn is_enabled(config: &NodeConfig, image: &MetadataImage) -> bool {
     let protocols = config.node_value(Default::default(), "group.coordinator.rebalance.protocols");
     let offered = protocols.is_none_or(|protocols| protocols.split(',').any(|p| p.trim() == "consumer"));
     offered && image.features.level("group.version") >= 1

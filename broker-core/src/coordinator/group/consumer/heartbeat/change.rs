@@ -7,6 +7,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use regex::bytes::{Regex, RegexBuilder};
+use wire::acl::{Operation, ResourceType};
 use wire::sorted::{SortedMap, SortedSet};
 use wire::{ErrorCode, Uuid};
 
@@ -16,8 +17,10 @@ use super::super::records::*;
 use super::super::state::*;
 use super::super::{Cx, preferred_assignor};
 use super::may_assign;
+use crate::authorizer::Access;
 use crate::coordinator::runtime::Records;
 use crate::mutant::Mutant;
+use crate::net::RequestToken;
 
 /// Maximum size of a compiled regular expression, in bytes.
 const REGEX_LIMIT: usize = 1 << 20;
@@ -46,6 +49,8 @@ pub(in crate::coordinator::group::consumer) struct MemberChange<'a> {
     pub member: Member,
     /// Partitions that the member reports as owned.
     pub reported: Option<&'a Partitions>,
+    /// The request. Regular expressions match only the topics that its sender may describe.
+    pub token: RequestToken,
 }
 
 /// Result of applying a [`MemberChange`].
@@ -148,12 +153,16 @@ impl GroupDraft<'_> {
         }
         let patterns: SortedSet<Arc<str>> =
             self.members().map(|member| member.regex.clone()).filter(|pattern| !pattern.is_empty()).collect();
+        let access = Access::of(cx.ctx, cx.image, self.change.token);
+        let may_see = |topic: &str| {
+            access.as_ref().is_none_or(|a| a.allows(Operation::Describe, ResourceType::Topic, topic))
+        };
         let mut changed = false;
         let mut regexes = self.regexes.clone().into_owned();
         for pattern in patterns {
             let compiled = compile(&pattern)?;
             let topics: SortedSet<Arc<str>> = (cx.image.topics.iter_by_name())
-                .filter(|topic| compiled.is_match(topic.name.as_bytes()))
+                .filter(|topic| compiled.is_match(topic.name.as_bytes()) && may_see(&topic.name))
                 .map(|topic| topic.name.clone())
                 .collect();
             if regexes.get(&pattern).is_none_or(|known| *known.topics != topics) {

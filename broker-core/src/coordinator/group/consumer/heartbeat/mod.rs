@@ -499,7 +499,14 @@ impl HeartbeatContext<'_> {
         if !member.regex.is_empty() && before.is_none_or(|before| before.regex != member.regex) {
             compile(&member.regex)?;
         }
-        let change = MemberChange { group, before, replaces: replaces.as_ref(), member, reported };
+        let change = MemberChange {
+            group,
+            before,
+            replaces: replaces.as_ref(),
+            member,
+            reported,
+            token: self.sender.token,
+        };
         change.apply(cx, records)
     }
 

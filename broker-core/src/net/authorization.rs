@@ -1,0 +1,52 @@
+//! The authorizer's state that lives as long as a connection.
+
+use alloc::boxed::Box;
+
+use wire::sans_io::ConnId;
+use wire::{EncodeError, Rope};
+
+use super::{Net, RequestToken};
+use crate::authorizer::{Amendment, DenialLog};
+use crate::replica::WriteGrants;
+
+/// The authorizer's state for one inbound connection.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ConnAuthorization {
+    /// A connection has one request in progress, and so at most one amendment.
+    amendment: Option<Amendment>,
+    write_grants: WriteGrants,
+}
+
+impl Net {
+    /// Registers changes for the response to a request.
+    pub(crate) fn amend_response(&mut self, amendment: Amendment) {
+        if let Some(state) = self.authorization(amendment.token.conn) {
+            state.amendment = Some(amendment);
+            self.amends_responses = true;
+        }
+    }
+
+    /// Applies the changes that were registered for this response.
+    #[inline(never)]
+    pub(super) fn amended(&mut self, token: RequestToken, frame: Rope) -> Result<Rope, EncodeError> {
+        // An Envelope that failed as a whole leaves its amendment behind.
+        match self.authorization(token.conn).and_then(|state| state.amendment.take()) {
+            Some(amendment) if amendment.token == token => amendment.apply(&frame),
+            _ => Ok(frame),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn write_grants(&mut self, conn: ConnId) -> Option<&mut WriteGrants> {
+        Some(&mut self.authorization(conn)?.write_grants)
+    }
+
+    pub(crate) fn denial_log(&mut self) -> &mut DenialLog {
+        &mut self.denial_log
+    }
+
+    #[inline]
+    fn authorization(&mut self, conn: ConnId) -> Option<&mut ConnAuthorization> {
+        Some(self.conns.inbound(conn)?.authorization.get_or_insert_with(Box::default))
+    }
+}
