@@ -60,7 +60,7 @@ pub fn arguments(variant: Option<&str>, overrides: &[String], mutants: &[String]
         let _ = write!(line, " --variant {}", shell_quote(variant));
     }
     for change in overrides {
-        let _ = write!(line, " --set {}", shell_quote(change));
+        let _ = write!(line, " --set {}", shell_quote(&sim::secrets::hide(change)));
     }
     for mutant in mutants {
         let _ = write!(line, " --mutant {}", shell_quote(mutant));

@@ -6,6 +6,8 @@ use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
+use crate::secrets;
+
 /// An error in a source text, with its span and optional help.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
@@ -29,6 +31,16 @@ impl Diagnostic {
         self
     }
 
+    /// Hides the passwords in `source` that the message quotes.
+    pub fn without_secrets(mut self, source: &str) -> Diagnostic {
+        let is_marked = |secret: &Range<usize>| secret.start < self.span.end && self.span.start < secret.end;
+        for secret in secrets::ranges(source).into_iter().filter(is_marked) {
+            self.text = self.text.replace(&format!("\"{}\"", &source[secret]), wire::security::HIDDEN);
+        }
+        self.text = secrets::hide(&self.text).into_owned();
+        self
+    }
+
     /// Returns the line of `source` on which the span starts, counted from 1.
     pub fn line(&self, source: &str) -> usize {
         1 + source.bytes().take(self.span.start).filter(|byte| *byte == b'\n').count()
@@ -39,7 +51,12 @@ impl Diagnostic {
     pub fn render(&self, file: &str, source: &str, color: bool) -> String {
         let end = self.span.end.min(source.len());
         let start = self.span.start.min(end);
-        let snippet = Snippet::source(source)
+        // One character for each byte keeps the spans valid.
+        let mut shown = source.to_owned();
+        for secret in secrets::ranges(source) {
+            shown.replace_range(secret.clone(), &"*".repeat(secret.len()));
+        }
+        let snippet = Snippet::source(shown.as_str())
             .path(file)
             .annotation(AnnotationKind::Primary.span(start..end.max(start)).label(""));
         let mut group = Level::ERROR.primary_title(self.text.as_str()).element(snippet);

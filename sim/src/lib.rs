@@ -19,6 +19,7 @@ pub mod intercept;
 pub mod mutants;
 pub mod runner;
 pub mod scenario;
+pub mod secrets;
 pub mod shrink;
 pub mod sweep;
 pub mod text;

@@ -30,6 +30,9 @@ impl Capabilities for NodeKind {
                 "Apache Kafka's nodes do not report whether retention or kafka-delete-records deleted a record"
             }
             NamedClusters => "real nodes run one cluster, which has no name: \"clusters\" is not supported",
+            Security => {
+                "the users of a scenario exist only in the simulator: secure real nodes with `highwater up --user`"
+            }
             HostileClients => "hostile clients run only against simulated nodes",
             LinksBetweenPrograms => "programs connect to each other directly, not through Highwater",
             Jam => "real links can be cut, but not jammed",

@@ -168,7 +168,8 @@ fn origin(args: &ShrinkArgs) -> Result<Origin, String> {
         apply(&file, args.variant.as_deref(), &args.changes.overrides, &args.changes.mutants)?;
     let document = file.document(args.variant.as_deref(), &overrides).map_err(|e| e.to_string())?;
     let variant = args.variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
-    let sets: String = overrides.iter().map(|s| format!(" --set {}", shell_quote(s))).collect();
+    let sets: String =
+        overrides.iter().map(|s| format!(" --set {}", shell_quote(&sim::secrets::hide(s)))).collect();
     let flag = scenario.allow_flag();
     Ok(Origin {
         name: file.name,

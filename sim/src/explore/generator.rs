@@ -357,7 +357,8 @@ impl ScenarioGenerator {
             (ObjectId::Cluster, "controllers") if self.is_combined() => json!("combined"),
             (ObjectId::Cluster, "controllers") => json!(self.controllers.len()),
             (ObjectId::Cluster, "config") => self.node_settings(),
-            (ObjectId::Cluster, "mutants" | "topics") | (_, "cluster" | "location") => {
+            (ObjectId::Cluster, "mutants" | "topics" | "security")
+            | (_, "cluster" | "location" | "user" | "password") => {
                 return Some(Choice::Omit);
             }
             // A node with an empty disk must receive one MiB of the metadata log within one request timeout.

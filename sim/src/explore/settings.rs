@@ -55,6 +55,7 @@ const CONSTRAINTS: &[(&str, Constraint)] = &[
     ("kafka.metrics", Never),
     ("telemetry", Never),
     ("socket.", Never),
+    ("security.protocol", Never),
     ("connections.max.reauth.ms", Never),
     ("max.connection", Never),
     ("queued.", Never),

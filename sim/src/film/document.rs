@@ -30,8 +30,12 @@ pub struct FilmMetadata<'a> {
 impl Film {
     /// Writes the film: one JSON object on one line.
     pub fn to_json(&self, metadata: &FilmMetadata<'_>) -> String {
-        let mut out = serde_json::to_string(&self.header(metadata))
-            .expect("all keys of the head are strings or integers");
+        let text = crate::secrets::hide(metadata.text);
+        let set: Vec<String> =
+            metadata.set.iter().map(|change| crate::secrets::hide(change).into_owned()).collect();
+        let mut out =
+            serde_json::to_string(&self.header(&FilmMetadata { text: &text, set: &set, ..*metadata }))
+                .expect("all keys of the head are strings or integers");
         out.reserve(64 * self.frames.len());
         // The tables are streamed into the same object.
         assert_eq!(out.pop(), Some('}'));

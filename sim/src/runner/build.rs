@@ -44,6 +44,8 @@ pub fn parsed_config(scenario: &Scenario, node: &NodeDef) -> Result<NodeConfig, 
     let parsed = NodeConfig::parse(&node_config(scenario, node));
     let mut config = parsed.map_err(|error| BuildError::Config { node: node.name.clone(), error })?;
     config.mutants = mutants::node_mutants(&scenario.cluster.mutants);
+    config.security.initial_users =
+        scenario.cluster.security.iter().flat_map(|it| it.credentials()).collect();
     Ok(config)
 }
 
@@ -297,6 +299,9 @@ fn client_factory(scenario: &Scenario, client: &Client, process: &str, first: (u
     if let Some(rack) = &client.rack {
         config.insert("client.rack".to_owned(), rack.clone());
     }
+    if !config.contains_key("security.protocol") {
+        config.extend(scenario.cluster.login_settings(client.login.as_ref()));
+    }
     let common = CommonParams { scenario, name: process.into(), bootstrap, config };
     match &client.kind {
         ClientKind::Producer { .. } => producer_factory(common, &client.kind, first.0),
@@ -468,12 +473,14 @@ fn exact_rate(per_second: f64) -> Rate {
 /// Returns the process that reads all topics at the end of a run. It reports the whole records of `in_full`.
 pub fn reader(scenario: &Scenario, topics: &[String], in_full: &[String]) -> ProcSpec {
     let in_full: Vec<Arc<str>> = in_full.iter().map(|topic| topic.as_str().into()).collect();
+    let mut config = scenario.cluster.login_settings(None);
+    config.insert("isolation.level".to_owned(), "read_committed".to_owned());
     let spec = ReaderSpec {
         name: "final-reader".into(),
         bootstrap: bootstrap(scenario),
         topics: topics.iter().map(|t| Arc::from(t.as_str())).collect(),
         names: names(scenario),
-        config: SortedMap::from([("isolation.level".to_owned(), "read_committed".to_owned())]),
+        config,
     };
     let factory: ClientFactory = Arc::new(move |boot| {
         let mut reader = ReaderClient::new(spec.clone(), client::Rng::from_seed(boot.seed))?;

@@ -15,6 +15,8 @@ use crate::scenario::{
 pub enum Capability {
     /// The key `clusters`.
     NamedClusters,
+    /// The key `security`.
+    Security,
     Mutants,
     /// A quorum that is formatted with its initial voters (KIP-853).
     DynamicQuorum,
@@ -109,6 +111,9 @@ pub fn check(scenario: &Scenario, environment: &dyn Capabilities) -> Result<(), 
     let check = Check { scenario, environment, deletes_records: deletes_records(scenario) };
     if scenario.has_named_clusters() {
         check.require(Capability::NamedClusters, Origin::File, "clusters")?;
+    }
+    if scenario.cluster.security.is_some() {
+        check.require(Capability::Security, Origin::File, "security")?;
     }
     if !scenario.cluster.mutants.is_empty() {
         check.require(Capability::Mutants, Origin::File, "mutants")?;

@@ -15,6 +15,7 @@ use super::{RunFailure, ScenarioRunner, TargetError};
 use crate::scenario::{
     Command, Duration, LAB, LOG_DIR, NodeDef, Pattern, Step, Target, TypedInput, node_config,
 };
+use crate::secrets;
 use crate::world::{ClientFactory, ProcId, ProcSpec};
 
 /// The exit status of a command that is stopped at its timeout: 128 + SIGTERM.
@@ -88,10 +89,13 @@ impl ScenarioRunner {
         let console = self.observer.consoles.remove(&proc).unwrap_or_default();
         let exit = env.probe().exit_code(proc).unwrap_or(TERMINATED);
         let output = CommandOutput { stdout: console.stdout, stderr: console.stderr, exit: Some(exit) };
+        let result = check_output(command, &output, ended);
+        let (stdout, stderr) =
+            (secrets::hide(&output.stdout).into_owned(), secrets::hide(&output.stderr).into_owned());
+        let output = CommandOutput { stdout, stderr, ..output };
         for line in output.stdout.lines().chain(output.stderr.lines()) {
             self.observer.add_entry(env.now(), "", line.to_owned(), Tone::Output);
         }
-        let result = check_output(command, &output, ended);
         report.output = Some(output);
         result.map_err(RunFailure::expectation)
     }
@@ -162,7 +166,8 @@ impl ScenarioRunner {
             |word: &str| self.expand_placeholders(probe, word).map(|word| probe.command_argument(host, word));
         let words = self.scenario.expand_bootstrap_options(&command.words);
         let words = words.iter().map(|word| expand(word.as_str()));
-        Ok(CommandSpec { words: words.collect::<Result<_, _>>()?, files, ..CommandSpec::default() })
+        let config = self.scenario.cluster.login_settings(command.login.as_ref());
+        Ok(CommandSpec { words: words.collect::<Result<_, _>>()?, files, config, ..CommandSpec::default() })
     }
 
     fn node_named(&self, name: &str) -> Option<&NodeDef> {

@@ -28,7 +28,11 @@ impl ScenarioRunner {
         let bootstrap = self.running_brokers(env.probe()).ok_or_else(|| fail("no broker is running"))?;
         let mut words = vec![step.verb.word().to_owned(), bootstrap, local_group.to_owned()];
         words.extend(removal.client.iter().flat_map(|client| self.client_ids(client)));
-        let spec = CommandSpec { words, ..CommandSpec::default() };
+        let spec = CommandSpec {
+            words,
+            config: self.scenario.cluster.login_settings(None),
+            ..CommandSpec::default()
+        };
         let launch =
             Launch { name: "member-remover", host: LAB, spec, create: CommandProcess::remove_members };
         let proc = self.launch(env, launch).await?;

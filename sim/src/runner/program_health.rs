@@ -90,7 +90,7 @@ pub enum ProgramProblem {
     Crashed { name: String, code: i32, stderr: Stderr },
     #[error("{name} crashes in a loop: it failed {crashes} times in a row{stderr}")]
     CrashLoop { name: String, crashes: u32, stderr: Stderr },
-    #[error("{name} never connected to a broker{}; the brokers are at {brokers}, without TLS or SASL{stderr}",
+    #[error("{name} never connected to a broker{}; the brokers are at {brokers}, without TLS{stderr}",
         if refused.is_empty() { String::new() } else { format!(" (it tried {})", refused.join(", ")) })]
     NeverConnected { name: String, brokers: &'static str, refused: Vec<String>, stderr: Stderr },
     #[error("{name} printed more than {MAX_OUTPUT_LINES} lines or {} MiB; make it log less", MAX_OUTPUT_BYTES >> 20)]

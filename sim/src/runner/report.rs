@@ -257,6 +257,9 @@ pub fn effective_options(scenario: &Scenario) -> BTreeMap<String, String> {
     for (client, program) in scenario.programs().filter(|(_, program)| !program.is_function()) {
         options.insert(format!("{}.command", client.name), program.command_line());
     }
+    for (name, value) in &mut options {
+        *value = crate::secrets::hide_value(name, value);
+    }
     options
 }
 
@@ -266,6 +269,9 @@ fn add_cluster_options(scenario: &Scenario, cluster: &Cluster, options: &mut BTr
     options.insert(cluster.qualify("controllers"), join(cluster.controllers()));
     for (key, value) in &cluster.config {
         options.insert(cluster.qualify(&format!("cluster.{key}")), value.clone());
+    }
+    if let Some(security) = &cluster.security {
+        options.insert(cluster.qualify("security"), security.mechanism.name().to_owned());
     }
     for mutant in &cluster.mutants {
         options.insert(format!("mutant {mutant}"), "on".to_owned());

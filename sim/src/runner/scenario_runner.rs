@@ -308,6 +308,11 @@ impl ScenarioRunner {
 
     /// Adds the line of the current step to the timeline.
     pub(super) fn log_step(&mut self, now: SimTime, step: &Step, text: String) {
+        let text = if matches!(step.verb, Verb::Command(_) | Verb::Type(_)) {
+            crate::secrets::hide(&text).into_owned()
+        } else {
+            text
+        };
         if let Some(reel) = self.observer.recorder.builder() {
             reel.step(step.verb.kind());
         }

@@ -134,7 +134,9 @@ impl Environment for Simulation {
         deadline: SimTime,
     ) -> Result<(), RunFailure> {
         let broker = build::bootstrap(&runner.scenario).swap_remove(0);
-        let maker = TopicCreator::new(&runner.scenario.topics, broker);
+        let login =
+            runner.scenario.cluster.security.as_ref().and_then(|it| it.login(crate::scenario::ADMIN_USER));
+        let maker = TopicCreator::new(&runner.scenario.topics, broker, login.cloned());
         let proc = self.add_process(ProcSpec {
             name: runner.scenario.cluster.host_name("topic-maker"),
             host: LAB.to_owned(),

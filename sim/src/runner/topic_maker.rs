@@ -11,7 +11,8 @@ use wire::messages::create_partitions_request::{
 use wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use wire::sans_io::{ConnError, Endpoint, Instant, Now};
+use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Now};
+use wire::security::{AuthenticationError, ClientSession, Login, SessionContext};
 use wire::{DecodeError, ErrorCode, frame};
 
 use crate::scenario::{Topic, TopicRequest, topic_requests};
@@ -30,6 +31,8 @@ pub enum TopicError {
     Decode { api: &'static str, error: DecodeError },
     #[error("no response to {api} from {broker}: {error}")]
     Connection { api: &'static str, broker: Endpoint, error: ConnError },
+    #[error("the user admin cannot log in to create the topics: {0}")]
+    Authentication(AuthenticationError),
 }
 
 /// Connects to a broker and sends each request after the response to the previous one.
@@ -40,14 +43,52 @@ pub struct TopicCreator {
     completed: usize,
     to: Endpoint,
     started: bool,
+    login: Option<Login>,
+    session: Option<ClientSession>,
     /// The result; an error names the topic.
     pub done: Option<Result<(), TopicError>>,
 }
 
 impl TopicCreator {
     /// Creates a client that creates `topics`, which must not be empty, through the broker at `to`.
-    pub fn new(topics: &[Topic], to: Endpoint) -> TopicCreator {
-        TopicCreator { requests: topic_requests(topics), completed: 0, to, started: false, done: None }
+    pub fn new(topics: &[Topic], to: Endpoint, login: Option<Login>) -> TopicCreator {
+        TopicCreator {
+            requests: topic_requests(topics),
+            completed: 0,
+            to,
+            started: false,
+            login,
+            session: None,
+            done: None,
+        }
+    }
+
+    fn on_connected(&mut self, now: Now, conn: ConnId, out: &mut Outputs) {
+        if let Some(login) = &self.login {
+            let (session, frame) = ClientSession::start(login.mechanism(), "highwater");
+            self.session = Some(session);
+            out.items.push(Output::Send { conn, frame });
+        }
+        self.send_request(now, conn, out);
+    }
+
+    fn send_request(&mut self, now: Now, conn: ConnId, out: &mut Outputs) {
+        let request = self.request();
+        let frame = match &mut self.session {
+            Some(session) => session.send(now.mono, request),
+            None => Some(request),
+        };
+        out.items.extend(frame.map(|frame| Output::Send { conn, frame }));
+    }
+
+    fn on_sasl_response(&mut self, now: Now, conn: ConnId, frame: &Rope, out: &mut Outputs) {
+        let (Some(session), Some(login)) = (&mut self.session, &mut self.login) else { return };
+        // This client exists only in the simulator, so its nonce protects nothing.
+        let cx = SessionContext { now: now.mono, login, fill_random: &mut |bytes| bytes.fill(1) };
+        match session.on_response(cx, frame) {
+            Ok(frames) => out.items.extend(frames.into_iter().map(|frame| Output::Send { conn, frame })),
+            Err(error) => self.done = Some(Err(TopicError::Authentication(error))),
+        }
     }
 
     fn request(&self) -> Rope {
@@ -130,18 +171,21 @@ fn creatable_topic(topic: &Topic) -> CreatableTopic<'_> {
 }
 
 impl Machine for TopicCreator {
-    fn handle(&mut self, _: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
+    fn handle(&mut self, now: Now, input: Input, _: &mut dyn Disk, out: &mut Outputs) {
         match input {
             Input::Timer if !self.started => {
                 self.started = true;
                 let conn = out.next_conn();
                 out.items.push(Output::Connect { conn, to: self.to.clone() });
             }
-            Input::Connected { conn } => out.items.push(Output::Send { conn, frame: self.request() }),
+            Input::Connected { conn } => self.on_connected(now, conn, out),
+            Input::Frame { conn, frame } if self.session.as_ref().is_some_and(|it| it.expects(&frame)) => {
+                self.on_sasl_response(now, conn, &frame, out);
+            }
             Input::Frame { conn, frame, .. } => match self.check_response(&frame) {
                 Ok(()) if self.completed + 1 < self.requests.len() => {
                     self.completed += 1;
-                    out.items.push(Output::Send { conn, frame: self.request() });
+                    self.send_request(now, conn, out);
                 }
                 result => self.done = Some(result),
             },

@@ -9,6 +9,7 @@ use super::program::ProgramHost;
 use super::tree::{self, Tree};
 use super::{Scenario, build, format, nearest, settings, swarm};
 use crate::diagnostic::Diagnostic;
+use crate::secrets;
 use crate::text::{self, ReadError};
 
 /// Default help for an invalid `--set`.
@@ -69,6 +70,7 @@ pub fn load(path: &Path) -> Result<ScenarioFile, LoadError> {
 }
 
 fn invalid(path: &Path, text: &str, diagnostic: Diagnostic) -> LoadError {
+    let diagnostic = diagnostic.without_secrets(text);
     let render = |color: bool| diagnostic.render(&path.display().to_string(), text, color);
     LoadError::Invalid {
         rendered: render(false),
@@ -155,7 +157,10 @@ impl ScenarioFile {
         }
         let help = diagnostic.help.unwrap_or_else(|| OVERRIDE_HELP.to_owned());
         LoadError::Unreadable {
-            path: format!("--set {}", overrides.join(" --set ")),
+            path: format!(
+                "--set {}",
+                overrides.iter().map(|it| secrets::hide(it)).collect::<Vec<_>>().join(" --set ")
+            ),
             why: diagnostic.text,
             help,
         }
@@ -179,7 +184,7 @@ impl ScenarioFile {
         let mut root = self.variant_tree(variant).map_err(|diagnostic| self.invalid(diagnostic))?;
         for change in overrides {
             let override_error = |why: String| LoadError::Unreadable {
-                path: format!("--set {change}"),
+                path: format!("--set {}", secrets::hide(change)),
                 why,
                 help: OVERRIDE_HELP.to_owned(),
             };

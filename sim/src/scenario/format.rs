@@ -6,6 +6,7 @@ use super::Attack;
 use super::end::FINALLY;
 use super::placement;
 use super::schema::{Field, Object, ObjectId, Schema, opt, req};
+use super::security;
 use super::step::STEP;
 use super::values::TAIL;
 
@@ -78,6 +79,7 @@ const CLUSTER: Schema = Schema::Object(&Object {
         ),
         opt("config", CONFIG, "Kafka settings for every node."),
         opt("topics", Schema::List(&TOPIC), "In \"clusters\": the topics that exist from the start."),
+        opt("security", security::SECURITY, "Users and passwords. Default: no authentication."),
         opt("network", NETWORK, "Initial settings of all network links."),
         opt("host", HOST, "Processing times of the nodes and their disks."),
         opt("mutants", NAMES, "Known bugs to enable in all nodes and clients. docs/mutants.md lists them."),
@@ -232,6 +234,8 @@ const PRODUCER: Schema = Schema::Object(&Object {
         RESTART,
         placement::CLUSTER,
         placement::LOCATION,
+        security::USER,
+        security::PASSWORD,
         req("topic", Schema::Text, "The topic to send to."),
         opt("rate", Schema::Rate, "Messages per second, minute or hour. Default: 10/s."),
         opt(
@@ -261,6 +265,8 @@ const CONSUMER: Schema = Schema::Object(&Object {
         RESTART,
         placement::CLUSTER,
         placement::LOCATION,
+        security::USER,
+        security::PASSWORD,
         COMMON[3],
         opt("topics", NAMES, "Topics to read as a member of group."),
         opt(
@@ -304,6 +310,8 @@ const TRANSACTIONAL: Schema = Schema::Object(&Object {
         RESTART,
         placement::CLUSTER,
         placement::LOCATION,
+        security::USER,
+        security::PASSWORD,
         COMMON[3],
         req("from", Schema::Text, "The topic to read."),
         req("to", Schema::Text, "The topic to write to."),
@@ -329,6 +337,8 @@ const ADMIN: Schema = Schema::Object(&Object {
         RESTART,
         placement::CLUSTER,
         placement::LOCATION,
+        security::USER,
+        security::PASSWORD,
         req("every", Schema::DurationRange, "The pause between two runs of the command."),
         req("command", Schema::Text, "A kafka-* command line."),
     ],

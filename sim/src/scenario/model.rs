@@ -63,6 +63,7 @@ pub struct Cluster {
     pub host: HostCost,
     /// Injected bugs that are enabled.
     pub mutants: Vec<Mutant>,
+    pub security: Option<super::Security>,
 }
 
 impl Cluster {
@@ -174,6 +175,8 @@ pub struct Client {
     pub clusters: Vec<ClusterId>,
     /// The cluster in whose data centre its hosts are.
     pub location: Option<ClusterId>,
+    /// The keys `user` and `password`.
+    pub login: Option<super::UserLogin>,
     pub kind: ClientKind,
 }
 

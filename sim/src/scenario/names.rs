@@ -102,6 +102,8 @@ pub(super) struct Names<'a> {
     pub outside_clients: Option<SortedSet<String>>,
     /// The declared topics of all clusters, without prefix.
     pub topics: Vec<String>,
+    /// The users of all clusters that have `security`.
+    pub users: Vec<String>,
     pub aliases: SortedSet<String>,
     pub background: SortedSet<String>,
     pub snapshots: SortedSet<String>,
@@ -135,6 +137,7 @@ impl<'a> Names<'a> {
                 .collect(),
             outside_clients: None,
             topics: topics.map(|t| t.name.clone()).collect(),
+            users: super::security::all_users(clusters.clone()),
             aliases: SortedSet::new(),
             background: SortedSet::new(),
             snapshots: SortedSet::new(),

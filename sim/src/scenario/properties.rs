@@ -61,6 +61,11 @@ pub fn node_config(scenario: &Scenario, node: &NodeDef) -> SortedMap<String, Str
         };
         config.insert(key.clone(), value);
     }
+    if let Some(security) = &cluster.security {
+        security.secure_node(&mut config, |key| {
+            cluster.config.contains_key(key) || node.config.contains_key(key)
+        });
+    }
     if config.contains_key(BOOTSTRAP_SERVERS) {
         config.remove("controller.quorum.voters");
     }

@@ -102,6 +102,7 @@ pub enum ObjectId {
     Reset,
     Restore,
     Scenario,
+    Security,
     Snapshot,
     Step,
     TimeBounds,

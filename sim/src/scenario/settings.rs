@@ -5,9 +5,11 @@
 //! offending setting.
 
 use broker_core::config::{
-    ConfigError, NODE_KEYS, NodeConfig, Overrides, TOPIC_KEYS, node_key, removed_setting_hint, topic_key,
-    unsupported_reason, validate_topic, validate_topic_values,
+    ConfigError, NODE_KEYS, NodeConfig, Overrides, TOPIC_KEYS, node_key, real_node_reason,
+    removed_setting_hint, topic_key, unsupported_reason, validate_topic, validate_topic_values,
+    without_listener_prefix,
 };
+use broker_core::io::Listener;
 use client::config::{AdminConfig, ClientKind, ConfigError as ClientError, ProducerConfig};
 use client::workload::{consumer_config, transactional_config};
 use wire::sorted::SortedMap;
@@ -69,8 +71,14 @@ fn unknown<'a>(entry: &Entry, component: &str, known: impl Iterator<Item = &'a s
 }
 
 fn node(entry: &Entry, value: &str) -> Result<(), Diagnostic> {
-    let key =
-        node_key(&entry.key).ok_or_else(|| unknown(entry, "broker", NODE_KEYS.iter().map(|k| k.name)))?;
+    let base = without_listener_prefix(&entry.key);
+    let has_sasl_prefix =
+        base != entry.key && (base.starts_with("sasl.") || base == "connections.max.reauth.ms");
+    let key = node_key(if has_sasl_prefix { base } else { &entry.key })
+        .ok_or_else(|| unknown(entry, "broker", NODE_KEYS.iter().map(|k| k.name)))?;
+    if has_sasl_prefix || base == "sasl.jaas.config" {
+        reject_if_ineffective(entry, real_node_reason(&entry.key, value))?;
+    }
     key.parse(value).map_err(|e| Diagnostic::new(entry.value.span.clone(), e.to_string()))?;
     reject_if_ineffective(entry, unsupported_reason(false, &entry.key, value))
 }
@@ -99,6 +107,11 @@ pub(super) fn check_combined(root: &Tree, scenario: &Scenario) -> Result<(), Dia
     for node in &scenario.cluster.nodes {
         let given = node_config(scenario, node);
         check_identity(root, node, &given)?;
+        let protocols = find_setting(root, node, "listener.security.protocol.map");
+        if let Some(map) = protocols.filter(|_| scenario.cluster.security.is_some()) {
+            let text = "\"security\" determines the protocol of every listener";
+            return Err(Diagnostic::new(map.span.clone(), text).help("remove this setting"));
+        }
         let config = NodeConfig::parse(&given).map_err(|error| {
             let settings = match error {
                 ConfigError::Conflict { settings, .. } => settings,
@@ -109,6 +122,11 @@ pub(super) fn check_combined(root: &Tree, scenario: &Scenario) -> Result<(), Dia
             Diagnostic::new(location, error.to_string())
                 .help(format!("{} does not start with these settings", node.name))
         })?;
+        if let Some(map) = protocols.filter(|_| config.security.of(Listener::Broker).protocol.uses_sasl()) {
+            let text = "Highwater's own clients use the inter-broker listener, and have no login for it";
+            return Err(Diagnostic::new(map.span.clone(), text)
+                .help("use the key \"security\" of the cluster, or secure only an additional listener"));
+        }
         controller = controller.or(node.controller.then_some(config));
     }
     let Some(config) = controller else { return Ok(()) };

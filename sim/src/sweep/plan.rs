@@ -134,7 +134,7 @@ pub fn cases<E>(
             let mut arguments =
                 variant.as_ref().map_or(String::new(), |v| format!(" --variant {}", shell_quote(v)));
             for set in &all {
-                arguments.push_str(&format!(" --set {}", shell_quote(set)));
+                arguments.push_str(&format!(" --set {}", shell_quote(&crate::secrets::hide(set))));
             }
             arguments.push_str(extra_arguments);
             arguments.push_str(scenario.allow_flag());

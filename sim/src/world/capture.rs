@@ -6,10 +6,11 @@
 
 use std::collections::VecDeque;
 
-use wire::Rope;
+use wire::{ApiKey, Rope};
 
 use super::net::EndRef;
 use super::time::SimTime;
+use crate::secrets;
 
 /// A captured frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,8 @@ struct EndState {
     in_flight: VecDeque<u32>,
     /// Correlation id and API key of each request that has no response yet.
     pending_requests: VecDeque<(i32, i16)>,
+    /// The number of SASL tokens that this end will send without a request header, after SaslHandshake v0.
+    bare_tokens: u8,
 }
 
 /// The frames of a run, in the order in which they were sent.
@@ -107,8 +110,30 @@ impl FrameCapture {
             connection,
             port,
         };
-        self.push(captured, || frame.clone());
+        let content = match self.contents {
+            Some(_) if !is_response => self.without_secrets(end.peer(), api, frame),
+            _ => frame.clone(),
+        };
+        self.push(captured, || content);
         self.end_state(end).in_flight.push_back(index);
+    }
+
+    /// Returns a request that `sender` sends, with its passwords overwritten.
+    fn without_secrets(&mut self, sender: EndRef, api: i16, frame: &Rope) -> Rope {
+        let bare_tokens = &mut self.end_state(sender).bare_tokens;
+        if *bare_tokens > 0 {
+            *bare_tokens -= 1;
+            let mut bytes = frame.to_bytes().to_vec();
+            bytes.iter_mut().skip(4).for_each(|byte| *byte = b'*');
+            return bytes::Bytes::from(bytes).into();
+        }
+        if api == ApiKey::SaslHandshake as i16 {
+            let bytes = frame.to_bytes();
+            if bytes.get(6..8) == Some(&[0, 0]) {
+                *bare_tokens = if bytes.ends_with(b"PLAIN") { 1 } else { 2 };
+            }
+        }
+        if secrets::carries_secrets(api) { secrets::hide_in_request(frame) } else { frame.clone() }
     }
 
     /// Records that a process takes a frame of `bytes` bytes, excluding the prefix. If the bytes were not

@@ -62,6 +62,7 @@ impl CommandStep {
 
     fn to_verb(&self) -> Verb {
         Verb::Command(Box::new(Command {
+            login: None,
             line: self.line(),
             words: self.words.clone(),
             on: self.on.clone(),

@@ -11,6 +11,9 @@ use core::str::Chars;
 
 use super::{Login, Mechanism, Secret, scram};
 
+/// The option of [`Login::jaas_entry`].
+pub(super) const CACHE_OPTION: &str = "cached.salted.password";
+
 /// The reason why a JAAS entry is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JaasError {
@@ -80,7 +83,11 @@ impl Entry {
             return Err(JaasError::DelegationToken);
         }
         let option = |name| self.option(name).ok_or(JaasError::MissingOption(name));
-        Ok(Login::new(mechanism, option("username")?.expose(), option("password")?.clone()))
+        let mut login = Login::new(mechanism, option("username")?.expose(), option("password")?.clone());
+        if let (Mechanism::Scram(hash), Some(cached)) = (mechanism, self.option(CACHE_OPTION)) {
+            login.salted = scram::SaltedPassword::from_text(hash, cached.expose());
+        }
+        Ok(login)
     }
 }
 

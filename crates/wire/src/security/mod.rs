@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use crate::sorted::SortedMap;
-pub use redact::{HIDDEN, redact};
+pub use redact::{HIDDEN, redact, secret_ranges};
 pub use session::{AuthenticationError, ClientSession, Login, SessionContext};
 
 /// `security.protocol`.

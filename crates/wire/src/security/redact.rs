@@ -2,6 +2,7 @@
 
 use alloc::borrow::Cow;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::ops::Range;
 
 /// What Kafka prints in place of a password.
@@ -16,10 +17,20 @@ const SCRAM_FIELDS: [&str; 4] = ["]", ",iterations=", ",name=", ",salt="];
 /// Replaces the value in each `NAME=VALUE` and `"NAME": "VALUE"` with [`HIDDEN`] if the name is that of a secret, such as
 /// `password`, `ssl.key.password`, or `user_alice` in a JAAS entry. Quotes may be escaped any number of times.
 pub fn redact(text: &str) -> Cow<'_, str> {
-    let has_jaas = text.contains("LoginModule") || text.contains("jaas");
     let (mut result, mut copied) = (String::new(), 0);
+    for secret in secret_ranges(text) {
+        result.extend([&text[copied..secret.start], HIDDEN]);
+        copied = secret.end;
+    }
+    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(result + &text[copied..]) }
+}
+
+/// Returns the byte ranges that [`redact`] replaces, in ascending order.
+pub fn secret_ranges(text: &str) -> Vec<Range<usize>> {
+    let has_jaas = text.contains("LoginModule") || text.contains("jaas");
+    let (mut found, mut scanned) = (Vec::new(), 0);
     for (at, separator) in text.match_indices(['=', ':']) {
-        let Some(before) = text.get(copied..at) else { continue };
+        let Some(before) = text.get(scanned..at) else { continue };
         let before = before.trim_end_matches([' ', '\t']);
         let unquoted = before.trim_end_matches(['"', '\'', '\\']);
         let is_quoted = unquoted.len() < before.len();
@@ -33,13 +44,13 @@ pub fn redact(text: &str) -> Cow<'_, str> {
         if !is_assignment || !(is_secret(name) || has_jaas && name.starts_with("user_")) {
             continue;
         }
-        let value = value_at(text, copied + unquoted.len() - name.len(), at + 1);
+        let value = value_at(text, scanned + unquoted.len() - name.len(), at + 1);
         if !value.is_empty() {
-            result.extend([&text[copied..value.start], HIDDEN]);
-            copied = value.end;
+            scanned = value.end;
+            found.push(value);
         }
     }
-    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(result + &text[copied..]) }
+    found
 }
 
 fn is_secret(name: &str) -> bool {
@@ -62,12 +73,16 @@ fn value_at(text: &str, name_start: usize, start: usize) -> Range<usize> {
         return start + escapes + 1..start + escapes + 1 + end;
     }
     let before = text[..name_start].rsplit('\n').next().unwrap_or_default();
-    let len = if line.starts_with(HIDDEN) || line == "null" || line.starts_with("null ") {
+    let len = if line.starts_with(HIDDEN) || line.split([' ', ',', '}']).next() == Some("null") {
         // Already hidden, or a setting as `kafka-configs` describes it.
         Some(0)
+    } else if text[..start].trim_end().ends_with("\":") {
+        // A JSON value that is not a string.
+        line.find([',', '}', ' ']).filter(|_| !line.starts_with('[')).or_else(|| Some(line.find(']')? + 1))
     } else if before.rfind("=[") > before.rfind(']') {
         SCRAM_FIELDS.iter().filter_map(|field| line.find(field)).min()
-    } else if before.trim().is_empty() {
+    } else if before.trim().is_empty() || before.starts_with('/') && !before.contains(' ') {
+        // A line of a properties file, or a JSON pointer with its value.
         None
     } else if let Some(quote) = before.chars().next_back().filter(|c| matches!(c, '"' | '\'')) {
         line.find(quote)

@@ -160,6 +160,16 @@ impl SaltedPassword {
         SaltedPassword { hash, salt: salt.into(), iterations, bytes }
     }
 
+    pub(super) fn to_text(&self) -> String {
+        format!("{},{},{}", BASE64.encode(&self.salt), self.iterations, BASE64.encode(&self.bytes))
+    }
+
+    pub(super) fn from_text(hash: Hash, text: &str) -> Option<SaltedPassword> {
+        let mut fields = text.split(',');
+        let (salt, iterations) = (base64(fields.next()?)?, fields.next()?.parse().ok()?);
+        Some(SaltedPassword { hash, salt, iterations, bytes: base64(fields.next()?)? })
+    }
+
     pub fn credential(&self, user: &str) -> Credential {
         Credential::from_salted_password(self.hash, user, &self.bytes, &self.salt, self.iterations)
     }

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use super::scram::{self, SaltedPassword, ScramError};
-use super::{Mechanism, Secret};
+use super::{Mechanism, Secret, jaas};
 use crate::frame::{decode_response, encode_request};
 use crate::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use crate::sans_io::Instant;
@@ -27,7 +27,7 @@ pub struct Login {
     mechanism: Mechanism,
     user: Arc<str>,
     password: Secret,
-    salted: Option<SaltedPassword>,
+    pub(super) salted: Option<SaltedPassword>,
 }
 
 impl Login {
@@ -53,11 +53,13 @@ impl Login {
         )
     }
 
-    /// Takes over the salted password of a login with the same password. The exchange is the same with or without it.
-    pub fn reuse(&mut self, other: &Login) {
-        if self.mechanism == other.mechanism && self.user == other.user && self.password == other.password {
-            self.salted.clone_from(&other.salted);
-        }
+    /// Returns the value of `sasl.jaas.config` for this login. It includes a salted password that has been derived, in an
+    /// option that only Highwater reads, so that the clients of a simulation need not derive it again.
+    pub fn jaas_entry(&self) -> String {
+        let salted = self.salted.as_ref().map(SaltedPassword::to_text);
+        let mut options = alloc::vec![("username", &*self.user), ("password", self.password.expose())];
+        options.extend(salted.as_deref().map(|text| (jaas::CACHE_OPTION, text)));
+        jaas::entry(self.mechanism, &options)
     }
 }
 

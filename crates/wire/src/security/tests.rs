@@ -109,6 +109,15 @@ fn jaas_entries_are_tokenized_as_in_java() {
 }
 
 #[test]
+fn a_prepared_login_survives_its_jaas_entry() {
+    let mut login = Login::new(SHA_256, "alice", "alice-secret".into());
+    assert_eq!(login.prepare(SALT, 4096).unwrap().stored_key, STORED_KEY);
+    let entry = login.jaas_entry();
+    assert_eq!(jaas::parse(&entry).unwrap().login(SHA_256), Ok(login));
+    assert_eq!(redact(&entry).matches(HIDDEN).count(), 2);
+}
+
+#[test]
 fn jaas_errors_do_not_quote_passwords() {
     let scram = SHA_256.login_module();
     for (text, expected) in [

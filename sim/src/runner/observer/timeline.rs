@@ -148,7 +148,10 @@ impl Timeline {
         } else if *count > MAX_LINES_PER_STREAM {
             format!("its further {label} is not shown")
         } else {
-            format!("{label}: {}", reports::plain::sanitize_line(&line.trim_end().replace('\t', "  ")))
+            format!(
+                "{label}: {}",
+                reports::plain::sanitize_line(&crate::secrets::hide(line).trim_end().replace('\t', "  "))
+            )
         };
         Some((text, Tone::Plain))
     }

@@ -12,7 +12,7 @@ use crate::scenario::tree::Tree;
 use crate::scenario::values::{parse_partition, strings};
 use crate::scenario::verbs::command;
 use crate::scenario::{
-    Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, placement, read, units,
+    Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, placement, read, security, units,
 };
 
 pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, Diagnostic> {
@@ -141,6 +141,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         rack: tree.optional("rack", read::protocol_string)?,
         clusters: vec![cluster.id],
         location: tree.optional("location", |name| Ok(placement::cluster_named(clusters, name)?.id))?,
+        login: security::user_login(tree, &security::all_users(clusters.iter()))?,
         kind,
     };
     check_client_config(tree, &client)?;

@@ -53,6 +53,7 @@ pub(super) fn cluster(tree: &Tree, id: ClusterId, name: &str) -> Result<Cluster,
         network: link_settings(tree.field("network"))?,
         host: host_cost(tree.field("host"))?,
         mutants: mutants(tree.field("mutants"))?,
+        security: crate::scenario::Security::parse(tree)?,
     })
 }
 

@@ -37,6 +37,7 @@ pub(super) fn scenario(
     let trees = root.required("steps")?.one_or_many();
     let steps = steps(trees, &mut names, variant)?;
     placement::record_moves(&steps, trees, &names, &mut clients)?;
+    super::security::check_clients(root, &clusters, &clients)?;
     expect::check_rate_windows(&steps, trees, &mut 0)?;
     let limit = root.optional("limit", read::duration)?.unwrap_or(Duration(3_600_000_000_000));
     totals::check(trees, &steps, limit)?;

@@ -14,7 +14,7 @@ use crate::scenario::names::{LAB, Names, RESERVED};
 use crate::scenario::nearest::suggestion;
 use crate::scenario::schema::{Field, Schema, opt};
 use crate::scenario::tree::{Kind, Tree};
-use crate::scenario::{Cluster, Duration, Verb, placement, read};
+use crate::scenario::{Cluster, Duration, UserLogin, Verb, placement, read, security};
 
 const TEXTS: Schema = Schema::List(&Schema::Text);
 
@@ -30,6 +30,8 @@ pub(super) static COMMAND: VerbSpec = VerbSpec {
         "files",
         "timeout",
         "background",
+        "user",
+        "password",
         "cluster",
     ],
     parse: |verb, names| Ok(Verb::Command(Box::new(command(verb, names)?))),
@@ -46,7 +48,7 @@ pub(super) static TYPE: VerbSpec = VerbSpec {
 };
 
 /// Keys that can accompany `command` and `type`.
-pub(super) const EXTRA_KEYS: [Field; 11] = [
+pub(super) const EXTRA_KEYS: [Field; 13] = [
     opt(
         "prints",
         TEXTS,
@@ -78,12 +80,14 @@ pub(super) const EXTRA_KEYS: [Field; 11] = [
         Schema::Text,
         "command: keep it running in the background under this name. Later steps can stop it.",
     ),
+    security::USER,
+    security::PASSWORD,
 ];
 
 /// A kafka-* command line.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
-    /// The line as written in the file.
+    /// The line as written in the file, without its passwords.
     pub line: String,
     /// The line split into arguments, without `docker compose exec NODE` and without the tool's directory and
     /// `.sh` suffix.
@@ -107,6 +111,8 @@ pub struct Command {
     pub timeout: Duration,
     /// Name under which the command keeps running in the background.
     pub background: Option<String>,
+    /// The keys `user` and `password`.
+    pub login: Option<UserLogin>,
 }
 
 /// Input for a command that runs in the background.
@@ -164,7 +170,7 @@ pub fn tools() -> Vec<&'static str> {
 
 fn command(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Command, Diagnostic> {
     let (value, step) = (verb.value, verb.step);
-    let line = read::string(value)?;
+    let line = crate::secrets::hide(read::text(value)?).into_owned();
     let CommandLine { on, words } = tool_line(value)?;
     let nodes: Vec<&str> = names.nodes.iter().map(String::as_str).collect();
     check_node(value, on.as_deref(), &nodes)?;
@@ -193,6 +199,7 @@ fn command(verb: &VerbInput<'_>, names: &mut Names<'_>) -> Result<Command, Diagn
             .collect(),
         timeout: step.optional("timeout", read::duration)?.unwrap_or(Duration(120_000_000_000)),
         background,
+        login: security::user_login(step, &names.users)?,
     })
 }
 

@@ -233,6 +233,7 @@ fn with_clients(scenario: &Scenario, processes: &[Arc<str>]) -> Scenario {
         rack: None,
         clusters: vec![scenario.cluster.id],
         location: None,
+        login: None,
         kind: ClientKind::Program(Box::new(Program {
             command: Vec::new(),
             dir: None,
