@@ -164,7 +164,9 @@ pub enum ClientEvent {
         records: Arc<[SubmittedMessage]>,
     },
     /// A batch was rejected with MESSAGE_TOO_LARGE, and its messages will be sent again in smaller batches.
-    BatchSplit { records: Arc<[SubmittedMessage]> },
+    BatchSplit {
+        records: Arc<[SubmittedMessage]>,
+    },
     /// A batch was acknowledged: message `i` is at offset `base_offset + i`.
     BatchAcked {
         partition: TopicPartition,
@@ -174,7 +176,10 @@ pub enum ClientEvent {
     },
     /// An idempotent producer got its id, or bumped its epoch because a partition's sequence numbers could
     /// not continue.
-    ProducerIdentity { producer_id: i64, producer_epoch: i16 },
+    ProducerIdentity {
+        producer_id: i64,
+        producer_epoch: i16,
+    },
     /// Messages failed permanently.
     BatchFailed {
         topic: Arc<str>,
@@ -214,9 +219,15 @@ pub enum ClientEvent {
         end: i64,
     },
     /// A reader has read a record of a topic that it was asked to report in full. `Polled` follows.
-    RecordRead { partition: TopicPartition, record: Box<WholeRecord> },
+    RecordRead {
+        partition: TopicPartition,
+        record: Box<WholeRecord>,
+    },
     /// A reader has read a partition to its end.
-    EndReached { partition: TopicPartition, position: i64 },
+    EndReached {
+        partition: TopicPartition,
+        position: i64,
+    },
 
     // --- groups
     /// A consumer joined a generation of its group.
@@ -237,9 +248,15 @@ pub enum ClientEvent {
         outdated: Vec<TopicPartition>,
     },
     /// `onPartitionsRevoked`: the consumer releases these partitions gracefully and may commit first.
-    PartitionsRevoked { group: Arc<str>, partitions: Vec<TopicPartition> },
+    PartitionsRevoked {
+        group: Arc<str>,
+        partitions: Vec<TopicPartition>,
+    },
     /// `onPartitionsLost`: these partitions already belong to other members.
-    PartitionsLost { group: Arc<str>, partitions: Vec<TopicPartition> },
+    PartitionsLost {
+        group: Arc<str>,
+        partitions: Vec<TopicPartition>,
+    },
     /// The coordinator acknowledged committed offsets.
     OffsetsCommitted {
         group: Arc<str>,
@@ -247,7 +264,10 @@ pub enum ClientEvent {
         offsets: Vec<(TopicPartition, i64)>,
     },
     /// A commit got no response; the coordinator may still receive it, even after later commits.
-    CommitUnanswered { group: Arc<str>, offsets: Vec<(TopicPartition, i64)> },
+    CommitUnanswered {
+        group: Arc<str>,
+        offsets: Vec<(TopicPartition, i64)>,
+    },
     /// A commit was rejected or lost, and will not be retried.
     CommitFailed {
         group: Arc<str>,
@@ -283,6 +303,9 @@ pub enum ClientEvent {
         illegal_state: bool,
     },
 
+    // --- mirrors
+    Mirror(Box<crate::mirror::MirrorEvent>),
+
     // --- all
     /// A broker rejected a request, or the client abandoned it. The latest such error is reported as
     /// `last_error`.
@@ -293,7 +316,10 @@ pub enum ClientEvent {
         error: &'static str,
     },
     /// A warning or error that Kafka's client would log and that no other event covers.
-    Warning { kind: WarningKind, text: String },
+    Warning {
+        kind: WarningKind,
+        text: String,
+    },
     /// The client closed gracefully.
     ClientClosed,
 }

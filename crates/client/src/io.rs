@@ -24,6 +24,7 @@ use wire::{Codecs, Rope};
 
 use crate::command::CommandProcess;
 use crate::event::ClientEvent;
+use crate::mirror::Mirror;
 use crate::workload::{AdminClient, ConsumerClient, ProducerClient, ReaderClient, TransactionalClient};
 
 /// An input to a client process.
@@ -117,6 +118,8 @@ pub enum Process {
     Command(Box<CommandProcess>),
     /// Runs a command repeatedly.
     Admin(Box<AdminClient>),
+    /// MirrorMaker 2.
+    Mirror(Box<Mirror>),
 }
 
 impl Process {
@@ -130,6 +133,7 @@ impl Process {
             Process::Reader(process) => process.handle(now, input, codecs, out),
             Process::Command(process) => process.handle(now, input, codecs, out),
             Process::Admin(process) => process.handle(now, input, codecs, out),
+            Process::Mirror(process) => process.handle(now, input, codecs, out),
         }
     }
 
@@ -152,6 +156,7 @@ impl Process {
             Process::Reader(process) => process.deadline(),
             Process::Command(process) => process.deadline(),
             Process::Admin(process) => process.deadline(),
+            Process::Mirror(process) => process.deadline(),
         }
     }
 }

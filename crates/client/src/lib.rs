@@ -17,6 +17,7 @@ pub mod error;
 pub mod event;
 pub mod io;
 pub mod metadata;
+pub mod mirror;
 pub mod mutant;
 pub mod net;
 pub mod producer;

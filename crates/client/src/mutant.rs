@@ -19,4 +19,15 @@ wire::mutants! {
     PositionNotValidated = "position-not-validated", "KIP-320, Kafka up to 2.0";
     /// The group leader assigns one partition to two members.
     PartitionGivenTwice = "partition-given-twice", "synthetic";
+    /// A mirror translates an offset by adding its distance from the last offset sync, as if every offset between them
+    /// were a record that has been copied.
+    TranslationByArithmetic = "translation-by-arithmetic", "KAFKA-12468, Kafka up to 3.3";
+    /// A mirror stores the position of the records that it has read, not of those that the target has acknowledged.
+    PositionBeforeAck = "position-before-ack", "synthetic";
+    /// A restarted mirror takes its position for the next record to copy, and skips one more.
+    ResumeSkipsRecord = "resume-skips-record", "synthetic";
+    /// A mirror exchanges the first two records of each poll.
+    MirrorReorders = "mirror-reorders", "synthetic";
+    /// An exactly-once mirror stores its position only every offset.flush.interval.ms, not with each transaction.
+    PositionOutsideTransaction = "position-outside-transaction", "synthetic";
 }

@@ -194,7 +194,9 @@ mod tests {
 
     #[test]
     fn every_tool_has_a_template() {
-        for tool in client::command::names() {
+        // The first needs two clusters, and the second makes the requests of kafka-consumer-groups and kafka-topics.
+        let exempt = ["connect-mirror-maker", "kafka-streams-application-reset"];
+        for tool in client::command::names().filter(|tool| !exempt.contains(tool)) {
             let has = TEMPLATES.iter().any(|line| line.split(' ').next() == Some(tool));
             assert!(has, "{tool} is never generated: add it to TEMPLATES");
         }

@@ -79,6 +79,19 @@ impl Admin {
         group: &str,
         offsets: SortedMap<TopicPartition, i64>,
     ) -> CallId {
+        let plain = |(partition, offset)| {
+            (partition, CommittedOffset { offset, leader_epoch: None, metadata: String::new() })
+        };
+        self.commit_group_offsets(now, group, offsets.into_iter().map(plain).collect())
+    }
+
+    /// Like `alter_group_offsets`, with leader epochs and metadata.
+    pub fn commit_group_offsets(
+        &mut self,
+        now: Now,
+        group: &str,
+        offsets: SortedMap<TopicPartition, CommittedOffset>,
+    ) -> CallId {
         let empty_result = AdminResult::Partitions(Ok(SortedMap::new()));
         if offsets.is_empty() {
             return self.start_completed(empty_result);
@@ -211,7 +224,7 @@ impl Op for ListGroups {
 enum GroupAction {
     Describe,
     FetchOffsets,
-    CommitOffsets(SortedMap<TopicPartition, i64>),
+    CommitOffsets(SortedMap<TopicPartition, CommittedOffset>),
     DeleteOffsets(Vec<TopicPartition>),
     Delete,
     RemoveMembers(Vec<MemberDescription>),
@@ -543,15 +556,15 @@ impl Op for CoordinatorOp {
 
 fn commit_request<'r>(
     group: Cow<'r, str>,
-    offsets: &SortedMap<TopicPartition, i64>,
+    offsets: &SortedMap<TopicPartition, CommittedOffset>,
 ) -> OffsetCommitRequest<'r> {
     let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition<'r>>> = SortedMap::new();
-    for (p, offset) in offsets {
+    for (p, committed) in offsets {
         topics.entry(&p.topic).or_default().push(OffsetCommitRequestPartition {
             partition_index: p.partition,
-            committed_offset: *offset,
-            committed_leader_epoch: -1,
-            committed_metadata: Some(Cow::Borrowed("")),
+            committed_offset: committed.offset,
+            committed_leader_epoch: committed.leader_epoch.unwrap_or(-1),
+            committed_metadata: Some(Cow::Owned(committed.metadata.clone())),
         });
     }
     let topic =
@@ -583,6 +596,7 @@ impl CoordinatorOp {
                 let committed = CommittedOffset {
                     offset: p.committed_offset,
                     leader_epoch: Some(p.committed_leader_epoch).filter(|epoch| *epoch >= 0),
+                    metadata: p.metadata.as_deref().unwrap_or_default().to_string(),
                 };
                 offsets.insert(TopicPartition::new(&*topic.name, p.partition_index), committed);
             }

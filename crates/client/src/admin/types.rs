@@ -340,12 +340,13 @@ pub struct MemberDescription {
 }
 
 /// A committed offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
     /// Offset of the next record to read.
     pub offset: i64,
     /// Leader epoch of the last record read.
     pub leader_epoch: Option<i32>,
+    pub metadata: String,
 }
 
 /// An entity and its quotas, with values as `f64` bit patterns.

@@ -1,4 +1,4 @@
-//! Formats records for the console consumer (`DefaultMessageFormatter.java`).
+//! Formats records for the console consumer (`DefaultMessageFormatter.java`, and MirrorMaker's three formatters).
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -9,6 +9,36 @@ use wire::sorted::SortedMap;
 
 use super::session::Exception;
 use crate::event::TopicPartition;
+use crate::mirror::records::{Checkpoint, Heartbeat, OffsetSync, RecordError};
+
+/// The formatter's class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    Default,
+    NoOp,
+    Heartbeat,
+    OffsetSync,
+    Checkpoint,
+}
+
+impl Class {
+    fn from_name(name: &str) -> Option<Class> {
+        Some(match name.rsplit_once('.')? {
+            ("org.apache.kafka.tools.consumer" | "kafka.tools", simple) => match simple {
+                "DefaultMessageFormatter" | "LoggingMessageFormatter" => Class::Default,
+                "NoOpMessageFormatter" => Class::NoOp,
+                _ => return None,
+            },
+            ("org.apache.kafka.connect.mirror.formatters", simple) => match simple {
+                "HeartbeatFormatter" => Class::Heartbeat,
+                "OffsetSyncFormatter" => Class::OffsetSync,
+                "CheckpointFormatter" => Class::Checkpoint,
+                _ => return None,
+            },
+            _ => return None,
+        })
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Deserializer {
@@ -68,8 +98,7 @@ pub(super) struct Formatter {
     headers_separator: String,
     null_literal: String,
     deserializers: [Deserializer; 3],
-    /// `NoOpMessageFormatter`.
-    silent: bool,
+    class: Class,
 }
 
 /// Indexes into `deserializers`.
@@ -84,14 +113,8 @@ impl Formatter {
         class: &str,
         properties: &SortedMap<String, String>,
     ) -> Result<(Formatter, Vec<String>), Exception> {
-        let simple = ["org.apache.kafka.tools.consumer.", "kafka.tools."]
-            .iter()
-            .find_map(|package| class.strip_prefix(package));
-        let silent = match simple {
-            Some("DefaultMessageFormatter" | "LoggingMessageFormatter") => false,
-            Some("NoOpMessageFormatter") => true,
-            _ => return Err(Exception::new("java.lang.ClassNotFoundException", class)),
-        };
+        let class = Class::from_name(class)
+            .ok_or_else(|| Exception::new("java.lang.ClassNotFoundException", class))?;
         let flag = |name: &str, default: bool| {
             properties.get(name).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
         };
@@ -122,7 +145,7 @@ impl Formatter {
             headers_separator: text("headers.separator", ","),
             null_literal: text("null.literal", "null"),
             deserializers,
-            silent,
+            class,
         };
         Ok((formatter, unknown))
     }
@@ -134,9 +157,29 @@ impl Formatter {
         record: &Record<'_>,
         text: &mut Vec<u8>,
     ) -> Result<(), Exception> {
-        if self.silent {
-            return Ok(());
-        }
+        let (key, value) = (record.key, record.value);
+        let line = match self.class {
+            Class::Default => return self.write_columns(partition, record, text),
+            Class::NoOp => return Ok(()),
+            Class::Heartbeat => Heartbeat::decode(key, value).map(|it| format!("{it}\n")),
+            Class::OffsetSync => OffsetSync::decode(key, value).map(|it| format!("{it}\n")),
+            Class::Checkpoint => Checkpoint::decode(key, value).map(|it| format!("{it}\n")),
+        };
+        line.map(|line| text.extend_from_slice(line.as_bytes())).map_err(|error| {
+            let class = match error {
+                RecordError::Null => "java.lang.NullPointerException",
+                _ => "org.apache.kafka.common.protocol.types.SchemaException",
+            };
+            Exception::new(class, error.to_string())
+        })
+    }
+
+    fn write_columns(
+        &self,
+        partition: &TopicPartition,
+        record: &Record<'_>,
+        text: &mut Vec<u8>,
+    ) -> Result<(), Exception> {
         let columns = [
             (self.timestamp, timestamp(record)),
             (self.partition, format!("Partition:{}", partition.partition)),

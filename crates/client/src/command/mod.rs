@@ -28,6 +28,7 @@ mod line_reader;
 mod log_dirs;
 mod metadata_quorum;
 mod metrics;
+mod mirror_maker;
 mod options;
 mod producer_perf;
 mod reassign;
@@ -65,10 +66,12 @@ use console_producer::ConsoleProducer;
 use consumer_perf::ConsumerPerf;
 use e2e_latency::EndToEndLatency;
 pub use help::help_text;
+use mirror_maker::MirrorMaker;
 use producer_perf::ProducerPerf;
 use replica_verification::ReplicaVerification;
 use running::ToolProcess;
 use session::{AdminTool, Exception, ToolFn};
+pub(crate) use session::{endpoint, result_of};
 use verifiable_consumer::VerifiableConsumer;
 use verifiable_producer::VerifiableProducer;
 
@@ -151,6 +154,7 @@ const TOOLS: &[(&str, Kind)] = &[
     ("kafka-replica-verification", Kind::ReplicaVerification),
     ("kafka-transactions", Kind::Admin(transactions::run)),
     ("kafka-dump-log", Kind::Admin(dump_log_tool::run)),
+    ("connect-mirror-maker", Kind::MirrorMaker),
 ];
 
 #[derive(Clone, Copy)]
@@ -164,6 +168,7 @@ enum Kind {
     EndToEndLatency,
     VerifiableConsumer,
     ReplicaVerification,
+    MirrorMaker,
 }
 
 /// A `kafka-*` command as a process.
@@ -184,6 +189,7 @@ enum State {
     EndToEndLatency(ToolProcess<EndToEndLatency>),
     VerifiableConsumer(ToolProcess<VerifiableConsumer>),
     ReplicaVerification(ToolProcess<ReplicaVerification>),
+    MirrorMaker(ToolProcess<MirrorMaker>),
     /// The tool's name is not known.
     Unknown,
     Ended,
@@ -204,6 +210,7 @@ impl CommandProcess {
             Some(Kind::EndToEndLatency) => State::EndToEndLatency(ToolProcess::new(rng)),
             Some(Kind::VerifiableConsumer) => State::VerifiableConsumer(ToolProcess::new(rng)),
             Some(Kind::ReplicaVerification) => State::ReplicaVerification(ToolProcess::new(rng)),
+            Some(Kind::MirrorMaker) => State::MirrorMaker(ToolProcess::new(rng)),
             None => State::Unknown,
         };
         CommandProcess { spec, state }
@@ -234,6 +241,7 @@ impl CommandProcess {
             State::EndToEndLatency(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::VerifiableConsumer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::ReplicaVerification(tool) => tool.handle(&self.spec, now, &input, codecs, out),
+            State::MirrorMaker(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::Unknown => {
                 let name = self.spec.words.first().map_or("", String::as_str);
                 out.items.push(Output::Stderr(format!("{name}: command not found\n")));
@@ -263,6 +271,7 @@ impl CommandProcess {
             State::EndToEndLatency(tool) => tool.deadline(),
             State::VerifiableConsumer(tool) => tool.deadline(),
             State::ReplicaVerification(tool) => tool.deadline(),
+            State::MirrorMaker(tool) => tool.deadline(),
             State::Unknown | State::Ended => None,
         }
     }

@@ -189,6 +189,11 @@ impl Consumer {
         self.net.metadata.add_topic(name)
     }
 
+    /// Refreshes the metadata as soon as the backoff allows.
+    pub(crate) fn request_metadata(&mut self) {
+        self.net.metadata.request_update();
+    }
+
     // --- the assignment
 
     /// Adds a partition, if it is not assigned yet.

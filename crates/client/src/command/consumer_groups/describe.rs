@@ -92,7 +92,7 @@ fn partition_rows(
     let mut sorted = partitions.to_vec();
     sorted.sort();
     let row = |partition: TopicPartition| Row {
-        committed: committed.get(&partition).copied(),
+        committed: committed.get(&partition).cloned(),
         end: ends.get(&partition).copied(),
         member: member.cloned(),
         partition,
@@ -180,14 +180,14 @@ fn print_offsets(s: &mut Session<'_>, id: &str, group: &GroupDescription, rows: 
     ];
     let mut text = line(header.map(ToString::to_string));
     for row in rows {
-        let offset = row.committed.map(|committed| committed.offset);
+        let offset = row.committed.as_ref().map(|committed| committed.offset);
         let lag = offset.zip(row.end).map(|(offset, end)| end - offset);
         let (consumer, host, client) = member(row);
         text.push_str(&line([
             id.into(),
             row.partition.topic.to_string(),
             row.partition.partition.to_string(),
-            or_missing(row.committed.and_then(|committed| committed.leader_epoch)),
+            or_missing(row.committed.as_ref().and_then(|committed| committed.leader_epoch)),
             or_missing(offset),
             or_missing(row.end),
             or_missing(lag),

@@ -1,0 +1,104 @@
+//! The events of a mirror. They replace those of its producers, consumers and admin clients.
+
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::MirrorConfig;
+use crate::event::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
+
+/// A direction of replication, by the aliases of its clusters.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Flow {
+    pub source: Arc<str>,
+    pub target: Arc<str>,
+}
+
+impl fmt::Display for Flow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}->{}", self.source, self.target)
+    }
+}
+
+/// Severity of a log line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    Info,
+    Warn,
+    Error,
+}
+
+/// An event of one flow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MirrorEvent {
+    pub flow: Flow,
+    pub kind: MirrorEventKind,
+}
+
+/// What happened in a flow. `source` and `target` name a partition as it is called on that cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MirrorEventKind {
+    /// The process has started. This is the first event of each flow.
+    Started { config: Arc<MirrorConfig> },
+    /// A task starts to copy a partition.
+    Assigned {
+        source: TopicPartition,
+        target: TopicPartition,
+        /// `None` without a stored position: `auto.offset.reset` applies.
+        from: Option<i64>,
+    },
+    /// The target acknowledged a batch or, in exactly-once mode, committed it. A retry or a crash can leave
+    /// copies that no event names.
+    Copied {
+        source: TopicPartition,
+        target: TopicPartition,
+        /// Target offset of the first record; -1 if the target did not report it (acks=0).
+        base_offset: i64,
+        /// The source offset of each record, and the time at which it was polled.
+        records: Arc<[SubmittedMessage]>,
+    },
+    /// A batch will be sent again. `records` is as in `Copied`.
+    Retried {
+        source: TopicPartition,
+        target: TopicPartition,
+        /// Kafka's name of the error.
+        error: &'static str,
+        records: Arc<[SubmittedMessage]>,
+    },
+    /// The position on the source was set, rather than advanced by reading.
+    SourceReset { source: TopicPartition, from: Option<i64>, to: i64, reason: ResetReason },
+    /// The offsets of one record on both clusters were handed to the producer of offset syncs.
+    OffsetSync { source: TopicPartition, upstream: i64, downstream: i64 },
+    /// A group's committed offset, `upstream`, was translated and handed to the producer of checkpoints.
+    Checkpoint {
+        group: Arc<str>,
+        source: TopicPartition,
+        target: TopicPartition,
+        upstream: i64,
+        downstream: i64,
+    },
+    /// The target acknowledged translated offsets of a group.
+    GroupSynced { group: Arc<str>, offsets: Vec<(TopicPartition, i64)> },
+    /// The target stored the offset of the last record copied from each of these source partitions.
+    PositionsStored { positions: Vec<(TopicPartition, i64)> },
+    /// A remote topic was created.
+    TopicCreated { target: Arc<str>, partitions: i32 },
+    /// A task stopped after an error. The process continues.
+    TaskFailed {
+        /// For example `MirrorSourceConnector-0`.
+        task: String,
+        /// Kafka's name of the error.
+        error: &'static str,
+        message: String,
+    },
+    /// A line of MirrorMaker's log.
+    Log {
+        level: Level,
+        /// The Java class that logs it.
+        logger: &'static str,
+        text: String,
+    },
+    /// A `Warning` or `RequestFailed` of a client of the cluster with this alias.
+    Client { cluster: Arc<str>, event: ClientEvent },
+}
