@@ -23,6 +23,7 @@ mod live_programs;
 mod matrix;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
+mod secrets;
 mod shell;
 mod shrink;
 mod test_cluster;

@@ -21,6 +21,7 @@ mod remove_member;
 mod restart;
 mod runtimes;
 mod scenario_files;
+mod security;
 mod single_faults;
 mod statistics;
 mod throttles;

@@ -13,6 +13,7 @@ use broker_core::testing::MemDisk;
 use codecs::StdCodecs;
 use wire::Rope;
 use wire::sans_io::{ConnError, ConnId, Nanos, Now};
+use wire::security::scram::Credential;
 use wire::sorted::{SortedMap, SortedSet};
 
 /// More inputs than this at one instant indicate a livelock.
@@ -36,6 +37,11 @@ pub struct FuzzNode {
 impl FuzzNode {
     /// Starts a node and runs it until it is ready.
     pub fn start() -> FuzzNode {
+        FuzzNode::start_with(&[], Vec::new())
+    }
+
+    /// Like [`FuzzNode::start`], with changed settings and SCRAM users.
+    pub fn start_with(changes: &[(&str, &str)], users: Vec<Credential>) -> FuzzNode {
         let settings = [
             ("process.roles", "broker,controller"),
             ("node.id", "1"),
@@ -48,8 +54,12 @@ impl FuzzNode {
             ("transaction.state.log.replication.factor", "1"),
             ("transaction.state.log.num.partitions", "1"),
         ];
-        let config = NodeConfig::parse(&settings.map(|(k, v)| (k.to_string(), v.to_string())).into());
-        let config = config.expect("the settings are valid");
+        let mut given = SortedMap::new();
+        for (name, value) in settings.iter().chain(changes) {
+            given.insert(name.to_string(), value.to_string());
+        }
+        let mut config = NodeConfig::parse(&given).expect("the settings are valid");
+        config.security.initial_users = users;
         let cluster = NewCluster { id: "4L6g3nShT-eMCtK--X86sw".into(), voters: None };
         let (now, mut disk) = (Now::default(), MemDisk::new());
         Node::format(&config, &cluster, [1; 32], now, &StdCodecs, &mut disk).expect("the disk is new");
@@ -78,6 +88,11 @@ impl FuzzNode {
         self.clients.insert(conn);
         self.inputs.push_back(Input::Accepted { conn, listener, peer: "127.0.0.1".into(), principal: None });
         conn
+    }
+
+    /// Returns true unless the node has closed a client's connection.
+    pub fn is_connected(&self, conn: ConnId) -> bool {
+        self.clients.contains(&conn)
     }
 
     /// Delivers a frame from a client, unless the node has closed the connection.
@@ -126,7 +141,12 @@ impl FuzzNode {
                 let other = self.out.next_conn();
                 self.other_end.extend([(conn, other), (other, conn)]);
                 let listener = if to.port == 9093 { Listener::Controller } else { Listener::Broker };
-                self.inputs.push_back(Input::Accepted { conn: other, listener, peer: "127.0.0.1".into(), principal: None });
+                self.inputs.push_back(Input::Accepted {
+                    conn: other,
+                    listener,
+                    peer: "127.0.0.1".into(),
+                    principal: None,
+                });
                 self.inputs.push_back(Input::Connected { conn });
             }
             Output::Send { conn, frame } if self.clients.contains(&conn) => self.response = Some(frame),

@@ -380,3 +380,6 @@ fn verify_plain(config: &SaslConfig, token: &[u8]) -> Result<String, String> {
     };
     Err(format!("Authentication failed: {problem}"))
 }
+
+#[cfg(test)]
+mod tests;
