@@ -241,3 +241,28 @@ test("a large seed is kept to the last digit", () => {
   const film = JSON.stringify(buildFilm({ reproduce: "highwater run test --seed 17364205283647129001" }));
   assert.equal(readFilmText(film).lab.seed, "17364205283647129001");
 });
+
+test("equal node ids of two clusters are different nodes, and each cluster has a quorum", () => {
+  const clusters = ["dc1", "dc2"];
+  const run = buildRun({
+    nodes: clusters.map((cluster) => ({
+      name: `${cluster}-broker-1`,
+      id: 1,
+      roles: ["broker", "controller"],
+      cluster,
+    })),
+    partitions: clusters.map((cluster) => ({ topic: `${cluster}/orders`, partition: 0, replicas: [1], cluster })),
+    facts: [
+      ...clusters.flatMap((cluster, partition) => [
+        { at: 0, kind: "process", who: `${cluster}-broker-1`, event: "running", cluster },
+        { at: 0, kind: "elected", who: `${cluster}-broker-1`, cluster },
+        { at: 1, kind: "partition", partition, leader: 1, isr: [1], cluster },
+      ]),
+      { at: 2e6, kind: "process", who: "dc2-broker-1", event: "killed", cluster: "dc2" },
+    ],
+  });
+  const warnings = [0, 1].map((partition) => headlineOf(run, { kind: "isr", partition }, 3e6).warning);
+  assert.deepEqual(warnings, ["", "But 1 is dead."]);
+  assert.equal(headlineOf(run, { kind: "quorum", cluster: "dc1" }, 3e6).summary, "dc1-broker-1 leads.");
+  assert.equal(headlineOf(run, { kind: "quorum", cluster: "dc2" }, 3e6).warning, "Nobody leads the controllers.");
+});

@@ -38,6 +38,8 @@ pub struct Document<'a> {
     events: u64,
     frames: Option<u64>,
     frame_bytes: Option<u64>,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    clusters: &'a [String],
     pub steps: Vec<Step<'a>>,
     pub violations: Vec<Violation<'a>>,
     pub clients: Named<'a, Client<'a>>,
@@ -220,6 +222,7 @@ impl<'a> Document<'a> {
             events: report.events,
             frames: simulated.then_some(report.frames),
             frame_bytes: simulated.then_some(report.frame_bytes),
+            clusters: &report.clusters,
             steps: report.steps.iter().map(step).collect(),
             violations: report.violations.iter().map(violation).collect(),
             clients: Named(report.clients.iter().map(|(name, c)| (name.as_str(), client(c))).collect()),

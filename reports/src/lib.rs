@@ -111,6 +111,8 @@ pub struct RunReport {
     pub frames: u64,
     /// Total size of the delivered frames.
     pub frame_bytes: u64,
+    /// The names of the clusters, if the scenario has `clusters`.
+    pub clusters: Vec<String>,
     pub steps: Vec<StepReport>,
     pub violations: Vec<ViolationReport>,
     /// By client name.

@@ -10,7 +10,8 @@ use sim::runner::{self, RunOptions};
 use sim::scenario;
 
 /// Together, the films of these labs have every key that the page reads.
-const LABS: [&str; 3] = ["consumer-group-of-two", "transaction-torn", "unclean-election"];
+const LABS: [&str; 4] =
+    ["consumer-group-of-two", "transaction-torn", "unclean-election", "../single-faults/data-centre-cut"];
 
 fn film_of(lab: &str) -> Value {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/labs/{lab}.json"));

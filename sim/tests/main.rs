@@ -3,6 +3,7 @@
 
 mod anomalies;
 mod chaos;
+mod clusters;
 mod describe;
 mod extremes;
 mod faults;

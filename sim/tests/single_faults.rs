@@ -159,3 +159,8 @@ fn impossible_steps_are_rejected_with_a_message() {
         ""
     );
 }
+
+#[test]
+fn clients_move_when_their_data_centre_is_cut_off() {
+    assert_passes("data-centre-cut");
+}

@@ -7,6 +7,7 @@ export interface FilmFact {
   readonly at: number;
   readonly kind: string;
   readonly who?: string;
+  readonly cluster?: string;
   readonly text?: string;
   readonly tone?: "good" | "bad" | "plain";
   readonly cause?: number;
@@ -58,7 +59,12 @@ export interface Film {
   readonly reproduce: string;
   readonly end: number;
   readonly processes: readonly string[];
-  readonly nodes: readonly { readonly name: string; readonly id: number; readonly roles: readonly string[] }[];
+  readonly nodes: readonly {
+    readonly name: string;
+    readonly id: number;
+    readonly roles: readonly string[];
+    readonly cluster?: string;
+  }[];
   readonly clients: readonly {
     readonly name: string;
     readonly kind: string;
@@ -70,6 +76,7 @@ export interface Film {
     readonly topic: string;
     readonly partition: number;
     readonly replicas: readonly number[];
+    readonly cluster?: string;
   }[];
   readonly fates: readonly string[];
   /** `held` is null for a step that was not reached. */
@@ -102,6 +109,7 @@ export interface FilmViolation {
   readonly name: string;
   readonly at_seconds: number;
   readonly subject: string;
+  readonly cluster?: string;
   readonly promised: boolean;
   readonly reason?: string | null;
   readonly explanation: string;

@@ -3,7 +3,7 @@
 import type { Frames } from "../run/frames.ts";
 import { firstMissingAt, type Log, type LogChange } from "../run/logs.ts";
 import { type Messages, NEVER } from "../run/messages.ts";
-import { quorumOf } from "../run/quorum.ts";
+import { type Quorum, quorumOf } from "../run/quorum.ts";
 import type {
   Client,
   Fact,
@@ -65,7 +65,7 @@ export function readFilm(film: Film): Run {
     why: failureReason(film),
     reproduce: film.reproduce,
     end,
-    nodes: film.nodes.map(({ name, id }) => readProcess(film, name, id)),
+    nodes: film.nodes.map(({ name, id, cluster = "" }) => ({ ...readProcess(film, name, id), cluster })),
     clients: film.clients.flatMap((client) =>
       client.processes.map(
         (name): Client => ({
@@ -76,11 +76,7 @@ export function readFilm(film: Film): Run {
         }),
       ),
     ),
-    quorum: quorumOf(
-      film.nodes.filter(({ roles }) => roles.includes("controller")).map(({ name, id }) => readProcess(film, name, id)),
-      film.facts,
-      end,
-    ),
+    quorums: readQuorums(film),
     partitions,
     groups: readGroups(film, end),
     facts: film.facts.map(readFact),
@@ -99,6 +95,18 @@ export function readFilm(film: Film): Run {
   };
   findLosses(run);
   return run;
+}
+
+function readQuorums(film: Film): Quorum[] {
+  const controllers = film.nodes.filter(({ roles }) => roles.includes("controller"));
+  return [...new Set(controllers.map(({ cluster }) => cluster))].map((cluster) =>
+    quorumOf(
+      cluster ?? "",
+      controllers.filter((node) => node.cluster === cluster).map(({ name, id }) => readProcess(film, name, id)),
+      film.facts.filter((fact) => fact.cluster === cluster),
+      film.end,
+    ),
+  );
 }
 
 /** Returns the reason for a failed run, falling back to the first failed step. */
@@ -133,6 +141,7 @@ function readViolation(found: FilmViolation, at: Micros): Violation {
     name: found.name,
     at,
     subject: found.subject,
+    cluster: found.cluster ?? "",
     promised: found.promised,
     reason: found.reason ?? "",
     explanation: found.explanation,
@@ -143,7 +152,7 @@ function readViolation(found: FilmViolation, at: Micros): Violation {
 
 function readPartition(
   film: Film,
-  { topic, partition, replicas }: Film["partitions"][number],
+  { topic, partition, replicas, cluster = "" }: Film["partitions"][number],
   index: number,
 ): Partition {
   const changes: Change<Leadership>[] = [];
@@ -165,7 +174,7 @@ function readPartition(
     changes.push({ at: 0, value: { leader: replicas[0] ?? null, epoch: 0, replicas, isr: replicas, elr: [] } });
   const history = spansOf(changes, film.end, (a, b) => JSON.stringify(a) === JSON.stringify(b));
   const brokers = [...new Set(history.flatMap(({ value }) => value.replicas))];
-  return { index, topic, number: partition, name: `${topic}-${partition}`, brokers, history };
+  return { index, topic, number: partition, name: `${topic}-${partition}`, cluster, brokers, history };
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import { formatDuration } from "../run/format.ts";
-import type { Partition, Run } from "../run/run.ts";
+import { nodeOf, type Partition, type Run } from "../run/run.ts";
 import { type Micros, spanAt } from "../run/spans.ts";
 import { type TimedStep, timedStepsOf } from "../scenario/branch.ts";
 import { isJsonObject, type JsonObject, scenarioOf } from "../scenario/scenario.ts";
@@ -66,7 +66,7 @@ function partitionQuestion(
   when: string,
 ): Question | null {
   const { leader, isr } = spanAt(partition.history, timed.to).value;
-  const name = (id: number | null) => run.nodes.find((node) => id !== null && node.id === id)?.name ?? "nobody";
+  const name = (id: number | null) => nodeOf(run, partition, id)?.name ?? "nobody";
   const { name: partitionName, brokers } = partition;
   if ("leader" in expect) {
     const choices = [...new Set([...[...brokers].sort((a, b) => a - b).map(name), "nobody"])];

@@ -26,7 +26,7 @@ export function isrPanel(run: Run, partition: Partition, layout: Layout): Panel 
     height: bottom + em * 1.9,
     drawing: (
       <>
-        <Brokers run={run} brokers={brokers} layout={layout} head={head} row={row} size={1.15} />
+        <Brokers run={run} partition={partition} brokers={brokers} layout={layout} head={head} row={row} size={1.15} />
         <Ribbon run={run} partition={partition} layout={layout} top={head} row={row} />
         <Captions partition={partition} layout={layout} y={bottom + em * 1.6} />
       </>
@@ -51,7 +51,7 @@ export function smallIsrPanel(run: Run, partition: Partition, layout: Layout): P
     height: head + row * brokers.length,
     drawing: (
       <>
-        <Brokers run={run} brokers={brokers} layout={layout} head={head} row={row} size={0.95} />
+        <Brokers run={run} partition={partition} brokers={brokers} layout={layout} head={head} row={row} size={0.95} />
         <Ribbon run={run} partition={partition} layout={layout} top={head} row={row} />
       </>
     ),
@@ -60,6 +60,7 @@ export function smallIsrPanel(run: Run, partition: Partition, layout: Layout): P
 
 interface BrokersProps {
   readonly run: Run;
+  readonly partition: Partition;
   readonly brokers: readonly number[];
   readonly layout: Layout;
   readonly head: number;
@@ -67,12 +68,12 @@ interface BrokersProps {
   readonly size: number;
 }
 
-function Brokers({ run, brokers, layout, head, row, size }: BrokersProps) {
+function Brokers({ run, partition, brokers, layout, head, row, size }: BrokersProps) {
   return (
     <>
       {brokers.map((broker, index) => {
         const y = head + (index + 0.5) * row + layout.em * 0.4;
-        const name = brokerName(run, broker);
+        const name = brokerName(run, partition, broker);
         return <Name key={broker} layout={layout} y={y} text={name} short={String(broker)} size={size} who={name} />;
       })}
     </>

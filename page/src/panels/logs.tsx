@@ -31,7 +31,7 @@ export function logsPanel(run: Run, partition: Partition, layout: Layout): Panel
         <Offsets layout={layout} y={top - em * 0.5} />
         {partition.brokers.map((broker, index) => {
           const y = top + index * row + em * 1.8;
-          const name = brokerName(run, broker);
+          const name = brokerName(run, partition, broker);
           return <Name key={broker} layout={layout} y={y} text={name} short={String(broker)} who={name} />;
         })}
       </>

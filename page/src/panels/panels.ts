@@ -1,6 +1,7 @@
 /** Selects the panels of a picture. */
 
 import type { Layout } from "../picture/layout.ts";
+import { quorumFor } from "../run/quorum.ts";
 import type { Run } from "../run/run.ts";
 import type { Subject } from "../run/subject.ts";
 import { pendingPanels, undecidedPanel, unreadPanel } from "./curve.tsx";
@@ -17,9 +18,13 @@ export function panelsOf(run: Run, subject: Subject, layout: Layout): Panel[] {
   }
   if (subject.kind === "quorum") {
     // Show the ISR too: without an active controller, a dead broker stays in it.
+    const quorum = quorumFor(run, subject);
     return [
-      quorumPanel(run, layout),
-      ...run.partitions.slice(0, 1).map((partition) => smallIsrPanel(run, partition, layout)),
+      quorumPanel(run, quorum, layout),
+      ...run.partitions
+        .filter(({ cluster }) => cluster === quorum.cluster)
+        .slice(0, 1)
+        .map((partition) => smallIsrPanel(run, partition, layout)),
     ];
   }
   const partition = run.partitions[subject.partition];

@@ -3,15 +3,15 @@
 import { firstFitting, type Layout, textWidth } from "../picture/layout.ts";
 import { Cross } from "../picture/ribbon.tsx";
 import { ribbonShape } from "../picture/ribbon-shape.ts";
-import { quorumBreakpoints } from "../run/quorum.ts";
+import { type Quorum, quorumBreakpoints } from "../run/quorum.ts";
 import { statusAt } from "../run/replica-state.ts";
 import type { Process, Run } from "../run/run.ts";
 import { spanAt } from "../run/spans.ts";
 import { time } from "../view/state.ts";
 import { Name, type Panel, State } from "./panel.tsx";
 
-export function quorumPanel(run: Run, layout: Layout): Panel {
-  const { controllers } = run.quorum;
+export function quorumPanel(run: Run, quorum: Quorum, layout: Layout): Panel {
+  const { controllers } = quorum;
   const row = Math.round((controllers.length > 3 ? 3 : 3.8) * layout.em);
   const head = Math.round(layout.em);
   const middle = (index: number) => head + (index + 0.5) * row;
@@ -20,7 +20,7 @@ export function quorumPanel(run: Run, layout: Layout): Panel {
     height: head + row * controllers.length,
     drawing: (
       <>
-        <Area run={run} layout={layout} top={head} row={row} />
+        <Area end={run.end} quorum={quorum} layout={layout} top={head} row={row} />
         {controllers.map((controller, index) => (
           <g key={controller.name}>
             <Name
@@ -34,16 +34,22 @@ export function quorumPanel(run: Run, layout: Layout): Panel {
                 controller
               </text>
             )}
-            <ControllerLine run={run} controller={controller} layout={layout} y={middle(index)} />
+            <ControllerLine quorum={quorum} controller={controller} layout={layout} y={middle(index)} />
           </g>
         ))}
-        <Gaps run={run} layout={layout} y={head + (row * controllers.length) / 2} />
+        <Gaps quorum={quorum} layout={layout} y={head + (row * controllers.length) / 2} />
       </>
     ),
     states: (
       <>
         {controllers.map((controller, index) => (
-          <ControllerState key={controller.name} run={run} controller={controller} layout={layout} y={middle(index)} />
+          <ControllerState
+            key={controller.name}
+            quorum={quorum}
+            controller={controller}
+            layout={layout}
+            y={middle(index)}
+          />
         ))}
       </>
     ),
@@ -51,9 +57,21 @@ export function quorumPanel(run: Run, layout: Layout): Panel {
 }
 
 /** Area that covers the running controllers, hatched while there is no leader. */
-function Area({ run, layout, top, row }: { run: Run; layout: Layout; top: number; row: number }) {
-  const { controllers, leaders } = run.quorum;
-  const breakpoints = [...new Set([0, ...quorumBreakpoints(run), run.end])]
+function Area({
+  quorum,
+  end,
+  layout,
+  top,
+  row,
+}: {
+  quorum: Quorum;
+  end: number;
+  layout: Layout;
+  top: number;
+  row: number;
+}) {
+  const { controllers, leaders } = quorum;
+  const breakpoints = [...new Set([0, ...quorumBreakpoints(quorum), end])]
     .filter((at) => at >= 0)
     .sort((a, b) => a - b);
   const columns = breakpoints.slice(1).map((to, index) => ({
@@ -83,9 +101,19 @@ function Area({ run, layout, top, row }: { run: Run; layout: Layout; top: number
 }
 
 /** The line of a controller: thick while it leads. */
-function ControllerLine({ run, controller, layout, y }: { run: Run; controller: Process; layout: Layout; y: number }) {
+function ControllerLine({
+  quorum,
+  controller,
+  layout,
+  y,
+}: {
+  quorum: Quorum;
+  controller: Process;
+  layout: Layout;
+  y: number;
+}) {
   const { em } = layout;
-  const terms = run.quorum.leaders.filter(({ value }) => value === controller.name);
+  const terms = quorum.leaders.filter(({ value }) => value === controller.name);
   return (
     <>
       {controller.status.map(({ from, to, value }, index) =>
@@ -109,11 +137,11 @@ function ControllerLine({ run, controller, layout, y }: { run: Run; controller: 
   );
 }
 
-function Gaps({ run, layout, y }: { run: Run; layout: Layout; y: number }) {
+function Gaps({ quorum, layout, y }: { quorum: Quorum; layout: Layout; y: number }) {
   const { em } = layout;
   return (
     <>
-      {run.quorum.leaders.map(({ from, to, value }) => {
+      {quorum.leaders.map(({ from, to, value }) => {
         const [x0, x1] = [layout.x(from), layout.x(to)];
         const text = value === null ? firstFitting(["nobody leads", "nobody"], x1 - x0 - 2.6 * em, em, true) : null;
         if (text === null) return null;
@@ -138,9 +166,19 @@ function Gaps({ run, layout, y }: { run: Run; layout: Layout; y: number }) {
   );
 }
 
-function ControllerState({ run, controller, layout, y }: { run: Run; controller: Process; layout: Layout; y: number }) {
+function ControllerState({
+  quorum,
+  controller,
+  layout,
+  y,
+}: {
+  quorum: Quorum;
+  controller: Process;
+  layout: Layout;
+  y: number;
+}) {
   const status = statusAt(controller, time.value);
-  const leads = spanAt(run.quorum.leaders, time.value).value === controller.name;
+  const leads = spanAt(quorum.leaders, time.value).value === controller.name;
   const state = status !== "runs" ? status : leads ? "leader" : "runs";
   return <State layout={layout} y={y + layout.em * 0.4} state={state} bad={status !== "runs"} detail="" />;
 }

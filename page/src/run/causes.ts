@@ -1,6 +1,7 @@
 /** Builds the "Why?" chain by following a fact's causes. */
 
 import { formatCount, formatDuration, formatTime } from "./format.ts";
+import { quorumFor } from "./quorum.ts";
 import { brokerName, type Fact, type Run } from "./run.ts";
 import type { Micros } from "./spans.ts";
 import type { Subject } from "./subject.ts";
@@ -53,15 +54,17 @@ function isSessionExpiry({ kind, raw }: Fact): boolean {
 function concerns(run: Run, subject: Subject, { kind, partition, group, who }: Fact): boolean {
   if (subject.kind === "group") return group === subject.group && ["assigned", "left", "joined"].includes(kind);
   if (subject.kind === "quorum") {
-    return kind === "elected" || (kind === "process" && run.quorum.controllers.some(({ name }) => name === who));
+    return (
+      ["elected", "process"].includes(kind) && quorumFor(run, subject).controllers.some(({ name }) => name === who)
+    );
   }
   if (subject.kind === "transactions") {
     const writers = run.clients.filter((client) => client.kind === "transactional");
     return kind === "transaction" || (kind === "process" && writers.some(({ name }) => name === who));
   }
   if (partition === subject.partition) return ["partition", "truncated"].includes(kind);
-  const replicas = run.partitions[subject.partition].brokers;
-  return kind === "process" && run.nodes.some(({ name, id }) => name === who && id !== null && replicas.includes(id));
+  const own = run.partitions[subject.partition];
+  return kind === "process" && own.brokers.some((id) => brokerName(run, own, id) === who);
 }
 
 export function chainTitle({ fact }: CauseLink): string {
@@ -81,7 +84,7 @@ function describeFact(run: Run, { kind, raw, who, text }: Fact): string {
   switch (kind) {
     case "partition":
       if (raw.leader !== undefined && raw.leader >= 0 && /leader/.test(text))
-        return `${brokerName(run, raw.leader)} leads`;
+        return `${brokerName(run, { cluster: raw.cluster ?? "" }, raw.leader)} leads`;
       return raw.isr?.length === 0 ? "ISR empty" : `ISR ${[...(raw.isr ?? [])].sort((a, b) => a - b).join(" ")}`;
     case "process":
       return `${who} ${(raw.event ?? "").replaceAll("_", " ")}`;

@@ -4,9 +4,9 @@ import { formatCount, formatDuration, formatList, pluralize } from "./format.ts"
 import { compare, logAt } from "./logs.ts";
 import { memoize } from "./memoize.ts";
 import { countAt, countLost } from "./messages.ts";
-import { quorumStateAt } from "./quorum.ts";
+import { type Quorum, quorumFor, quorumStateAt } from "./quorum.ts";
 import { statusAt } from "./replica-state.ts";
-import { brokerName, type Partition, type Process, type Run, type Violation } from "./run.ts";
+import { brokerName, nodeOf, type Partition, type Process, type Run, type Violation } from "./run.ts";
 import { type Micros, spanAt } from "./spans.ts";
 import { breakpointsOf, LONG_QUEUE, lagOf, ownerSpans, pendingOf, type Subject, violationsOn } from "./subject.ts";
 import { recordRangesAt } from "./transactions.ts";
@@ -30,7 +30,7 @@ export function headlineOf(run: Run, subject: Subject, at: Micros): Headline {
 }
 
 function stateAt(run: Run, subject: Subject, at: Micros): Headline {
-  if (subject.kind === "quorum") return quorumHeadline(run, at);
+  if (subject.kind === "quorum") return quorumHeadline(quorumFor(run, subject), at);
   const found = violationsOn(run, subject).findLast((found) => found.at <= at);
   // A violation stays in the headline until the next breakpoint.
   const recent = found !== undefined && !breakpointsOf(run, subject).some((turn) => found.at < turn && turn <= at);
@@ -118,7 +118,7 @@ function describeDivergence(run: Run, partition: Partition, at: Micros): string 
     const different = logAt(log, at).ranges.flatMap((range) => compare(range, ranges).different);
     const records = different.reduce((sum, { first, next }) => sum + next - first, 0);
     if (records > 0)
-      return `${brokerName(run, log.broker)} has ${pluralize(records, "record")} that the leader does not have.`;
+      return `${brokerName(run, partition, log.broker)} has ${pluralize(records, "record")} that the leader does not have.`;
   }
   return "";
 }
@@ -131,17 +131,13 @@ function describeTruncation(run: Run, partition: Partition, at: Micros): string 
   if (last === undefined) return "";
   const all = cuts.filter((cut) => cut.at === last.at && cut.broker === last.broker);
   const records = all.reduce((sum, { first, next }) => sum + next - first, 0);
-  return `${brokerName(run, last.broker)} cuts ${pluralize(records, "record")} off its log.`;
+  return `${brokerName(run, partition, last.broker)} cuts ${pluralize(records, "record")} off its log.`;
 }
 
 function isrHeadline(run: Run, partition: Partition, at: Micros): { summary: string; warning: string } {
   const { isr, leader, replicas } = spanAt(partition.history, at).value;
   const ids = [...isr].sort((a, b) => a - b);
-  const status = (id: number) =>
-    statusAt(
-      run.nodes.find((node) => node.id === id),
-      at,
-    );
+  const status = (id: number) => statusAt(nodeOf(run, partition, id), at);
   const down = ids.filter((id) => status(id) !== "runs");
   const missing = replicas.filter((id) => !isr.includes(id)).sort((a, b) => a - b);
   const wasIn = (id: number) => partition.history.some(({ from, value }) => from <= at && value.isr.includes(id));
@@ -165,7 +161,7 @@ function is(items: readonly unknown[]): string {
 function reasonAt(run: Run, partition: Partition, at: Micros): string {
   const { isr } = spanAt(partition.history, at).value;
   for (const id of isr) {
-    const node = run.nodes.find((node) => node.id === id);
+    const node = nodeOf(run, partition, id);
     if (node === undefined || statusAt(node, at) === "runs") continue;
     const downtime = at - spanAt(node.status, at).from;
     if (downtime < 1e6) return "The controller has not noticed yet.";
@@ -183,10 +179,10 @@ function describeChange(run: Run, partition: Partition, reason: string | null, a
   const index = partition.history.findIndex((span) => span.from === at);
   const now = spanAt(partition.history, at).value;
   const before = partition.history[Math.max(0, index - 1)].value;
-  const names = (ids: readonly number[]) => formatList(ids.map((id) => brokerName(run, id)));
+  const names = (ids: readonly number[]) => formatList(ids.map((id) => brokerName(run, partition, id)));
   const removed = names(before.isr.filter((id) => !now.isr.includes(id)));
   const back = names(now.isr.filter((id) => !before.isr.includes(id)));
-  const leads = now.leader !== before.leader && now.leader !== null ? brokerName(run, now.leader) : null;
+  const leads = now.leader !== before.leader && now.leader !== null ? brokerName(run, partition, now.leader) : null;
   const then = leads !== null ? `, and ${leads} leads` : now.leader === null ? ", and nobody may take over" : "";
   switch (reason) {
     case "BrokerFenced":
@@ -234,8 +230,8 @@ function transactionHeadline(run: Run, partition: Partition, at: Micros): Headli
   };
 }
 
-function quorumHeadline(run: Run, at: Micros): Headline {
-  const { running, down, leader } = quorumStateAt(run, at);
+function quorumHeadline(quorum: Quorum, at: Micros): Headline {
+  const { running, down, leader } = quorumStateAt(quorum, at);
   const all = pluralize(running.length + down.length, "controller");
   const runs = `${running.length} of ${all} ${running.length === 1 || running.length + down.length === 1 ? "runs" : "run"}`;
   if (leader !== null) return { summary: `${leader} leads.`, warning: "", detail: `${runs}.` };

@@ -1,7 +1,7 @@
 /** State of a replica over time: broker status, leadership and ISR membership. */
 
 import { memoize } from "./memoize.ts";
-import type { Leadership, Partition, Process, ProcessStatus, Run } from "./run.ts";
+import { type Leadership, nodeOf, type Partition, type Process, type ProcessStatus, type Run } from "./run.ts";
 import { combineSpans, type Micros, type Span, spanAt } from "./spans.ts";
 
 export interface ReplicaState {
@@ -19,7 +19,7 @@ const ALWAYS_RUNNING: readonly Span<ProcessStatus>[] = [{ from: 0, to: Number.PO
 
 export function replicaStates(run: Run, partition: Partition, broker: number): Span<ReplicaState>[] {
   return memoize(run, `standings ${partition.index} ${broker}`, () => {
-    const node = run.nodes.find((node) => node.id === broker);
+    const node = nodeOf(run, partition, broker);
     const spans = combineSpans(
       partition.history,
       node?.status ?? ALWAYS_RUNNING,

@@ -27,6 +27,8 @@ export interface Partition {
   readonly number: number;
   /** `purchases-0` */
   readonly name: string;
+  /** The name of its cluster, or "" if the scenario has no `clusters`. */
+  readonly cluster: string;
   /** All brokers that had a replica at some time. */
   readonly brokers: readonly number[];
   readonly history: readonly Span<Leadership>[];
@@ -38,6 +40,11 @@ export interface Process {
   /** The id of a node; a client has none. */
   readonly id: number | null;
   readonly status: readonly Span<ProcessStatus>[];
+}
+
+export interface ClusterNode extends Process {
+  /** Ids are unique only within a cluster. */
+  readonly cluster: string;
 }
 
 export interface Client extends Process {
@@ -83,6 +90,7 @@ export interface Violation {
   readonly name: string;
   readonly at: Micros;
   readonly subject: string;
+  readonly cluster: string;
   readonly promised: boolean;
   readonly reason: string;
   readonly explanation: string;
@@ -119,9 +127,10 @@ export interface Run {
   readonly why: string | null;
   readonly reproduce: string;
   readonly end: Micros;
-  readonly nodes: readonly Process[];
+  readonly nodes: readonly ClusterNode[];
   readonly clients: readonly Client[];
-  readonly quorum: Quorum;
+  /** One for each cluster. */
+  readonly quorums: readonly Quorum[];
   readonly partitions: readonly Partition[];
   readonly groups: readonly Group[];
   readonly facts: readonly Fact[];
@@ -133,6 +142,11 @@ export interface Run {
   readonly violations: readonly Violation[];
 }
 
-export function brokerName(run: Run, id: number): string {
-  return run.nodes.find((node) => node.id === id)?.name ?? `broker ${id}`;
+/** Returns the node with this id in the cluster of a partition. */
+export function nodeOf(run: Run, { cluster }: Pick<Partition, "cluster">, id: number | null): ClusterNode | undefined {
+  return run.nodes.find((node) => node.id === id && node.cluster === cluster);
+}
+
+export function brokerName(run: Run, partition: Pick<Partition, "cluster">, id: number): string {
+  return nodeOf(run, partition, id)?.name ?? `broker ${id}`;
 }

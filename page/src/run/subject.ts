@@ -2,10 +2,10 @@
 
 import { memoize } from "./memoize.ts";
 import { type Curve, pendingCurve, unreadCurve } from "./messages.ts";
-import { longestLeaderless, quorumBreakpoints, quorumStateAt } from "./quorum.ts";
+import { longestLeaderless, quorumBreakpoints, quorumFor, quorumStateAt } from "./quorum.ts";
 import { firstReads } from "./reads.ts";
 import { replicaStates, statusAt } from "./replica-state.ts";
-import type { Fact, Partition, Run, Violation } from "./run.ts";
+import { type Fact, nodeOf, type Partition, type Run, type Violation } from "./run.ts";
 import { type Micros, type Span, spanAt } from "./spans.ts";
 import { longestOpen } from "./transactions.ts";
 
@@ -17,7 +17,7 @@ export type Subject =
   /** A partition's transactional records at the playhead. */
   | { readonly kind: "transactions"; readonly partition: number }
   /** The controller quorum over time. */
-  | { readonly kind: "quorum" }
+  | { readonly kind: "quorum"; readonly cluster?: string }
   /** A consumer group's assignment over time. */
   | { readonly kind: "group"; readonly group: string };
 
@@ -29,7 +29,7 @@ export function subjectsOf(run: Run): Subject[] {
     ...partitions
       .filter((partition) => longestOpen(run, partition) !== null)
       .map((partition) => ({ kind: "transactions", partition }) as const),
-    ...(run.quorum.controllers.length > 0 ? [{ kind: "quorum" } as const] : []),
+    ...run.quorums.map(({ cluster }): Subject => (cluster === "" ? { kind: "quorum" } : { kind: "quorum", cluster })),
     ...run.groups
       .filter((group) => group.partitions.length > 0)
       .map(({ name }) => ({ kind: "group", group: name }) as const),
@@ -42,7 +42,8 @@ export function subjectKey(run: Run, subject: Subject): string {
 }
 
 export function subjectName(run: Run, subject: Subject): string {
-  if (subject.kind === "quorum") return "controllers";
+  if (subject.kind === "quorum")
+    return subject.cluster === undefined ? "controllers" : `${subject.cluster}/controllers`;
   return subject.kind === "group" ? subject.group : run.partitions[subject.partition].name;
 }
 
@@ -59,7 +60,7 @@ export function bestSubject(run: Run): Subject | null {
 
 function relevance(run: Run, subject: Subject): number {
   if (subject.kind === "quorum") {
-    const gap = longestLeaderless(run);
+    const gap = longestLeaderless(quorumFor(run, subject));
     return gap === undefined ? 0 : Math.min(39, 5 + (gap.to - gap.from) / 5e5);
   }
   if (subject.kind === "group") {
@@ -93,8 +94,14 @@ export function violationsOn(run: Run, subject: Subject): Violation[] {
   if (subject.kind === "quorum") return [];
   const name = subjectName(run, subject);
   return run.violations.filter((found) =>
-    subject.kind === "group" ? found.explanation.includes(`group ${name} `) : found.subject === name,
+    subject.kind === "group" ? isAboutGroup(found, name) : found.subject === name,
   );
+}
+
+/** An explanation names a group without the prefix of its cluster. */
+function isAboutGroup({ cluster, explanation }: Violation, group: string): boolean {
+  const prefix = cluster === "" ? "" : `${cluster}/`;
+  return group.startsWith(prefix) && explanation.includes(`group ${group.slice(prefix.length)} `);
 }
 
 /** Counts a client's messages that await a response. */
@@ -170,7 +177,7 @@ function findOwners(run: Run, name: string, partition: number): Span<Owner>[] {
 
 /** Returns the times at which a subject's picture changes shape. */
 export function breakpointsOf(run: Run, subject: Subject): Micros[] {
-  if (subject.kind === "quorum") return sorted(new Set(quorumBreakpoints(run)));
+  if (subject.kind === "quorum") return sorted(new Set(quorumBreakpoints(quorumFor(run, subject))));
   const breakpoints = new Set<Micros>();
   if (subject.kind === "group") {
     const group = run.groups.find((group) => group.name === subject.group);
@@ -219,7 +226,7 @@ function sorted(moments: Iterable<Micros>): Micros[] {
 
 /** True if the subject is in an abnormal state. Such intervals are drawn wider. */
 export function isAbnormal(run: Run, subject: Subject, at: Micros): boolean {
-  if (subject.kind === "quorum") return quorumStateAt(run, at).leader === null;
+  if (subject.kind === "quorum") return quorumStateAt(quorumFor(run, subject), at).leader === null;
   if (subject.kind === "group") return idleSpans(run, subject.group).some(({ from, to }) => from <= at && at < to);
   if (subject.kind === "transactions") {
     const open = longestOpen(run, subject.partition);
@@ -228,13 +235,7 @@ export function isAbnormal(run: Run, subject: Subject, at: Micros): boolean {
   const partition = run.partitions[subject.partition];
   const { isr, replicas, leader } = spanAt(partition.history, at).value;
   if (leader === null || isr.length < replicas.length) return true;
-  return isr.some(
-    (broker) =>
-      statusAt(
-        run.nodes.find(({ id }) => id === broker),
-        at,
-      ) !== "runs",
-  );
+  return isr.some((broker) => statusAt(nodeOf(run, partition, broker), at) !== "runs");
 }
 
 /** Returns the initial playhead position: the failure if there is one, otherwise the turning point. */
@@ -244,7 +245,7 @@ export function initialTime(run: Run, subject: Subject): Micros {
   if (own !== undefined) return own.at;
   if (run.verdict !== "pass")
     return run.verdict === "violation" ? (broken[0] ?? run.violations[0] ?? { at: run.end }).at : run.end;
-  if (subject.kind === "quorum") return longestLeaderless(run)?.from ?? run.end;
+  if (subject.kind === "quorum") return longestLeaderless(quorumFor(run, subject))?.from ?? run.end;
   if (subject.kind === "group") return groupInitialTime(run, subject.group);
   const partition = run.partitions[subject.partition];
   const found = violationsOn(run, subject)[0]?.at;

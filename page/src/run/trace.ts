@@ -37,7 +37,7 @@ export function traceMessage(run: Run, index: number): TraceEvent[] {
   const epoch = epochOf(run, index);
   for (const log of run.logs) {
     if (log.partition !== partition[index] || epoch === null) continue;
-    const name = brokerName(run, log.broker);
+    const name = brokerName(run, run.partitions[log.partition], log.broker);
     for (const { from, to } of presenceInLog(log, offset[index], epoch)) {
       const leads = spanAt(run.partitions[log.partition].history, from).value.leader === log.broker;
       events.push({

@@ -154,7 +154,7 @@ function Topics({ run }: { run: Run }) {
         const logs = replicas.map((broker) => {
           const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
           const replicaState = spanAt(replicaStates(run, partition, broker), time.value).value;
-          return `${brokerName(run, broker)} ${replicaLabel(replicaState)}, log end ${formatCount(logEnd(log, time.value))}`;
+          return `${brokerName(run, partition, broker)} ${replicaLabel(replicaState)}, log end ${formatCount(logEnd(log, time.value))}`;
         });
         return (
           <tr key={partition.name}>

@@ -119,7 +119,12 @@ function Command({ run }: { run: Run }) {
     <form onSubmit={start}>
       <label>
         Somebody types
-        <input name="line" spellcheck={false} autocomplete="off" placeholder={`kafka-topics ${SERVER} --describe`} />
+        <input
+          name="line"
+          spellcheck={false}
+          autocomplete="off"
+          placeholder={`kafka-topics --bootstrap-server ${firstServer(run)} --describe`}
+        />
       </label>
       <button type="submit" disabled={running.value}>
         Run it
@@ -128,7 +133,9 @@ function Command({ run }: { run: Run }) {
   );
 }
 
-const SERVER = "--bootstrap-server broker-1:9092";
+function firstServer({ nodes }: Run): string {
+  return `${nodes[0]?.cluster || "broker-1"}:9092`;
+}
 
 /** Banner above the headline that lists this run's what-if changes. */
 export function WhatIfBanner({ run }: { run: Run }) {

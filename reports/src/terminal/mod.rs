@@ -72,8 +72,15 @@ fn header(page: &mut Page, report: &RunReport) {
     let _ = writeln!(page);
 }
 
+/// The most that the column of actors grows for the name of a cluster.
+const MAX_CLUSTER_PREFIX: usize = 10;
+
 fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
-    let _ = writeln!(page, "{DIM}  seconds  who             what happened{DIM:#}");
+    // The names of nodes begin with that of their cluster.
+    let prefix = report.clusters.iter().map(|name| name.len() + 1).max().unwrap_or(0);
+    let who = "controller-101".len() + prefix.min(MAX_CLUSTER_PREFIX);
+    let indent = who + 13;
+    let _ = writeln!(page, "{DIM}  seconds  {:<who$}  what happened{DIM:#}", "who");
     for line in condense::timeline(report, named) {
         let entry = match line {
             Line::Entry(entry) => entry,
@@ -84,7 +91,7 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
                     None if starts_with_partition(&first.text) => "more partitions".to_owned(),
                     None => "more like this".to_owned(),
                 };
-                let _ = writeln!(page, "{:27}{DIM}... {count} {description}{DIM:#}", "");
+                let _ = writeln!(page, "{:indent$}{DIM}... {count} {description}{DIM:#}", "");
                 continue;
             }
         };
@@ -96,7 +103,7 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
             Tone::Good => GOOD,
             Tone::Bad => BAD,
         };
-        let rest = " ".repeat(27);
+        let rest = " ".repeat(indent);
         match entry.tone {
             Tone::Note => wrapped(page, &format!("{rest}| "), &format!("{rest}| "), &entry.text, style),
             Tone::Output => wrapped(page, "    ", "      ", entry.text.replace('\t', "  ").trim_end(), style),
@@ -106,7 +113,7 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
             }
             _ => {
                 let first =
-                    format!("{:>9.3}  {:<14}  ", entry.at_seconds, plain::sanitize_line(&entry.actor));
+                    format!("{:>9.3}  {:<who$}  ", entry.at_seconds, plain::sanitize_line(&entry.actor));
                 wrapped(page, &first, &rest, &entry.text, style);
             }
         }
@@ -348,6 +355,7 @@ mod tests {
         let long = "a sentence that is much too long for one line of a terminal of eighty columns, so that it has to be wrapped";
         RunReport {
             scenario: "kill-broker-1".into(),
+            clusters: Vec::new(),
             variant: None,
             title: long.into(),
             about: Some(long.into()),

@@ -23,6 +23,7 @@ pub(super) struct Connection {
     key: ConnKey,
     client: ProcId,
     broker: i32,
+    pub broker_process: Option<ProcId>,
     held_request: Option<Held>,
     /// The requests that no rule has seen yet.
     queue: VecDeque<Rope>,
@@ -85,6 +86,7 @@ impl Connection {
             owed: VecDeque::new(),
             client_side: ClientSide::Open,
             is_broker_open: true,
+            broker_process: None,
             session: FetchSession::default(),
         }
     }
@@ -278,6 +280,10 @@ impl Connection {
             let matches = filter.apis.contains(&request.header.api)
                 && filter.clients.as_ref().is_none_or(|clients| clients.contains(&self.client))
                 && filter.brokers.as_ref().is_none_or(|brokers| brokers.contains(&self.broker))
+                && filter
+                    .broker_processes
+                    .as_ref()
+                    .is_none_or(|all| self.broker_process.is_some_and(|p| all.contains(&p)))
                 && filter.topic.as_ref().is_none_or(|topic| request.has_topic(topic, topics, &self.session))
                 && filter.group.as_ref().is_none_or(|group| request.has_group(group))
                 && self.can_apply(rule, request);

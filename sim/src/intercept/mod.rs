@@ -163,6 +163,13 @@ struct Context<'a> {
 }
 
 impl Interceptor {
+    /// Sets the process that has accepted an open connection, for [`Filter::broker_processes`].
+    pub fn set_broker_process(&mut self, conn: ConnKey, process: ProcId) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.broker_process = Some(process);
+        }
+    }
+
     /// Handles one input, and appends its effects to `out`.
     pub fn handle(&mut self, now: SimTime, input: Input, out: &mut Vec<Output>) {
         match input {

@@ -30,6 +30,8 @@ pub struct Filter {
     pub clients: Option<Vec<ProcId>>,
     /// Node ids.
     pub brokers: Option<Vec<i32>>,
+    /// The processes of brokers. With several clusters, ids are not unique.
+    pub broker_processes: Option<Vec<ProcId>>,
     pub topic: Option<String>,
     pub group: Option<String>,
 }

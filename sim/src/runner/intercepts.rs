@@ -3,7 +3,7 @@
 use super::capabilities::any_verb;
 use super::environment::{ClusterProbe, Environment};
 use super::target::{join, process_named};
-use super::{RunFailure, ScenarioRunner};
+use super::{RunFailure, ScenarioRunner, TargetError};
 use crate::intercept::{Control, Filter, Hit, Rule, RuleId};
 use crate::scenario::{Client, Intercept, Scenario, Step, Target, Verb};
 use crate::world::ProcId;
@@ -77,9 +77,17 @@ impl ScenarioRunner {
         let everybody: Vec<Target> =
             self.scenario.clients.iter().map(|client| Target::Name(client.name.clone())).collect();
         let from = if intercept.from.is_empty() { &everybody } else { &intercept.from };
-        let mut brokers = Vec::new();
+        let (mut brokers, mut processes, by_process) =
+            (Vec::new(), Vec::new(), self.scenario.has_named_clusters());
         for target in &intercept.to {
-            brokers.extend(self.resolve_node_ids(probe, target)?);
+            if !by_process {
+                brokers.extend(self.resolve_node_ids(probe, target)?);
+                continue;
+            }
+            for name in self.resolve(probe, target)? {
+                self.scenario.cluster_of_node(&name).ok_or_else(|| TargetError::NotANode(name.clone()))?;
+                processes.push(process_named(probe, &name)?);
+            }
         }
         let rule = Rule {
             id: RuleId(self.observer.intercepts.0.len() as u32),
@@ -87,7 +95,8 @@ impl ScenarioRunner {
                 apis: intercept.apis.clone(),
                 // Without declared clients, all outside ones are selected.
                 clients: (!from.is_empty()).then(|| self.client_processes(probe, from)).transpose()?,
-                brokers: (!intercept.to.is_empty()).then_some(brokers),
+                brokers: (!intercept.to.is_empty() && !by_process).then_some(brokers),
+                broker_processes: (!processes.is_empty()).then_some(processes),
                 topic: intercept.topic.clone(),
                 group: intercept.group.clone(),
             },

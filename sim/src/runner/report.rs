@@ -53,6 +53,11 @@ impl ScenarioRunner {
             events: 0,
             frames: 0,
             frame_bytes: 0,
+            clusters: scenario
+                .clusters()
+                .map(|cluster| cluster.name.clone())
+                .filter(|name| !name.is_empty())
+                .collect(),
             steps: self.reports.iter().cloned().chain(self.skipped_steps()).collect(),
             violations: self.violation_reports(),
             clients: self.client_reports(),

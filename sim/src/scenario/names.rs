@@ -11,7 +11,7 @@ use super::read;
 use super::schema::{Object, ObjectId, Schema, opt};
 use super::tree::Tree;
 use super::values::parse_partition;
-use super::{Client, Cluster, Topic};
+use super::{Client, Cluster, ClusterId, Topic};
 use crate::diagnostic::Diagnostic;
 
 /// The host on which commands and the final reader run.
@@ -97,6 +97,8 @@ pub(super) struct Names<'a> {
     pub clusters: Vec<Cluster>,
     pub nodes: Vec<String>,
     pub brokers: Vec<String>,
+    /// The clusters in whose data centre a client is located.
+    pub locations: Vec<ClusterId>,
     pub clients: Vec<String>,
     /// The `client.id`s that have connected, if the cluster has outside clients. Others may connect later.
     pub outside_clients: Option<SortedSet<String>>,
@@ -136,6 +138,7 @@ impl<'a> Names<'a> {
                 .flat_map(|c| std::iter::once(c.name.clone()).chain(c.processes()))
                 .collect(),
             outside_clients: None,
+            locations: clients.iter().filter_map(|client| client.location).collect(),
             topics: topics.map(|t| t.name.clone()).collect(),
             users: super::security::all_users(clusters.clone()),
             aliases: SortedSet::new(),
@@ -231,6 +234,23 @@ impl<'a> Names<'a> {
             .help(format!("write \"{}\"", first.name))),
             _ if is_short_form => Ok(None),
             clusters => Ok(Some(cluster_named(clusters, tree)?.name.clone())),
+        }
+    }
+
+    /// Warns of a network fault between clusters that no client can notice: their nodes never connect to each other.
+    pub(super) fn warn_if_unconnected(&mut self, a: &[Target], b: &[Target]) {
+        let has_only_nodes = |target: &Target| {
+            let is_named = |cluster: &&Cluster| matches!(target, Target::Name(name) if *name == cluster.name);
+            self.clusters.iter().find(is_named).is_some_and(|cluster| !self.locations.contains(&cluster.id))
+        };
+        let ([one], [other]) = (a, b) else { return };
+        if has_only_nodes(one) && has_only_nodes(other) {
+            let warning = format!(
+                "no client uses the links between {one} and {other}; give one a \"location\", or use \"rest\" as a side"
+            );
+            if !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
         }
     }
 

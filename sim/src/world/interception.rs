@@ -91,6 +91,9 @@ impl World {
         state.keys.insert((p, conn), key);
         state.sockets.insert(key, Socket { node: p, conn, error: ConnError::Closed });
         self.intercept(Input::Opened { conn: key, client, broker });
+        if let Some(state) = &mut self.interception {
+            state.machine.set_broker_process(key, ProcId(p));
+        }
     }
 
     /// Takes a frame that `p` is about to read. Returns it unless it is a client's request.

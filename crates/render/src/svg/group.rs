@@ -143,8 +143,11 @@ impl Group {
 impl Run<'_> {
     /// Returns the violations that mention a group.
     pub fn group_findings(&self, group: &Group) -> Vec<Finding<'_>> {
-        let name = format!("group {} ", group.name);
-        self.findings_where(|found| found.explanation.contains(&name))
+        let name = format!("group {} ", self.scenario.split_name(&group.name).1);
+        let is_local = |cluster: &String| *cluster == self.scenario.cluster.name;
+        self.findings_where(|found| {
+            found.cluster.as_ref().is_none_or(is_local) && found.explanation.contains(&name)
+        })
     }
 
     /// Returns the default time of a group's picture.

@@ -177,6 +177,7 @@ fn cut(tree: &Tree, names: &mut Names<'_>) -> Result<Cut, Diagnostic> {
     let [first, second] = between.one_or_many() else { return Err(BETWEEN.mismatch(between)) };
     let (a, b) = (side(first, names)?, side(second, names)?);
     check_distinct(&a, &b, second)?;
+    names.warn_if_unconnected(&a, &b);
     Ok(Cut {
         a,
         b,
@@ -198,6 +199,7 @@ fn link(tree: &Tree, names: &mut Names<'_>) -> Result<Link, Diagnostic> {
     let to_tree = tree.required("to")?;
     let (from, to) = (side(tree.required("from")?, names)?, side(to_tree, names)?);
     check_distinct(&from, &to, to_tree)?;
+    names.warn_if_unconnected(&from, &to);
     Ok(Link {
         from,
         to,

@@ -40,6 +40,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
     findings.iter().for_each(|found| timeline.add_finding(now, &found.finding));
     let (verdict, reason) = verdict(check, &round, &findings);
     let report = RunReport {
+        clusters: Vec::new(),
         scenario: "check".to_owned(),
         variant: None,
         title: TITLE.to_owned(),
