@@ -3,6 +3,7 @@
 //! feature.
 
 mod broker;
+mod clusters;
 mod command_line;
 mod control;
 mod course;

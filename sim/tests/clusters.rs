@@ -124,6 +124,11 @@ fn sends_and_reads_of_a_moved_client_belong_to_the_cluster_that_they_went_to() {
     let edn = outcome.edn.unwrap();
     assert!(edn.contains("; key 0: dc1/orders-0\n; key 1: dc2/orders-0\n"), "{edn}");
     assert!(edn.contains(&format!("[:send 1 [0 {first}]]")), "the numbers of messages continue in dc2");
+    let final_reads =
+        edn.lines().filter(|line| line.contains(":type :ok, :f :assign") && line.contains("seek-to"));
+    let keys: Vec<_> =
+        final_reads.map(|line| line.split(":value ").nth(1).unwrap().split(',').next().unwrap()).collect();
+    assert_eq!(keys, ["[0]", "[1]"]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ import { Ribbon } from "../picture/ribbon.tsx";
 import { formatCount } from "../run/format.ts";
 import { logEnd } from "../run/logs.ts";
 import { brokerRows, replicaLabel, replicaStates } from "../run/replica-state.ts";
-import { brokerName, type Partition, type Run } from "../run/run.ts";
+import { brokerName, localName, type Partition, type Run } from "../run/run.ts";
 import { spanAt } from "../run/spans.ts";
 import { time } from "../view/state.ts";
 import { Name, type Panel, State } from "./panel.tsx";
@@ -74,7 +74,17 @@ function Brokers({ run, partition, brokers, layout, head, row, size }: BrokersPr
       {brokers.map((broker, index) => {
         const y = head + (index + 0.5) * row + layout.em * 0.4;
         const name = brokerName(run, partition, broker);
-        return <Name key={broker} layout={layout} y={y} text={name} short={String(broker)} size={size} who={name} />;
+        return (
+          <Name
+            key={broker}
+            layout={layout}
+            y={y}
+            text={localName(partition, name)}
+            short={String(broker)}
+            size={size}
+            who={name}
+          />
+        );
       })}
     </>
   );

@@ -5,7 +5,7 @@ import { LogStrips, stripsOf } from "../picture/strip.tsx";
 import { readersOf, TransactionLog } from "../picture/transactions.tsx";
 import { formatCount } from "../run/format.ts";
 import { positionAt } from "../run/reads.ts";
-import { brokerName, type Partition, type Run } from "../run/run.ts";
+import { brokerName, localName, type Partition, type Run } from "../run/run.ts";
 import { followedMessage, time } from "../view/state.ts";
 import { BrokerState } from "./isr.tsx";
 import { Name, type Panel, State } from "./panel.tsx";
@@ -32,7 +32,16 @@ export function logsPanel(run: Run, partition: Partition, layout: Layout): Panel
         {partition.brokers.map((broker, index) => {
           const y = top + index * row + em * 1.8;
           const name = brokerName(run, partition, broker);
-          return <Name key={broker} layout={layout} y={y} text={name} short={String(broker)} who={name} />;
+          return (
+            <Name
+              key={broker}
+              layout={layout}
+              y={y}
+              text={localName(partition, name)}
+              short={String(broker)}
+              who={name}
+            />
+          );
         })}
       </>
     ),

@@ -150,3 +150,8 @@ export function nodeOf(run: Run, { cluster }: Pick<Partition, "cluster">, id: nu
 export function brokerName(run: Run, partition: Pick<Partition, "cluster">, id: number): string {
   return nodeOf(run, partition, id)?.name ?? `broker ${id}`;
 }
+
+/** Returns a node's name without its cluster, for a picture that shows only one. */
+export function localName({ cluster }: Pick<Partition, "cluster">, name: string): string {
+  return cluster !== "" && name.startsWith(`${cluster}-`) ? name.slice(cluster.length + 1) : name;
+}

@@ -142,6 +142,9 @@ impl ScenarioRunner {
         client: &Client,
         process: &str,
     ) -> ProcId {
+        if !self.scenario.has_named_clusters() {
+            return self.prepare_local_client(env, client, process);
+        }
         self.in_cluster(self.cluster_of_process(client, process), |runner| {
             // A consumer can have other topics in this cluster.
             let scenario = runner.scenario.clone();

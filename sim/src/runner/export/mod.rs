@@ -126,7 +126,7 @@ pub struct Export {
     /// Topic, with its prefix, and partition of each key.
     keys: Vec<(String, i32)>,
     key_index: BTreeMap<(String, i32), usize>,
-    /// Topics that clients write to, which the final reader reads. `copied_to` is the subset that copiers
+    /// Topics, with their prefix, that clients write to, which the final reader reads. `copied_to` is the subset that copiers
     /// write to.
     written: BTreeSet<String>,
     copied_to: BTreeSet<String>,
@@ -180,11 +180,14 @@ impl Export {
         }
         export.select(scenario.cluster.id);
         for client in &scenario.clients {
+            let in_its_clusters = |topic: &str| -> Vec<String> {
+                client.clusters.iter().map(|id| scenario.cluster_by_id(*id).qualify(topic)).collect()
+            };
             match &client.kind {
-                ClientKind::Producer { topic, .. } => drop(export.written.insert(topic.clone())),
+                ClientKind::Producer { topic, .. } => export.written.extend(in_its_clusters(topic)),
                 ClientKind::Transactional { to, .. } => {
-                    export.written.insert(to.clone());
-                    export.copied_to.insert(to.clone());
+                    export.written.extend(in_its_clusters(to));
+                    export.copied_to.extend(in_its_clusters(to));
                 }
                 _ => {}
             }
@@ -203,8 +206,12 @@ impl Export {
         acks.map(|entry| entry.at.saturating_sub(origin) as f64 / 1e9).collect()
     }
 
+    fn qualify(&self, topic: &str) -> String {
+        [&self.prefixes[self.selected.index()], topic].concat()
+    }
+
     fn key(&mut self, topic: &str, partition: i32) -> usize {
-        let name = ([&self.prefixes[self.selected.index()], topic].concat(), partition);
+        let name = (self.qualify(topic), partition);
         if let Some(&key) = self.key_index.get(&name) {
             return key;
         }
@@ -423,7 +430,9 @@ impl Export {
                 let process = self.processes;
                 self.processes += 1;
                 self.readers.insert(self.selected, process);
-                let topics: Vec<String> = self.written.iter().cloned().collect();
+                let prefix = self.prefixes[self.selected.index()].as_str();
+                let topics = self.written.iter().filter_map(|topic| topic.strip_prefix(prefix));
+                let topics: Vec<String> = topics.map(str::to_owned).collect();
                 let keys = self.topic_keys(&topics);
                 self.record_instant_op(at, process, F::Assign, Payload::Keys(keys), Kind::Ok);
                 process

@@ -142,7 +142,7 @@ impl Export {
 
     fn add_poll(&mut self, operations: &Operations, index: usize, ids: &[MessageId]) {
         let poll = &operations.polls[index];
-        let is_shared = self.written.contains(&*poll.partition.topic);
+        let is_shared = self.written.contains(&self.qualify(&poll.partition.topic));
         let records = poll.records.iter().filter_map(|(offset, id)| match id {
             RecordId::Sent(index) => Some((*offset, ids[*index])),
             RecordId::Message(name) if is_shared => {
