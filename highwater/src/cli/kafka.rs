@@ -10,8 +10,10 @@ use super::out;
 
 /// The only tool that reads node files directly and needs no cluster.
 const DUMP_LOG: &str = "kafka-dump-log";
-/// The only tool that reads standard input. The others leave it to the calling script.
+/// The only tool that reads data from standard input. The others leave it to the calling script.
 const READS_STDIN: &str = "kafka-console-producer";
+/// The only tool that asks questions. As in Kafka, it takes answers only from a terminal.
+const ASKS: &str = "kafka-acls";
 
 /// Returns the process arguments. If the binary was invoked as a `kafka-*` command, for example through a
 /// link, that name is inserted as the subcommand.
@@ -46,9 +48,13 @@ pub fn run(words: Vec<String>) -> u8 {
         Err(error) => return super::usage_error(&format!("error: cannot set up sockets: {error}")),
     };
     let handle = runtime.handle();
-    if words[0] == READS_STDIN {
+    let has_option = |name: &str| words.iter().any(|word| word.starts_with('-') && word.trim_start_matches('-') == name);
+    let asks = words[0] == ASKS && has_option("remove") && !has_option("force");
+    if words[0] == READS_STDIN || (asks && std::io::stdin().is_terminal()) {
         let handle = handle.clone();
         std::thread::spawn(move || read_stdin(&handle));
+    } else if asks {
+        handle.feed(Input::StdinClosed);
     }
     let stop = handle.clone();
     // Without a handler, ^C would kill the process immediately.

@@ -5,6 +5,7 @@
 //! a console producer, prints, and ends with [`crate::Output::Exit`]. Stack traces are printed without
 //! frames, since there are none.
 
+mod acls;
 mod api_versions;
 mod arguments;
 mod cluster;
@@ -140,6 +141,7 @@ const TOOLS: &[(&str, Kind)] = &[
     ("kafka-consumer-groups", Kind::Admin(consumer_groups::run)),
     ("kafka-groups", Kind::Admin(groups::run)),
     ("kafka-configs", Kind::Admin(configs::run)),
+    ("kafka-acls", Kind::Admin(acls::run)),
     ("kafka-reassign-partitions", Kind::Admin(reassign::run)),
     ("kafka-delete-records", Kind::Admin(delete_records::run)),
     ("kafka-log-dirs", Kind::Admin(log_dirs::run)),
@@ -214,6 +216,11 @@ impl CommandProcess {
             None => State::Unknown,
         };
         CommandProcess { spec, state }
+    }
+
+    /// Adds default client settings, which the command line overrides.
+    pub fn add_defaults(&mut self, settings: &Settings) {
+        self.spec.config.extend(settings.clone());
     }
 
     pub fn handle(&mut self, now: Now, input: Input, codecs: &dyn Codecs, out: &mut Outputs) {

@@ -27,6 +27,9 @@ use crate::io::{Input, Output, Outputs};
 use crate::net::NO_BOOTSTRAP;
 use crate::producer::Producer;
 
+/// An admin tool reads only answers to its questions, so further input is dropped.
+const MAX_STDIN_BYTES: usize = 64 << 10;
+
 /// A Java exception.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Exception {
@@ -162,6 +165,11 @@ pub(super) struct AdminTool {
     started_ms: Option<i64>,
     /// The tool's random number, once it has been drawn.
     random: Option<u64>,
+    /// Standard input so far, up to [`MAX_STDIN_BYTES`].
+    stdin: Vec<u8>,
+    stdin_closed: bool,
+    /// True if the last run stopped for a line of standard input.
+    awaits_stdin: bool,
     rng: Rng,
 }
 
@@ -176,6 +184,9 @@ impl AdminTool {
             exit: None,
             started_ms: None,
             random: None,
+            stdin: Vec::new(),
+            stdin_closed: false,
+            awaits_stdin: false,
             rng,
         }
     }
@@ -191,7 +202,20 @@ impl AdminTool {
         if self.exit.is_some() {
             return;
         }
-        let mut run = matches!(input, Input::Start);
+        let mut run = match input {
+            Input::Start => true,
+            Input::Stdin { bytes } => {
+                let room = MAX_STDIN_BYTES - self.stdin.len();
+                self.stdin.extend(bytes.iter().take(room));
+                self.stdin_closed |= bytes.len() > room;
+                core::mem::take(&mut self.awaits_stdin)
+            }
+            Input::StdinClosed => {
+                self.stdin_closed = true;
+                core::mem::take(&mut self.awaits_stdin)
+            }
+            _ => false,
+        };
         if let Some(admin) = &mut self.admin {
             admin.handle(now, input, out);
         }
@@ -237,7 +261,7 @@ impl AdminTool {
     fn run(&mut self, spec: &CommandSpec, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         let tool = self.tool;
         self.started_ms.get_or_insert(now.wall_ms);
-        let mut session = Session { spec, now, codecs, tool: self, out, next_call: 0, printed: 0 };
+        let mut session = Session { spec, now, codecs, tool: self, out, next_call: 0, printed: 0, stdin_read: 0 };
         let code = match tool(&mut session) {
             Err(Interrupt::Wait) => return,
             Err(Interrupt::Exit(code)) => code,
@@ -394,6 +418,8 @@ pub(super) struct Session<'a> {
     out: &'a mut Outputs,
     next_call: usize,
     printed: usize,
+    /// Number of bytes of standard input that this run has read.
+    stdin_read: usize,
 }
 
 impl Session<'_> {
@@ -411,6 +437,22 @@ impl Session<'_> {
     pub fn random_u64(&mut self) -> u64 {
         let rng = &mut self.tool.rng;
         *self.tool.random.get_or_insert_with(|| rng.next_u64())
+    }
+
+    /// Returns the tool's random numbers, which differ in each replay. They may only go into a call's request.
+    pub fn rng(&mut self) -> &mut Rng {
+        &mut self.tool.rng
+    }
+
+    /// Waits for the next line of standard input. Returns `None` at its end.
+    pub fn read_line(&mut self) -> ToolResult<Option<String>> {
+        let next = self.tool.stdin[self.stdin_read..].split_inclusive(|byte| *byte == b'\n').next();
+        if !self.tool.stdin_closed && !next.is_some_and(|line| line.ends_with(b"\n")) {
+            self.tool.awaits_stdin = true;
+            return Err(Interrupt::Wait);
+        }
+        self.stdin_read += next.map_or(0, <[u8]>::len);
+        Ok(next.map(|line| String::from_utf8_lossy(line).trim_end_matches(['\r', '\n']).to_string()))
     }
 
     // --- files and settings

@@ -1,6 +1,7 @@
 //! `kafka-configs` (`ConfigCommand.java`): configs of topics, brokers, broker defaults and other resources,
-//! and quotas of clients, users and IP addresses.
+//! quotas of clients, users and IP addresses, and SCRAM credentials.
 
+mod credentials;
 mod quotas;
 
 use alloc::format;
@@ -8,6 +9,7 @@ use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 
+use wire::security::redact;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::java::{DEFAULT_CAPACITY, hash_order, scala_set_order, string_hash_code};
@@ -57,10 +59,13 @@ fn report_failure(s: &mut Session<'_>, exception: &Exception) -> Interrupt {
         exception.class,
         "java.lang.IllegalArgumentException" | "org.apache.kafka.common.errors.InvalidConfigurationException"
     );
+    // Kafka repeats passwords to the user who typed them. The output of a scenario's command goes into reports.
+    let is_in_scenario = s.spec.file_source.is_none();
+    let echo = |text: &str| if is_in_scenario { redact(text).into_owned() } else { text.to_string() };
     if is_usage_error || exception.class.starts_with("joptsimple.") {
-        s.eprintln(exception.message_text());
+        s.eprintln(echo(exception.message_text()));
     } else {
-        let words = s.arguments().join(" ");
+        let words = s.arguments().iter().map(|word| echo(word)).collect::<Vec<_>>().join(" ");
         s.eprintln(format!("Error while executing config command with args '{words}'"));
         s.print_both(String::new(), exception.stack_trace());
     }
@@ -90,7 +95,8 @@ fn execute(s: &mut Session<'_>) -> ToolResult {
         return if options.has("alter") {
             quotas::alter(s, &options, &entity)
         } else {
-            quotas::describe(s, &entity)
+            quotas::describe(s, &entity)?;
+            credentials::describe(s, &entity)
         };
     }
     if options.has("alter") { alter(s, &options, &entity) } else { describe(s, &options, &entity) }

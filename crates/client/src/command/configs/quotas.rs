@@ -1,15 +1,16 @@
-//! Quotas of clients, users and IP addresses. SCRAM credentials are not supported.
+//! Quotas of clients, users and IP addresses.
 
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use wire::schema::json::java_double;
+use wire::security::scram::Hash;
 use wire::sorted::SortedMap;
 
 use super::super::options::Options;
 use super::super::session::{Console, Exception, Session, ToolResult, future_get, result_of};
-use super::{Entity, added_configs, invalid, print_updated, removed_configs};
+use super::{Entity, added_configs, credentials, invalid, print_updated, removed_configs};
 use crate::admin::{QuotaEntity, QuotaMatch};
 
 /// Quota keys of clients and users.
@@ -67,32 +68,67 @@ pub fn describe(s: &mut Session<'_>, entity: &Entity) -> ToolResult {
     Ok(())
 }
 
+/// Changes the quotas of an entity, or the credentials of a user.
 pub fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolResult {
     let added = added_configs(s, options)?;
     let removed = removed_configs(options);
+    check_names(entity, added.keys().collect(), "added")?;
+    check_names(entity, removed.iter().collect(), "deleted")?;
+    let names = || added.keys().chain(&removed);
+    if names().any(|name| is_credential(name)) {
+        let user = entity.name.as_deref().filter(|name| !name.is_empty()).ok_or_else(|| {
+            invalid(
+                "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using \
+                 --bootstrap-server.",
+            )
+        })?;
+        if !names().all(|name| is_credential(name)) {
+            let text = "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using \
+                        --bootstrap-server.";
+            return Err(invalid(text).into());
+        }
+        credentials::alter(s, user, &added, &removed)?;
+    } else {
+        alter_quotas(s, entity, added, removed)?;
+    }
+    print_updated(s, entity);
+    Ok(())
+}
+
+fn is_credential(name: &str) -> bool {
+    Hash::from_name(name).is_some()
+}
+
+/// Fails if the entity cannot have one of these configs.
+fn check_names(entity: &Entity, names: Vec<&String>, verb: &str) -> Result<(), Exception> {
     let (known, kind, description) = match entity.kind.as_str() {
         "ips" => (&IP_QUOTA_KEYS[..], "ips", "connection quota"),
         "users" if entity.kinds.len() == 1 => (&CLIENT_QUOTA_KEYS[..], "users", "quota and SCRAM credential"),
         _ => (&CLIENT_QUOTA_KEYS[..], "clients", "quota"),
     };
-    for (names, verb) in [(added.keys().collect::<Vec<_>>(), "added"), (removed.iter().collect(), "deleted")]
-    {
-        let unknown: Vec<&str> =
-            names.into_iter().map(String::as_str).filter(|name| !known.contains(name)).collect();
-        if !unknown.is_empty() {
-            let listed = unknown.join(if kind == "ips" { "," } else { ", " });
-            let unknown = match (kind, verb) {
-                ("ips", _) => listed,
-                (_, "added") => format!("{}({listed})", if unknown.len() > 4 { "HashSet" } else { "Set" }),
-                _ => format!("ArrayBuffer({listed})"),
-            };
-            return Err(invalid(format!(
-                "Only {description} configs can be {verb} for '{kind}' using --bootstrap-server. Unexpected config names: \
-                 {unknown}"
-            ))
-            .into());
-        }
+    let is_known = |name: &str| known.contains(&name) || (kind == "users" && is_credential(name));
+    let unknown: Vec<&str> = names.into_iter().map(String::as_str).filter(|name| !is_known(name)).collect();
+    if unknown.is_empty() {
+        return Ok(());
     }
+    let listed = unknown.join(if kind == "ips" { "," } else { ", " });
+    let unknown = match (kind, verb) {
+        ("ips", _) => listed,
+        (_, "added") => format!("{}({listed})", if unknown.len() > 4 { "HashSet" } else { "Set" }),
+        _ => format!("ArrayBuffer({listed})"),
+    };
+    Err(invalid(format!(
+        "Only {description} configs can be {verb} for '{kind}' using --bootstrap-server. Unexpected config names: \
+         {unknown}"
+    )))
+}
+
+fn alter_quotas(
+    s: &mut Session<'_>,
+    entity: &Entity,
+    added: SortedMap<String, String>,
+    removed: Vec<String>,
+) -> ToolResult {
     let existing = fetch_quotas(s, entity)?;
     let unset: Vec<&str> = (removed.iter())
         .filter(|name| !existing.iter().any(|(_, values)| values.contains_key(*name)))
@@ -116,7 +152,5 @@ pub fn alter(s: &mut Session<'_>, options: &Options, entity: &Entity) -> ToolRes
     });
     let parts: QuotaEntity = parts.collect();
     let response = s.call(|admin, now| admin.alter_client_quotas(now, parts, changes))?;
-    future_get(result_of!(response, Unregistered))?;
-    print_updated(s, entity);
-    Ok(())
+    Ok(future_get(result_of!(response, Unregistered))?)
 }

@@ -1,5 +1,6 @@
 //! The help texts of Kafka's tools, as Apache Kafka 4.3.1 prints them.
 
+pub(super) static ACLS: &str = include_str!("kafka-acls.txt");
 pub(super) static BROKER_API_VERSIONS: &str = include_str!("kafka-broker-api-versions.txt");
 pub(super) static CONFIGS: &str = include_str!("kafka-configs.txt");
 pub(super) static CONSOLE_CONSUMER: &str = include_str!("kafka-console-consumer.txt");
@@ -21,6 +22,7 @@ pub(super) static TOPICS: &str = include_str!("kafka-topics.txt");
 /// Returns the help text of a tool such as `kafka-topics`. Tools whose help is generated from their arguments have none.
 pub fn help_text(tool: &str) -> Option<&'static str> {
     Some(match tool {
+        "kafka-acls" => ACLS,
         "kafka-broker-api-versions" => BROKER_API_VERSIONS,
         "kafka-configs" => CONFIGS,
         "kafka-console-consumer" => CONSOLE_CONSUMER,
