@@ -47,6 +47,11 @@ fixtures *ARGS:
     cargo build
     tests/interop/fixtures {{ARGS}}
 
+# Test that third-party clients connect with SASL and TLS, and are denied as Apache Kafka denies them
+security *ARGS:
+    cargo build
+    tests/interop/security {{ARGS}}
+
 # Kill random nodes of a real cluster under load for ten minutes, and check the clients' history
 crash *ARGS:
     cargo build

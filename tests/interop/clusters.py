@@ -182,6 +182,8 @@ class Processes(Cluster):
     In a `dynamic` quorum, the first controller starts standalone and the others join it.
     """
 
+    FORMAT_FLAGS: tuple[str, ...] = ()
+
     def __init__(
         self,
         highwater: str,
@@ -230,7 +232,7 @@ class Processes(Cluster):
         for node, program in self.programs.items():
             bootstrap_flag = "--standalone" if node == min(self.voters) else "--no-initial-controllers"
             flags = [bootstrap_flag] if dynamic and node in self.voters else []
-            formats[node] = self.spawn(node, [*program.format, *flags, "--cluster-id", CLUSTER, "--config"])
+            formats[node] = self.spawn(node, [*program.format, *flags, *self.FORMAT_FLAGS, "--cluster-id", CLUSTER, "--config"])
         for node, process in formats.items():
             if process.wait():
                 raise RuntimeError(f"the disk of node {node} cannot be formatted: {self.log(node).read_text()}")

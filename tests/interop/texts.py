@@ -30,6 +30,20 @@ def sort_objects(match: re.Match[str]) -> str:
     return ", ".join(sorted(re.findall(r"\{.*?\}", match[0])))
 
 
+def sort_acls(match: re.Match[str]) -> str:
+    """Sorts the output of kafka-acls, whose resources and entries are in hash order."""
+    blocks = []
+    for block in re.split(r"(?m)^(?=[AC])", match[0]):
+        # The first entry of an addition is indented by a further space.
+        entries = iter(sorted(re.findall(r"\t\(.*", block)))
+        blocks.append("".join(part + next(entries, "") for part in re.split(r"\t\(.*", block)))
+    return "".join(sorted(blocks))
+
+
+def sort_words(match: re.Match[str]) -> str:
+    return ", ".join(sorted(match[0].split(", ")))
+
+
 # Patterns for output that varies between runs, and their replacements.
 VARYING: list[tuple[str, Edit]] = [
     # Java stack traces, which Highwater does not print.
@@ -65,6 +79,14 @@ VARYING: list[tuple[str, Edit]] = [
     (r"(?<= due to node )\d+(?= being disconnected)", "N"),
     # A producer picks a random partition for a message without a key.
     (r"(?<= on topic-partition )([\w.-]+)-\d+", r"\1-N"),
+    # ACLs, operations and users are listed in hash order.
+    (r"(?m)(^(Acl .*\n|(Adding|Current) ACLs .*\n( ?\t.*\n)+\n))+", sort_acls),
+    (r"(?<= only supports operations \[).*(?=])", sort_words),
+    (r"(?m)(^ {41}\t[A-Z][A-Za-z]+ *\n)+", sort_entries),
+    (r"(?m)(^SCRAM credential configs .*\n)+", sort_entries),
+    (r"(?<=' are )SCRAM-.*", sort_words),
+    # A refusal describes Java's objects for the connection.
+    (r"Request\(processor=.*?envelope=.*\)(?= needs)", "Request(…)"),
     # Throughput figures.
     (r", \d+\.\d+ records/sec .*", ", …"),
     # A batch's checksum covers its timestamps.

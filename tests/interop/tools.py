@@ -6,6 +6,7 @@ import subprocess
 
 # The main class behind each bin/kafka-TOOL.sh.
 CLASSES = {
+    "kafka-acls": "org.apache.kafka.tools.AclCommand",
     "kafka-broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
     "kafka-cluster": "org.apache.kafka.tools.ClusterTool",
     "kafka-configs": "kafka.admin.ConfigCommand",
@@ -48,9 +49,9 @@ class KafkaTools:
         self.start = [os.fspath(java), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xlog:disable"]
         self.rest = [f"-Dlog4j2.configurationFile={logging}", "-cp", f"{home}/libs/*"]
 
-    def keep_classes(self, bootstrap: str) -> None:
+    def keep_classes(self, bootstrap: str, *options: str) -> None:
         """Creates a class data sharing archive, which halves the JVM's startup time."""
-        words = [CLASSES["kafka-consumer-groups"], "--bootstrap-server", bootstrap, "--list"]
+        words = [CLASSES["kafka-consumer-groups"], "--bootstrap-server", bootstrap, "--list", *options]
         command = [*self.start, f"-XX:ArchiveClassesAtExit={self.classes}", *self.rest, *words]
         subprocess.run(command, capture_output=True, check=True)
 

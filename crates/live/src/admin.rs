@@ -39,6 +39,8 @@ pub(crate) struct AdminSession {
     pub clock: Clock,
     pub bootstrap: Vec<Endpoint>,
     pub settings: &'static [(&'static str, &'static str)],
+    /// The settings with which it logs in.
+    pub security: SortedMap<String, String>,
 }
 
 impl AdminSession {
@@ -47,8 +49,9 @@ impl AdminSession {
         if self.bootstrap.is_empty() {
             return Err(AdminError::NoBroker);
         }
-        let settings: SortedMap<String, String> =
+        let mut settings: SortedMap<String, String> =
             self.settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        settings.extend(self.security);
         let config = AdminConfig::parse(&settings).expect("the built-in admin settings are valid");
         // The client draws its first broker and its backoff.
         let rng = Rng::seed_from_u64(self.clock.mono().0);

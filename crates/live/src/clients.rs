@@ -35,6 +35,8 @@ pub(crate) struct ClientContext {
     /// `None` in a session, whose only clients are commands.
     pub traffic: Option<Traffic>,
     pub default_ports: DefaultPorts,
+    /// The settings with which a command logs in, unless it has its own.
+    pub command_settings: client::config::Settings,
 }
 
 /// A client process as the runner's thread knows it. Other threads change it only through events.
@@ -206,7 +208,10 @@ impl ClientProcess {
         let seed = derive_seed(context.seed, &format!("live/{name}/{incarnation}"));
         let resolves = |host: &str| network.resolves(host);
         match factory(ClientBoot { seed, incarnation, now: clock.now(), resolves: &resolves }) {
-            Ok(process) => {
+            Ok(mut process) => {
+                if let client::Process::Command(command) = &mut process {
+                    command.add_defaults(&context.command_settings);
+                }
                 self.control.begin(Target::BuiltIn(driver.handle()));
                 self.spawn(move |control| run_built_in(driver, process, control))
             }

@@ -72,8 +72,14 @@ impl LiveEnvironment {
         let (now, network) = (sender.now(), nodes.network().clone());
         let traffic = Traffic::start(&scenario, network.clone(), sender.clone()).map_err(LiveError::Proxy)?;
         let default_ports = options.default_ports.clone();
-        let context =
-            ClientContext { seed, network, events: sender.clone(), traffic: Some(traffic), default_ports };
+        let context = ClientContext {
+            seed,
+            network,
+            events: sender.clone(),
+            traffic: Some(traffic),
+            default_ports,
+            command_settings: Default::default(),
+        };
         Ok(LiveEnvironment {
             clock: sender.clock,
             processes: ProcessTable::new(&scenario, nodes.clone(), context),
@@ -253,7 +259,13 @@ impl Environment for LiveEnvironment {
     /// The admin client's own timeouts apply instead of the deadline.
     async fn create_topics(&mut self, _: &mut ScenarioRunner, _: SimTime) -> Result<(), RunFailure> {
         let (network, bootstrap) = (self.nodes.network().clone(), build::bootstrap(&self.scenario));
-        let session = AdminSession { network, clock: self.clock, bootstrap, settings: &[] };
+        let session = AdminSession {
+            network,
+            clock: self.clock,
+            bootstrap,
+            settings: &[],
+            security: Default::default(),
+        };
         session.create_topics(&self.scenario.topics).map_err(|error| RunFailure::Liveness(error.to_string()))
     }
 

@@ -55,7 +55,13 @@ impl LiveEnvironment {
         let mut bootstrap = build::bootstrap(&self.scenario);
         bootstrap.retain(|endpoint| brokers.contains(&&*endpoint.host));
         let network = Arc::new(self.nodes.network().without(&others));
-        AdminSession { network, clock: self.clock, bootstrap, settings: SHORT_TIMEOUTS }
+        AdminSession {
+            network,
+            clock: self.clock,
+            bootstrap,
+            settings: SHORT_TIMEOUTS,
+            security: Default::default(),
+        }
     }
 
     pub(crate) fn is_unfenced(&self, broker: i32) -> bool {

@@ -25,6 +25,7 @@ use crate::fault_injection::FaultInjectingSockets;
 use crate::net::{Limits, SocketEvent};
 use crate::network::Network;
 use crate::seed;
+use crate::tls::Connector;
 
 /// Output of a running client.
 #[derive(Clone, Debug)]
@@ -81,6 +82,7 @@ const KILLED: i32 = 137;
 /// Event loop that runs one client.
 pub struct ClientDriver {
     net: FaultInjectingSockets,
+    connector: Connector,
     clock: Clock,
     control: Receiver<ControlMessage>,
     /// Messages received while the client was paused.
@@ -138,7 +140,15 @@ impl ClientDriver {
         let (sender, control) = channel();
         let (feed, stdin) = sync_channel(STDIN_QUEUE_LEN);
         let handle = ClientHandle { control: sender, feed, waker: net.sockets.waker() };
-        Ok(ClientDriver { net, clock, control, deferred: VecDeque::new(), stdin, handle })
+        Ok(ClientDriver {
+            net,
+            connector: Connector::default(),
+            clock,
+            control,
+            deferred: VecDeque::new(),
+            stdin,
+            handle,
+        })
     }
 
     /// Sends the connections for an endpoint of the network to another address, such as that of a proxy. The faults of
@@ -218,6 +228,9 @@ impl ClientDriver {
             return Some(match self.net.next()? {
                 SocketEvent::Connected(conn) => Input::Connected { conn },
                 SocketEvent::ConnectFailed(conn, reason) => Input::ConnectFailed { conn, reason },
+                SocketEvent::HandshakeFailed(conn, error) => {
+                    Input::HandshakeFailed { conn, message: error.to_string() }
+                }
                 SocketEvent::Frame(conn, frame) => Input::Frame { conn, frame },
                 SocketEvent::Closed(conn, reason) => Input::Closed { conn, reason },
                 SocketEvent::Oversized(conn, _) => {
@@ -236,7 +249,16 @@ impl ClientDriver {
         for output in out.items.drain(..) {
             match output {
                 Output::Send { conn, frame } => self.net.send(conn, frame),
-                Output::Connect { conn, to, .. } => self.net.connect(conn, to),
+                Output::Connect { conn, to, tls } => {
+                    match tls.map(|settings| self.connector.connect(&settings, &to.host)).transpose() {
+                        Ok(session) => self.net.connect(conn, to, session),
+                        // A Java client with such settings cannot even be created.
+                        Err(error) => {
+                            emit(ClientOutput::Stderr(format!("error: {error}\n")));
+                            return Some(1);
+                        }
+                    }
+                }
                 Output::Close { conn } => self.net.close(conn, ""),
                 Output::Stdout(text) => emit(ClientOutput::Stdout(text)),
                 Output::StdoutBytes(bytes) => emit(ClientOutput::StdoutBytes(bytes)),

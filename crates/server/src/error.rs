@@ -90,6 +90,9 @@ pub enum NodeFailure {
     /// The content of the directories is invalid.
     #[error(transparent)]
     Open(#[from] OpenError),
+    /// The `ssl.*` settings of a listener cannot be used.
+    #[error("listener {listener}: {error}")]
+    Tls { listener: String, error: Box<crate::tls::TlsError> },
     /// A missing `directory.id` could not be stored.
     #[error("cannot write a directory.id into meta.properties: {0}")]
     DirectoryId(WriteError),

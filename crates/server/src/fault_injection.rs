@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use broker_core::disk::Disk as _;
 use wire::Rope;
-use wire::sans_io::{ConnId, Endpoint};
+use wire::sans_io::{ConnError, ConnId, Endpoint};
 
 use crate::clock::Clock;
 use crate::disk::FileDisk;
 use crate::net::{Limits, SocketEvent, Sockets};
 use crate::network::{Links, Network, Origin, Traffic};
 use crate::tap::{NodeTap, Tap};
+use crate::tls::Session;
 
 /// The sockets of one node or client, with the traffic that faults are holding back.
 pub(crate) struct FaultInjectingSockets {
@@ -81,7 +82,9 @@ impl FaultInjectingSockets {
         }
         loop {
             let event = self.pending_events.pop_front().or_else(|| self.next_past_tap())?;
-            if let SocketEvent::Closed(conn, _) | SocketEvent::ConnectFailed(conn, _) = &event
+            if let SocketEvent::Closed(conn, _)
+            | SocketEvent::ConnectFailed(conn, _)
+            | SocketEvent::HandshakeFailed(conn, _) = &event
                 && let Some(origin) = self.own.remove(conn)
             {
                 self.network.remove_own(origin);
@@ -89,6 +92,7 @@ impl FaultInjectingSockets {
             let conn = match &event {
                 SocketEvent::Frame(conn, _)
                 | SocketEvent::Oversized(conn, _)
+                | SocketEvent::HandshakeFailed(conn, _)
                 | SocketEvent::Closed(conn, _) => *conn,
                 _ => return Some(event),
             };
@@ -110,21 +114,31 @@ impl FaultInjectingSockets {
         }
     }
 
-    /// Forgets a connection once its `Closed` event is delivered.
+    /// Forgets a connection once its last event is delivered.
     fn deliver(&mut self, event: SocketEvent) -> SocketEvent {
-        if let SocketEvent::Closed(conn, _) = &event {
+        if let SocketEvent::Closed(conn, _) | SocketEvent::HandshakeFailed(conn, _) = &event {
             self.links.close(*conn);
         }
         event
     }
 
     /// Starts to connect; the result arrives as an event.
-    pub(crate) fn connect(&mut self, conn: ConnId, to: Endpoint) {
-        match self.links.connect(self.clock.mono(), conn, to) {
-            Ok(Some(at)) => self.open(conn, &at),
-            Ok(None) => {}
-            Err(reason) => self.pending_events.push_back(SocketEvent::ConnectFailed(conn, reason)),
+    pub(crate) fn connect(&mut self, conn: ConnId, to: Endpoint, tls: Option<Session>) {
+        let at = match self.links.connect(self.clock.mono(), conn, to) {
+            Ok(at) => at,
+            Err(reason) => return self.fail_connect(conn, reason),
+        };
+        if let Some(session) = tls {
+            self.sockets.use_tls(conn, session);
         }
+        if let Some(at) = at {
+            self.open(conn, &at);
+        }
+    }
+
+    /// Ends a connection attempt that cannot be started.
+    pub(crate) fn fail_connect(&mut self, conn: ConnId, reason: ConnError) {
+        self.pending_events.push_back(SocketEvent::ConnectFailed(conn, reason));
     }
 
     fn open(&mut self, conn: ConnId, at: &Endpoint) {

@@ -102,7 +102,7 @@ fn scan(dir: &Path) -> Result<ExistingNodes, UpError> {
         let (nodes, id) = match (id("broker-"), id("controller-")) {
             (Some(id), _) => (&mut found.brokers, id),
             (_, Some(id)) => (&mut found.controllers, id),
-            _ if file.starts_with('.') => continue,
+            _ if file.starts_with('.') || is_security_dir(&dir.join(&*file)) => continue,
             _ => {
                 foreign_file.get_or_insert(file.into_owned());
                 continue;
@@ -116,6 +116,11 @@ fn scan(dir: &Path) -> Result<ExistingNodes, UpError> {
         }
         _ => Ok(found),
     }
+}
+
+/// True for the directory that a secured cluster writes before those of its nodes.
+fn is_security_dir(path: &Path) -> bool {
+    path.ends_with(crate::cluster::DIR_NAME) && path.join("client.properties").exists()
 }
 
 /// Returns the cluster id in a node's `meta.properties`; `None` if the node was never formatted.

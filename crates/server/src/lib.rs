@@ -6,6 +6,7 @@
 //! - [`client`] runs a client or a `kafka-*` command.
 //! - [`proxy`] shows and changes the requests of any Kafka client, and applies link faults to them.
 //! - [`tap`] does the same at the sockets of a cluster's brokers, for clients that connect directly.
+//! - [`tls`] secures the connections of nodes and clients.
 //!
 //! This crate implements none of Kafka's behaviour. That is in `broker_core` and `client`, which are
 //! independent of their environment.
@@ -30,6 +31,7 @@ pub mod proxy;
 pub mod single;
 mod status;
 pub mod tap;
+pub mod tls;
 
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
@@ -39,7 +41,9 @@ use broker_core::config::ConfigError;
 use broker_core::event::Event;
 
 pub use clock::Clock;
-pub use cluster::{Cluster, ClusterSpec, NodeSpec, NodeStatus};
+pub use cluster::{
+    Cluster, ClusterSpec, NodeSpec, NodeStatus, Security, SecurityError, SecuritySpec, random_text,
+};
 pub use error::{DirectoryError, NodeError, NodeFailure, OsError, StorageError, WriteError};
 pub use status::Phase;
 
@@ -113,6 +117,11 @@ pub enum UpError {
     /// A setting that the cluster manages itself.
     #[error("{0} cannot be set: it is set separately for each node of this cluster")]
     ManagedSetting(&'static str),
+    #[error(transparent)]
+    Security(#[from] SecurityError),
+    /// An `ssl.*` setting that cannot be used.
+    #[error(transparent)]
+    Tls(NodeFailure),
     /// A setting that Kafka would reject.
     #[error(transparent)]
     Config(#[from] ConfigError),

@@ -15,6 +15,7 @@ use broker_core::io::{Input, Listener, Output, Outputs};
 use broker_core::node::{Node, NodeState, OpenError};
 use codecs::StdCodecs;
 use mio::Waker;
+use wire::sans_io::{ConnError, ConnId, Endpoint};
 
 use crate::clock::Clock;
 use crate::descriptors::Budget;
@@ -25,6 +26,7 @@ use crate::net::{BoundPort, ConnectionLimits, Limits, SocketEvent};
 use crate::network::Network;
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
+use crate::tls::{Connector, NodeTls};
 use crate::{NodeFailure, Observer, lock, seed};
 
 /// Maximum number of socket events handled before timers and syncs are checked again.
@@ -174,6 +176,10 @@ fn run_node(
             dir.insert(0, '/');
         }
     }
+    let tls = match NodeTls::load(&config) {
+        Ok(tls) => tls,
+        Err(failure) => return Phase::Failed(failure),
+    };
     let waker = net.sockets.waker();
     let wake = Arc::new(move || {
         // Otherwise the node would notice the completed sync only with its next input.
@@ -191,10 +197,11 @@ fn run_node(
         Err(reason) => return Phase::Failed(reason),
     };
     for (listener, bound) in ports {
-        if let Err(error) = net.sockets.listen(bound, listener, node.frame_limit(listener)) {
+        if let Err(error) = net.sockets.listen(bound, listener, node.initial_frame_limit(listener)) {
             return failed(error);
         }
     }
+    tls.listeners.iter().for_each(|(listener, tls)| net.sockets.require_tls(*listener, tls));
     let mut out = Outputs::new(0);
     out.events_wanted = observer.is_some() || collects_metrics;
     let counters = collects_metrics.then(Counters::default);
@@ -203,6 +210,7 @@ fn run_node(
         node,
         disk,
         net,
+        connector: tls.connector,
         out,
         clock,
         observer,
@@ -293,6 +301,7 @@ struct NodeDriver {
     node: Node,
     disk: FileDisk,
     net: FaultInjectingSockets,
+    connector: Connector,
     out: Outputs,
     clock: Clock,
     observer: Option<Observer>,
@@ -349,11 +358,21 @@ impl NodeDriver {
             }
         }
         let input = match event {
-            SocketEvent::Accepted { conn, listener, origin } => {
-                Input::Accepted { conn, listener, peer: origin.from.ip().to_string(), principal: None }
+            SocketEvent::Accepted { conn, listener, origin, principal } => {
+                Input::Accepted { conn, listener, peer: origin.from.ip().to_string(), principal }
             }
             SocketEvent::Connected(conn) => Input::Connected { conn },
             SocketEvent::ConnectFailed(conn, reason) => Input::ConnectFailed { conn, reason },
+            SocketEvent::HandshakeFailed(conn, error) => {
+                let text = format!("a connection to another node failed (SSL handshake failed: {error})");
+                self.observe(&Event::Warning { text });
+                Input::ConnectFailed { conn, reason: ConnError::Reset }
+            }
+            SocketEvent::Frame(conn, frame) if self.node.config().security.uses_sasl() => {
+                self.handle_input(Input::Frame { conn, frame });
+                // Larger frames are allowed once the peer has authenticated.
+                return self.net.sockets.set_frame_limit(conn, self.node.connection_frame_limit(conn));
+            }
             SocketEvent::Frame(conn, frame) => Input::Frame { conn, frame },
             SocketEvent::Oversized(conn, announced) => Input::Oversized { conn, announced },
             SocketEvent::Sent(conn, bytes_left) => Input::Sent { conn, bytes_left },
@@ -381,7 +400,7 @@ impl NodeDriver {
                         false => self.net.send(conn, frame),
                     }
                 }
-                Output::Connect { conn, to } => self.net.connect(conn, to),
+                Output::Connect { conn, to } => self.connect(conn, to),
                 Output::Pause { conn } => self.net.pause(conn, true),
                 Output::Resume { conn } => self.net.pause(conn, false),
                 Output::Close { conn, reason } => {
@@ -405,6 +424,21 @@ impl NodeDriver {
         self.net.sockets.flush();
         for text in self.disk.take_error_messages() {
             self.observe(&Event::Warning { text });
+        }
+    }
+
+    fn connect(&mut self, conn: ConnId, to: Endpoint) {
+        match self
+            .node
+            .outbound_tls(conn)
+            .map(|settings| self.connector.connect(settings, &to.host))
+            .transpose()
+        {
+            Ok(session) => self.net.connect(conn, to, session),
+            Err(error) => {
+                self.observe(&Event::Warning { text: error.to_string() });
+                self.net.fail_connect(conn, ConnError::UnknownHost);
+            }
         }
     }
 

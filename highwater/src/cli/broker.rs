@@ -18,8 +18,7 @@ pub struct BrokerArgs {
     /// Kafka's server.properties
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Allow listening on addresses that other machines can reach, although there is no authentication or
-    /// encryption
+    /// Allow listeners without authentication on addresses that other machines can reach
     #[arg(long)]
     insecure_listen: bool,
     /// Serve /metrics for Prometheus and /health on this local port
@@ -63,6 +62,9 @@ pub struct FormatArgs {
     /// Initialize this controller to join an existing quorum
     #[arg(long, short = 'N', group = "voters")]
     no_initial_controllers: bool,
+    /// A SCRAM user of the new cluster, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; may be repeated
+    #[arg(long, short = 'S', value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
 }
 
 impl FormatArgs {
@@ -73,7 +75,12 @@ impl FormatArgs {
             None if self.no_initial_controllers => InitialVoters::Join,
             None => InitialVoters::Unspecified,
         };
-        FormatOptions { cluster_id: self.cluster_id.clone(), voters, ignore_formatted: self.ignore_formatted }
+        FormatOptions {
+            cluster_id: self.cluster_id.clone(),
+            voters,
+            ignore_formatted: self.ignore_formatted,
+            scram_users: self.add_scram.iter().map(|text| text.as_str().into()).collect(),
+        }
     }
 }
 

@@ -48,7 +48,8 @@ pub fn run(words: Vec<String>) -> u8 {
         Err(error) => return super::usage_error(&format!("error: cannot set up sockets: {error}")),
     };
     let handle = runtime.handle();
-    let has_option = |name: &str| words.iter().any(|word| word.starts_with('-') && word.trim_start_matches('-') == name);
+    let has_option =
+        |name: &str| words.iter().any(|word| word.starts_with('-') && word.trim_start_matches('-') == name);
     let asks = words[0] == ASKS && has_option("remove") && !has_option("force");
     if words[0] == READS_STDIN || (asks && std::io::stdin().is_terminal()) {
         let handle = handle.clone();

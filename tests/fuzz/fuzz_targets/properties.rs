@@ -1,8 +1,10 @@
-//! Fuzzes properties files: the parser, a node's configuration and a list of voters accept the input or return an error.
+//! Fuzzes properties files: the parser, a node's configuration, a list of voters, a SCRAM credential and rules for
+//! principals accept the input or return an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use server::single::{Properties, parse_voters};
+use server::single::{Properties, parse_credential, parse_voters};
+use server::tls::PrincipalMapper;
 use wire::properties;
 
 fuzz_target!(|data: &[u8]| {
@@ -15,6 +17,12 @@ fuzz_target!(|data: &[u8]| {
     }
     if let Ok(voters) = parse_voters(&String::from_utf8_lossy(data)) {
         assert!(!voters.is_empty());
+    }
+    if let Err(error) = parse_credential(&String::from_utf8_lossy(data)) {
+        assert!(!error.to_string().is_empty());
+    }
+    if let Ok(mapper) = PrincipalMapper::parse(&String::from_utf8_lossy(data)) {
+        std::hint::black_box(mapper.apply("CN=alice,OU=shop"));
     }
     if let Err(error) = Properties::from_text(data) {
         assert!(!error.to_string().is_empty());

@@ -261,7 +261,8 @@ impl AdminTool {
     fn run(&mut self, spec: &CommandSpec, now: Now, codecs: &dyn Codecs, out: &mut Outputs) {
         let tool = self.tool;
         self.started_ms.get_or_insert(now.wall_ms);
-        let mut session = Session { spec, now, codecs, tool: self, out, next_call: 0, printed: 0, stdin_read: 0 };
+        let mut session =
+            Session { spec, now, codecs, tool: self, out, next_call: 0, printed: 0, stdin_read: 0 };
         let code = match tool(&mut session) {
             Err(Interrupt::Wait) => return,
             Err(Interrupt::Exit(code)) => code,

@@ -105,6 +105,7 @@ impl Engine {
             events: sender,
             traffic: None,
             default_ports,
+            command_settings: cluster.security().own_client_settings(),
         };
         let mut runner = ScenarioRunner::new(scenario.clone(), context.seed);
         let processes = ProcessTable::new(&scenario, Arc::new(HighwaterNodes(cluster.clone())), context);

@@ -21,6 +21,8 @@ pub enum SessionError {
     /// A topic of the scenario file was not created.
     #[error(transparent)]
     Topic(StepError),
+    #[error("cannot store the SCRAM credentials of --user: {0}")]
+    Users(String),
     #[error("cannot start a thread: {0}")]
     Thread(io::Error),
 }

@@ -20,12 +20,14 @@ mod steps;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod users;
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use server::Cluster;
 use sim::scenario::Topic;
+use wire::security::Secret;
 
 use check::{CheckError, CheckOptions, CheckOutcome};
 use engine::Engine;
@@ -48,6 +50,8 @@ pub struct Session {
     pump: Option<JoinHandle<()>>,
     /// The topics of the scenario file.
     topics: Vec<Topic>,
+    /// The users whose SCRAM credentials are not in the cluster's metadata yet.
+    new_users: Vec<(String, Secret)>,
     notes: Vec<String>,
     bootstrap: String,
 }
@@ -60,7 +64,10 @@ impl Session {
         let pump = thread.spawn(move || pumped.pump()).map_err(SessionError::Thread)?;
         let brokers = engine.nodes().filter(|(node, _)| node.broker);
         let addresses: Vec<String> = brokers.map(|(_, port)| format!("localhost:{port}")).collect();
+        let new_users =
+            if engine.cluster.is_new() { Vec::new() } else { spec.cluster.security.users.clone() };
         Ok(Session {
+            new_users,
             engine,
             pump: Some(pump),
             notes: spec.notes(),
@@ -83,9 +90,12 @@ impl Session {
         &self.bootstrap
     }
 
-    /// Waits until all nodes serve, and creates those topics of the scenario file that do not exist.
+    /// Waits until all nodes serve, stores new users, and creates those topics of the scenario file that do not exist.
     pub fn wait_ready(&self) -> Result<(), SessionError> {
         self.engine.cluster.wait_ready()?;
+        if !self.new_users.is_empty() {
+            users::store(&self.engine, &self.new_users)?;
+        }
         if self.topics.is_empty() {
             return Ok(());
         }

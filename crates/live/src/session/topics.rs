@@ -80,7 +80,13 @@ fn send_requests(turn: &mut Turn<'_>, topics: Vec<Topic>) -> Result<(), StepErro
     let bootstrap = serving.map(|(_, port)| Endpoint::new("localhost", port)).collect();
     // The copy has no faults, so a cut of the lab host does not apply.
     let network = Arc::new(engine.cluster.network().without(&[]));
-    let admin = AdminSession { network, clock: engine.clock, bootstrap, settings: ADMIN_SETTINGS };
+    let admin = AdminSession {
+        network,
+        clock: engine.clock,
+        bootstrap,
+        settings: ADMIN_SETTINGS,
+        security: engine.cluster.security().own_client_settings(),
+    };
     let builder = std::thread::Builder::new().name("topic-maker".to_owned());
     let thread = builder.spawn(move || admin.create_topics(&topics));
     let thread = thread.map_err(|error| StepError::failed(format!("cannot start a thread: {error}")))?;

@@ -12,7 +12,7 @@ use broker_core::node::{NewCluster, Node};
 use codecs::StdCodecs;
 use wire::sans_io::Endpoint;
 
-use super::{Cluster, Member, ReservedPort, directory};
+use super::{Cluster, Member, ReservedPort, Security, directory};
 use crate::clock::Clock;
 use crate::disk::{FileDisk, SyncMode};
 use crate::network::Network;
@@ -74,6 +74,8 @@ impl Cluster {
             observer,
             collects_metrics: false,
             dir,
+            security: Security::default(),
+            is_new: true,
             _lock: None,
             sync_mode: SyncMode::None,
             is_closed: AtomicBool::new(false),

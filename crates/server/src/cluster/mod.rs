@@ -5,6 +5,7 @@ mod cleanup;
 mod custom;
 mod inspect;
 mod ports;
+mod security;
 
 use std::fs::{File, Permissions};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -21,6 +22,7 @@ use codecs::StdCodecs;
 use tempfile::TempDir;
 use wire::Uuid;
 use wire::sans_io::Endpoint;
+use wire::security::SecurityProtocol;
 use wire::sorted::SortedMap;
 
 use crate::clock::Clock;
@@ -32,9 +34,12 @@ use crate::network::Network;
 use crate::node::{Command, CommandSender, NodeHandle, NodeParams, start};
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
+use crate::tls::NodeTls;
 use crate::{NodeError, NodeFailure, Observer, StorageError, UpError, descriptors, lock, seed};
 pub use custom::NodeSpec;
 use ports::ReservedPort;
+pub(crate) use security::DIR_NAME;
+pub use security::{Security, SecurityError, SecuritySpec, random_text};
 
 /// Time that a broker gets to hand over its leadership before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -75,6 +80,7 @@ pub struct ClusterSpec {
     pub settings: SortedMap<String, String>,
     /// Settings of single nodes, by their names. They take precedence.
     pub node_settings: SortedMap<String, SortedMap<String, String>>,
+    pub security: SecuritySpec,
     /// Receives the events of all nodes.
     pub observer: Option<Observer>,
     /// Whether the nodes collect counters for [`crate::metrics`].
@@ -106,6 +112,8 @@ pub struct Cluster {
     observer: Option<Observer>,
     collects_metrics: bool,
     dir: PathBuf,
+    security: Security,
+    is_new: bool,
     /// Keeps other processes out of the directory.
     _lock: Option<File>,
     sync_mode: SyncMode,
@@ -138,13 +146,15 @@ impl Cluster {
         descriptors::prepare_for(layout.nodes.len())?;
         let (ports, bound) = reserve_ports(&layout, spec.port)?;
         let (dir, temporary) = directory(spec.dir.as_deref())?;
-        let members = members(&layout, ports, &dir, &spec)?;
+        let security = Security::plan(&spec.security, &dir)?;
+        let members = members(&layout, ports, &dir, &spec, &security)?;
         let unusable = |error| UpError::Dir { dir: dir.clone(), error };
         let Some(lock) = lock::cluster_dir(&dir).map_err(unusable)? else {
             return Err(UpError::InUse(dir));
         };
         let clock = Clock::default();
         let sync_mode = sync_mode(&temporary);
+        security.save(temporary.is_none())?;
         format(&layout, &members, sync_mode, clock)
             .map_err(|error| UpError::Format { dir: dir.clone(), error })?;
         let cluster = Cluster {
@@ -156,6 +166,8 @@ impl Cluster {
             observer: spec.observer,
             collects_metrics: spec.collects_metrics,
             dir,
+            security,
+            is_new: layout.cluster_id.is_none(),
             _lock: Some(lock),
             sync_mode,
             is_closed: AtomicBool::new(false),
@@ -200,6 +212,16 @@ impl Cluster {
     /// Returns the data directory.
     pub fn dir(&self) -> &Path {
         &self.dir
+    }
+
+    pub fn security(&self) -> &Security {
+        &self.security
+    }
+
+    /// True if this start has created the cluster. Only then are the SCRAM credentials of its users in its metadata from
+    /// the beginning.
+    pub fn is_new(&self) -> bool {
+        self.is_new
     }
 
     /// Returns the status of all nodes, brokers first.
@@ -483,18 +505,28 @@ fn members(
     ports: Vec<ReservedPort>,
     dir: &Path,
     spec: &ClusterSpec,
+    security: &Security,
 ) -> Result<Vec<Member>, UpError> {
     let controllers = layout.nodes.iter().zip(&ports).filter(|(node, _)| !node.broker);
     let voters: Vec<String> =
         controllers.map(|(n, port)| format!("{}@localhost:{}", n.id, port.number)).collect();
     let brokers = layout.nodes.iter().filter(|node| node.broker).count();
+    let credentials = if layout.cluster_id.is_none() { security.credentials() } else { Vec::new() };
     let member = |(node, port): (&PlannedNode, ReservedPort)| {
         let name = node.name();
         let path = dir.join(&name);
         let path = path.to_str().ok_or_else(|| UpError::NonUtf8Path(dir.to_owned()))?;
-        let mut settings = properties(node, port.number, path, &voters.join(","), brokers, &spec.settings);
+        let mut settings =
+            properties(node, port.number, path, &voters.join(","), brokers, security.protocol());
+        settings.extend(spec.settings.clone());
         settings.extend(spec.node_settings.get(&name).cloned().unwrap_or_default());
-        let config = NodeConfig::parse(&settings)?;
+        security.configure(&mut settings)?;
+        if security.is_on() {
+            settings.insert("inter.broker.listener.name".to_owned(), security.protocol().name().to_owned());
+        }
+        let mut config = NodeConfig::parse(&settings)?;
+        config.security.initial_users = credentials.clone();
+        NodeTls::load(&config).map_err(UpError::Tls)?;
         Ok(Member {
             name: name.into(),
             broker: node.broker,
@@ -516,15 +548,16 @@ fn properties(
     dir: &str,
     voters: &str,
     brokers: usize,
-    settings: &SortedMap<String, String>,
+    protocol: SecurityProtocol,
 ) -> SortedMap<String, String> {
-    let (role, listener) = if node.broker { ("broker", "PLAINTEXT") } else { ("controller", "CONTROLLER") };
+    let protocol = protocol.name();
+    let (role, listener) = if node.broker { ("broker", protocol) } else { ("controller", "CONTROLLER") };
     let own = [
         ("node.id", node.id.to_string()),
         ("process.roles", role.to_owned()),
         ("listeners", format!("{listener}://localhost:{port}")),
         ("controller.listener.names", "CONTROLLER".to_owned()),
-        ("listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT".to_owned()),
+        ("listener.security.protocol.map", format!("CONTROLLER:{protocol},{protocol}:{protocol}")),
         ("controller.quorum.voters", voters.to_owned()),
         ("log.dirs", dir.to_owned()),
     ];
@@ -535,9 +568,7 @@ fn properties(
         ("transaction.state.log.min.isr", brokers.min(2).to_string()),
     ];
     let own = own.into_iter().chain(internal.into_iter().filter(|_| brokers < 3));
-    let mut all: SortedMap<String, String> = own.map(|(name, value)| (name.to_owned(), value)).collect();
-    all.extend(settings.clone());
-    all
+    own.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Formats new directories like `kafka-storage format`, and waits until they are durable.

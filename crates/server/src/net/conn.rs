@@ -9,7 +9,11 @@ use bytes::{Buf, Bytes, BytesMut};
 use mio::net::TcpStream;
 use socket2::SockRef;
 use wire::Rope;
-use wire::sans_io::{ConnError, Instant};
+use wire::sans_io::{ConnError, ConnId, Instant};
+
+use super::SocketEvent;
+use crate::network::Origin;
+use crate::tls::{HandshakeError, Session};
 
 /// Maximum number of buffers per vectored write.
 const MAX_IO_SLICES: usize = 64;
@@ -18,10 +22,25 @@ const MAX_IO_SLICES: usize = 64;
 pub(super) enum ReadResult {
     /// Bytes were read, and more may be available.
     Bytes,
+    /// The same, with TLS: the result of decrypting them.
+    Tls(Result<(), HandshakeError>),
     /// No bytes are available now.
     WouldBlock,
     /// The stream has ended.
     End(ConnError),
+}
+
+/// The progress of a connection's TLS handshake.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The handshake of an inbound connection is in progress. The node does not know the connection yet.
+    Accepting(Listener, Origin),
+    /// The handshake of an outbound connection is in progress.
+    Connecting,
+    /// The handshake is complete, or the connection has no TLS.
+    Open,
+    /// The handshake of an inbound connection has failed. Input is discarded until the peer closes.
+    Refused,
 }
 
 /// One connection. Holds the data that does not fit into the operating system's buffers.
@@ -33,8 +52,12 @@ pub(super) struct Conn {
     pub other_addresses: Vec<SocketAddr>,
     /// Listener and peer address of an accepted connection; `None` for an outbound one.
     pub from: Option<(Listener, IpAddr)>,
+    pub tls: Option<Box<Session>>,
+    pub stage: Stage,
     pub frame_limit: usize,
+    /// Decrypted, with TLS.
     pub received: BytesMut,
+    /// Encrypted, with TLS.
     pub unsent: VecDeque<Bytes>,
     pub unsent_bytes: usize,
     /// True if the node was notified of backpressure on this connection.
@@ -70,6 +93,8 @@ impl Conn {
             connecting: from.is_none(),
             other_addresses: Vec::new(),
             from,
+            tls: None,
+            stage: Stage::Open,
             frame_limit,
             received: BytesMut::new(),
             unsent: VecDeque::new(),
@@ -88,15 +113,17 @@ impl Conn {
 
     /// Reads once.
     pub(super) fn read(&mut self, scratch: &mut [u8], now: Instant) -> ReadResult {
+        if self.tls.as_ref().is_some_and(|session| session.is_closed()) {
+            return ReadResult::End(ConnError::Closed);
+        }
         loop {
             return match self.stream.read(scratch) {
                 Ok(0) => ReadResult::End(ConnError::Closed),
                 Ok(n) => {
-                    self.received.extend_from_slice(&scratch[..n]);
                     self.last_active = now;
                     // A short read has drained the socket; later data triggers a new readiness event.
                     self.readable = n == scratch.len() || self.ending;
-                    ReadResult::Bytes
+                    self.receive(&scratch[..n])
                 }
                 Err(e) if e.kind() == ErrorKind::Interrupted => continue,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {
@@ -108,8 +135,51 @@ impl Conn {
         }
     }
 
+    fn receive(&mut self, bytes: &[u8]) -> ReadResult {
+        if let Some(session) = &mut self.tls {
+            let result = session.decrypt(bytes, &mut self.received);
+            self.readable |= session.is_closed();
+            return ReadResult::Tls(result);
+        }
+        if self.stage == Stage::Open {
+            self.received.extend_from_slice(bytes);
+        }
+        ReadResult::Bytes
+    }
+
+    /// Ends the TLS of a connection whose handshake has failed, and drops what it has buffered.
+    pub(super) fn refuse(&mut self) {
+        (self.tls, self.stage, self.unsent_bytes) = (None, Stage::Refused, 0);
+        self.received.clear();
+        self.unsent.clear();
+    }
+
+    /// Returns the event with which the owner learns that the connection has ended, if it knows the connection.
+    pub(super) fn end_event(&self, id: ConnId, reason: ConnError) -> Option<SocketEvent> {
+        match self.stage {
+            _ if self.close_deadline.is_some() => None,
+            Stage::Open => Some(SocketEvent::Closed(id, reason)),
+            Stage::Connecting => Some(SocketEvent::ConnectFailed(id, reason)),
+            Stage::Accepting(..) | Stage::Refused => None,
+        }
+    }
+
+    /// Queues what TLS has to send. Returns false if there is nothing.
+    pub(super) fn queue_tls_output(&mut self) -> bool {
+        let output = self.tls.as_mut().map(|session| session.take_output());
+        let Some(output) = output.filter(|output| !output.is_empty()) else { return false };
+        self.unsent_bytes += output.len();
+        self.unsent.push_back(output);
+        true
+    }
+
     /// Queues a frame for sending.
     pub(super) fn send(&mut self, frame: &Rope) {
+        if let Some(session) = &mut self.tls {
+            session.encrypt(frame.pieces());
+            self.queue_tls_output();
+            return;
+        }
         self.unsent_bytes += frame.len();
         self.unsent.extend(frame.pieces().iter().filter(|piece| !piece.is_empty()).cloned());
     }

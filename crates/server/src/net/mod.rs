@@ -8,6 +8,7 @@
 
 mod conn;
 mod dns;
+mod handshake;
 mod ports;
 mod quotas;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::Principal;
 use broker_core::io::Listener;
 use mio::event::Event;
 use mio::net::TcpStream;
@@ -30,9 +32,11 @@ use crate::clock::Clock;
 use crate::descriptors::Budget;
 use crate::framing::take_frame;
 use crate::network::Origin;
-use conn::{Conn, ReadResult, configure, conn_error};
+use crate::tls::{HandshakeError, Session};
+use conn::{Conn, ReadResult, Stage, configure, conn_error};
 use dns::Resolver;
 pub use dns::{literal_address, resolves};
+pub(crate) use handshake::ListenerTls;
 use ports::Port;
 pub use ports::{BoundPort, bind};
 pub use quotas::ConnectionLimits;
@@ -63,12 +67,14 @@ impl Default for Limits {
 /// An event on the sockets.
 #[derive(Clone, Debug)]
 pub enum SocketEvent {
-    /// An inbound connection was accepted.
-    Accepted { conn: ConnId, listener: Listener, origin: Origin },
+    /// An inbound connection was accepted. `principal` is that of the client's certificate.
+    Accepted { conn: ConnId, listener: Listener, origin: Origin, principal: Option<Principal> },
     /// An outbound connection was established.
     Connected(ConnId),
     /// An outbound connection could not be established.
     ConnectFailed(ConnId, ConnError),
+    /// An outbound connection has ended because of its TLS handshake. This can follow `Connected`, but not a frame.
+    HandshakeFailed(ConnId, HandshakeError),
     /// A complete frame was received.
     Frame(ConnId, Rope),
     /// The peer announced a frame of this size, which exceeds the limit.
@@ -103,6 +109,10 @@ pub struct Sockets {
     retry_at: Option<Instant>,
     /// Connections whose host is being looked up.
     resolving: BTreeSet<ConnId>,
+    /// The TLS of outbound connections, until TCP has connected.
+    outbound_tls: BTreeMap<ConnId, Session>,
+    /// The deadlines of inbound TLS handshakes, including those that have ended since.
+    handshakes: BTreeSet<(Instant, ConnId)>,
     /// Connections that may have a frame, in round-robin order.
     ready: VecDeque<ConnId>,
     /// Connections with newly queued data.
@@ -133,6 +143,8 @@ impl Sockets {
             descriptors: Budget::share(1),
             retry_at: None,
             resolving: BTreeSet::new(),
+            outbound_tls: BTreeMap::new(),
+            handshakes: BTreeSet::new(),
             ready: VecDeque::new(),
             to_flush: Vec::new(),
             lingering: 0,
@@ -151,7 +163,12 @@ impl Sockets {
     pub fn wait(&mut self, max_wait: Option<Duration>, ids: &mut dyn FnMut() -> ConnId) -> io::Result<()> {
         let busy = !self.pending_events.is_empty() || !self.ready.is_empty() || self.can_accept();
         let sweep = (self.lingering > 0 || self.retry_at.is_some()).then_some(Duration::from_millis(500));
-        let timeout = if busy { Some(Duration::ZERO) } else { max_wait.into_iter().chain(sweep).min() };
+        let handshake = self.handshakes.first().map(|(deadline, _)| self.clock.until(*deadline));
+        let timeout = if busy {
+            Some(Duration::ZERO)
+        } else {
+            [max_wait, sweep, handshake].into_iter().flatten().min()
+        };
         match self.poll.poll(&mut self.events, timeout) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(()),
             result => result?,
@@ -182,6 +199,7 @@ impl Sockets {
             }
         }
         self.sweep();
+        self.expire_handshakes();
         self.accept(ids);
         self.close_excess();
         Ok(())
@@ -217,11 +235,18 @@ impl Sockets {
             Ok(None) if !conn.readable => return None,
             Ok(None) => match conn.read(&mut self.scratch, now) {
                 ReadResult::Bytes => None,
+                ReadResult::Tls(result) => {
+                    self.on_tls_read(id, result);
+                    self.mark_ready(id);
+                    self.update_memory(id);
+                    return None;
+                }
                 ReadResult::WouldBlock => return None,
                 ReadResult::End(reason) => {
+                    let event = conn.end_event(id, reason);
                     self.warn_of_partial_request(id, "the peer disconnected");
                     self.drop_conn(id);
-                    return Some(SocketEvent::Closed(id, reason));
+                    return event;
                 }
             },
         };
@@ -261,6 +286,7 @@ impl Sockets {
                 Err(error) => reason = conn_error(&error),
             }
         }
+        self.outbound_tls.remove(&id);
         self.pending_events.push_back(SocketEvent::ConnectFailed(id, reason));
     }
 
@@ -272,7 +298,8 @@ impl Sockets {
         self.to_flush.push(id);
     }
 
-    /// Lets `write` send the start of a frame itself if no data is queued, and queues what it returns.
+    /// Lets `write` send the start of a frame itself if no data is queued and there is no TLS, and queues what it
+    /// returns.
     pub fn send_with<E>(
         &mut self,
         id: ConnId,
@@ -282,7 +309,8 @@ impl Sockets {
             return Ok(());
         };
         conn.last_active = self.clock.mono();
-        let rest = write(Some(&conn.stream).filter(|_| conn.unsent_bytes == 0 && !conn.connecting))?;
+        let is_direct = conn.unsent_bytes == 0 && !conn.connecting && conn.tls.is_none();
+        let rest = write(is_direct.then_some(&conn.stream))?;
         self.send(id, &rest);
         Ok(())
     }
@@ -294,7 +322,7 @@ impl Sockets {
             let peer = conn.from.map_or_else(|| "a peer".to_owned(), |(_, peer)| peer.to_string());
             self.pending_events
                 .push_back(SocketEvent::Warning(format!("closed the connection from {peer}: {reason}")));
-            self.pending_events.push_back(SocketEvent::Closed(id, ConnError::TimedOut));
+            self.pending_events.extend(conn.end_event(id, ConnError::TimedOut));
         }
         self.drop_conn(id);
     }
@@ -309,19 +337,15 @@ impl Sockets {
     fn flush_conn(&mut self, id: ConnId) {
         let Some(conn) = self.conns.get_mut(&id) else { return };
         if let Err(error) = conn.flush(self.clock.mono()) {
-            let closed_by_node = conn.close_deadline.is_some();
-            self.drop_conn(id);
-            if !closed_by_node {
-                self.pending_events.push_back(SocketEvent::Closed(id, conn_error(&error)));
-            }
-            return;
+            self.pending_events.extend(conn.end_event(id, conn_error(&error)));
+            return self.drop_conn(id);
         }
         let bytes_left = conn.unsent_bytes;
         if conn.close_deadline.is_some() {
             if bytes_left == 0 {
                 self.drop_conn(id);
             }
-        } else if !conn.connecting && (bytes_left > 0 || conn.backpressured) {
+        } else if !conn.connecting && conn.stage == Stage::Open && (bytes_left > 0 || conn.backpressured) {
             conn.backpressured = bytes_left > 0;
             self.pending_events.push_back(SocketEvent::Sent(id, bytes_left));
         }
@@ -331,6 +355,13 @@ impl Sockets {
     /// Returns true if the peer has closed its socket, even if its last requests have not been read yet.
     pub fn has_peer_closed(&self, id: ConnId) -> bool {
         self.conns.get(&id).is_none_or(|conn| conn.ending)
+    }
+
+    /// Changes the largest frame that an inbound connection may send.
+    pub fn set_frame_limit(&mut self, id: ConnId, limit: usize) {
+        if let Some(conn) = self.conns.get_mut(&id).filter(|conn| conn.from.is_some()) {
+            conn.frame_limit = limit;
+        }
     }
 
     /// Pauses or resumes the delivery of a connection's frames.
@@ -346,11 +377,16 @@ impl Sockets {
     pub fn close(&mut self, id: ConnId, reason: &str) {
         let now = self.clock.mono();
         self.resolving.remove(&id);
+        self.outbound_tls.remove(&id);
         self.stop_reading(id, reason);
         let Some(conn) = self.conns.get_mut(&id) else { return };
         if conn.close_deadline.is_none() {
             conn.close_deadline = Some(now + LINGER);
             self.lingering += 1;
+            if let Some(session) = &mut conn.tls {
+                session.close();
+                conn.queue_tls_output();
+            }
         }
         if conn.connecting {
             self.drop_conn(id);
@@ -394,7 +430,10 @@ impl Sockets {
                     self.resolver.on_connected(address);
                     conn.connecting = false;
                     configure(&conn.stream);
-                    self.pending_events.push_back(SocketEvent::Connected(id));
+                    match self.outbound_tls.remove(&id) {
+                        Some(session) => self.start_handshake(id, session, Stage::Connecting),
+                        None => self.pending_events.push_back(SocketEvent::Connected(id)),
+                    }
                 }
                 (Ok(Some(error)) | Err(error), _) => {
                     let addresses = std::mem::take(&mut conn.other_addresses);

@@ -7,8 +7,8 @@ use broker_core::io::Listener;
 use mio::{Interest, Token};
 use wire::sans_io::{ConnId, Endpoint, Nanos};
 
-use super::conn::{Conn, configure};
-use super::{ConnectionLimits, FIRST_LISTENER_TOKEN, SocketEvent, Sockets, literal_address};
+use super::conn::{Conn, Stage, configure};
+use super::{ConnectionLimits, FIRST_LISTENER_TOKEN, ListenerTls, SocketEvent, Sockets, literal_address};
 use crate::descriptors::are_exhausted;
 use crate::network::Origin;
 
@@ -60,7 +60,8 @@ fn bind_once(endpoint: &Endpoint) -> io::Result<BoundPort> {
 pub(super) struct Port {
     socket: mio::net::TcpListener,
     number: u16,
-    listener: Listener,
+    pub listener: Listener,
+    pub tls: Option<ListenerTls>,
     frame_limit: usize,
     open: bool,
     /// True if connections may be pending; readiness is edge-triggered and reported only once.
@@ -79,6 +80,7 @@ impl Sockets {
                 socket,
                 number: bound.port,
                 listener,
+                tls: None,
                 frame_limit,
                 open: false,
                 waiting: false,
@@ -184,7 +186,18 @@ impl Sockets {
                 .pending_events
                 .push_back(SocketEvent::Warning(format!("cannot accept a connection: {error}")));
         }
-        self.pending_events.push_back(SocketEvent::Accepted { conn, listener, origin });
+        match &self.ports[port].tls {
+            Some(ListenerTls { acceptor, timeout }) => {
+                self.handshakes.insert((self.clock.mono() + *timeout, conn));
+                self.start_handshake(conn, acceptor.accept(), Stage::Accepting(listener, origin));
+            }
+            None => self.pending_events.push_back(SocketEvent::Accepted {
+                conn,
+                listener,
+                origin,
+                principal: None,
+            }),
+        }
     }
 
     /// Takes over a connection that another listener has accepted. No [`SocketEvent::Accepted`] follows.

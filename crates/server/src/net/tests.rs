@@ -254,3 +254,20 @@ fn every_address_of_a_name_is_tried_and_a_dead_one_last() {
     server.sockets.resolver.sender.send((ConnId(10), vec![dead, alive])).unwrap();
     assert_eq!(server.sockets.resolver.next(), Some((ConnId(10), vec![alive, dead])));
 }
+
+#[test]
+fn silent_peer_of_a_tls_listener_is_closed_and_never_announced() {
+    let key = crate::tls::Certificates::generate().unwrap().node;
+    let settings =
+        [("ssl.keystore.type", "PEM"), ("ssl.keystore.key", &key), ("ssl.keystore.certificate.chain", &key)];
+    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into_iter().collect();
+    let acceptor = crate::tls::Acceptor::new(&settings, false).unwrap();
+    let mut server = Server::new(Limits::default());
+    server.sockets.require_tls(Listener::Broker, &ListenerTls { acceptor, timeout: Nanos::from_millis(20) });
+    let mut client = server.client();
+    assert!(
+        matches!(server.event(), SocketEvent::Warning(text) if text.contains("its TLS handshake exceeded"))
+    );
+    assert_eq!(client.read(&mut [0]).unwrap(), 0);
+    assert!(server.sockets.next().is_none() && server.sockets.conns.is_empty());
+}

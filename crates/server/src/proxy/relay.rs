@@ -184,6 +184,7 @@ impl Relay {
             }
             SocketEvent::Closed(id, _)
             | SocketEvent::Oversized(id, _)
+            | SocketEvent::HandshakeFailed(id, _)
             | SocketEvent::ConnectFailed(id, _) => {
                 self.sockets.close(id, "");
                 self.handle(Input::BrokerClosed { conn: client_side(id) });

@@ -58,14 +58,6 @@ pub enum PropertiesError {
         /// A hint that names its replacement.
         hint: &'static str,
     },
-    /// A listener has a security protocol other than PLAINTEXT.
-    #[error("listeners: {listener} has the protocol {protocol}, but only PLAINTEXT is supported")]
-    UnsupportedProtocol {
-        /// The listener's name.
-        listener: String,
-        /// The listener's security protocol.
-        protocol: String,
-    },
 }
 
 impl From<ConfigError> for PropertiesError {
@@ -84,10 +76,10 @@ impl From<ConfigError> for PropertiesError {
 /// An error in starting a single node.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A listener is not on loopback, and that was not allowed.
+    /// A listener without authentication is not on loopback, and that was not allowed.
     #[error(
-        "listeners: other machines could reach {listener}://{endpoint}, and security is not supported yet: \
-         use localhost, or add --insecure-listen"
+        "listeners: other machines could reach {listener}://{endpoint}, which has no authentication: use localhost, \
+         SASL or ssl.client.auth=required, or add --insecure-listen"
     )]
     Exposed {
         /// The listener's name.
@@ -162,6 +154,9 @@ pub enum FormatError {
     /// The `meta.properties` of a directory cannot be read. The text is that of `storage info`.
     #[error("{0}")]
     Unreadable(String),
+    /// A value of `--add-scram` is invalid.
+    #[error(transparent)]
+    Scram(#[from] super::ScramError),
     /// A directory is configured twice.
     #[error(transparent)]
     Directory(#[from] DirectoryError),

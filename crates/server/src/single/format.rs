@@ -9,8 +9,9 @@ use broker_core::raft::{ReplicaKey, VoterNode, VoterSet};
 use codecs::StdCodecs;
 use wire::Uuid;
 use wire::sans_io::Endpoint;
+use wire::security::Secret;
 
-use super::{FormatError, Properties, info};
+use super::{FormatError, Properties, info, parse_credential};
 use crate::clock::Clock;
 use crate::cluster::random_uuid;
 use crate::disk::{FileDisk, SyncMode};
@@ -37,11 +38,16 @@ pub struct FormatOptions {
     pub voters: InitialVoters,
     /// Formats only the directories that are not formatted yet, instead of failing.
     pub ignore_formatted: bool,
+    /// The values of `--add-scram`.
+    pub scram_users: Vec<Secret>,
 }
 
 /// Formats the directories of a node. Returns the text to print.
 pub fn format(properties: &Properties, options: &FormatOptions) -> Result<String, FormatError> {
-    let config = &properties.config;
+    let mut config = properties.config.clone();
+    let users = options.scram_users.iter().map(|text| parse_credential(text.expose()));
+    config.security.initial_users = users.collect::<Result<_, _>>()?;
+    let config = &config;
     if Uuid::parse(&options.cluster_id).is_none() {
         return Err(FormatError::InvalidClusterId(options.cluster_id.clone()));
     }
@@ -172,7 +178,7 @@ mod tests {
         let mut options = FormatOptions {
             cluster_id: random_id(),
             voters: InitialVoters::Standalone,
-            ignore_formatted: false,
+            ..FormatOptions::default()
         };
         run(&["a"], &options).unwrap();
         let files =
@@ -196,7 +202,7 @@ mod tests {
     fn initial_voters_need_a_dynamic_quorum() {
         let home = tempfile::tempdir().unwrap();
         let run = |quorum: &str, voters: InitialVoters| {
-            let options = FormatOptions { cluster_id: random_id(), voters, ignore_formatted: false };
+            let options = FormatOptions { cluster_id: random_id(), voters, ..FormatOptions::default() };
             format(&controller(home.path(), &["a"], quorum), &options)
         };
         let listed = InitialVoters::Listed(format!("1@localhost:9093:{DIRECTORY}"));

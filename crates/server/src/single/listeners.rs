@@ -21,11 +21,16 @@ enum Host {
     All,
 }
 
-/// Resolves the host of a listener. Unless `insecure`, a blank host is loopback, and any other must be.
-fn host(listener: &ListenerSpec, insecure: bool) -> Result<Host, StartError> {
+/// True if other machines may reach a listener.
+fn may_expose(config: &NodeConfig, listener: &ListenerSpec, insecure: bool) -> bool {
+    insecure || config.security.named(&listener.name).authenticates()
+}
+
+/// Resolves the host of a listener. Unless it may be exposed, a blank host is loopback, and any other must be.
+fn host(listener: &ListenerSpec, may_expose: bool) -> Result<Host, StartError> {
     let endpoint = &listener.endpoint;
     let host = match &*endpoint.host {
-        _ if listener.blank_host && insecure => Host::All,
+        _ if listener.blank_host && may_expose => Host::All,
         "localhost" => Host::Loopback,
         name => match look_up(name) {
             Ok(address) if address.is_unspecified() => Host::All,
@@ -34,7 +39,7 @@ fn host(listener: &ListenerSpec, insecure: bool) -> Result<Host, StartError> {
         },
     };
     let is_local = host == Host::Loopback || matches!(host, Host::Address(address) if address.is_loopback());
-    if !is_local && !insecure {
+    if !is_local && !may_expose {
         return Err(StartError::Exposed { listener: listener.name.clone(), endpoint: endpoint.clone() });
     }
     Ok(host)
@@ -70,7 +75,8 @@ pub(super) struct Hosts {
 
 impl Hosts {
     pub(super) fn resolve(config: &NodeConfig, insecure: bool) -> Result<Hosts, StartError> {
-        let hosts = config.listeners.iter().map(|listener| host(listener, insecure));
+        let hosts =
+            config.listeners.iter().map(|listener| host(listener, may_expose(config, listener, insecure)));
         Ok(Hosts { hosts: hosts.collect::<Result<_, _>>()?, insecure })
     }
 
@@ -87,7 +93,13 @@ impl Hosts {
             }
             ports.push((config.listener_at(index), bound));
         }
-        for advertised in config.advertised.iter_mut().filter(|a| a.blank_host && self.insecure) {
+        for index in 0..config.advertised.len() {
+            if !config.advertised[index].blank_host
+                || !may_expose(config, &config.advertised[index], self.insecure)
+            {
+                continue;
+            }
+            let advertised = &mut config.advertised[index];
             let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
             advertised.endpoint = Endpoint::new(name, advertised.endpoint.port);
             if let Err(error) = look_up(&advertised.endpoint.host) {

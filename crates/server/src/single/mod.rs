@@ -4,6 +4,7 @@ mod error;
 mod format;
 mod info;
 mod listeners;
+mod scram;
 
 use std::fs::File;
 use std::io::Read;
@@ -25,6 +26,7 @@ pub use error::{FileError, FormatError, PropertiesError, StartError};
 pub use format::{FormatOptions, InitialVoters, format, parse_voters};
 pub use info::info;
 use listeners::Hosts;
+pub use scram::{ScramError, parse_credential};
 
 /// Settings whose values are directories, possibly relative to the working directory.
 const DIRECTORY_SETTINGS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
@@ -65,13 +67,13 @@ impl Properties {
             *value = value.split(',').map(absolute).collect::<Result<Vec<String>, _>>()?.join(",");
         }
         let config = NodeConfig::parse(&given)?;
-        check_plaintext(&config)?;
         Ok(Properties { warnings: setting_warnings(&given), config })
     }
 
     /// Returns a warning if Kafka would listen on all addresses where a node that is not `insecure` uses loopback.
     pub fn loopback_warning(&self) -> Option<String> {
         let blank = self.config.listeners.iter().filter(|listener| listener.blank_host);
+        let blank = blank.filter(|listener| !self.config.security.named(&listener.name).authenticates());
         let blank: Vec<String> = blank.map(|l| format!("{}://:{}", l.name, l.endpoint.port)).collect();
         let text = "only this machine can connect; add --insecure-listen to listen on all addresses";
         (!blank.is_empty()).then(|| format!("listeners {}: {text}", blank.join(",")))
@@ -104,26 +106,6 @@ fn entries(text: impl Read) -> Result<SortedMap<String, String>, PropertiesError
     Ok(wire::properties::load(&bytes)?)
 }
 
-/// Rejects listeners with a security protocol, rather than serving them in plaintext.
-fn check_plaintext(config: &NodeConfig) -> Result<(), PropertiesError> {
-    let map = config.given.get("listener.security.protocol.map").map_or("", String::as_str);
-    for listener in &config.listeners {
-        let mapped = map.split(',').filter_map(|entry| entry.trim().rsplit_once(':'));
-        let protocol = mapped
-            .filter(|(name, _)| name.trim().eq_ignore_ascii_case(&listener.name))
-            .map(|(_, p)| p.trim())
-            .next();
-        let protocol = protocol.unwrap_or(if listener.controller { "PLAINTEXT" } else { &listener.name });
-        if !protocol.eq_ignore_ascii_case("PLAINTEXT") {
-            return Err(PropertiesError::UnsupportedProtocol {
-                listener: listener.name.clone(),
-                protocol: protocol.to_owned(),
-            });
-        }
-    }
-    Ok(())
-}
-
 /// A node that runs alone in this process.
 pub struct SingleNode {
     status_table: Arc<StatusTable>,
@@ -131,7 +113,7 @@ pub struct SingleNode {
 }
 
 impl SingleNode {
-    /// Binds the ports and starts the node. `insecure` allows listeners that other machines can reach, and
+    /// Binds the ports and starts the node. `insecure` lets other machines reach listeners without authentication, and
     /// `collects_metrics` enables the counters of [`crate::metrics`].
     pub fn start(
         properties: Properties,
@@ -243,14 +225,6 @@ mod tests {
 
     #[test]
     fn unsupported_config_is_rejected_before_binding() {
-        let secret = parse(
-            "INSIDE://localhost:9092,CONTROLLER://localhost:9093",
-            &[
-                ("listener.security.protocol.map", "INSIDE:SSL,CONTROLLER:PLAINTEXT"),
-                ("inter.broker.listener.name", "INSIDE"),
-            ],
-        );
-        assert!(secret.unwrap_err().to_string().contains("INSIDE has the protocol SSL"));
         let old = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &[("zookeeper.connect", "x")]);
         assert!(old.unwrap_err().to_string().contains("controllers store the metadata"));
     }

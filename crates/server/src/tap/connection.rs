@@ -107,7 +107,7 @@ impl Connection {
     }
 
     pub fn on_request(&mut self, frame: Rope, cx: &Context) {
-        let is_observed = cx.tap.mode() != Mode::Off;
+        let is_observed = cx.tap.mode() != Mode::Off && !may_have_secret(&frame);
         self.owed.extend(response_id(&frame).map(|correlation_id| Owed { correlation_id, is_observed }));
         if is_observed {
             self.is_observed = true;
@@ -387,6 +387,17 @@ impl Item {
             Item::Close => 0,
         }
     }
+}
+
+/// True for a request that can carry a password or key, and for a frame without a header, such as the bare SASL tokens
+/// that follow version 0 of SaslHandshake.
+fn may_have_secret(request: &Rope) -> bool {
+    use ApiKey::*;
+    let key = RequestHeader::decode(&mut Reader::new(request)).ok().and_then(|header| header.key());
+    matches!(
+        key,
+        None | Some(SaslAuthenticate | AlterUserScramCredentials | AlterConfigs | IncrementalAlterConfigs)
+    )
 }
 
 /// Returns the correlation id of the response to a request. A Produce with acks=0 has none, and neither has a frame

@@ -50,7 +50,7 @@ pub fn host_name(client_id: &str) -> String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     Off,
-    /// [`Filter::observe`] receives each request, and the response to each request that it has received.
+    /// [`Filter::observe`] receives each request that cannot carry a secret, and the response to each request that it has received.
     Observe,
     /// Frames are observed, and also pass [`Filter::handle`].
     ///

@@ -70,7 +70,7 @@ impl NodeTap {
     /// Takes an event of the sockets. Returns what the node is given at once.
     pub(crate) fn on_event(&mut self, event: SocketEvent, sockets: &mut Sockets) -> Option<SocketEvent> {
         match event {
-            SocketEvent::Accepted { conn, listener, origin } => {
+            SocketEvent::Accepted { conn, listener, origin, .. } => {
                 self.new.insert(conn, (listener, origin));
             }
             SocketEvent::Frame(conn, ref frame) => {

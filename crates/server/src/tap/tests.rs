@@ -276,7 +276,7 @@ fn connection_through_the_network_is_not_an_outside_one() {
     let mut setup = Setup::new(Mode::Divert);
     let (network, clock) = (Arc::new(setup.network.without(&[])), setup.tap.clock());
     let mut own = FaultInjectingSockets::new("admin".into(), network, clock, Limits::default()).unwrap();
-    own.connect(ConnId(1), Endpoint::new("broker", 9092));
+    own.connect(ConnId(1), Endpoint::new("broker", 9092), None);
     while !matches!(own.next(), Some(SocketEvent::Connected(_))) {
         own.wait(Some(TIMEOUT), &mut || unreachable!()).unwrap();
     }

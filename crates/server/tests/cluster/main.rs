@@ -2,6 +2,7 @@
 
 mod fetch_size;
 mod hostile;
+mod security;
 mod sockets;
 
 use std::path::Path;

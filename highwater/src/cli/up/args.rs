@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::{Map, Value};
+use server::SecuritySpec;
 
 /// Options of `highwater up`.
 #[derive(clap::Args, Debug)]
@@ -28,6 +29,15 @@ pub struct UpArgs {
     /// Create a topic, such as orders:3:3; may be repeated
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic)]
     pub topics: Vec<TopicArg>,
+    /// Require a login with PLAIN or SCRAM, and add this user; may be repeated
+    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    pub users: Vec<String>,
+    /// Require TLS, with generated certificates
+    #[arg(long)]
+    pub tls: bool,
+    /// Apply ACLs; the first user may do everything
+    #[arg(long)]
+    pub authorizer: bool,
     /// Shorten the timers of sessions, elections and rebalances, for tests
     #[arg(long)]
     pub fast: bool,
@@ -49,6 +59,17 @@ pub struct UpArgs {
     /// End when standard input is closed
     #[arg(long)]
     pub exit_on_stdin_close: bool,
+}
+
+impl UpArgs {
+    /// Parses `--user` here, because the errors of clap would show the password.
+    pub fn security(&self) -> Result<SecuritySpec, &'static str> {
+        let user =
+            |text: &String| text.split_once(':').map(|(name, password)| (name.to_owned(), password.into()));
+        let users = self.users.iter().map(user).collect::<Option<_>>();
+        let users = users.ok_or("--user: expected NAME:PASSWORD, such as alice:secret")?;
+        Ok(SecuritySpec { users, tls: self.tls, authorizer: self.authorizer })
+    }
 }
 
 /// A value of `--topic`.

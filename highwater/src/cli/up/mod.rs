@@ -5,6 +5,7 @@
 
 mod args;
 mod parent;
+mod security;
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -138,6 +139,7 @@ impl Up<'_> {
             controllers: args.controllers,
             dir: args.dir.clone(),
             port: args.port,
+            security: args.security().map_err(|error| usage(format!("error: {error}")))?,
             observer: (!args.quiet).then(|| self.observer()),
             collects_metrics: args.metrics.is_some(),
             ..ClusterSpec::default()
@@ -244,10 +246,16 @@ impl Up<'_> {
             if let Some(url) = metrics {
                 line["metrics"] = url.into();
             }
+            if cluster.security().is_on() {
+                line["security"] = security::json(cluster.security());
+            }
             return self.printer.print(out::json, format!("{line}\n"));
         }
         let mut text = control::commands::status(cluster);
         text.extend(metrics.map(|url| format!("metrics  {url}\n")));
+        if cluster.security().is_on() {
+            text += &security::text(cluster.security());
+        }
         let dir_note = if self.args.dir.is_some() { "" } else { " (removed on exit)" };
         let seconds = self.clock.mono().0 as f64 / 1e9;
         text += &format!(

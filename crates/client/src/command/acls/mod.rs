@@ -39,7 +39,8 @@ pub(super) fn run(s: &mut Session<'_>) -> ToolResult {
 fn execute(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let settings = s.settings(options.value("command-config")?)?;
     let controllers = options.has("bootstrap-controller");
-    let bootstrap = options.required(if controllers { "bootstrap-controller" } else { "bootstrap-server" })?;
+    let bootstrap =
+        options.required(if controllers { "bootstrap-controller" } else { "bootstrap-server" })?;
     s.connect_to(controllers, bootstrap, settings)?;
     if options.has("add") {
         add(s, options)
@@ -53,7 +54,8 @@ fn execute(s: &mut Session<'_>, options: &Options) -> ToolResult {
 fn add(s: &mut Session<'_>, options: &Options) -> ToolResult {
     let pattern_type = options::pattern_type(options)?;
     if !matches!(pattern_type, PatternType::Literal | PatternType::Prefixed) {
-        let text = format!("A '--resource-pattern-type' value of '{pattern_type}' is not valid when adding acls.");
+        let text =
+            format!("A '--resource-pattern-type' value of '{pattern_type}' is not valid when adding acls.");
         return Err(s.usage(OPTIONS, &text));
     }
     let acls = options::acls(s, options)?;
@@ -63,7 +65,8 @@ fn add(s: &mut Session<'_>, options: &Options) -> ToolResult {
     }
     for (pattern, entries) in acls {
         let existing = describe(s, AclFilter::for_pattern(&pattern))?;
-        let (old, new): (Vec<_>, Vec<_>) = bindings(&pattern, entries).partition(|acl| existing.contains(acl));
+        let (old, new): (Vec<_>, Vec<_>) =
+            bindings(&pattern, entries).partition(|acl| existing.contains(acl));
         for acl in old {
             s.println(format!("Acl {acl} already exists."));
         }
@@ -80,7 +83,10 @@ fn add(s: &mut Session<'_>, options: &Options) -> ToolResult {
 fn remove(s: &mut Session<'_>, options: &Options) -> ToolResult {
     for (pattern, entries) in options::acls(s, options)? {
         let (question, filters) = if entries.is_empty() {
-            (format!("delete all ACLs for resource filter `{pattern}`"), vec![AclFilter::for_pattern(&pattern)])
+            (
+                format!("delete all ACLs for resource filter `{pattern}`"),
+                vec![AclFilter::for_pattern(&pattern)],
+            )
         } else {
             let lines = entry_lines(entries.iter());
             let filters = bindings(&pattern, entries).map(|acl| AclFilter::exactly(&acl));

@@ -37,7 +37,10 @@ pub(super) fn check(options: &Options) -> Result<(), String> {
     let has = |name: &str| options.has(name);
     let require = |holds: bool, text: &str| if holds { Ok(()) } else { Err(text.to_string()) };
     let (server, controller) = (has("bootstrap-server"), has("bootstrap-controller"));
-    require(!server || !controller, "Only one of --bootstrap-server or --bootstrap-controller must be specified")?;
+    require(
+        !server || !controller,
+        "Only one of --bootstrap-server or --bootstrap-controller must be specified",
+    )?;
     require(server || controller, "One of --bootstrap-server or --bootstrap-controller must be specified")?;
     let actions = ["add", "remove", "list"].into_iter().filter(|name| has(name)).count();
     require(actions == 1, "Command must include exactly one action: --list, --add, --remove. ")?;
@@ -48,7 +51,10 @@ pub(super) fn check(options: &Options) -> Result<(), String> {
     }
     require(!has("principal") || has("list"), "The --principal option is only available if --list is set")?;
     require(!has("producer") || has("topic"), "With --producer you must specify a --topic")?;
-    require(!has("idempotent") || has("producer"), "The --idempotent option is only available if --producer is set")?;
+    require(
+        !has("idempotent") || has("producer"),
+        "The --idempotent option is only available if --producer is set",
+    )?;
     let has_other_resource = !has("producer") && (has("cluster") || has("transactional-id"));
     require(
         !has("consumer") || (has("topic") && has("group") && !has_other_resource),
@@ -132,17 +138,22 @@ pub(super) fn acls(s: &mut Session<'_>, options: &Options) -> ToolResult<Acls> {
 /// Returns an entry for each principal, host and operation.
 fn entries(options: &Options, operations: &[Operation]) -> Result<SortedSet<AclEntry>, Exception> {
     let mut entries = SortedSet::new();
-    for (permission, principal_option, host_option) in
-        [(Permission::Allow, "allow-principal", "allow-host"), (Permission::Deny, "deny-principal", "deny-host")]
-    {
+    for (permission, principal_option, host_option) in [
+        (Permission::Allow, "allow-principal", "allow-host"),
+        (Permission::Deny, "deny-principal", "deny-host"),
+    ] {
         let mut hosts: Vec<&str> = options.values(host_option).map(str::trim).collect();
         if hosts.is_empty() {
             hosts.push(WILDCARD);
         }
         for principal in principals(options, principal_option)? {
             for host in &hosts {
-                let entry =
-                    |&operation| AclEntry { principal: principal.clone(), host: (*host).into(), operation, permission };
+                let entry = |&operation| AclEntry {
+                    principal: principal.clone(),
+                    host: (*host).into(),
+                    operation,
+                    permission,
+                };
                 entries.extend(operations.iter().map(entry));
             }
         }
@@ -155,7 +166,10 @@ fn check_operations(acls: &Acls) -> Result<(), String> {
         let valid = [&[Operation::All], resource_type.operations()].concat();
         if entries.iter().any(|entry| !valid.contains(&entry.operation)) {
             let names: Vec<&str> = valid.iter().map(|operation| operation.name()).collect();
-            return Err(format!("ResourceType {resource_type} only supports operations [{}]", names.join(", ")));
+            return Err(format!(
+                "ResourceType {resource_type} only supports operations [{}]",
+                names.join(", ")
+            ));
         }
     }
     Ok(())

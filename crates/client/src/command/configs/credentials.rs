@@ -43,7 +43,12 @@ fn info_text(info: &ScramInfo) -> String {
 }
 
 /// Sets and deletes the credentials of a user. The names of the configs are those of mechanisms.
-pub fn alter(s: &mut Session<'_>, user: &str, added: &SortedMap<String, String>, removed: &[String]) -> ToolResult {
+pub fn alter(
+    s: &mut Session<'_>,
+    user: &str,
+    added: &SortedMap<String, String>,
+    removed: &[String],
+) -> ToolResult {
     let mut upsertions = Vec::new();
     for (hash, value) in added.iter().filter_map(|(name, value)| Some((Hash::from_name(name)?, value))) {
         let (iterations, password) = parse_credential(hash, value)?;
@@ -59,13 +64,15 @@ pub fn alter(s: &mut Session<'_>, user: &str, added: &SortedMap<String, String>,
         let salted_password = hash.salted_password(password.as_bytes(), &salt, rounds);
         ScramChange::Set { user: user.into(), mechanism: hash.id(), iterations, salt, salted_password }
     });
-    let response = s.call(|admin, now| admin.alter_scram_credentials(now, deletions.chain(upsertions).collect()))?;
+    let response =
+        s.call(|admin, now| admin.alter_scram_credentials(now, deletions.chain(upsertions).collect()))?;
     Ok(result_of!(response, Done).into_values().try_for_each(future_get)?)
 }
 
 /// Parses `iterations=8192,password=secret`, in which the iterations are optional.
 fn parse_credential(hash: Hash, text: &str) -> Result<(i32, &str), Exception> {
-    let is_number = |text: &str| text.strip_prefix('-').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit());
+    let is_number =
+        |text: &str| text.strip_prefix('-').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit());
     let counted = text.strip_prefix("iterations=").and_then(|rest| rest.split_once(','));
     let (count, rest) = counted.filter(|(count, _)| is_number(count)).unwrap_or(("-1", text));
     let Some(password) = rest.strip_prefix("password=") else {
@@ -77,11 +84,13 @@ fn parse_credential(hash: Hash, text: &str) -> Result<(i32, &str), Exception> {
     };
     if iterations < MIN_ITERATIONS {
         let name = hash.name();
-        let text = format!("Iterations {iterations} is less than the minimum {MIN_ITERATIONS} required for {name}");
+        let text =
+            format!("Iterations {iterations} is less than the minimum {MIN_ITERATIONS} required for {name}");
         return Err(invalid(text));
     }
     if password.is_empty() {
-        let error = ClientError::from_code(ErrorCode::UNACCEPTABLE_CREDENTIAL, Some("Password must not be empty"));
+        let error =
+            ClientError::from_code(ErrorCode::UNACCEPTABLE_CREDENTIAL, Some("Password must not be empty"));
         return Err(Exception::execution(error));
     }
     Ok((iterations, password))

@@ -1,0 +1,152 @@
+//! The directory `security` of a cluster, which only its owner can read.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `cluster.properties` | the users with their passwords, and whether TLS and the authorizer are on |
+//! | `ca.pem` | the certificate that clients must trust |
+//! | `node.pem`, `client.pem` | a key and its certificate |
+//! | `client.properties`, `user-NAME.properties` | settings of Java's clients: for the first user, and for each |
+
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::PathBuf;
+
+use wire::security::scram::Hash;
+use wire::security::{HIDDEN, Mechanism, jaas};
+
+use super::{Security, SecurityError, check_users};
+use crate::tls::Certificates;
+
+pub(crate) const DIR_NAME: &str = "security";
+const STATE: &str = "cluster.properties";
+const AUTHORITY: &str = "ca.pem";
+const NODE: &str = "node.pem";
+const CLIENT: &str = "client.pem";
+
+impl Security {
+    /// The mechanism in the files of clients.
+    pub const MECHANISM: Mechanism = Mechanism::Scram(Hash::Sha256);
+
+    /// Returns the properties file of a user, or of the first client.
+    pub fn client_file(&self, user: Option<&str>) -> PathBuf {
+        self.dir.join(user.map_or("client.properties".to_owned(), |name| format!("user-{name}.properties")))
+    }
+
+    /// Returns the file with the certificate that clients must trust, if there is TLS.
+    pub fn authority_file(&self) -> Option<PathBuf> {
+        self.certificates.as_ref().map(|_| self.dir.join(AUTHORITY))
+    }
+
+    /// Returns the file with a client's key and certificate, if clients authenticate with them.
+    pub fn client_key_file(&self) -> Option<PathBuf> {
+        self.certificates.as_ref().filter(|_| self.users.is_empty()).map(|_| self.dir.join(CLIENT))
+    }
+
+    /// Returns the content of the first client's file, without its password.
+    pub fn shown_client_settings(&self) -> Vec<(&'static str, String)> {
+        self.client_settings(self.users().next().map(|name| (name, HIDDEN)))
+    }
+
+    fn client_settings(&self, login: Option<(&str, &str)>) -> Vec<(&'static str, String)> {
+        let mut settings = vec![("security.protocol", self.protocol().name().to_owned())];
+        if let Some((name, password)) = login {
+            settings.push(("sasl.mechanism", Security::MECHANISM.name().to_owned()));
+            settings.push(("sasl.jaas.config", jaas::client_entry(Security::MECHANISM, name, password)));
+        }
+        for (kind, location, path) in [
+            ("ssl.truststore.type", "ssl.truststore.location", self.authority_file()),
+            ("ssl.keystore.type", "ssl.keystore.location", self.client_key_file()),
+        ] {
+            settings.extend(
+                path.iter()
+                    .flat_map(|path| [(kind, "PEM".to_owned()), (location, path.display().to_string())]),
+            );
+        }
+        settings
+    }
+
+    /// Reads the directory. A cluster that was never secured has none.
+    pub(super) fn load(dir: PathBuf) -> Result<Security, SecurityError> {
+        let failed = |name: &str, error| SecurityError::File { path: dir.join(name), error };
+        let invalid = |text: String| failed(STATE, io::Error::new(ErrorKind::InvalidData, text));
+        let state = match fs::read(dir.join(STATE)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                return Ok(Security { dir, ..Security::default() });
+            }
+            state => state.map_err(|error| failed(STATE, error))?,
+        };
+        let state = wire::properties::load(&state).map_err(|error| invalid(error.to_string()))?;
+        // A damaged file must not open the cluster to everybody.
+        let value = |key: &str| state.get(key).ok_or_else(|| invalid(format!("it has no {key}")));
+        let flag = |key: &str| {
+            value(key)?.parse::<bool>().map_err(|_| invalid(format!("{key} is not true or false")))
+        };
+        let user = |name: &str| Ok((name.to_owned(), value(&format!("password.{name}"))?.as_str().into()));
+        let users =
+            value("users")?.split_terminator(',').map(user).collect::<Result<Vec<_>, SecurityError>>()?;
+        check_users(&users)?;
+        let read = |name: &str| fs::read_to_string(dir.join(name)).map_err(|error| failed(name, error));
+        let certificates = match flag("tls")? {
+            true => {
+                Some(Certificates { authority: read(AUTHORITY)?, node: read(NODE)?, client: read(CLIENT)? })
+            }
+            false => None,
+        };
+        let authorizer = flag("authorizer")?;
+        Ok(Security { dir, users, certificates, authorizer, ..Security::default() })
+    }
+
+    /// Writes the directory, unless there is no security. `sync` makes it durable.
+    pub(in crate::cluster) fn save(&self, sync: bool) -> Result<(), SecurityError> {
+        if !self.is_on() {
+            return Ok(());
+        }
+        self.write_files(sync).map_err(|error| SecurityError::File { path: self.dir.clone(), error })
+    }
+
+    fn write_files(&self, sync: bool) -> io::Result<()> {
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
+        fs::set_permissions(&self.dir, Permissions::from_mode(0o700))?;
+        for (path, text) in self.files() {
+            // The file has the mode 600, and gets its name when it is complete.
+            let mut file = tempfile::NamedTempFile::new_in(&self.dir)?;
+            file.write_all(text.as_bytes())?;
+            if sync {
+                file.as_file().sync_all()?;
+            }
+            file.persist(path)?;
+        }
+        self.dir.ancestors().take(if sync { 2 } else { 0 }).try_for_each(|dir| File::open(dir)?.sync_all())
+    }
+
+    /// Returns all files. The state comes last, because it refers to the others.
+    fn files(&self) -> Vec<(PathBuf, String)> {
+        let mut files = Vec::new();
+        if let Some(Certificates { authority, node, client }) = &self.certificates {
+            let all = [(AUTHORITY, authority), (NODE, node), (CLIENT, client)];
+            files.extend(all.map(|(name, text)| (self.dir.join(name), text.clone())));
+        }
+        let logins = || self.users.iter().map(|(name, password)| (name.as_str(), password.expose()));
+        let of_client =
+            |login| self.client_settings(login).iter().map(|(key, value)| property(key, value)).collect();
+        files.push((self.client_file(None), of_client(logins().next())));
+        files.extend(logins().map(|login| (self.client_file(Some(login.0)), of_client(Some(login)))));
+        let mut state = property("users", &self.users().collect::<Vec<_>>().join(","));
+        state.extend(logins().map(|(name, password)| property(&format!("password.{name}"), password)));
+        state += &format!("tls={}\nauthorizer={}\n", self.certificates.is_some(), self.authorizer);
+        files.push((self.dir.join(STATE), state));
+        files
+    }
+}
+
+/// Formats a line of a properties file in ASCII, since Java reads no UTF-8 there. The key must need no escapes.
+fn property(key: &str, value: &str) -> String {
+    let escaped = value.encode_utf16().enumerate().map(|(index, unit)| match u8::try_from(unit) {
+        Ok(b'\\') => r"\\".to_owned(),
+        Ok(b' ') if index == 0 => r"\ ".to_owned(),
+        Ok(byte @ b' '..=b'~') => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    });
+    format!("{key}={}\n", escaped.collect::<String>())
+}
