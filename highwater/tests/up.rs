@@ -20,15 +20,21 @@ fn highwater(home: &TempDir, words: &[&str]) -> Command {
 
 /// Starts a cluster on free ports with short session timeouts, so that a killed broker can rejoin quickly.
 fn up() -> Up {
+    let (up, printed) = up_with(&[]);
+    assert_eq!(printed.len(), 4, "{printed:?}");
+    up
+}
+
+/// Also returns the lines that precede `ready`.
+fn up_with(options: &[&str]) -> (Up, Vec<String>) {
     let home = tempfile::tempdir().unwrap();
     let session = ["--set", "broker.session.timeout.ms=2000", "--set", "broker.heartbeat.interval.ms=300"];
     let mut command = highwater(&home, &["up", "--port", "0", "--quiet"]);
-    let mut process = command.args(session).stdout(Stdio::piped()).spawn().unwrap();
+    let mut process = command.args(session).args(options).stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(process.stdout.take().unwrap()).lines().map(Result::unwrap);
     let printed: Vec<String> = lines.take_while(|line| !line.starts_with("ready in ")).collect();
-    assert_eq!(printed.len(), 4, "{printed:?}");
     let port = printed[0].split_whitespace().find_map(|word| word.strip_prefix("localhost:")).unwrap();
-    Up { process, port: port.to_owned(), home }
+    (Up { process, port: port.to_owned(), home }, printed)
 }
 
 impl Up {
@@ -140,4 +146,35 @@ fn two_names_or_one_id_of_log_directories_are_refused() {
     refused("a,b/../a", &["broker"], "Duplicate log directory found");
     std::fs::copy(home.path().join("a/meta.properties"), home.path().join("b/meta.properties")).unwrap();
     refused("a,b", &["broker"], "Duplicate directory ID");
+}
+
+#[test]
+fn secured_cluster_keeps_its_options_and_takes_a_further_user() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().to_str().unwrap();
+    let secured = ["--brokers", "1", "--user", "alice:wonderland", "--tls", "--authorizer", "--topic", "t"];
+    let (first, printed) = up_with(&[&["--dir", data], &secured[..]].concat());
+    let printed = printed.join("\n");
+    assert!(printed.contains("security.protocol=SASL_SSL") && !printed.contains("wonderland"), "{printed}");
+    drop(first);
+
+    let (up, _) = up_with(&["--dir", data, "--user", "bob:builder"]);
+    let kafka = |user: &str, line: &str| {
+        let target = format!("--bootstrap-server localhost:{} --command-config", up.port);
+        let mut command = highwater(&up.home, &line.split(' ').chain(target.split(' ')).collect::<Vec<_>>());
+        let output = command.arg(format!("{data}/security/user-{user}.properties")).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    assert_eq!(kafka("alice", "kafka-topics --list"), "t\n");
+    assert_eq!(kafka("bob", "kafka-topics --list"), "\n");
+    let denied = kafka("bob", "kafka-console-consumer --topic t --partition 0 --timeout-ms 60000");
+    assert!(denied.contains("TopicAuthorizationException: Not authorized to access topics: [t]"), "{denied}");
+    assert_eq!(
+        kafka("alice", "kafka-acls --add --allow-principal User:bob --operation read --topic t"),
+        "Adding ACLs for resource `ResourcePattern(resourceType=TOPIC, name=t, patternType=LITERAL)`: \n \
+         \t(principal=User:bob, host=*, operation=READ, permissionType=ALLOW)\n\n"
+    );
+    let step = format!(r#"{{"command":"kafka-acls --bootstrap-server localhost:{} --list"}}"#, up.port);
+    let output = highwater(&up.home, &["ctl", "--port", &up.port, "step", &step]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }

@@ -47,6 +47,7 @@ const TEMPLATES: &[&str] = &[
     "kafka-reassign-partitions {B} --list",
     "kafka-delete-records {B} --offset-json-file records.json",
     "kafka-log-dirs {B} --describe",
+    "kafka-acls {B} --list",
     "kafka-broker-api-versions {B}",
     "kafka-cluster list-endpoints {B}",
     "kafka-cluster cluster-id {B}",

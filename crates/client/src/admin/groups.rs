@@ -315,8 +315,11 @@ impl Op for FindCoordinator {
             return Step::Failed(ClientError::from_code(ErrorCode::COORDINATOR_NOT_AVAILABLE, None));
         };
         if found.error_code != 0 {
-            let message = found.error_message.as_deref().filter(|text| !text.is_empty());
-            return Step::Failed(ClientError::from_code(ErrorCode(found.error_code), message));
+            return Step::Failed(super::coordinator_error(
+                &found.key,
+                found.error_code,
+                found.error_message.as_deref(),
+            ));
         }
         let coordinator = NodeInfo {
             id: found.node_id,

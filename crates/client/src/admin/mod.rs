@@ -654,6 +654,19 @@ fn retry_at_controller(mut codes: impl Iterator<Item = i16>) -> Option<Step> {
     codes.any(|found| found == code.0).then(|| Step::Failed(ClientError::from_code(code, None)))
 }
 
+/// Builds the error of a FindCoordinator request for a group or a transactional id (`CoordinatorStrategy`).
+fn coordinator_error(key: &str, code: i16, message: Option<&str>) -> ClientError {
+    let code = ErrorCode(code);
+    let (id, kind) = match code {
+        ErrorCode::GROUP_AUTHORIZATION_FAILED => ("groupId", "GROUP"),
+        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => ("transactionalId", "TRANSACTION"),
+        _ => return ClientError::from_code(code, message),
+    };
+    let key = format!("CoordinatorKey(idValue='{key}', type={kind})");
+    let text = format!("FindCoordinator request for {id} `{key}` failed due to authorization failure");
+    ClientError::from_code(code, Some(&text))
+}
+
 /// Maps every key to the same error.
 fn all_failed<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClientError) -> ResultMap<K, V> {
     keys.into_iter().map(|key| (key, Err(error.clone()))).collect()

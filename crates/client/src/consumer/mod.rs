@@ -471,6 +471,7 @@ impl Consumer {
             return;
         }
         self.metadata_version = self.net.metadata.version();
+        self.fail_on_denied_topics();
         let mutants = self.config.common.mutants;
         let keys: Vec<PartitionKey> = self.partitions.keys().copied().collect();
         for key in keys {
@@ -485,6 +486,21 @@ impl Consumer {
             if is_recreated || before != (state.state, state.position, state.preferred) {
                 self.on_partition_changed(key);
             }
+        }
+    }
+
+    /// Fails if the metadata denies a subscribed or assigned topic (`Metadata.checkUnauthorizedTopics`).
+    fn fail_on_denied_topics(&mut self) {
+        let is_wanted = |name: &Arc<str>| {
+            self.group.as_ref().is_some_and(|group| group.topics.contains(name))
+                || self.assignment().any(|partition| partition.topic == *name)
+        };
+        let code = wire::ErrorCode::TOPIC_AUTHORIZATION_FAILED;
+        let denied = self.net.metadata.topics().iter().filter(|it| it.error == code && is_wanted(&it.name));
+        let names: Vec<&str> = denied.map(|topic| &*topic.name).collect();
+        if !names.is_empty() {
+            let text = alloc::format!("Not authorized to access topics: [{}]", names.join(", "));
+            self.fail(ClientError::from_code(code, Some(&text)));
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::words::kafka_tool;
 
 /// Kafka tools that were removed or that the lab does not include: name, hint and exit status.
-const TOOLS: [(&str, &str, i32); 18] = [
+const TOOLS: [(&str, &str, i32); 17] = [
     (
         "zookeeper-server-start",
         "Kafka 4 has no ZooKeeper: the KRaft controllers replace it and are already running",
@@ -44,7 +44,6 @@ const TOOLS: [(&str, &str, i32); 18] = [
     ("connect-mirror-maker", "this lab has one cluster: there is nothing to mirror it to", 1),
     ("connect-standalone", "Kafka Connect is not part of this lab", 1),
     ("connect-distributed", "Kafka Connect is not part of this lab", 1),
-    ("kafka-acls", "this lab has no authorizer: all clients have full access", 1),
     (
         "kafka-streams-application-reset",
         "this lab runs no Streams applications; kafka-consumer-groups --reset-offsets resets a group",

@@ -351,8 +351,11 @@ impl Op for FindCoordinator {
             return Step::Failed(ClientError::from_code(ErrorCode::COORDINATOR_NOT_AVAILABLE, None));
         };
         if found.error_code != 0 {
-            let message = found.error_message.as_deref().filter(|text| !text.is_empty());
-            return Step::Failed(ClientError::from_code(ErrorCode(found.error_code), message));
+            return Step::Failed(super::coordinator_error(
+                &found.key,
+                found.error_code,
+                found.error_message.as_deref(),
+            ));
         }
         let next = vec![self.action.request_to(self.id.clone(), found.node_id)];
         Step::Next { partial: None, next, after_error: false }
