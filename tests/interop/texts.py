@@ -85,8 +85,8 @@ VARYING: list[tuple[str, Edit]] = [
     (r"(?m)(^ {41}\t[A-Z][A-Za-z]+ *\n)+", sort_entries),
     (r"(?m)(^SCRAM credential configs .*\n)+", sort_entries),
     (r"(?<=' are )SCRAM-.*", sort_words),
-    # A refusal describes Java's objects for the connection.
-    (r"Request\(processor=.*?envelope=.*\)(?= needs)", "Request(…)"),
+    # A refusal describes the request: Kafka by Java objects, Highwater by its principal.
+    (r"(?<=Request )Request\(.*\)(?= needs)", "Request(…)"),
     # Throughput figures.
     (r", \d+\.\d+ records/sec .*", ", …"),
     # A batch's checksum covers its timestamps.
