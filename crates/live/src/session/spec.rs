@@ -70,6 +70,9 @@ impl SessionSpec {
         if !cluster.mutants.is_empty() {
             return Err(Unusable::Mutants);
         }
+        if cluster.security.is_some() {
+            return Err(Unusable::Security);
+        }
         if cluster.config.contains_key(BOOTSTRAP_SERVERS) {
             return Err(Unusable::DynamicQuorum);
         }
@@ -121,6 +124,8 @@ enum Unusable {
     NamedClusters,
     #[error("\"mutants\" cannot be enabled in this cluster: remove them, or use `highwater run --live`")]
     Mutants,
+    #[error("its \"security\" exists only in the simulator: remove it, and use --user and --authorizer")]
+    Security,
     #[error("this cluster has a fixed quorum: remove \"{BOOTSTRAP_SERVERS}\", or use `highwater run --live`")]
     DynamicQuorum,
     #[error(
