@@ -72,6 +72,11 @@ mixed *ARGS:
     cargo build
     tests/interop/mixed {{ARGS}}
 
+# Check that the mirror and Apache Kafka's MirrorMaker read each other's records; `--exactly-once` for that mode
+mirror *ARGS:
+    cargo build
+    tests/interop/mirror {{ARGS}}
+
 # Reproduce the bugs of docs/kafka-bugs.md on Apache Kafka: all, or those named, such as A51
 kafka-bugs *ARGS:
     tests/interop/kafka-bugs {{ARGS}}

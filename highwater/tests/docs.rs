@@ -201,7 +201,7 @@ fn all_commands_are_documented() {
     let named: BTreeSet<String> = mentions(&read("docs/kafka.md"))
         .into_iter()
         .flatten()
-        .filter(|m| m.starts_with("kafka-") && !m.contains(['*', ' ', '.']))
+        .filter(|m| (m.starts_with("kafka-") || m.starts_with("connect-")) && !m.contains(['*', ' ', '.']))
         .collect();
     assert_eq!(named, client::command::names().map(str::to_owned).collect());
 }

@@ -12,6 +12,21 @@
       <artifactId>kafka_2.13</artifactId>
       <version>4.3.1</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-tools</artifactId>
+      <version>4.3.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-runtime</artifactId>
+      <version>4.3.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-mirror</artifactId>
+      <version>4.3.1</version>
+    </dependency>
     <!-- The logging backend of Kafka's distribution, which the jars above leave out. -->
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>

@@ -37,6 +37,7 @@ mod remove_members;
 mod replica_verification;
 mod running;
 mod session;
+mod streams_reset;
 #[cfg(test)]
 mod tests;
 mod topic_filter;
@@ -156,6 +157,7 @@ const TOOLS: &[(&str, Kind)] = &[
     ("kafka-replica-verification", Kind::ReplicaVerification),
     ("kafka-transactions", Kind::Admin(transactions::run)),
     ("kafka-dump-log", Kind::Admin(dump_log_tool::run)),
+    ("kafka-streams-application-reset", Kind::Admin(streams_reset::run)),
     ("connect-mirror-maker", Kind::MirrorMaker),
 ];
 

@@ -314,7 +314,7 @@ fn bad_line(line: &str) -> Interrupt {
 }
 
 /// Parses an ISO 8601 duration (`PnDTnHnMn.nS`) into milliseconds.
-fn duration_ms(text: &str) -> Option<i64> {
+pub(in crate::command) fn duration_ms(text: &str) -> Option<i64> {
     let (negative, text) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, text.strip_prefix('+').unwrap_or(text)),

@@ -17,6 +17,9 @@ pub(super) static LOG_DIRS: &str = include_str!("kafka-log-dirs.txt");
 pub(super) static PRODUCER_PERF_TEST: &str = include_str!("kafka-producer-perf-test.txt");
 pub(super) static REASSIGN_PARTITIONS: &str = include_str!("kafka-reassign-partitions.txt");
 pub(super) static REPLICA_VERIFICATION: &str = include_str!("kafka-replica-verification.txt");
+pub(super) static STREAMS_APPLICATION_RESET: &str = include_str!("kafka-streams-application-reset.txt");
+pub(super) static STREAMS_APPLICATION_RESET_ABOUT: &str =
+    include_str!("kafka-streams-application-reset-about.txt");
 pub(super) static TOPICS: &str = include_str!("kafka-topics.txt");
 
 /// Returns the help text of a tool such as `kafka-topics`. Tools whose help is generated from their arguments have none.
@@ -39,6 +42,7 @@ pub fn help_text(tool: &str) -> Option<&'static str> {
         "kafka-producer-perf-test" => PRODUCER_PERF_TEST,
         "kafka-reassign-partitions" => REASSIGN_PARTITIONS,
         "kafka-replica-verification" => REPLICA_VERIFICATION,
+        "kafka-streams-application-reset" => STREAMS_APPLICATION_RESET,
         "kafka-topics" => TOPICS,
         _ => return None,
     })
