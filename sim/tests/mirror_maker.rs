@@ -24,7 +24,7 @@ offset.storage.partitions = 2
 
 /// Runs the steps on two clusters of one broker, of which dc1 has the topic `orders`. All steps must pass.
 fn run(steps: &[Value]) {
-    let config = json!({ "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 });
+    let config = json!({ "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "auto.create.topics.enable": true });
     let orders = json!({ "name": "orders", "partitions": 1, "replication_factor": 1 });
     let file = json!({
         "title": "MirrorMaker",

@@ -131,6 +131,10 @@ impl Producer {
                 return None;
             }
             known.node = None;
+            // Otherwise one lookup after another would occupy the only slot, and the broker would stay unknown.
+            if self.config.max_in_flight == 1 && self.net.metadata.broker(node).is_none() {
+                self.net.maybe_update_metadata(now, out);
+            }
         }
         let node = self.net.least_loaded(now, out)?;
         let Some(version) = self.net.version(node, ApiKey::FindCoordinator, i16::MAX) else {
