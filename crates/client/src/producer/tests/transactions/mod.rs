@@ -468,6 +468,16 @@ fn version_2_bumps_the_epoch_for_every_transaction() {
 }
 
 #[test]
+fn one_request_in_flight_leaves_room_for_metadata() {
+    let mut fake = cluster(2);
+    Model::install(&mut fake, no_faults());
+    let mut app = App::new(&[("max.in.flight.requests.per.connection", "1")], 2);
+    fake.start(&mut app);
+    fake.run(&mut app, ms(5000));
+    assert_eq!((app.app_state, &app.outcomes), (AppState::Done, &expected(2)));
+}
+
+#[test]
 fn version_1_adds_partitions_and_groups_explicitly() {
     let mut fake = cluster(1);
     let model = Model::install(&mut fake, no_faults());
