@@ -208,7 +208,9 @@ impl Draft {
                 reasons.push(remark);
             }
         }
-        let one_file = self.remarks.0.iter().all(|remark| remark.file == self.files);
+        // Lines without a file name are those of the first file.
+        let first = self.files.split(", ").next().unwrap_or_default();
+        let one_file = self.remarks.0.iter().all(|remark| remark.file == first);
         for Remark { reason, .. } in reasons {
             let with_reason = self.remarks.0.iter().filter(|remark| remark.reason == *reason);
             let subjects: Vec<String> = with_reason.map(|remark| remark_subject(remark, one_file)).collect();

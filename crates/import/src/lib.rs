@@ -165,7 +165,7 @@ pub fn import(sources: &[Source<'_>], options: &Options<'_>) -> Result<Imported,
 fn check_server_count(sources: &[Source<'_>], inventory: &Inventory) -> Result<(), ImportError> {
     if inventory.servers.is_empty() {
         let name = sources.first().map_or("nothing", |source| source.name);
-        let help = "expected a docker-compose.yml with a Kafka image such as apache/kafka, or server.properties files";
+        let help = "expected a docker-compose.yml with a Kafka image such as apache/kafka; for an image that you build, import its server.properties";
         return Err(ImportError::new(Location::file(name), "no Kafka server found", help));
     }
     let Some(extra) = inventory.servers.get(MAX_SERVERS) else { return Ok(()) };
