@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// The crates whose manifests and `src` directories are hashed.
-const CRATES: [&str; 15] = [
+const CRATES: [&str; 16] = [
+    "crates/audit",
     "broker-core",
     "crates/client",
     "crates/codecs",

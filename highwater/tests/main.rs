@@ -2,6 +2,7 @@
 //! overlap with others. Only `meta.rs` is separate, because it is also built with the `nondeterministic`
 //! feature.
 
+mod audit;
 mod broker;
 mod clusters;
 mod command_line;

@@ -188,6 +188,9 @@ fn topics(members: Members, brokers: usize, remarks: &mut Remarks) -> Vec<Topic>
     let (partitions, replication_factor) = (default("num.partitions"), default("default.replication.factor"));
     let mut topics = members.topics;
     topics.retain_mut(|topic| {
+        if topic.assignment.is_some() {
+            return true;
+        }
         topic.partitions = topic.partitions.or(partitions).or(Some(1));
         let replicas = *topic.replication_factor.get_or_insert(replication_factor.unwrap_or(1)) as usize;
         if replicas > brokers {

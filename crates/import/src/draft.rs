@@ -8,7 +8,7 @@ use serde_json::Value;
 use sim::scenario::{self, Diagnostic, LoadError};
 
 use super::cluster::{Cluster, Node};
-use super::model::{Inventory, Remark, Remarks, ServerAlias, Setting};
+use super::model::{Group, Inventory, Remark, Remarks, ServerAlias, Setting};
 use super::{ImportError, Imported, Location, Project, quorums};
 
 /// Maximum width of a comment line, in columns.
@@ -20,6 +20,8 @@ pub struct Draft {
     /// Names of the imported files.
     files: String,
     clusters: Vec<Cluster>,
+    /// The groups of the only cluster.
+    groups: Vec<Group>,
     /// Dropped or changed items.
     remarks: Remarks,
 }
@@ -31,6 +33,7 @@ enum Item {
     Own(usize, usize),
     Topic(usize),
     TopicSetting(usize, usize),
+    Group(usize),
 }
 
 /// Rendered lines, each with the item that it came from.
@@ -79,7 +82,7 @@ impl Draft {
             }
             clusters.push(Cluster::new(name, members, &mut remarks)?);
         }
-        Ok(Draft { files, clusters, remarks })
+        Ok(Draft { files, clusters, groups: inventory.groups, remarks })
     }
 
     /// Renders the scenario, removing rejected items until it is valid.
@@ -133,6 +136,10 @@ impl Draft {
                 let topic = cluster.topics.remove(index);
                 (topic.location, format!("topic {}", topic.name))
             }
+            Item::Group(index) => {
+                let group = self.groups.remove(index);
+                (group.location, format!("group {}", group.name))
+            }
             Item::TopicSetting(topic, index) => {
                 let topic = &mut cluster.topics[topic];
                 (topic.location.clone(), format!("{} of topic {}", topic.config.remove(index).0, topic.name))
@@ -149,6 +156,7 @@ impl Draft {
         rendering.line(format!("  \"from\": {},", quoted(&self.files)));
         rendering.line("");
         self.render_clusters(&mut rendering);
+        self.render_groups(&mut rendering);
         rendering.line("");
         rendering.line("  \"steps\": [");
         for first in self.clusters.iter().filter_map(|cluster| cluster.nodes.iter().find(|node| node.broker))
@@ -181,6 +189,26 @@ impl Draft {
             cluster.render_topics(out);
             out.indent = "";
             out.line("    },");
+        }
+        out.line("  },");
+    }
+
+    /// Renders a consumer for each group. It starts later, because the import knows no producer for it to read from.
+    fn render_groups(&self, out: &mut Rendering) {
+        if self.groups.is_empty() {
+            return;
+        }
+        out.line("  \"clients\": {");
+        for (index, Group { name, topics, .. }) in self.groups.iter().enumerate() {
+            let keys = format!(
+                "\"group\": {}, \"topics\": {}, \"start\": \"later\"",
+                quoted(name),
+                Value::from(&topics[..])
+            );
+            out.item(
+                Item::Group(index),
+                format!("    {}: {{ \"consumer\": {{ {keys} }} }},", quoted(&format!("member-of-{name}"))),
+            );
         }
         out.line("  },");
     }

@@ -1,10 +1,11 @@
-//! Converts the compose and properties files of real Kafka clusters into scenarios.
+//! Converts descriptions of real Kafka clusters into scenarios.
 //!
 //! [`import`] does no IO. It works in three steps:
 //!
 //! 1. The files are read into a `model::Inventory`: servers with their settings, and topics that scripts
 //!    create. `yaml` and `properties` parse the two formats, `compose` handles services, `image` the
-//!    start scripts of Kafka's images, and `script` the commands that containers run.
+//!    start scripts of Kafka's images, and `script` the commands that containers run. `kubernetes`, `described` and
+//!    `running` read the other sources.
 //! 2. `quorums` divides the servers into clusters, `cluster` maps each one's servers to nodes, and `settings` decides
 //!    which settings they keep.
 //! 3. `draft` renders the scenario and validates it with the simulator's parser. A rejected item becomes a
@@ -17,12 +18,16 @@
 
 mod cluster;
 mod compose;
+mod described;
 mod draft;
 mod files;
 mod image;
+mod inputs;
+mod kubernetes;
 mod model;
 mod properties;
 mod quorums;
+mod running;
 mod script;
 mod settings;
 mod variables;
@@ -31,10 +36,11 @@ mod yaml;
 pub use compose::{Mount, MountSource, Project, Role, Service};
 pub use files::{Files, override_file};
 pub use model::{Location, Remark, ServerAlias};
+pub use running::{RunningBroker, RunningCluster, RunningTopic};
 
 use draft::Draft;
+use inputs::Syntax;
 use model::Inventory;
-use variables::Variables;
 
 /// Maximum size of an input file, in bytes.
 pub const MAX_FILE_SIZE: usize = 1 << 20;
@@ -89,82 +95,45 @@ impl ImportError {
     }
 }
 
-/// Format of an input file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Format {
-    Compose,
-    Properties,
-    /// Values for the variables of a compose file.
-    Environment,
-}
-
-/// Detects the format from the extension, or else from the first line that is neither blank nor a comment.
-fn detect_format(source: &Source<'_>) -> Format {
-    let name = source.name.to_ascii_lowercase();
-    let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
-    if ends(&[".env"]) {
-        return Format::Environment;
-    }
-    if ends(&[".yml", ".yaml"]) {
-        return Format::Compose;
-    }
-    let assigns = |line: &str| line.split_once('=').is_some_and(|(key, _)| !key.contains([':', ' ']));
-    let mut lines = source.text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-    let first = lines.find(|line| !line.is_empty()).unwrap_or_default();
-    if ends(&[".properties"]) || assigns(first) { Format::Properties } else { Format::Compose }
-}
-
 /// Decodes a file for [`Source::text`]. Only a properties file may be ISO-8859-1.
 pub fn decode(name: &str, bytes: &[u8]) -> Result<String, wire::text::DecodeError> {
     let text = wire::properties::decode(bytes)?;
-    match detect_format(&Source { name, text: &text }) {
-        Format::Properties => Ok(text),
-        Format::Compose | Format::Environment => wire::text::decode(bytes.to_vec()),
+    match Syntax::of(&Source { name, text: &text }) {
+        Syntax::Properties => Ok(text),
+        Syntax::Yaml | Syntax::Environment | Syntax::Description => wire::text::decode(bytes.to_vec()),
     }
 }
 
-/// Builds a scenario from compose files (merged as by `docker compose -f A -f B`), or from the properties
-/// files of all servers. A file ending in `.env` supplies values for the variables of compose files.
+/// Builds a scenario from files of one kind: compose files (merged as by `docker compose -f A -f B`), the properties files
+/// of all servers, Strimzi's resources, or values for Helm. A file ending in `.env` supplies values for the variables of
+/// compose files, and the output of `kafka-topics --describe` supplies topics.
 pub fn import(sources: &[Source<'_>], options: &Options<'_>) -> Result<Imported, ImportError> {
-    let mut inventory = Inventory::default();
-    let mut variables = Variables::default();
-    let (mut composes, mut properties) = (Vec::new(), Vec::new());
-    for source in sources {
-        if source.text.len() > MAX_FILE_SIZE {
-            let message =
-                format!("this file has {} bytes, expected at most {MAX_FILE_SIZE}", source.text.len());
-            return Err(ImportError::new(
-                Location::file(source.name),
-                message,
-                "pass only compose or properties files",
-            ));
-        }
-        match detect_format(source) {
-            Format::Compose => composes.push(*source),
-            Format::Properties => properties.push(*source),
-            Format::Environment => variables.read(source.text, &Variables::default()),
-        }
-    }
-    if let (Some(_), Some(other)) = (composes.first(), properties.first()) {
-        let message = "cannot import a properties file together with a compose file";
-        let help = "import the compose file alone, or the properties files of all servers";
-        return Err(ImportError::new(Location::file(other.name), message, help));
-    }
-    for source in &properties {
-        properties::servers(source, &mut inventory)?;
-    }
-    let project = match composes.is_empty() {
-        true => None,
-        false => Some(compose::read(&composes, options, variables, &mut inventory)?),
-    };
-    check_server_count(sources, &inventory)?;
+    let (inventory, project) = inputs::read(sources, options)?;
     let names: Vec<&str> = sources.iter().map(|source| source.name).collect();
+    finish(&names, inventory, project)
+}
+
+/// Builds a scenario from what a running cluster has said about itself.
+pub fn import_running(cluster: RunningCluster) -> Result<Imported, ImportError> {
+    let address = cluster.address.clone();
+    let mut inventory = cluster.inventory();
+    running::add_missing_servers(&mut inventory);
+    finish(&[&address], inventory, None)
+}
+
+fn finish(
+    names: &[&str],
+    mut inventory: Inventory,
+    project: Option<Project>,
+) -> Result<Imported, ImportError> {
+    check_server_count(names, &inventory)?;
+    running::configure_internal_topics(&mut inventory);
     Draft::new(names.join(", "), inventory)?.finish(project)
 }
 
-fn check_server_count(sources: &[Source<'_>], inventory: &Inventory) -> Result<(), ImportError> {
+fn check_server_count(names: &[&str], inventory: &Inventory) -> Result<(), ImportError> {
     if inventory.servers.is_empty() {
-        let name = sources.first().map_or("nothing", |source| source.name);
+        let name = names.first().unwrap_or(&"nothing");
         let help = "expected a docker-compose.yml with a Kafka image such as apache/kafka; for an image that you build, import its server.properties";
         return Err(ImportError::new(Location::file(name), "no Kafka server found", help));
     }

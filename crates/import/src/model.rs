@@ -118,10 +118,18 @@ pub struct Setting {
 }
 
 impl Setting {
+    pub fn new(name: &str, value: &str, location: &Location) -> Setting {
+        Setting {
+            name: name.to_owned(),
+            value: value.to_owned(),
+            written: name.to_owned(),
+            location: location.clone(),
+        }
+    }
+
     /// Creates a setting that an image has by default.
     pub fn from_image(name: &str, value: &str, location: &Location) -> Setting {
-        let written = format!("{FROM_IMAGE}{name}");
-        Setting { name: name.to_owned(), value: value.to_owned(), written, location: location.clone() }
+        Setting { written: format!("{FROM_IMAGE}{name}"), ..Setting::new(name, value, location) }
     }
 
     pub fn is_from_image(&self) -> bool {
@@ -145,7 +153,7 @@ pub struct Server {
     pub settings: Vec<Setting>,
     /// Published ports, as (host port, container port).
     pub ports: Vec<(u16, u16)>,
-    /// The compose service that runs the server.
+    /// The compose service or the pod that runs the server; `None` if it runs on the user's host.
     pub service: Option<String>,
     /// The image's log directory, for a server whose settings name none.
     pub default_log_dir: Option<&'static str>,
@@ -240,8 +248,8 @@ impl Server {
     }
 }
 
-/// A topic that a script or a variable creates.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A topic that exists from the start.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topic {
     pub name: String,
     pub partitions: Option<u32>,
@@ -255,12 +263,28 @@ pub struct Topic {
     pub location: Location,
 }
 
+impl Topic {
+    /// Creates a topic with the cluster's defaults.
+    pub fn new(name: &str, location: Location) -> Topic {
+        Topic { name: name.to_owned(), location, ..Topic::default() }
+    }
+}
+
+/// A consumer group of a running cluster.
+#[derive(Clone, Debug)]
+pub struct Group {
+    pub name: String,
+    pub topics: Vec<String>,
+    pub location: Location,
+}
+
 /// Everything found in the files.
 #[derive(Clone, Debug, Default)]
 pub struct Inventory {
     pub servers: Vec<Server>,
     /// Topics that exist from the start.
     pub topics: Vec<Topic>,
+    pub groups: Vec<Group>,
     /// The names of the ZooKeeper servers.
     pub zookeepers: Vec<String>,
     /// Remarks collected so far.

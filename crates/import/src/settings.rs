@@ -45,8 +45,7 @@ pub fn of_node(server: &Server, is_broker: bool, remarks: &mut Remarks) -> Vec<S
         remarks.add(&setting.location, subject, "not in the files, but a default of the image");
     }
     if server.value(AUTO_CREATE).is_none() {
-        let (name, location) = (AUTO_CREATE.to_owned(), server.location.clone());
-        kept.push(Setting { written: name.clone(), name, value: "true".to_owned(), location });
+        kept.push(Setting::new(AUTO_CREATE, "true", &server.location));
     }
     kept
 }

@@ -17,7 +17,7 @@ const MAX_DEPTH: usize = 64;
 /// Maximum number of entries in a file, counting merged ones each time.
 const MAX_ENTRIES: usize = 100_000;
 
-const HELP: &str = "`docker compose config` shows how Docker reads the file";
+const HELP: &str = "correct the YAML; for a compose file, `docker compose config` shows how Docker reads it";
 
 /// A node of the tree.
 #[derive(Clone, Debug)]
@@ -127,8 +127,8 @@ impl Node {
     }
 }
 
-/// Parses the first document of a file. Also returns the line on which a second document starts, if any.
-pub fn parse(text: &str, origin: &Rc<Origin>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
+/// Parses the documents of a file.
+pub fn documents(text: &str, origin: &Rc<Origin>) -> Result<Vec<Rc<Node>>, ImportError> {
     // Docker's parser accepts a closing bracket in the column of its key, which is common but invalid in YAML
     // 1.2. Indenting such lines does not change their meaning.
     parse_strict(text, origin).or_else(|error| {
@@ -141,19 +141,15 @@ pub fn parse(text: &str, origin: &Rc<Origin>) -> Result<(Rc<Node>, Option<usize>
     })
 }
 
-fn parse_strict(text: &str, origin: &Rc<Origin>) -> Result<(Rc<Node>, Option<usize>), ImportError> {
+fn parse_strict(text: &str, origin: &Rc<Origin>) -> Result<Vec<Rc<Node>>, ImportError> {
     let mut tree = Builder { origin, open: Vec::new(), anchors: BTreeMap::new(), count: 0 };
     let mut parser = Parser::new_from_str(text);
-    let mut root = None;
+    let mut documents = Vec::new();
     while let Some(event) = parser.next_event() {
         let (event, span) = event.map_err(|error| tree.syntax_error(&error))?;
-        if let (Some(root), Event::DocumentStart(_)) = (&root, &event) {
-            return Ok((Rc::clone(root), Some(span.start.line())));
-        }
-        root = tree.on_event(event, span.start)?.or(root);
+        documents.extend(tree.on_event(event, span.start)?.filter(|root| !matches!(root.value, Value::Null)));
     }
-    let empty = || Rc::new(Node { origin: origin.clone(), line: 1, tag: None, value: Value::Null });
-    Ok((root.unwrap_or_else(empty), None))
+    Ok(documents)
 }
 
 /// A list or map that is still being parsed.
@@ -305,14 +301,15 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str) -> Result<Rc<Node>, ImportError> {
-        parse(text, &Rc::new(Origin { file: "a.yml".to_owned(), ..Origin::default() })).map(|(root, _)| root)
+    fn read(text: &str) -> Result<Option<Rc<Node>>, ImportError> {
+        documents(text, &Rc::new(Origin { file: "a.yml".to_owned(), ..Origin::default() }))
+            .map(|mut all| all.pop())
     }
 
     #[test]
     fn own_keys_override_merged_keys() {
         let text = "x: &x { a: 1, b: 2 }\ny: &y { b: 3, c: 4 }\nz:\n  <<: [*x, *y]\n  a: 9\n";
-        let root = read(text).unwrap();
+        let root = read(text).unwrap().unwrap();
         let z = root.field("z").unwrap();
         let pairs: Vec<_> = z.entries().iter().map(|e| (e.key.as_str(), e.node.text().unwrap())).collect();
         assert_eq!(pairs, [("a", "9"), ("b", "2"), ("c", "4")]);
@@ -329,7 +326,7 @@ mod tests {
 
     #[test]
     fn a_bracket_may_close_at_the_column_of_its_key() {
-        let root = read("a:\n  command: [\n    x, y\n  ]\n  b: { c: 1\n  }\n").unwrap();
+        let root = read("a:\n  command: [\n    x, y\n  ]\n  b: { c: 1\n  }\n").unwrap().unwrap();
         assert_eq!(root.field("a").unwrap().field("command").unwrap().items().len(), 2);
         assert_eq!(root.field("a").unwrap().field("b").unwrap().entries()[0].line, 5);
     }
@@ -342,7 +339,7 @@ mod tests {
             let before = vec![format!("*a{}", n - 1); 10].join(", ");
             text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
         }
-        assert_eq!(read(&text).unwrap().entries().len(), 60);
+        assert_eq!(read(&text).unwrap().unwrap().entries().len(), 60);
         assert!(read(&("- ".repeat(100) + "x")).unwrap_err().message.contains("nested more than"));
         assert!(read(&"[".repeat(5_000)).is_err());
     }

@@ -31,7 +31,7 @@ pub(crate) enum AdminError {
 }
 
 /// Receives `None` at the start and then each result, and may send further requests.
-type OnResult<'a> = &'a mut dyn FnMut(Option<AdminResult>, &mut Admin, Now);
+pub(crate) type OnResult<'a> = &'a mut dyn FnMut(Option<AdminResult>, &mut Admin, Now);
 
 /// The brokers to which an admin client connects, and how it is configured.
 pub(crate) struct AdminSession {
@@ -105,9 +105,9 @@ fn new_topic(topic: &Topic) -> NewTopic {
 }
 
 /// Drives an admin client as a process that exits when it is idle.
-struct Driver<'a> {
-    admin: Admin,
-    on_result: OnResult<'a>,
+pub(crate) struct Driver<'a> {
+    pub admin: Admin,
+    pub on_result: OnResult<'a>,
 }
 
 impl Machine for Driver<'_> {

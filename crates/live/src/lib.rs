@@ -15,6 +15,7 @@
 mod admin;
 mod capabilities;
 mod clients;
+pub mod describe;
 mod environment;
 mod error;
 mod highwater;

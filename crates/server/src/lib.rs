@@ -147,7 +147,7 @@ impl UpError {
 }
 
 /// Returns a seed from the operating system, for one incarnation of a node or client.
-fn seed() -> [u8; 32] {
+pub fn seed() -> [u8; 32] {
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).expect("the operating system provides random numbers");
     seed

@@ -4,6 +4,7 @@
 //! scenario does not allow; 4 the cluster did not converge; 5 the run is not deterministic; 6 a node stopped
 //! on an assertion; 7 a sweep ended before all of its runs were complete; 130 interrupted.
 
+mod audit;
 mod broker;
 mod changes;
 mod check;
@@ -74,6 +75,8 @@ enum Command {
     Replay(replay::ReplayArgs),
     /// Run a scenario and all its variants over many seeds
     Sweep(sweep::SweepArgs),
+    /// Find what your cluster loses, and how long it is down, when one part fails
+    Audit(audit::AuditArgs),
     /// Measure the cost and benefit of durability settings over many seeds
     Matrix(matrix::MatrixArgs),
     /// Generate and run a random scenario for each seed, and report failures
@@ -107,7 +110,7 @@ enum Command {
     Page(page::PageArgs),
     /// Create a starter scenario
     New(new::NewArgs),
-    /// Convert a docker-compose.yml or server.properties files to a scenario
+    /// Convert a running cluster, or its compose, properties or Kubernetes files, to a scenario
     Import(import::ImportArgs),
     /// Print the JSON Schema of scenario files, for editors
     Schema {
@@ -180,6 +183,7 @@ pub fn main() -> ExitCode {
         Some(Command::Test(args)) => test::test(&args),
         Some(Command::Replay(args)) => replay::replay(&args),
         Some(Command::Sweep(args)) => sweep::sweep(&args),
+        Some(Command::Audit(args)) => audit::audit(&args),
         Some(Command::Matrix(args)) => matrix::matrix(&args),
         Some(Command::Explore(args)) => explore::explore(&args),
         Some(Command::Check(args)) => check::check(&args),

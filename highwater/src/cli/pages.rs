@@ -80,7 +80,7 @@ pub fn write(
 }
 
 /// Renders the page of a run. If it is too large, the frames, which make up half of a film, are omitted.
-fn render_page(
+pub fn render_page(
     scenario: &sim::scenario::Scenario,
     text: &str,
     set: &[String],

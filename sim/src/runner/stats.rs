@@ -111,6 +111,14 @@ impl ClientStats {
         self.reads.rate(now, over)
     }
 
+    /// Returns the longest time between the first record and `now` in which none was received, in seconds.
+    pub fn longest_read_gap(&self, now: u64) -> Option<f64> {
+        let starts = self.reads.buckets.iter().map(|(bucket, _)| *bucket);
+        let ends = starts.clone().skip(1).chain([bucket_of(now)]);
+        let longest = starts.zip(ends).map(|(start, end)| end.saturating_sub(start)).max()?;
+        Some((u64::from(longest) * BUCKET_NS) as f64 / 1e9)
+    }
+
     /// Returns a latency quantile in milliseconds, where 1.0 is the maximum. It covers the whole run, or
     /// `window` given as its end and its length.
     pub fn quantile_ms(&self, quantile: f64, window: Option<(u64, u64)>) -> Option<f64> {

@@ -72,8 +72,9 @@ use mirror_maker::MirrorMaker;
 use producer_perf::ProducerPerf;
 use replica_verification::ReplicaVerification;
 use running::ToolProcess;
+pub use session::endpoint;
+pub(crate) use session::result_of;
 use session::{AdminTool, Exception, ToolFn};
-pub(crate) use session::{endpoint, result_of};
 use verifiable_consumer::VerifiableConsumer;
 use verifiable_producer::VerifiableProducer;
 

@@ -574,7 +574,7 @@ impl CommandSpec {
 
 /// Parses `host:port`, with an optional protocol prefix and optional brackets around the host. Java resolves
 /// an empty host to the loopback address.
-pub(crate) fn endpoint(url: &str) -> Option<Endpoint> {
+pub fn endpoint(url: &str) -> Option<Endpoint> {
     let address = url.split_once("://").map_or(url, |(_, address)| address);
     let (host, port) = address.rsplit_once(':')?;
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);

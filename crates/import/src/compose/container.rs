@@ -47,7 +47,9 @@ impl Container<'_> {
             .has_variable(|name| name == "KAFKA_ZOOKEEPER_CONNECT" || name == "KAFKA_ADVERTISED_HOST_NAME");
         let starts_kafka = self.details.words.iter().any(|word| word.contains("kafka-server-start"));
         match self.details.service.image.as_deref().map(Image::from_name) {
-            Some(Image::Other) | None if starts_kafka || self.has_server_variables() => Image::Kafka(Vendor::Unknown),
+            Some(Image::Other) | None if starts_kafka || self.has_server_variables() => {
+                Image::Kafka(Vendor::Unknown)
+            }
             None if is_old => Image::Kafka(Vendor::Unknown),
             known => known.unwrap_or(Image::Other),
         }

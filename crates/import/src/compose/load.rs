@@ -65,15 +65,11 @@ impl<'a> Loader<'a> {
     ) -> Result<Rc<Node>, ImportError> {
         let origin =
             Origin { file: source.name.to_owned(), folder: folder.to_owned(), variables: variables.clone() };
-        let (root, more) = yaml::parse(source.text, &Rc::new(origin))?;
-        if let Some(line) = more {
-            self.remarks.add(
-                &Location::line(source.name, line),
-                "a second document",
-                "only the first one is read",
-            );
+        let documents = yaml::documents(source.text, &Rc::new(origin))?;
+        if let Some(second) = documents.get(1) {
+            self.remarks.add(&second.location(), "a second document", "only the first one is read");
         }
-        Ok(root)
+        documents.into_iter().next().ok_or_else(|| no_services(source.name))
     }
 
     /// Reads the file at `path`, which `reference` names.
@@ -225,10 +221,6 @@ fn service_entries(root: &Node) -> Result<&[Entry], ImportError> {
     if let Some(services) = root.field("services") {
         return Ok(services.entries());
     }
-    if let Some(kind) = root.field("kind").filter(|_| root.field("apiVersion").is_some()) {
-        let help = "expected a docker-compose.yml, or server.properties files";
-        return Err(ImportError::new(kind.location(), "this file is for Kubernetes", help));
-    }
     let is_service = |entry: &Entry| entry.node.field("image").or(entry.node.field("build")).is_some();
     if root.entries().iter().any(is_service) {
         return Ok(root.entries());
@@ -241,6 +233,11 @@ fn service_entries(root: &Node) -> Result<&[Entry], ImportError> {
     if !root.entries().is_empty() && root.entries().iter().all(is_auxiliary) {
         return Ok(&[]);
     }
-    let help = "expected a docker-compose.yml with \"services\", or server.properties files";
-    Err(ImportError::new(Location::file(&root.origin.file), "no services found", help))
+    Err(no_services(&root.origin.file))
+}
+
+fn no_services(file: &str) -> ImportError {
+    let help = "expected a docker-compose.yml with \"services\", server.properties files, Strimzi's resources, \
+                values for Bitnami's Helm chart, or the output of kafka-topics --describe";
+    ImportError::new(Location::file(file), "no services found", help)
 }

@@ -1,4 +1,6 @@
-//! `highwater import`: converts the compose file or properties files of a real cluster to a scenario.
+//! `highwater import`: converts the files of a real cluster, or a running cluster, to a scenario.
+
+mod running;
 
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Read, Write};
@@ -13,9 +15,16 @@ use super::{files, out, usage_error};
 /// Options of `highwater import`.
 #[derive(Args, Debug)]
 pub struct ImportArgs {
-    /// A docker-compose.yml, or the server.properties of every server; `-` is standard input
-    #[arg(required = true, value_name = "FILE")]
+    /// Compose files, the server.properties of every server, Strimzi's resources, values for Bitnami's Helm chart, or the
+    /// output of kafka-topics --describe; `-` is standard input
+    #[arg(required_unless_present = "bootstrap_server", value_name = "FILE")]
     pub files: Vec<PathBuf>,
+    /// Read brokers, settings, topics and groups from a running cluster; nothing is changed and no message is read
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["files", "profiles"])]
+    pub bootstrap_server: Option<String>,
+    /// A properties file with the settings of the admin client, such as those for SASL
+    #[arg(long, value_name = "FILE", requires = "bootstrap_server")]
+    pub command_config: Option<PathBuf>,
     /// Write the scenario to this file instead of printing it; an existing file is not overwritten
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
@@ -27,7 +36,10 @@ pub struct ImportArgs {
 /// Writes the scenario and reports whether any settings were dropped or changed.
 pub fn import(args: &ImportArgs) -> u8 {
     let outputs = [("--out", args.out.as_ref())];
-    let result = import_files(&args.files, &outputs, &args.profiles, false).map(|(imported, _)| imported);
+    let result = match &args.bootstrap_server {
+        Some(address) => running::import(address, args.command_config.as_deref()),
+        None => import_files(&args.files, &outputs, &args.profiles, false).map(|(imported, _)| imported),
+    };
     match result.and_then(|imported| write(args, &imported).map(|()| imported)) {
         Ok(imported) => {
             let nodes: Vec<&str> = imported.nodes.iter().map(|alias| alias.node.as_str()).collect();
@@ -55,7 +67,7 @@ pub fn import_for_shell(paths: &[PathBuf]) -> Result<WithInputs, String> {
     import_files(paths, &[], &["*".to_owned()], true)
 }
 
-fn import_files(
+pub fn import_files(
     paths: &[PathBuf],
     writes: &[(&str, Option<&PathBuf>)],
     profiles: &[String],
@@ -78,7 +90,7 @@ fn import_files(
         ::import::import(&sources, &Options { files: &files, profiles }).map_err(|e| e.to_string())?;
     if imported.project.is_none() && !confines_mounts && !profiles.is_empty() {
         return Err(
-            "error: --profile: properties files have no profiles\n  = help: remove the option".to_owned()
+            "error: --profile: only compose files have profiles\n  = help: remove the option".to_owned()
         );
     }
     Ok((imported, texts))

@@ -1,0 +1,108 @@
+//! Runs one fault and extracts its impact on each topic and group.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use reports::{RunReport, Verdict};
+use sim::checkers::Checker;
+use sim::runner::script::Script;
+use sim::runner::{self, Outcome, RunError, RunFailure, RunOptions, ScenarioRunner};
+use sim::scenario::Scenario;
+use sim::sweep::summary::failure_reason;
+use sim::world::World;
+
+use crate::findings::{Impact, Subject};
+use crate::plan::{Audit, reader, writer};
+
+/// The impacts of one run.
+#[derive(Clone, Debug, Default)]
+pub struct Measurement {
+    pub impacts: BTreeMap<Subject, Impact>,
+    /// Set if a guarantee was violated or Highwater itself failed.
+    pub defect: Option<Verdict>,
+}
+
+/// Notes after the last step how long each consumer went without a record.
+struct ReadGaps(BTreeMap<String, f64>);
+
+impl Script for ReadGaps {
+    fn add_steps(&mut self, runner: &mut ScenarioRunner, world: &World) -> bool {
+        for (name, longest) in &mut self.0 {
+            let Some(stats) = runner.observer.stats(name) else { continue };
+            // A consumer that never read anything was down for the whole run.
+            *longest =
+                stats.longest_read_gap(world.now().0).unwrap_or_else(|| runner.observer.seconds(world.now()));
+        }
+        false
+    }
+}
+
+/// Runs a scenario of [`Audit::file`].
+pub fn measure(audit: &Audit, scenario: &Scenario, seed: u64) -> Result<Measurement, RunError> {
+    let gaps =
+        Arc::new(Mutex::new(ReadGaps(audit.groups.keys().map(|group| (reader(group), 0.0)).collect())));
+    let outcome = match runner::run(
+        scenario,
+        &RunOptions { script: Some(gaps.clone()), ..RunOptions::of_seed(seed) },
+    ) {
+        Ok(outcome) => outcome,
+        Err(RunError::Crash(crash)) => {
+            let impact = Impact { failure: Some(crash.to_string()), ..Impact::default() };
+            return Ok(Measurement {
+                impacts: [(Subject::Cluster, impact)].into(),
+                defect: Some(Verdict::Crash),
+            });
+        }
+        Err(error) => return Err(error),
+    };
+    let mut impacts = BTreeMap::new();
+    for topic in &audit.scenario.topics {
+        impacts.extend(
+            on_topic(&topic.name, &outcome.report).map(|impact| (Subject::Topic(topic.name.clone()), impact)),
+        );
+    }
+    let gaps = gaps.lock().expect("a run that panics has no outcome");
+    for group in audit.groups.keys() {
+        impacts.insert(
+            Subject::Group(group.clone()),
+            Impact { down_seconds: gaps.0[&reader(group)], ..Impact::default() },
+        );
+    }
+    let verdict = outcome.report.verdict;
+    let defect =
+        (!matches!(verdict, Verdict::Pass | Verdict::Expectation | Verdict::Liveness)).then_some(verdict);
+    let failure = (defect.is_some() || ended_early(&outcome)).then(|| failure_reason(&outcome.report));
+    impacts.insert(Subject::Cluster, Impact { failure, ..Impact::default() });
+    Ok(Measurement { impacts, defect })
+}
+
+/// Returns true if the run did not reach its final read, so that losses are unknown. The expectations of `finally` come
+/// after it, and the impacts already show what they found.
+fn ended_early(outcome: &Outcome) -> bool {
+    let step_failed = outcome.report.steps.iter().any(|step| step.held.is_none());
+    match outcome.failure {
+        None => false,
+        Some(RunFailure::Expectation(_)) => step_failed,
+        Some(_) => true,
+    }
+}
+
+fn on_topic(topic: &str, report: &RunReport) -> Option<Impact> {
+    let client = report.clients.get(&writer(topic))?;
+    let is_own = |partition: &str| partition.rsplit_once('-').is_some_and(|(name, _)| name == topic);
+    let leaderless =
+        report.partitions.iter().find(|state| state.leader.is_none() && is_own(&state.partition));
+    // The final read cannot confirm a loss in a partition without a leader, and calls its messages unseen.
+    let unseen = report
+        .violations
+        .iter()
+        .filter(|found| found.name == Checker::Unseen.name() && is_own(&found.subject));
+    Some(Impact {
+        lost: client.lost + unseen.map(|found| found.count).sum::<u64>(),
+        rejected: client.failed + client.indefinite,
+        down_seconds: client.latency_ms.map_or(0.0, |[_, _, max]| max / 1e3),
+        error: client.last_error.clone(),
+        failure: leaderless
+            .map(|state| format!("{} has no leader although all nodes are back.", state.partition)),
+    })
+}

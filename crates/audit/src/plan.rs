@@ -1,0 +1,141 @@
+//! The scenario of an audit: the user's cluster and topics, traffic, and one fault.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::{Map, Value, json};
+use sim::scenario::{self, ClientKind, Duration, LoadError, Scenario, ScenarioFile};
+
+use crate::faults::Fault;
+
+/// The group that reads all topics if the scenario has none.
+const DEFAULT_GROUP: &str = "any-group";
+/// Keys for each partition: with this many, hardly any partition gets none.
+const KEYS_PER_PARTITION: i32 = 10;
+/// The lowest rate of a producer, in messages a second. It limits the precision of an outage's length.
+const MIN_RATE: i32 = 4;
+
+/// The reason why a scenario cannot be audited.
+#[derive(Debug, thiserror::Error)]
+pub enum AuditError {
+    #[error(
+        "error: {0}: an audit takes one cluster, and this scenario has \"clusters\"\n  = help: copy each into a file of its own"
+    )]
+    SeveralClusters(String),
+    #[error(
+        "error: {0}: there is no topic to audit\n  = help: add \"topics\", or import the output of kafka-topics --describe as well"
+    )]
+    NoTopics(String),
+    #[error(transparent)]
+    Invalid(#[from] LoadError),
+}
+
+/// A cluster with its topics and groups, and the faults to try on it.
+#[derive(Clone, Debug)]
+pub struct Audit {
+    /// The user's scenario, of which only the cluster, the topics and the consumers' groups count.
+    pub scenario: Scenario,
+    /// The same as JSON.
+    pub(crate) document: Value,
+    /// The topics of each group.
+    pub groups: BTreeMap<String, BTreeSet<String>>,
+    pub faults: Vec<Fault>,
+    /// The longest outage that is not a finding.
+    pub max_outage: Duration,
+}
+
+impl Audit {
+    pub fn new(file: &ScenarioFile, overrides: &[String], max_outage: Duration) -> Result<Audit, AuditError> {
+        let (scenario, document) = (file.with_overrides(None, overrides)?, file.document(None, overrides)?);
+        if scenario.has_named_clusters() {
+            return Err(AuditError::SeveralClusters(file.path.display().to_string()));
+        }
+        if scenario.topics.is_empty() {
+            return Err(AuditError::NoTopics(file.path.display().to_string()));
+        }
+        Ok(Audit { groups: groups(&scenario), faults: Fault::all(&scenario), scenario, document, max_outage })
+    }
+
+    /// Returns how long a node stays away when it dies. An outage that lasts until it returns is then clearly too long.
+    pub fn away(&self) -> Duration {
+        Duration(2 * self.max_outage.0)
+    }
+
+    /// Returns the scenario that runs one fault.
+    pub fn file(&self, fault: &Fault) -> Result<ScenarioFile, LoadError> {
+        let mut cluster = self.document["cluster"].clone();
+        // Who may connect has no bearing on what survives a fault.
+        cluster.as_object_mut().map(|keys| keys.shift_remove("security"));
+        let mut steps = vec![json!({ "wait": "5s" })];
+        for group in self.groups.keys() {
+            let reads = json!({ "client": reader(group), "received": { "at_least": 1 } });
+            steps.push(json!({ "expect": reads, "within": "30s", "optional": true }));
+        }
+        steps.extend(fault.steps(&self.scenario, self.away()));
+        steps.push(json!({ "wait": "10s" }));
+        let intact = |topic: &scenario::Topic| {
+            let latency = json!({ "max": self.max_outage.to_string() });
+            json!({ "client": writer(&topic.name), "lost": 0, "failed": 0, "indefinite": 0, "latency": latency })
+        };
+        let document = json!({
+            "title": format!("What happens when {}", fault.description()),
+            "cluster": cluster,
+            "topics": self.document["topics"],
+            "clients": self.clients(),
+            "steps": steps,
+            "finally": { "expect": self.scenario.topics.iter().map(intact).collect::<Vec<_>>() },
+            "limit": "24h",
+        });
+        let name = format!("{}-{}.json", self.scenario.name, fault.name().replace('/', "-"));
+        scenario::parse(Path::new(&name), sim::shrink::write::text(&document))
+    }
+
+    /// Returns a producer for each topic and a consumer for each group, with the defaults of Kafka's clients.
+    fn clients(&self) -> Map<String, Value> {
+        let mut clients = Map::new();
+        for topic in &self.scenario.topics {
+            // Messages without keys would avoid the partitions that are down.
+            let keys = KEYS_PER_PARTITION * topic.partitions;
+            let rate = format!("{}/s", (topic.partitions / 2).max(MIN_RATE));
+            clients.insert(
+                writer(&topic.name),
+                json!({ "producer": { "topic": topic.name, "keys": keys, "rate": rate } }),
+            );
+        }
+        for (group, topics) in &self.groups {
+            // A consumer that waits for each commit stops reading when its group cannot store offsets.
+            let config = json!({ "auto.offset.reset": "earliest", "fetch.min.bytes": 1 << 20 });
+            let consumer = json!({ "group": group, "topics": topics, "commit": "after", "restart": "1s", "config": config });
+            clients.insert(reader(group), json!({ "consumer": consumer }));
+        }
+        clients
+    }
+}
+
+/// Returns the name of a topic's producer.
+pub fn writer(topic: &str) -> String {
+    format!("to-{topic}")
+}
+
+/// Returns the name of a group's consumer.
+pub fn reader(group: &str) -> String {
+    format!("in-{group}")
+}
+
+fn groups(scenario: &Scenario) -> BTreeMap<String, BTreeSet<String>> {
+    let declared: BTreeSet<String> = scenario.topics.iter().map(|topic| topic.name.clone()).collect();
+    let mut groups = BTreeMap::new();
+    for client in &scenario.clients {
+        if let ClientKind::Consumer { group: Some(group), .. } | ClientKind::Transactional { group, .. } =
+            &client.kind
+        {
+            let topics = scenario.topics_of_group(group).into_iter().filter(|topic| declared.contains(topic));
+            groups.insert(group.clone(), topics.collect::<BTreeSet<_>>());
+        }
+    }
+    groups.retain(|_, topics| !topics.is_empty());
+    if groups.is_empty() {
+        groups.insert(DEFAULT_GROUP.to_owned(), declared);
+    }
+    groups
+}

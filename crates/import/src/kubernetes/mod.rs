@@ -1,0 +1,93 @@
+//! Clusters on Kubernetes: Strimzi's resources, and the values of Bitnami's Helm chart.
+
+pub mod helm;
+pub mod strimzi;
+
+use std::rc::Rc;
+
+use super::model::{Remarks, Server, Setting};
+use super::yaml::{Node, Value};
+use super::{ImportError, Location};
+
+/// Maximum number of pods in a node pool or a stateful set.
+const MAX_REPLICAS: u32 = 100;
+/// The racks of brokers that are spread over zones which the files do not name.
+const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
+
+const ZONES_REASON: &str =
+    "the files do not name the zones, so the nodes are spread over three; correct \"rack\" if yours differ";
+const KUBERNETES_REASON: &str = "has no counterpart in the simulated cluster";
+
+/// Returns the node at a path of keys, unless it is null.
+fn at<'a>(node: &'a Rc<Node>, path: &str) -> Option<&'a Rc<Node>> {
+    let found = path.split('.').try_fold(node, |node, key| node.field(key))?;
+    (!matches!(found.value, Value::Null)).then_some(found)
+}
+
+/// Returns the text at a path of keys.
+fn text<'a>(node: &'a Rc<Node>, path: &str) -> Result<Option<&'a str>, ImportError> {
+    at(node, path).map(|found| scalar(found, path)).transpose()
+}
+
+fn scalar<'a>(node: &'a Node, name: &str) -> Result<&'a str, ImportError> {
+    match node.text() {
+        Some(text) if text.contains("{{") => Err(unrendered(node.location())),
+        Some(text) => Ok(text),
+        None => Err(ImportError::new(
+            node.location(),
+            format!("{name}: found a list or a map, expected a single value"),
+            "correct the value",
+        )),
+    }
+}
+
+/// Returns the number at a path of keys.
+fn number(node: &Rc<Node>, path: &str, max: u32) -> Result<Option<u32>, ImportError> {
+    let (Some(found), Some(text)) = (at(node, path), text(node, path)?) else { return Ok(None) };
+    text.parse().ok().filter(|number| *number <= max).map(Some).ok_or_else(|| {
+        let message = format!("{path}: found \"{text}\", expected a number from 0 to {max}");
+        ImportError::new(found.location(), message, "correct the value")
+    })
+}
+
+/// Returns the settings in the map at a path of keys.
+fn settings(node: &Rc<Node>, path: &str) -> Result<Vec<Setting>, ImportError> {
+    let mut all = Vec::new();
+    for entry in at(node, path).map_or(&[][..], |map| map.entries()) {
+        let items = entry.node.items();
+        let values: Result<Vec<&str>, _> = items.iter().map(|item| scalar(item, &entry.key)).collect();
+        all.push(Setting::new(
+            &entry.key,
+            &values?.join(","),
+            &Location::line(&entry.node.origin.file, entry.line),
+        ));
+    }
+    Ok(all)
+}
+
+/// Adds a remark for each key of the map at `path` that is not in `read`.
+fn remark_on_other_keys(node: &Rc<Node>, path: &str, read: &[&str], remarks: &mut Remarks) {
+    let map = if path.is_empty() { Some(node) } else { at(node, path) };
+    for entry in
+        map.map_or(&[][..], |map| map.entries()).iter().filter(|entry| !read.contains(&entry.key.as_str()))
+    {
+        let subject = [path, &entry.key].join(".");
+        let location = Location::line(&entry.node.origin.file, entry.line);
+        remarks.add(&location, subject.trim_start_matches('.'), KUBERNETES_REASON);
+    }
+}
+
+/// Creates the server of a pod.
+fn pod(name: String, id: u32, roles: &str, location: Location) -> Server {
+    let settings = vec![
+        Setting::new("node.id", &id.to_string(), &location),
+        Setting::new("process.roles", roles, &location),
+    ];
+    Server { names: vec![name.clone()], service: Some(name), location, settings, ..Server::default() }
+}
+
+/// Returns the error for a Helm template.
+pub fn unrendered(location: Location) -> ImportError {
+    let help = "render it first: helm template NAME CHART > rendered.yaml";
+    ImportError::new(location, "found {{ … }}, so this is a template that was not rendered", help)
+}

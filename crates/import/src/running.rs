@@ -1,0 +1,162 @@
+//! Topics as they exist on a running cluster, and the servers that they need.
+
+use std::collections::BTreeSet;
+
+use super::Location;
+use super::model::{Group, Inventory, Server, Setting, Topic};
+
+/// The internal topics, with the prefix of the settings by which the scenario creates them.
+const INTERNAL: [(&str, &str); 2] =
+    [("__consumer_offsets", "offsets.topic"), ("__transaction_state", "transaction.state.log")];
+/// Settings of one server that say nothing about the others.
+const OWN_SETTINGS: [&str; 7] =
+    ["advertised.listeners", "broker.id", "broker.rack", "listeners", "log.dirs", "node.id", "process.roles"];
+
+/// What a running cluster has said about itself.
+#[derive(Clone, Debug, Default)]
+pub struct RunningCluster {
+    /// The bootstrap address.
+    pub address: String,
+    pub brokers: Vec<RunningBroker>,
+    /// The ids of the quorum's voters; empty if they are unknown.
+    pub controllers: Vec<i32>,
+    pub topics: Vec<RunningTopic>,
+    /// The consumer groups, each with the topics that it reads.
+    pub groups: Vec<(String, Vec<String>)>,
+    /// What could not be read, and why.
+    pub gaps: Vec<(String, String)>,
+}
+
+/// A broker of a running cluster.
+#[derive(Clone, Debug, Default)]
+pub struct RunningBroker {
+    pub id: i32,
+    pub address: String,
+    pub rack: Option<String>,
+    /// The settings that differ from Kafka's defaults.
+    pub config: Vec<(String, String)>,
+}
+
+/// A topic of a running cluster.
+#[derive(Clone, Debug, Default)]
+pub struct RunningTopic {
+    pub name: String,
+    pub assignment: Vec<Vec<i32>>,
+    /// The topic's own settings.
+    pub config: Vec<(String, String)>,
+}
+
+impl RunningCluster {
+    pub(crate) fn inventory(self) -> Inventory {
+        let location = Location::file(&self.address);
+        let mut inventory = Inventory::default();
+        for broker in &self.brokers {
+            let roles = if self.controllers.contains(&broker.id) { "broker,controller" } else { "broker" };
+            let mut server = server(broker.id, roles, &broker.config, &location);
+            server.names = vec![broker.address.clone()];
+            server
+                .settings
+                .extend(broker.rack.iter().map(|rack| Setting::new("broker.rack", rack, &location)));
+            inventory.servers.push(server);
+        }
+        let mut shared = self.brokers.first().map_or(Vec::new(), |broker| broker.config.clone());
+        shared.retain(|(name, _)| !OWN_SETTINGS.contains(&name.as_str()));
+        for id in self.controllers.iter().filter(|id| self.brokers.iter().all(|broker| broker.id != **id)) {
+            inventory.servers.push(server(*id, "controller", &shared, &location));
+            let reason =
+                "brokers do not report their racks and settings, so they have those of the first broker";
+            inventory.remarks.add(&location, "controllers", reason);
+        }
+        for RunningTopic { name, assignment, config } in self.topics {
+            inventory.topics.push(Topic {
+                assignment: Some(assignment),
+                config,
+                ..Topic::new(&name, location.clone())
+            });
+        }
+        let group = |(name, topics)| Group { name, topics, location: location.clone() };
+        inventory.groups = self.groups.into_iter().map(group).collect();
+        self.gaps.into_iter().for_each(|(subject, reason)| inventory.remarks.add(&location, subject, reason));
+        inventory
+    }
+}
+
+fn server(id: i32, roles: &str, config: &[(String, String)], location: &Location) -> Server {
+    // All servers are known to form one cluster, whatever addresses each has for the quorum.
+    let setting = |(name, value): &(String, String)| match name.as_str() {
+        "controller.quorum.voters" | "controller.quorum.bootstrap.servers" | "zookeeper.connect"
+            if !value.is_empty() =>
+        {
+            Setting::new(name, "quorum", location)
+        }
+        _ => Setting::new(name, value, location),
+    };
+    let mut settings: Vec<Setting> = config.iter().map(setting).collect();
+    settings.extend([
+        Setting::new("node.id", &id.to_string(), location),
+        Setting::new("process.roles", roles, location),
+    ]);
+    let name = format!("node {id}");
+    Server {
+        names: vec![name.clone()],
+        service: Some(name),
+        location: location.clone(),
+        settings,
+        ..Server::default()
+    }
+}
+
+/// Adds a broker for each id that holds a replica and has no server, and three controllers if there is no server at all.
+pub fn add_missing_servers(inventory: &mut Inventory) {
+    let Some(location) = inventory.topics.first().map(|topic| Location::file(&topic.location.file)) else {
+        return;
+    };
+    let id = |server: &Server| server.value("node.id").or(server.value("broker.id"))?.parse().ok();
+    let known: BTreeSet<i32> = inventory.servers.iter().filter_map(id).collect();
+    let used: BTreeSet<i32> = inventory
+        .topics
+        .iter()
+        .flat_map(|topic| topic.assignment.iter().flatten().flatten())
+        .copied()
+        .collect();
+    let first = inventory.servers.first().map_or(Vec::new(), Server::effective_settings);
+    let shared = first.iter().filter(|setting| !OWN_SETTINGS.contains(&setting.name.as_str()));
+    let shared: Vec<Setting> = shared.map(|setting| Setting::clone(setting)).collect();
+    if inventory.servers.is_empty() {
+        let reason = "the output shows neither these nor the brokers' settings; the scenario has 3 controllers and no racks";
+        inventory.remarks.add(&location, "controllers, racks", reason);
+        let free = (101..).filter(|id| !used.contains(id)).take(3);
+        inventory.servers.extend(free.map(|id| server(id, "controller", &[], &location)));
+    }
+    for id in used.difference(&known) {
+        let mut added = server(*id, "broker", &[], &location);
+        added.settings.extend(shared.iter().cloned());
+        inventory.servers.push(added);
+        if !known.is_empty() {
+            inventory.remarks.add(
+                &location,
+                format!("broker {id}"),
+                "holds replicas but is not described, so it has no rack",
+            );
+        }
+    }
+}
+
+/// Replaces Kafka's internal topics by the settings with which the scenario creates them in the same shape.
+pub fn configure_internal_topics(inventory: &mut Inventory) {
+    for (name, prefix) in INTERNAL {
+        let Some(index) = inventory.topics.iter().position(|topic| topic.name == name) else { continue };
+        let topic = inventory.topics.remove(index);
+        let assignment = topic.assignment.as_ref();
+        let partitions = assignment.map(Vec::len).or(topic.partitions.map(|count| count as usize));
+        let replicas = assignment.and_then(|all| all.iter().map(Vec::len).min());
+        let replicas = replicas.or(topic.replication_factor.map(|count| count as usize));
+        for (key, value) in [("num.partitions", partitions), ("replication.factor", replicas)] {
+            let setting = value
+                .map(|value| Setting::new(&format!("{prefix}.{key}"), &value.to_string(), &topic.location));
+            inventory.servers.iter_mut().for_each(|server| server.settings.extend(setting.clone()));
+        }
+        let reason = "keeps its number of partitions and replicas, but gets a new assignment and the brokers' settings";
+        inventory.remarks.add(&topic.location, name, reason);
+    }
+}

@@ -1,0 +1,150 @@
+//! What operators have in place of a compose file: Kubernetes files, described topics, and a running cluster.
+
+use std::path::Path;
+
+use import::{
+    Imported, Options, RunningBroker, RunningCluster, RunningTopic, Source, import, import_running,
+};
+use serde_json::{Value, json};
+
+const STRIMZI: &str = include_str!("files/strimzi-resources.yaml");
+const HELM: &str = include_str!("files/helm-values.yaml");
+const DESCRIBED: &str = include_str!("files/described-topics.txt");
+
+fn imported(files: &[(&str, &str)]) -> Result<Imported, String> {
+    let files: Vec<Source<'_>> = files.iter().map(|(name, text)| Source { name, text }).collect();
+    import(&files, &Options { files: &files, profiles: &[] }).map_err(|error| error.to_string())
+}
+
+fn document(imported: &Imported) -> Value {
+    let file = sim::scenario::parse(Path::new("imported.json"), imported.scenario.clone()).unwrap();
+    file.document(None, &[]).unwrap()
+}
+
+fn has_remark(imported: &Imported, subject: &str, reason: &str) -> bool {
+    imported.remarks.iter().any(|remark| remark.subject.contains(subject) && remark.reason.contains(reason))
+}
+
+#[test]
+fn strimzi_pools_become_nodes_with_the_operators_ids() {
+    let imported = imported(&[("a.yaml", STRIMZI)]).unwrap();
+    let file = document(&imported);
+    let racks = |list: &str| -> Vec<String> {
+        file["cluster"][list]
+            .as_object()
+            .unwrap()
+            .iter()
+            .map(|(id, node)| format!("{id} {}", node["rack"].as_str().unwrap()))
+            .collect()
+    };
+    assert_eq!(racks("brokers"), ["10 eu-1a", "11 eu-1b", "0 eu-1a"]);
+    assert_eq!(racks("controllers"), ["1 zone-a", "2 zone-b", "3 zone-c"]);
+    assert_eq!(
+        file["cluster"]["brokers"]["10"]["config"]["log.dirs"],
+        "/var/lib/kafka/data-0,/var/lib/kafka/data-1"
+    );
+    assert_eq!(
+        file["cluster"]["config"],
+        json!({ "min.insync.replicas": 2, "auto.create.topics.enable": true })
+    );
+    let topic = json!({ "name": "Orders_v1", "partitions": 7, "replication_factor": 3, "config": { "retention.ms": 7200000 } });
+    assert_eq!(file["topics"], json!([topic]));
+    assert!(has_remark(&imported, "broker.rack", "operator ignores"));
+    assert!(has_remark(&imported, "KafkaTopic stray", "is not shop"));
+    assert!(has_remark(&imported, "KafkaUser", "are read"));
+    assert!(has_remark(&imported, "spec.kafka.listeners", "no counterpart"));
+}
+
+#[test]
+fn helm_values_are_merged_over_the_charts_defaults() {
+    let file = document(&imported(&[("values.yaml", HELM)]).unwrap());
+    assert_eq!(file["cluster"]["controllers"], json!([0, 1, 2]));
+    assert_eq!(file["cluster"]["brokers"]["102"]["config"], json!({ "num.partitions": 4 }));
+    assert_eq!(file["cluster"]["config"]["min.insync.replicas"], 2);
+    assert_eq!(file["topics"], json!([{ "name": "orders", "partitions": 7, "replication_factor": 2 }]));
+
+    let smaller = "kafka:\n  controller: { controllerOnly: false }\n  broker: { replicaCount: 0 }\n  provisioning: { enabled: false }";
+    let merged = imported(&[("values.yaml", HELM), ("dev.yaml", smaller)]).unwrap();
+    assert_eq!(document(&merged)["cluster"]["controllers"], "combined");
+    assert!(has_remark(&merged, "orders", "provisioning.enabled"));
+}
+
+#[test]
+fn described_topics_bring_their_brokers_or_use_those_of_other_files() {
+    let file = document(&imported(&[("topics.txt", DESCRIBED)]).unwrap());
+    assert_eq!(
+        (&file["cluster"]["brokers"], &file["cluster"]["controllers"]),
+        (&json!([0, 10, 11]), &json!([101, 102, 103]))
+    );
+    assert_eq!(file["cluster"]["config"]["offsets.topic.replication.factor"], 1);
+    assert_eq!(file["topics"][0]["assignment"], json!([[10, 11], [0, 10]]));
+
+    let both = document(&imported(&[("a.yaml", STRIMZI), ("topics.txt", DESCRIBED)]).unwrap());
+    assert_eq!(
+        (&both["topics"], &both["cluster"]["brokers"]["10"]["rack"]),
+        (&file["topics"], &json!("eu-1a"))
+    );
+}
+
+#[test]
+fn a_running_cluster_keeps_racks_groups_and_brokers_that_are_down() {
+    let config = vec![("num.partitions".to_owned(), "5".to_owned())];
+    let broker = |id: i32| RunningBroker {
+        id,
+        address: format!("b{id}:9092"),
+        rack: Some("a".into()),
+        config: config.clone(),
+    };
+    let imported = import_running(RunningCluster {
+        address: "b1:9092".into(),
+        brokers: vec![broker(1), broker(2)],
+        controllers: vec![9],
+        topics: vec![RunningTopic {
+            name: "orders".into(),
+            assignment: vec![vec![1, 3]],
+            config: Vec::new(),
+        }],
+        groups: vec![("billing".into(), vec!["orders".into()])],
+        gaps: vec![("topic secret".into(), "could not be read".into())],
+    })
+    .unwrap();
+    let file = document(&imported);
+    assert_eq!(file["cluster"]["brokers"].as_object().unwrap().keys().collect::<Vec<_>>(), ["1", "2", "3"]);
+    assert_eq!(
+        (&file["cluster"]["controllers"], &file["cluster"]["config"]["num.partitions"]),
+        (&json!([9]), &json!(5))
+    );
+    assert_eq!(file["clients"]["member-of-billing"]["consumer"]["topics"], json!(["orders"]));
+    assert!(
+        has_remark(&imported, "broker 3", "no rack") && has_remark(&imported, "topic secret", "not be read")
+    );
+}
+
+#[test]
+fn errors_name_the_place_and_the_remedy() {
+    let kafka = "apiVersion: v1\nkind: Kafka\nmetadata: { name: a }\n";
+    for (text, expected) in [
+        (format!("{kafka}---\n{kafka}"), "a.yaml:5: found a second resource of kind Kafka"),
+        (
+            "apiVersion: v1\nkind: Deployment\n".to_owned(),
+            "a.yaml:1: expected a resource of kind Kafka, found Deployment",
+        ),
+        (format!("{kafka}spec:\n  replicas: {{{{ .Values.n }}}}\n"), "a.yaml:5: found {{ … }}"),
+        (
+            format!("{kafka}spec:\n  kafka:\n    replicas: many\n"),
+            "a.yaml:6: spec.kafka.replicas: found \"many\"",
+        ),
+        (
+            "replicaCount: 3\n".to_owned(),
+            "a.yaml:1: replicaCount belongs to the Helm chart before version 24",
+        ),
+    ] {
+        let error = imported(&[("a.yaml", &text)]).unwrap_err();
+        assert!(error.contains(expected) && error.contains("= help: "), "{error}");
+    }
+    let mixed = imported(&[("a.yaml", STRIMZI), ("b.yaml", HELM)]).unwrap_err();
+    assert!(
+        mixed.contains("b.yaml: cannot import values for Helm together with a Kubernetes resource"),
+        "{mixed}"
+    );
+}

@@ -1,0 +1,97 @@
+//! End-to-end tests of `highwater audit`, and of the import of a running cluster that it starts from.
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+use highwater::TestCluster;
+use serde_json::{Value, json};
+
+fn highwater(dir: &Path, line: &str) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_highwater")).args(line.split(' ')).current_dir(dir).output().unwrap()
+}
+
+/// Writes a cluster of four brokers in three racks, which notices a dead broker within a second.
+fn cluster(topics: Value) -> tempfile::TempDir {
+    let rack = |name: &str| json!({ "rack": name });
+    let document = json!({
+        "title": "Test",
+        "cluster": {
+            "brokers": { "1": rack("a"), "2": rack("a"), "3": rack("b"), "4": rack("c") },
+            "controllers": 3,
+            "config": { "broker.session.timeout.ms": 1000, "broker.heartbeat.interval.ms": 250, "offsets.topic.num.partitions": 1 },
+        },
+        "topics": topics,
+        "steps": [{ "wait": "1s" }],
+    });
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("shop.json"), document.to_string()).unwrap();
+    dir
+}
+
+#[test]
+fn weak_topics_are_named_with_remedies_that_were_tried() {
+    let dir = cluster(json!([
+        { "name": "sound", "partitions": 2, "replication_factor": 3, "config": { "min.insync.replicas": 2 } },
+        { "name": "single", "assignment": [[3]] },
+        { "name": "one-rack", "assignment": [[1, 2]] },
+        { "name": "strict", "assignment": [[1, 3, 4]], "config": { "min.insync.replicas": 3 } },
+    ]));
+    let output = highwater(dir.path(), "audit shop.json --max-outage 8s --json --junit audit.xml");
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let failing: Vec<&Value> =
+        report["subjects"].as_array().unwrap().iter().filter(|s| s["passed"] == false).collect();
+    assert_eq!(failing.len(), 3, "{report:#}");
+    assert!(failing.iter().all(|subject| subject["remedy"]["passed"] == true), "{report:#}");
+    let topic = |name: &str| *failing.iter().find(|subject| subject["name"] == name).unwrap();
+    assert_eq!((&failing[0]["name"], &failing[0]["fault"]), (&json!("single"), &json!("wipe-broker-3")));
+    assert!(topic("single")["impact"]["lost"].as_u64() > Some(0));
+    assert_eq!(topic("one-rack")["failing_faults"], json!(["kill-rack-a"]));
+    assert_eq!(topic("strict")["remedy"]["change"], "min.insync.replicas=2 instead of 3");
+    assert!(std::fs::read_to_string(dir.path().join("audit.xml")).unwrap().contains("topic one-rack"));
+
+    let replay = topic("strict")["reproduce"].as_str().unwrap().strip_prefix("highwater ").unwrap();
+    assert_eq!(highwater(dir.path(), replay).status.code(), Some(1));
+}
+
+#[test]
+fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
+    let dir = cluster(json!([{ "name": "orders", "partitions": 2, "replication_factor": 3 }]));
+    let sound = highwater(dir.path(), "audit shop.json --max-outage 8s");
+    assert_eq!(sound.status.code(), Some(0), "{}", String::from_utf8_lossy(&sound.stdout));
+
+    let weak = "audit shop.json --max-outage 8s --set /cluster/config/offsets.topic.replication.factor=1";
+    let text = String::from_utf8(highwater(dir.path(), weak).stdout).unwrap();
+    assert!(
+        text.contains("group any-group reads nothing for") && !text.contains("topic orders has"),
+        "{text}"
+    );
+    assert!(text.contains("Remedy: with offsets.topic.replication.factor=3 instead of 1"), "{text}");
+
+    let unknown = highwater(dir.path(), "audit shop.json --skip kill-broker-9");
+    assert!(String::from_utf8_lossy(&unknown.stderr).contains("kill-broker-1, "));
+    assert_eq!(unknown.status.code(), Some(2));
+}
+
+#[test]
+fn a_running_cluster_is_imported_with_its_topics_and_groups() {
+    let running = TestCluster::builder().topic("orders", 2, 3).start().unwrap();
+    let (dir, at) = (tempfile::tempdir().unwrap(), running.bootstrap());
+    for line in [
+        format!(
+            "kafka-configs --bootstrap-server {at} --alter --topic orders --add-config retention.ms=7200000"
+        ),
+        format!(
+            "kafka-consumer-groups --bootstrap-server {at} --group billing --topic orders --reset-offsets --to-earliest --execute"
+        ),
+        format!("import --bootstrap-server {at} --out shop.json"),
+        "run shop.json --seed 1".to_owned(),
+    ] {
+        let output = highwater(dir.path(), &line);
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+    let document = sim::scenario::load(&dir.path().join("shop.json")).unwrap().document(None, &[]).unwrap();
+    assert_eq!(document["topics"][0]["assignment"].as_array().map(Vec::len), Some(2), "{document:#}");
+    assert_eq!(document["topics"][0]["config"], json!({ "retention.ms": 7200000 }));
+    assert_eq!(document["clients"]["member-of-billing"]["consumer"]["topics"], json!(["orders"]));
+}
