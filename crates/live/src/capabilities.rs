@@ -43,6 +43,7 @@ impl Capabilities for NodeKind {
                 "\"covered\" needs the log end offsets of all replicas, which real nodes do not expose"
             }
             DiskFaults => "faults cannot be injected into the disks of real nodes",
+            SettingChanges => "real nodes keep the settings of their first start",
             ClockFaults => "real nodes share the clock of this machine",
             Chaos => "chaos draws faults that real nodes do not support",
             LogEndOffsets => "real nodes do not expose log_end to clients; use high_watermark",

@@ -112,8 +112,29 @@ fn is_writer(client: &Client) -> bool {
 
 /// Returns the nodes and producers. The subset that is down identifies the current phase of the exercise.
 fn actors(scenario: &Scenario) -> Vec<String> {
-    let nodes = scenario.cluster.nodes.iter().map(|node| node.name.clone());
+    let nodes = scenario.all_nodes().map(|node| node.name.clone());
     nodes.chain(scenario.clients.iter().filter(|c| is_writer(c)).map(|c| c.name.clone())).collect()
+}
+
+/// Resolves `brokers`, `controllers`, `dc1`, `dc1/brokers` and `dc1/controllers`.
+fn nodes_named(scenario: &Scenario, name: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    for cluster in scenario.clusters() {
+        let is_group = |group: &str| name == group || name == cluster.qualify(group);
+        let nodes = cluster.nodes.iter().filter(|node| {
+            name == cluster.name
+                || (node.broker && is_group("brokers"))
+                || (node.controller && is_group("controllers"))
+        });
+        names.extend(nodes.map(|node| node.name.clone()));
+    }
+    names
+}
+
+/// Evaluates an expectation in the cluster that it concerns.
+fn evaluate_in_cluster(runner: &mut ScenarioRunner, world: &World, expect: &Expect) -> evaluate::Evaluation {
+    let (cluster, expect) = runner.localize(expect);
+    runner.in_cluster(cluster, |runner| evaluate::evaluate(&expect, &SimView { runner, world }))
 }
 
 fn goals(exercise: &Scenario) -> Result<Vec<Goal>, String> {
@@ -124,10 +145,8 @@ fn goals(exercise: &Scenario) -> Result<Vec<Goal>, String> {
     for step in unroll(&exercise.steps)? {
         let named = |targets: &[Target]| {
             let resolve = |target: &Target| match target {
-                Target::Name(name) if name == "brokers" => {
-                    actors.iter().filter(|a| a.starts_with("broker-")).cloned().collect()
-                }
-                Target::Name(name) => actors.iter().filter(|actor| *actor == name).cloned().collect(),
+                Target::Name(name) if actors.contains(name) => vec![name.clone()],
+                Target::Name(name) => nodes_named(exercise, name),
                 _ => Vec::new(),
             };
             targets.iter().flat_map(resolve).collect::<Vec<String>>()
@@ -254,7 +273,7 @@ impl Grader {
         runner: &mut ScenarioRunner,
         stage: &mut Simulation,
         span: u64,
-        done: impl Fn(&ScenarioRunner, &World) -> bool,
+        done: impl Fn(&mut ScenarioRunner, &World) -> bool,
     ) -> Result<(), RunFailure> {
         let mut remaining = span;
         while remaining > 0 && !done(runner, stage.world()) {
@@ -274,15 +293,14 @@ impl Grader {
         stage: &mut Simulation,
         expect: &Expect,
     ) -> Result<(), RunFailure> {
-        let holds = |runner: &ScenarioRunner, world: &World| {
-            evaluate::evaluate(expect, &SimView { runner, world }).holds
-        };
+        let holds =
+            |runner: &mut ScenarioRunner, world: &World| evaluate_in_cluster(runner, world, expect).holds;
         self.advance(runner, stage, expect.within.map_or(0, |within| within.0), holds)?;
         self.advance(runner, stage, expect.holds_for.map_or(0, |span| span.0), |_, _| false)
     }
 
     /// Checks the next goals. With `at_end`, the clients have stopped and the final read is complete.
-    fn check_goals(&mut self, runner: &ScenarioRunner, world: &World, at_end: bool) {
+    fn check_goals(&mut self, runner: &mut ScenarioRunner, world: &World, at_end: bool) {
         self.collect(runner, world);
         let (now, currently_down) = (world.now().0, down(runner, world));
         while let Some(goal) = self.goals.get(self.next) {
@@ -290,7 +308,7 @@ impl Grader {
                 (Condition::Read(command), _) => self.was_read(command, &goal.down),
                 (_, false) => Err(phase_mismatch(&goal.down, &currently_down)),
                 (Condition::Holds(expect), true) => {
-                    let evaluation = evaluate::evaluate(expect, &SimView { runner, world });
+                    let evaluation = evaluate_in_cluster(runner, world, expect);
                     if evaluation.holds { Ok(evaluation.found) } else { Err(evaluation.found) }
                 }
             };

@@ -211,6 +211,11 @@ impl<'a> Args<'a> {
         self.value(option).map(parse).transpose()
     }
 
+    /// Fails if there is an operand.
+    pub fn no_operands(&self) -> Result<(), OptionError> {
+        self.operands.first().map_or(Ok(()), |word| Err(self.invalid("the operand", word, "only options")))
+    }
+
     /// Returns the error for a value that the command does not implement.
     pub fn invalid(&self, option: &str, value: &str, expected: &str) -> OptionError {
         OptionError::InvalidValue {

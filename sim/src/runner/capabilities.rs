@@ -43,6 +43,8 @@ pub enum Capability {
     /// `wipe`, `snapshot`, `restore` and `disk`.
     DiskFaults,
     ClockFaults,
+    /// `start` with `config` or `unset`.
+    SettingChanges,
     Chaos,
     LogEndOffsets,
     RebalanceCounts,
@@ -186,6 +188,10 @@ impl Check<'_> {
             }
             Verb::Clock(_) => require(Capability::ClockFaults)?,
             Verb::Chaos(_) => require(Capability::Chaos)?,
+        }
+        if let Some(changes) = &step.setting_changes {
+            let key = if changes.set.is_empty() { "unset" } else { "config" };
+            self.require(Capability::SettingChanges, origin, key)?;
         }
         if step.covered {
             self.require(Capability::CoveredLoss, origin, "covered")?;

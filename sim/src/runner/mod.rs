@@ -36,6 +36,7 @@ mod network_faults;
 pub mod observer;
 pub mod program_health;
 mod progress;
+mod reconfigure;
 mod report;
 pub mod restart;
 mod scenario_runner;

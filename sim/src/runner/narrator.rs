@@ -255,6 +255,9 @@ pub fn client_event(event: &ClientEvent) -> Option<(String, Tone)> {
         ClientEvent::TransactionEnded { number, end: TransactionEnd::Indefinite, .. } => {
             Some((format!("transaction {number}: no answer tells whether it was committed"), Tone::Bad))
         }
+        ClientEvent::BatchRetried { partition, error: error @ "NOT_ENOUGH_REPLICAS", .. } => {
+            Some((format!("{partition}: {error}, retrying"), Tone::Bad))
+        }
         ClientEvent::CommitFailed { error, .. } => Some((format!("commit failed: {error}"), Tone::Bad)),
         ClientEvent::Warning { text, .. } => Some((text.clone(), Tone::Bad)),
         _ => None,

@@ -84,6 +84,8 @@ pub struct ScenarioRunner {
     /// A message for each client that unexpectedly made no progress.
     pub(super) stalled_clients: Vec<String>,
     pub(super) max_clock_skew: u64,
+    /// The edits of the settings of nodes by `start` steps, in order.
+    pub(super) setting_changes: Vec<(String, crate::scenario::SettingChanges)>,
     /// The ids of the nodes that have lost power or their disk.
     pub(super) damaged: SortedSet<(ClusterId, i32)>,
 }
@@ -120,6 +122,7 @@ impl ScenarioRunner {
             in_chaos: false,
             stalled_clients: Vec::new(),
             max_clock_skew: 0,
+            setting_changes: Vec::new(),
             damaged: SortedSet::new(),
         }
     }

@@ -133,6 +133,9 @@ impl ScenarioRunner {
                 env.deliver_events(self);
                 self.move_process(&name, placement)?;
             }
+            if let Some(changes) = &step.setting_changes {
+                self.reconfigure(simulator(env, Capability::SettingChanges)?.world_mut(), &name, changes)?;
+            }
             // The timing of a restart is not the scenario's to know.
             if alive && self.observer.restarts.applies_to(&name) {
                 continue;

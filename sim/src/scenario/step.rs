@@ -31,6 +31,8 @@ pub struct Step {
     pub covered: bool,
     /// The cluster that the key `cluster` names.
     pub placement: Option<Placement>,
+    /// `config` and `unset` of a `start` step.
+    pub setting_changes: Option<Box<super::SettingChanges>>,
 }
 
 pub(super) static STEP: Schema = Schema::Object(&Object {
@@ -110,6 +112,7 @@ pub(super) fn step(
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
     let mut verb = (spec.parse)(&VerbInput { value, step: tree, variant }, names)?;
     let placement = placement::of_step(tree, &mut verb, names)?;
+    let setting_changes = super::setting_changes::of_step(tree, &verb, names)?;
     let alias = text("as");
     if let Some(name) = &alias {
         names.check_not_a_cluster(name, tree.required("as")?)?;
@@ -126,6 +129,7 @@ pub(super) fn step(
         label: text("label"),
         alias,
         placement,
+        setting_changes,
         covered: tree.field("covered").and_then(Tree::boolean).unwrap_or(false),
     })
 }

@@ -3,6 +3,7 @@
 //! Starting, killing, pausing and resuming go through the runtime and are methods of
 //! [`Simulation`](super::Simulation). This module implements their effects on the world.
 
+use broker_core::config::NodeConfig;
 use broker_core::node::NewCluster;
 use bytes::Bytes;
 
@@ -201,6 +202,16 @@ impl World {
             self.format_disk(id.0, &cluster, wiped).map_err(VerbError::Format)?;
         }
         self.emit(Some(id), SimEventKind::Proc(ProcEvent::Wiped));
+        Ok(())
+    }
+
+    /// Replaces the settings of a node that is down.
+    pub fn reconfigure(&mut self, id: ProcId, config: std::sync::Arc<NodeConfig>) -> Result<(), VerbError> {
+        self.check_can_start(id)?;
+        self.digest_verb(id.0, "reconfigure");
+        if let ProcessFactory::Node(setup) = &mut self.procs[id.0 as usize].spec.factory {
+            setup.config = config;
+        }
         Ok(())
     }
 

@@ -18,12 +18,9 @@ impl Alias {
         (!name.ends_with(".properties")).then_some(name)
     }
 
-    /// True if `name` refers to this node. Compose names a container `PROJECT-SERVICE-1`.
-    pub(super) fn has_name(&self, name: &str) -> bool {
-        self.names.iter().any(|known| {
-            let known = known.to_lowercase().replace('_', "-");
-            name == known || name.strip_suffix("-1").is_some_and(|rest| rest.ends_with(&format!("-{known}")))
-        })
+    /// Returns the name of the node's properties file, without its directory.
+    pub(crate) fn file_name(&self) -> Option<&str> {
+        self.names.first().filter(|name| name.ends_with(".properties"))?.rsplit(['/', '\\']).next()
     }
 
     /// True if clients reach the node at this address.

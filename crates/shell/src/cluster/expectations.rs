@@ -26,14 +26,27 @@ fn option_value<'a>(words: &'a [String], option: &str) -> Option<&'a str> {
 /// Returns expectations for what a command that has just exited displayed.
 pub fn for_command(lab: &Lab, words: &[String]) -> Vec<Value> {
     let has = |option: &str| words.iter().any(|word| word == option);
+    let servers = option_value(words, "--bootstrap-server").unwrap_or_default();
+    let mut all = Vec::new();
+    let mut collect = |expectations: &dyn Fn(&SimView<'_>) -> Vec<Value>| {
+        lab.for_each_view(|view| {
+            let scenario = &view.runner.scenario;
+            if scenario.cluster_at(servers).unwrap_or_default() == scenario.cluster.id {
+                all.extend(expectations(view));
+            }
+        });
+    };
     match words.first().map_or("", String::as_str) {
-        "kafka-topics" if has("--describe") => topics(lab, option_value(words, "--topic")),
-        "kafka-get-offsets" => topics(lab, option_value(words, "--topic")),
+        "kafka-topics" if has("--describe") => collect(&|view| topics(view, option_value(words, "--topic"))),
+        "kafka-get-offsets" => collect(&|view| topics(view, option_value(words, "--topic"))),
         "kafka-consumer-groups" if has("--describe") => {
-            option_value(words, "--group").and_then(|name| group(lab, name)).into_iter().collect()
+            collect(&|view| {
+                Vec::from_iter(option_value(words, "--group").and_then(|name| group(view, name)))
+            });
         }
-        _ => Vec::new(),
+        _ => {}
     }
+    all
 }
 
 /// Returns an expectation for the message count that a console consumer prints on exit.
@@ -44,34 +57,36 @@ pub fn for_consumer(name: &str, printed: &str) -> Option<Value> {
 
 /// Returns expectations for everything that `status` shows.
 pub fn for_status(lab: &Lab) -> Vec<Value> {
-    let mut all = topics(lab, None);
-    all.extend(lab.groups().iter().filter_map(|name| group(lab, name)));
+    let mut all = Vec::new();
+    lab.for_each_view(|view| {
+        all.extend(topics(view, None));
+        all.extend(lab.groups().iter().filter_map(|name| group(view, name)));
+    });
     all
 }
 
-fn topics(lab: &Lab, only: Option<&str>) -> Vec<Value> {
-    let Some(view) = lab.view() else { return Vec::new() };
+fn topics(view: &SimView<'_>, only: Option<&str>) -> Vec<Value> {
     let known = view.runner.observer.cluster.partitions.keys().map(|(topic, _)| topic.as_str());
     let mut names: Vec<&str> =
         known.filter(|topic| !topic.starts_with("__") && only.is_none_or(|only| only == *topic)).collect();
     names.dedup();
-    names.into_iter().flat_map(|topic| partitions(&view, topic)).collect()
+    names.into_iter().flat_map(|topic| partitions(view, topic)).collect()
 }
 
 fn partitions(view: &SimView<'_>, topic: &str) -> Vec<Value> {
-    let all = view.partitions(topic);
+    let (all, name) = (view.partitions(topic), view.runner.scenario.cluster.qualify(topic));
     if all.len() > MAX_LISTED_PARTITIONS {
         let sizes = all.iter().filter_map(|p| Some(view.partition(topic, *p)?.isr.len()));
         let mut sizes: Vec<usize> = sizes.collect();
         sizes.dedup();
         return match sizes.as_slice() {
-            [one] => vec![json!({ "topic": topic, "isr_size": one })],
+            [one] => vec![json!({ "topic": name, "isr_size": one })],
             _ => Vec::new(),
         };
     }
     let expectation = |number: &i32| {
         let state = view.partition(topic, *number)?;
-        let mut expect = json!({ "partition": format!("{topic}-{number}") });
+        let mut expect = json!({ "partition": format!("{name}-{number}") });
         expect["leader"] = if state.leader < 0 { "none".into() } else { state.leader.into() };
         match state.isr.as_slice() {
             [] => expect["isr_size"] = 0.into(),
@@ -85,8 +100,9 @@ fn partitions(view: &SimView<'_>, topic: &str) -> Vec<Value> {
     all.iter().filter_map(expectation).collect()
 }
 
-fn group(lab: &Lab, name: &str) -> Option<Value> {
-    let known = lab.view()?.group(name).ok()?;
+fn group(view: &SimView<'_>, name: &str) -> Option<Value> {
+    let known = view.group(name).ok()?;
+    let name = view.runner.scenario.cluster.qualify(name);
     let mut expect = json!({ "group": name, "members": known.members });
     if let Some(lag) = known.lag {
         expect["lag"] = lag.into();

@@ -11,12 +11,15 @@ use serde_json::{Value, json};
 use sim::runner::build;
 use sim::runner::view::SimView;
 use sim::runner::{RunFailure, ScenarioRunner};
-use sim::scenario::{self, NodeDef};
+use sim::scenario::{self, Cluster, NodeDef};
 use sim::world::{self, ProcId, ProcState, Runtime, Simulation, World};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::alias::Alias;
 use super::client_log::WarningLog;
+use super::containers::Container;
+use super::project::Project;
+use super::settings::Settings;
 use super::step::{CommandStep, SessionStep};
 
 /// Interval at which watched processes are checked, in nanoseconds.
@@ -30,6 +33,25 @@ pub struct Setup {
     pub seed: u64,
     /// Names of the nodes in the compose or properties files that the cluster was imported from.
     pub aliases: Vec<Alias>,
+    pub project: Project,
+}
+
+impl Setup {
+    /// Returns the setup of a cluster that was not imported.
+    pub fn new(mut document: Value, seed: u64) -> Setup {
+        document["limit"] = crate::LIMIT.into();
+        Setup { document, seed, aliases: Vec::new(), project: Project::default() }
+    }
+}
+
+/// The file with which `kafka-server-start` has started a node.
+#[derive(Clone, Debug)]
+pub struct ServerFile {
+    /// The path as typed.
+    pub argument: String,
+    pub path: String,
+    /// The absolute paths of its log directories on the lab host.
+    pub log_dirs: Vec<String>,
 }
 
 /// Conditions that end [`Lab::advance`] early.
@@ -53,14 +75,21 @@ pub struct Lab {
     /// Arguments of the background commands.
     pub(crate) tools: SortedMap<ProcId, Vec<String>>,
     pub(crate) log: WarningLog,
-    /// Brokers that are provisioned but that the user has not started yet.
+    /// Nodes that are provisioned but that the user has not started yet.
     pub spare: SortedSet<String>,
     /// Node name by lab host port, for brokers started with `kafka-server-start`.
     pub ports: SortedMap<u16, String>,
-    /// Properties file by node name, for brokers started with `kafka-server-start`.
-    pub files: SortedMap<String, String>,
-    /// Node name by the container name given to `docker run`.
-    pub container_names: SortedMap<String, String>,
+    /// The nodes that were started with `kafka-server-start`.
+    pub servers: SortedMap<String, ServerFile>,
+    /// The settings of the file with which each node was last started, if it has one.
+    pub started_with: SortedMap<String, Settings>,
+    pub containers: Vec<Container>,
+    /// Nodes whose disk was emptied and that have not been started since.
+    pub erased: SortedSet<String>,
+    /// Keys of the named volumes that were removed.
+    pub removed_volumes: SortedSet<String>,
+    /// The nodes, clients and clusters that are cut off from the network.
+    pub disconnected: SortedSet<String>,
 }
 
 impl Lab {
@@ -84,14 +113,25 @@ impl Lab {
             log: WarningLog::default(),
             spare: SortedSet::new(),
             ports: SortedMap::new(),
-            files: SortedMap::new(),
-            container_names: SortedMap::new(),
+            servers: SortedMap::new(),
+            started_with: setup.project.settings.clone(),
+            containers: Vec::new(),
+            erased: SortedSet::new(),
+            removed_volumes: SortedSet::new(),
+            disconnected: SortedSet::new(),
         };
         let started = lab.run_in_sim(async |runner: &mut ScenarioRunner, stage: &mut Simulation| {
             runner.begin(stage).await
         })?;
         started.map_err(failure_message)?;
+        lab.define_containers();
         Ok(lab)
+    }
+
+    /// Takes the names, mounts and settings of edited files. The running nodes do not change.
+    pub fn update_setup(&mut self, setup: &Setup) {
+        self.setup = Setup { document: self.setup.document.take(), ..setup.clone() };
+        self.define_containers();
     }
 
     /// Runs a closure inside the simulation. If the simulator itself fails, the world is lost.
@@ -221,6 +261,10 @@ impl Lab {
         &self.setup.aliases
     }
 
+    pub fn project(&self) -> &Project {
+        &self.setup.project
+    }
+
     /// Returns the node's container name if it was imported with one, and its own name otherwise.
     pub fn display_name(&self, node: &str) -> String {
         let alias = self.aliases().iter().find(|alias| alias.node == node);
@@ -260,15 +304,66 @@ impl Lab {
         self.steps.iter().skip(steps).all(|session_step| matches!(session_step, SessionStep::Wait(_)))
     }
 
-    /// All nodes, in the order of their ids.
-    pub fn nodes(&self) -> &[NodeDef] {
-        self.sim().map_or(&[], |(_, runner)| &runner.scenario.cluster.nodes)
+    /// True if the session has only waited since the cluster started.
+    pub fn is_unused(&self) -> bool {
+        self.only_waited_since(0)
+    }
+
+    /// Returns the clusters; the only one has no name unless the scenario gives it one.
+    pub fn clusters(&self) -> impl Iterator<Item = &Cluster> {
+        self.sim().into_iter().flat_map(|(_, runner)| runner.scenario.clusters())
+    }
+
+    pub fn cluster_of(&self, node: &str) -> Option<&Cluster> {
+        self.sim()?.1.scenario.cluster_of_node(node)
+    }
+
+    /// Returns the cluster with this name.
+    pub fn named_cluster(&self, name: &str) -> Option<&Cluster> {
+        self.clusters().find(|cluster| cluster.name == name && !name.is_empty())
+    }
+
+    /// Returns all nodes, by cluster and id.
+    pub fn nodes(&self) -> Vec<&NodeDef> {
+        self.clusters().flat_map(|cluster| &cluster.nodes).collect()
     }
 
     /// Returns the names of the brokers, excluding spare ones.
     pub fn brokers(&self) -> Vec<&str> {
-        let brokers = self.nodes().iter().filter(|node| node.broker && !self.spare.contains(&node.name));
+        let brokers = self.nodes().into_iter().filter(|node| node.broker && !self.spare.contains(&node.name));
         brokers.map(|node| node.name.as_str()).collect()
+    }
+
+    pub fn is_only_controller(&self, name: &str) -> bool {
+        self.nodes().iter().any(|node| node.name == name && !node.broker)
+    }
+
+    /// Returns the PID of a node: 1000 plus its id in the first cluster, 2000 plus its id in the second, and so on.
+    pub fn pid(&self, name: &str) -> u32 {
+        let id = self.nodes().iter().find(|node| node.name == name).map_or(0, |node| node.id.unsigned_abs());
+        let cluster = self.cluster_of(name).map_or(0, |cluster| u32::from(cluster.id.0));
+        // Ids from 1001 are those that ZooKeeper generated.
+        let stride = if self.nodes().iter().any(|node| node.id >= 1_000) { 5_000 } else { 1_000 };
+        1_000 + cluster * stride + id
+    }
+
+    /// True if no process of a node, client or tool is alive.
+    pub fn is_down(&self, name: &str) -> bool {
+        is_down(self.node_state(name))
+    }
+
+    /// Returns the status with which a node or client has exited. A JVM exits with 128 plus the signal.
+    pub fn last_exit_status(&self, name: &str) -> i32 {
+        let status = |step: &SessionStep| match step {
+            SessionStep::Kill(other) if other == name => Some(137),
+            SessionStep::Stop(other, _) if other == name => Some(143),
+            SessionStep::Start(other) if other == name => Some(0),
+            _ => None,
+        };
+        match self.node_state(name) {
+            ProcState::Halted => 1,
+            _ => self.steps.iter().rev().find_map(status).unwrap_or(0),
+        }
     }
 
     pub fn proc(&self, name: &str) -> Option<ProcId> {
@@ -336,26 +431,54 @@ impl Lab {
         self.sim().map(|(world, runner)| SimView { runner, world })
     }
 
+    /// Calls `inspect` with the view of each cluster.
+    pub fn for_each_view(&self, mut inspect: impl FnMut(&SimView<'_>)) {
+        if let Some((world, runner)) = self.sim() {
+            runner.inspect_each_cluster(|runner| inspect(&SimView { runner, world }));
+        }
+    }
+
+    /// Returns the contents of a file on a node's disk.
+    pub fn file(&self, node: &str, path: &str) -> Option<Vec<u8>> {
+        let (world, _) = self.sim()?;
+        world.file(world.host(node)?, path.trim_start_matches('/'))
+    }
+
+    /// Returns the paths of a node's log directories on its simulated disk.
+    pub fn log_dirs(&self, name: &str) -> Vec<String> {
+        let dirs = |cluster: &Cluster| Some(cluster.log_dirs(cluster.nodes.iter().find(|n| n.name == name)?));
+        self.cluster_of(name).and_then(dirs).unwrap_or_default()
+    }
+
+    /// Returns the log directories that a server's file names on the lab host.
+    pub fn server_log_dirs(&self, node: &str) -> &[String] {
+        let imported = self.project().paths.get(node).map(|paths| &paths.log_dirs);
+        self.servers.get(node).map(|server| &server.log_dirs).or(imported).map_or(&[], Vec::as_slice)
+    }
+
     /// Returns the paths of the files on a node's disk, without the leading slash.
     pub fn list_files(&self, node: &str) -> Vec<String> {
         let files = |(world, _): (&World, &ScenarioRunner)| Some(world.files(world.host(node)?));
         self.sim().and_then(files).unwrap_or_default()
     }
 
-    /// Returns a node's configuration in the format of `server.properties`.
-    pub fn properties_text(&self, node: &str) -> Option<String> {
-        let (_, runner) = self.sim()?;
-        let def = runner.scenario.cluster.nodes.iter().find(|def| def.name == node)?;
-        let config = sim::scenario::node_config(&runner.scenario, def);
-        Some(config.iter().map(|(key, value)| format!("{key}={value}\n")).collect())
+    /// Returns the settings of the simulated node.
+    pub fn settings(&self, node: &str) -> Option<SortedMap<String, String>> {
+        self.sim()?.1.node_settings(node)
     }
 
-    /// Returns the port of a broker's client listener, if one is configured.
-    pub fn port(&self, node: &str) -> Option<u16> {
-        let settings = self.properties_text(node)?;
-        let listeners = settings.lines().find_map(|line| line.strip_prefix("listeners="))?;
-        let clients = listeners.split(',').find(|listener| !listener.starts_with("CONTROLLER"))?;
-        clients.rsplit(':').next()?.parse().ok()
+    /// Returns a node's configuration in the format of `server.properties`: that of its files, if it has any.
+    pub fn properties_text(&self, node: &str) -> Option<String> {
+        let given = self.started_with.get(node).cloned();
+        Some(given.or_else(|| self.settings(node).map(Settings::new))?.to_string())
+    }
+
+    /// Returns the address of a node's first listener for clients, or else of its controller listener.
+    pub fn endpoint(&self, node: &str) -> String {
+        let ports = self.settings(node).map(Settings::new).unwrap_or_default().client_ports();
+        let default =
+            if self.is_only_controller(node) { scenario::CONTROLLER_PORT } else { scenario::BROKER_PORT };
+        format!("{node}:{}", ports.first().unwrap_or(&default))
     }
 }
 

@@ -4,10 +4,14 @@
 
 pub mod alias;
 mod client_log;
+pub mod containers;
 pub mod expectations;
 pub mod lab;
 pub mod names;
+mod nodes;
+pub mod project;
 pub mod rate;
 mod save;
+pub mod settings;
 pub mod status;
 pub mod step;

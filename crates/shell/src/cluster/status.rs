@@ -5,6 +5,7 @@ use std::fmt::Write;
 use reports::condense::{self, MAX_PARTITIONS};
 use reports::{TimelineEntry, Tone};
 use sim::runner::evaluate::View;
+use sim::runner::view::SimView;
 use sim::world::ProcState;
 use wire::sorted::SortedSet;
 
@@ -19,21 +20,39 @@ fn ids(ids: &[i32]) -> String {
 
 /// Renders the output of `status`: nodes, partitions and groups.
 pub fn status(lab: &Lab) -> String {
+    let mut text = String::new();
+    lab.for_each_view(|view| {
+        if !text.is_empty() {
+            text.push('\n');
+        }
+        text.push_str(&cluster_status(lab, view));
+    });
+    text
+}
+
+fn cluster_status(lab: &Lab, view: &SimView<'_>) -> String {
+    let cluster = &view.runner.scenario.cluster;
     let mut text = format!("{:.1}s", lab.seconds());
-    for node in lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name)) {
+    for node in cluster.nodes.iter().filter(|node| !lab.spare.contains(&node.name)) {
         let shown = lab.display_name(&node.name);
         let other = if shown == node.name { String::new() } else { format!(" ({shown})") };
-        let _ = write!(text, "  {}{other} {}", node.name, state_name(lab.node_state(&node.name)));
+        let is_cut = lab.disconnected.contains(&node.name) || lab.disconnected.contains(&cluster.name);
+        let cut = if is_cut { " but disconnected" } else { "" };
+        let _ = write!(text, "  {}{other} {}{cut}", node.name, state_name(lab.node_state(&node.name)));
     }
     text.push('\n');
-    let Some(view) = lab.view() else { return text };
     let partitions: Vec<_> =
         view.runner.observer.cluster.partitions.iter().filter(|((t, _), _)| !t.starts_with("__")).collect();
     if partitions.is_empty() {
         text.push_str("no topics yet\n");
         return text;
     }
-    let width = partitions.iter().map(|((topic, _), _)| topic.len() + 4).max().unwrap_or(0).clamp(12, 48);
+    let width = partitions
+        .iter()
+        .map(|((topic, _), _)| cluster.qualify(topic).len() + 4)
+        .max()
+        .unwrap_or(0)
+        .clamp(12, 48);
     let _ =
         writeln!(text, "{:<width$} {:<7} {:<12} {:<12} MESSAGES", "PARTITION", "LEADER", "REPLICAS", "ISR");
     let classes = ["without a leader", "not all in sync", "in sync"];
@@ -52,7 +71,7 @@ pub fn status(lab: &Lab) -> String {
     for ((topic, partition), state) in selection.shown {
         let leader = if state.leader < 0 { "none".to_owned() } else { state.leader.to_string() };
         let end = view.leader_log(topic, *partition).map_or("?".to_owned(), |(end, _)| end.to_string());
-        let name = format!("{topic}-{partition}");
+        let name = cluster.qualify(&format!("{topic}-{partition}"));
         let warning = if state.isr.len() < state.replicas.len() { "  <- not all in sync" } else { "" };
         let (replicas, isr) = (ids(&state.replicas), ids(&state.isr));
         let _ = writeln!(text, "{name:<width$} {leader:<7} {replicas:<12} {isr:<12} {end}{warning}");
@@ -63,6 +82,7 @@ pub fn status(lab: &Lab) -> String {
     for group in lab.groups() {
         if let Ok(known) = view.group(&group) {
             let lag = known.lag.map_or("?".to_owned(), |lag| lag.to_string());
+            let group = cluster.qualify(&group);
             let _ = writeln!(text, "group {group}: {}, {} members, lag {lag}", known.state, known.members);
         }
     }
@@ -81,11 +101,12 @@ fn state_name(state: ProcState) -> &'static str {
 
 /// Describes the nodes that are not running, for the prompt.
 pub fn unavailable_nodes(lab: &Lab) -> Vec<String> {
-    let nodes = lab.nodes().iter().filter(|node| !lab.spare.contains(&node.name));
+    let nodes = lab.nodes().into_iter().filter(|node| !lab.spare.contains(&node.name));
     let state = nodes.map(|node| (node, lab.node_state(&node.name)));
     let unavailable = state.filter(|(_, state)| !matches!(state, ProcState::Running | ProcState::Starting));
     unavailable
         .map(|(node, state)| format!("{} {}", lab.display_name(&node.name), state_name(state)))
+        .chain(lab.disconnected.iter().map(|name| format!("{} disconnected", lab.display_name(name))))
         .collect()
 }
 
@@ -109,7 +130,7 @@ pub fn why(lab: &Lab) -> String {
         .unwrap_or(last);
     let cause = |entry: &TimelineEntry| {
         entry.tone == Tone::Step
-            && ["kill ", "stop ", "start ", "pause ", "resume ", "kafka-"]
+            && ["kill ", "stop ", "start ", "pause ", "resume ", "cut ", "heal ", "kafka-"]
                 .iter()
                 .any(|w| entry.text.starts_with(w))
     };

@@ -1,7 +1,10 @@
 //! Records what a session does to its cluster as scenario steps, for execution and for saving to a file.
 
 use serde_json::{Map, Value, json};
-use sim::scenario::{Command, Duration, DurationRange, Step, Target, TypedInput, Verb};
+use sim::scenario::{
+    Command, Cut, Direction, Duration, DurationRange, Heal, Placement, SettingChanges, Step, Target,
+    TypedInput, Verb,
+};
 use sim::text::shell_quote;
 use wire::sorted::SortedMap;
 
@@ -33,6 +36,15 @@ pub enum SessionStep {
     Resume(String),
     /// Starts a new process for a node or client.
     Start(String),
+    /// Starts a node with edited settings.
+    StartWith(String, SettingChanges),
+    /// Starts a client against the cluster with this name.
+    Move(String, String, Placement),
+    /// Empties the disk of a node.
+    Wipe(String),
+    /// Cuts a node, a client or a whole cluster off from all other hosts.
+    Disconnect(String),
+    Reconnect(String),
 }
 
 /// A `kafka-*` command.
@@ -106,6 +118,13 @@ impl SessionStep {
     /// Converts this to a step for the scenario runner.
     pub fn to_step(&self, index: usize) -> Step {
         let targets = |name: &String| vec![Target::Name(name.clone())];
+        let isolation = |name: &String| Cut {
+            a: targets(name),
+            b: vec![Target::Name("rest".to_owned())],
+            direction: Direction::Both,
+            reset: false,
+            jam: false,
+        };
         let verb = match self {
             SessionStep::Wait(span) => {
                 Verb::Wait(DurationRange { low: Duration(*span), high: Duration(*span) })
@@ -118,7 +137,17 @@ impl SessionStep {
             SessionStep::Stop(name, wait) => Verb::Stop(targets(name), *wait),
             SessionStep::Pause(name) => Verb::Pause(targets(name)),
             SessionStep::Resume(name) => Verb::Resume(targets(name)),
-            SessionStep::Start(name) => Verb::Start(targets(name)),
+            SessionStep::Start(name) | SessionStep::StartWith(name, _) | SessionStep::Move(name, ..) => {
+                Verb::Start(targets(name))
+            }
+            SessionStep::Wipe(name) => Verb::Wipe(Target::Name(name.clone())),
+            SessionStep::Disconnect(name) => Verb::Cut(isolation(name)),
+            SessionStep::Reconnect(name) => Verb::Heal(Heal::Between(isolation(name))),
+        };
+        let (placement, setting_changes) = match self {
+            SessionStep::Move(.., placement) => (Some(placement.clone()), None),
+            SessionStep::StartWith(_, changes) => (None, Some(Box::new(changes.clone()))),
+            _ => (None, None),
         };
         let (line, covered) = (0, false);
         Step {
@@ -129,7 +158,8 @@ impl SessionStep {
             section: None,
             label: None,
             alias: None,
-            placement: None,
+            placement,
+            setting_changes,
             covered,
         }
     }
@@ -152,6 +182,19 @@ impl SessionStep {
             SessionStep::Pause(name) => json!({ "pause": name }),
             SessionStep::Resume(name) => json!({ "resume": name }),
             SessionStep::Start(name) => json!({ "start": name }),
+            SessionStep::StartWith(name, SettingChanges { set, unset }) => {
+                let config: Map<_, _> = set.iter().map(|(key, value)| (key.clone(), json!(value))).collect();
+                json!({ "start": name, "config": config, "unset": unset })
+            }
+            SessionStep::Move(name, cluster, Placement { topics: None, .. }) => {
+                json!({ "start": name, "cluster": cluster })
+            }
+            SessionStep::Move(name, cluster, Placement { topics: Some(topics), .. }) => {
+                json!({ "start": name, "cluster": cluster, "topics": topics })
+            }
+            SessionStep::Wipe(name) => json!({ "wipe": name }),
+            SessionStep::Disconnect(name) => json!({ "cut": { "between": [[name], "rest"] } }),
+            SessionStep::Reconnect(name) => json!({ "heal": { "between": [[name], "rest"] } }),
         }
     }
 }
@@ -200,13 +243,23 @@ mod tests {
             SessionStep::Stop("producer-1".into(), true),
             SessionStep::Pause("broker-3".into()),
             SessionStep::Resume("broker-3".into()),
+            SessionStep::Wipe("broker-2".into()),
+            SessionStep::Disconnect("broker-3".into()),
+            SessionStep::Reconnect("broker-3".into()),
+            SessionStep::StartWith(
+                "broker-2".into(),
+                SettingChanges {
+                    set: [("num.partitions".to_owned(), "3".to_owned())].into(),
+                    unset: vec!["log.retention.hours".to_owned()],
+                },
+            ),
         ];
         let steps: Vec<Value> = session_steps.iter().map(SessionStep::to_json).collect();
         let text = json!({ "title": "t", "cluster": { "brokers": 3 }, "steps": steps }).to_string();
         let file = sim::scenario::parse(Path::new("t.json"), text).unwrap_or_else(|e| panic!("{e}"));
         let parsed = file.variant(None).unwrap().steps;
         for (at, session_step) in session_steps.iter().enumerate() {
-            assert_eq!(parsed[at].verb, session_step.to_step(at).verb);
+            assert_eq!(Step { line: 0, ..parsed[at].clone() }, session_step.to_step(at));
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::fmt::Write;
 
-use crate::cluster::names;
 use crate::date::format_time;
 use crate::files::{HOME, absolute, glob_matches};
 use crate::host::Host;
@@ -119,20 +118,7 @@ fn ls(host: &Host, env: &ShellEnv, paths: &[&String]) -> BuiltinOutput {
     let mut output = success("");
     for path in &paths {
         let absolute = absolute(&env.cwd, path);
-        let disk = host.lab.as_ref().and_then(|lab| names::on_disk(lab, &absolute));
-        let mut names = match (&env.container, &disk) {
-            (Some(node), _) if !host.files.is_dir(&absolute) => list_on_node(host, node, &absolute),
-            (None, Some((node, node_path))) => list_on_node(host, node, node_path),
-            _ => Vec::new(),
-        };
-        if names.is_empty() {
-            names = match (&env.container, &disk) {
-                (Some(node), Some((_, node_path))) => list_on_node(host, node, node_path),
-                _ => host.files.list(&absolute),
-            };
-        } else if let (None, Some((node, _))) = (&env.container, &disk) {
-            let _ = writeln!(output.err, "  = note: this is on the disk of {node}");
-        }
+        let names = host.files.list(&absolute);
         if !names.is_empty() || host.files.is_dir(&absolute) {
             if paths.len() > 1 {
                 let _ = writeln!(output.out, "{path}:");
@@ -146,17 +132,6 @@ fn ls(host: &Host, env: &ShellEnv, paths: &[&String]) -> BuiltinOutput {
         }
     }
     output
-}
-
-/// Lists a directory on a node's disk.
-fn list_on_node(host: &Host, node: &str, folder: &str) -> Vec<String> {
-    let inside = format!("{}/", folder.trim_matches('/'));
-    let files = host.lab.as_ref().map_or_else(Vec::new, |lab| lab.list_files(node));
-    let rest = files.iter().filter_map(|path| path.strip_prefix(&inside));
-    let mut names: Vec<String> = rest.map(|rest| rest.split('/').next().unwrap_or(rest).to_owned()).collect();
-    names.sort();
-    names.dedup();
-    names
 }
 
 /// `mkdir`, `touch`, `cp`, `mv`, `rm`.

@@ -35,6 +35,16 @@ impl<'a> Call<'a> {
         [&[self.name.to_owned()], &self.words[1..]].concat()
     }
 
+    /// Prints a remark that a real shell would not, on standard error.
+    pub fn note(&mut self, text: &str) {
+        self.host.write(&self.io.err, &format!("  = note: {text}\n"));
+    }
+
+    /// Runs a command that returns the reason for its failure.
+    pub fn attempt(mut self, command: impl FnOnce(&mut Call<'a>) -> Result<Outcome, String>) -> Outcome {
+        command(&mut self).unwrap_or_else(|reason| fail(self.host, self.io, &reason))
+    }
+
     /// Writes to standard output and succeeds.
     pub fn print(self, text: &str) -> Outcome {
         self.host.write(&self.io.out, text);

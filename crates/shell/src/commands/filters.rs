@@ -20,12 +20,13 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
             _ => Outcome::Runs(Body::Filter(filter)),
         };
     }
-    let text = match read_files(&host.files, &script.env.cwd, &paths) {
+    let read = |path: &String| match super::disk::read(host, &script.env, &absolute(&script.env.cwd, path)) {
+        Some(result) => result.map_err(|reason| format!("{path}: {reason}")),
+        None => read_files(&host.files, &script.env.cwd, std::slice::from_ref(path)),
+    };
+    let text = match paths.iter().map(read).collect::<Result<String, _>>() {
         Ok(text) => text,
-        Err(reason) => match settings_in_container(host, script, &paths) {
-            Some(text) => text,
-            None => return fail(host, io, &format!("{}: {reason}", words[0])),
-        },
+        Err(reason) => return fail(host, io, &format!("{}: {reason}", words[0])),
     };
     let (out, status) = filter.process(&text, true);
     if !in_place {
@@ -34,15 +35,6 @@ pub fn filter(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Ou
         return fail(host, io, &format!("sed: {}: {reason}", paths[0]));
     }
     Outcome::Ended(status.unwrap_or(0))
-}
-
-/// Inside a node's container, any path that ends in `server.properties` reads as the node's startup
-/// configuration.
-fn settings_in_container(host: &Host, script: &Script, paths: &[String]) -> Option<String> {
-    let node = script.env.container.as_ref()?;
-    let is_config =
-        paths.iter().any(|path| path.ends_with("server.properties") || path.ends_with("kafka.properties"));
-    host.lab.as_ref()?.properties_text(node).filter(|_| is_config)
 }
 
 /// Feeds the available standard input to a filter.

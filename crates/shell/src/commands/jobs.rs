@@ -1,64 +1,45 @@
-//! Job control: `jobs`, `kill` and ^C.
+//! Job control: `jobs` and ^C.
 
-use super::call::{Call, Outcome, fail};
-use super::servers::{self, stop_node};
-use super::tool::end_tool;
-use crate::cluster::step::SessionStep;
+use sim::world::ProcState;
+
+use super::call::{Call, Outcome};
+use super::tool::{end_process, end_tool};
 use crate::host::task::Body;
 use crate::host::{Host, Job};
-use crate::lang::state::{Io, TaskId};
+use crate::lang::state::TaskId;
+use crate::options::Spec;
 
-/// `jobs`
-pub fn list(call: Call<'_>) -> Outcome {
-    let line = |job: &Job| format!("[{}]  Running  {}\n", job.number, job.text);
-    let text: String = call.host.jobs.iter().map(line).collect();
-    call.print(&text)
+/// `jobs [-l|-p]`
+pub fn list(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let args = Spec::new("jobs", "-l -p").parse(&call.words[1..])?;
+    args.no_operands()?;
+    let host = &*call.host;
+    let is_paused =
+        |name: &String| host.lab.as_ref().is_some_and(|lab| lab.node_state(name) == ProcState::Paused);
+    let line = |job: &Job| {
+        let state = if processes(host, job.task).iter().any(is_paused) { "Stopped" } else { "Running" };
+        match (args.has("-p"), args.has("-l")) {
+            (true, _) => format!("{}\n", job.task),
+            (_, true) => format!("[{}]  {} {state}  {}\n", job.number, job.task, job.text),
+            _ => format!("[{}]  {state}  {}\n", job.number, job.text),
+        }
+    };
+    let text: String = host.jobs.iter().filter(|job| !host.has_ended(job.task)).map(line).collect();
+    call.host.write(&call.io.out, &text);
+    Ok(Outcome::Ended(0))
 }
 
-/// `kill [-9] %JOB` for jobs, and `kill [-9] PID` for the servers that `jps` lists.
-pub fn kill(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
-    let sigkill = words.iter().any(|word| word == "-9" || word == "-KILL" || word == "-SIGKILL");
-    let Some(target) = words[1..].iter().find(|word| !word.starts_with('-')) else {
-        return fail(host, io, "kill: usage: kill [-9] %JOB or PID; `jobs` and `jps` list them");
-    };
-    let number = target.trim_start_matches('%').parse::<u32>().ok();
-    let job = host.jobs.iter().find(|job| match target.starts_with('%') {
-        true => Some(job.number) == number,
-        false => Some(job.task) == number,
+/// Returns the names of the simulated processes that run in a job: its tools and its servers.
+pub fn processes(host: &Host, job: TaskId) -> Vec<String> {
+    let Some(lab) = &host.lab else { return Vec::new() };
+    let tasks = host.tasks.values().filter(|task| task.job == job);
+    let names = tasks.flat_map(|task| match &task.body {
+        Body::Tool(tool) => Vec::from_iter(tool.proc.map(|proc| lab.name(proc))),
+        Body::Server(node) => vec![node.clone()],
+        Body::Timeout(other, _) => processes(host, *other),
+        _ => Vec::new(),
     });
-    if let Some(task) = job.map(|job| job.task) {
-        interrupt(host, task);
-        return Outcome::Ended(0);
-    }
-    let servers = servers::servers(host);
-    let is_job = target.starts_with('%');
-    let server = servers.iter().find(|(pid, _)| Some(*pid) == number && !is_job);
-    // A PID in a lab sheet comes from the author's machine. Use the server that `ps … | grep …` has just
-    // printed instead.
-    let was_shown = |pid: u32| host.recent_output.split_whitespace().any(|word| word.parse() == Ok(pid));
-    let mut candidates = servers.iter().filter(|(pid, _)| number.is_some() && !is_job && was_shown(*pid));
-    let server = server.or_else(|| candidates.next().filter(|_| candidates.next().is_none()));
-    if let Some((pid, node)) = server.filter(|(pid, _)| Some(*pid) != number) {
-        let text = format!("  = note: PID {target} comes from the lab sheet; using {pid} ({node}) instead\n");
-        host.write(&io.err, &text);
-    }
-    match server {
-        Some((_, node)) if sigkill => {
-            let killed = host.play_step(SessionStep::Kill(node.clone()));
-            killed.map_or_else(|reason| fail(host, io, &reason), |()| Outcome::Ended(0))
-        }
-        Some((_, node)) => {
-            stop_node(host, node);
-            Outcome::Ended(0)
-        }
-        None => fail(
-            host,
-            io,
-            &format!(
-                "bash: kill: {target}: no such job\n  = help: `jobs` and `jps` list the running processes"
-            ),
-        ),
-    }
+    names.filter(|name| !lab.is_down(name)).collect()
 }
 
 /// Ends all tasks of a job, as ^C does. Kafka tools and servers shut down gracefully.
@@ -69,7 +50,11 @@ pub fn interrupt(host: &mut Host, job: TaskId) {
         match &task.body {
             Body::Timeout(other, _) => interrupt(host, *other),
             Body::Tool(tool) => end_tool(host, tool, &task.io),
-            Body::Server(node) => stop_node(host, node),
+            Body::Server(node) => {
+                if let Some(proc) = host.lab.as_ref().and_then(|lab| lab.proc(node)) {
+                    end_process(host, proc);
+                }
+            }
             _ => {}
         }
     }

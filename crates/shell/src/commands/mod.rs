@@ -5,11 +5,15 @@
 mod builtins;
 mod call;
 mod control;
-pub mod docker;
+pub mod disk;
+mod docker;
 pub mod filters;
 mod inspect;
 pub mod jobs;
 mod kcat;
+mod kill;
+pub mod lifecycle;
+mod processes;
 mod servers;
 pub mod tool;
 
@@ -26,11 +30,20 @@ type Command = fn(Call<'_>) -> Outcome;
 
 /// Maps command names to their handlers. Kafka's tools are not listed.
 const COMMANDS: &[(&[&str], Command)] = &[
-    (&["docker", "docker-compose", "podman"], |c| docker::docker(c.host, c.script, c.io, c.words, dispatch)),
-    (&["kafka-server-start"], |c| servers::start_server(c.host, &c.script.env, c.io, c.words)),
-    (&["kafka-server-stop"], |c| servers::stop_servers(c.host, &c.script.env, c.io)),
-    (&["kafka-storage"], |c| servers::storage(c.host, c.io, c.words)),
-    (&["jps", "ps"], processes),
+    (&["docker", "docker-compose", "podman", "podman-compose"], |c| {
+        c.attempt(|c| docker::docker(c, dispatch))
+    }),
+    (&["kafka-server-start"], |c| c.attempt(servers::start)),
+    (&["kafka-server-stop"], |c| c.attempt(servers::stop)),
+    (&["kafka-storage"], |c| c.attempt(servers::storage)),
+    (&["ps"], |c| c.attempt(processes::ps)),
+    (&["jps"], |c| c.attempt(processes::jps)),
+    (&["pgrep"], |c| c.attempt(processes::pgrep)),
+    (&["kill"], |c| c.attempt(kill::kill)),
+    (&["pkill"], |c| c.attempt(kill::pkill)),
+    (&["killall"], |c| c.attempt(kill::killall)),
+    (&["jobs"], |c| c.attempt(jobs::list)),
+    (&["move"], |c| c.attempt(lifecycle::move_client)),
     (&["kcat", "kafkacat"], kcat),
     (&builtins::NAMES, builtin),
     (&filter::NAMES, |c| filters::filter(c.host, c.script, c.io, &c.plain_words())),
@@ -47,8 +60,6 @@ const COMMANDS: &[(&[&str], Command)] = &[
     (&["return", "local", "declare", "shift", "let"], |c| {
         control::function_builtin(c.host, c.script, c.io, c.words)
     }),
-    (&["jobs"], jobs::list),
-    (&["kill", "pkill", "killall"], |c| jobs::kill(c.host, c.io, c.words)),
     (&["status", "why", "rate"], |c| inspect::run(c.host, c.io, c.name, &c.words[1..])),
     (&["help"], |c| c.print(crate::HELP)),
     (&unsupported::EDITORS, |c| control::edit(c.host, c.script, c.io, c.argument())),
@@ -114,16 +125,15 @@ pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<St
         return tool::kafka(host, &script.env, io, words);
     }
     let command = find(&name).unwrap_or(external);
-    command(Call { host, script, io, name: &name, words: &words })
+    let mut call = Call { host, script, io, name: &name, words: &words };
+    match disk::intercept(&mut call) {
+        Some(result) => call.attempt(|_| result),
+        None => command(call),
+    }
 }
 
 fn find(name: &str) -> Option<Command> {
     COMMANDS.iter().find(|(names, _)| names.contains(&name)).map(|(_, command)| *command)
-}
-
-fn processes(call: Call<'_>) -> Outcome {
-    let text = servers::processes(call.host, call.words);
-    call.print(&text)
 }
 
 fn kcat(Call { host, script, io, name, words }: Call<'_>) -> Outcome {

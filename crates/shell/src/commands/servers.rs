@@ -1,45 +1,110 @@
-//! Brokers started directly on the lab host: `kafka-server-start.sh FILE` and related commands.
+//! Servers that run directly on the lab host: `kafka-server-start`, `kafka-server-stop` and `kafka-storage`.
 
 use std::sync::Arc;
 
-use serde_json::json;
-use sim::runner::evaluate::View;
-use sim::world::ProcState;
-use wire::properties::{self, LoadError};
-use wire::sorted::SortedMap;
+use serde_json::{Map, Value, json};
+use sim::scenario::BROKER_PORT;
+use wire::properties;
 
-use super::call::{Outcome, fail};
-use crate::cluster::lab::Lab;
-use crate::cluster::step::{CommandStep, SessionStep};
+use super::call::{Call, Outcome};
+use super::lifecycle;
+use crate::cluster::containers::Kind;
+use crate::cluster::lab::{Lab, ServerFile, Setup};
+use crate::cluster::settings::Settings;
+use crate::cluster::step::SessionStep;
 use crate::date::format_time;
-use crate::files::absolute;
+use crate::files::{HOME, absolute};
 use crate::host::Host;
+use crate::host::plan::Plan;
 use crate::host::task::Body;
-use crate::lang::state::{Io, ShellEnv};
+use crate::options::Spec;
 
 /// Broker IDs below this are provisioned as spares, so that more servers can be started later.
 const SPARE_BROKERS: i32 = 5;
+const MAX_BROKERS: usize = 12;
 
-/// Settings that the lab overrides because they depend on its network, disks and controller. A trailing dot
-/// marks a prefix.
-const MANAGED_SETTINGS: [&str; 12] = [
-    "node.id",
-    "broker.id",
-    "process.roles",
-    "listeners",
-    "advertised.listeners",
-    "log.dirs",
-    "log.dir",
-    "metadata.log.dir",
-    "inter.broker.listener.name",
-    "listener.security.protocol.map",
-    "controller.",
-    "zookeeper.",
-];
+/// The longest wait of `kafka-server-stop`, in nanoseconds. A controlled shutdown gives up after five minutes.
+const STOP_TIMEOUT: u64 = 330_000_000_000;
 
-fn settings(text: &str) -> Result<SortedMap<String, String>, LoadError> {
-    let all = properties::load(text.as_bytes())?;
-    Ok(all.into_iter().map(|(key, value)| (key, value.trim().to_owned())).collect())
+/// A properties file that `kafka-server-start` has read.
+struct ServerConfig<'a> {
+    /// The path as typed.
+    argument: &'a str,
+    path: String,
+    id: i32,
+    settings: Settings,
+}
+
+impl ServerConfig<'_> {
+    fn file_name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
+}
+
+/// `kafka-server-start [-daemon] FILE [--override KEY=VALUE]…`
+pub fn start(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let args = Spec::new("kafka-server-start", "-daemon --override=").parse(&call.words[1..])?;
+    let [argument] = args.operands[..] else {
+        return Err(
+            "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*".to_owned()
+        );
+    };
+    if call.script.env.container.is_some() {
+        return Err(
+            "kafka-server-start: a second server in a container is not supported in this shell".to_owned()
+        );
+    }
+    let mut overrides = Vec::new();
+    for pair in args.values("--override") {
+        let (name, value) =
+            pair.split_once('=').ok_or_else(|| args.invalid("--override", pair, "NAME=VALUE"))?;
+        overrides.push((name.to_owned(), value.to_owned()));
+    }
+    let config = read_config(call, argument, overrides)?;
+    if call.host.lab.as_ref().is_some_and(Lab::is_blank) {
+        call.host.discard_cluster();
+    }
+    let imported = imported_node(&call.host.setup, &config);
+    if imported.is_none() && config.settings.value("process.roles") == Some("controller") {
+        call.note(
+            "this file is not used: the lab has a controller of its own, which starts with the first broker",
+        );
+        return Ok(Outcome::Ended(0));
+    }
+    let node = match (imported, &call.host.lab) {
+        (Some(node), _) => start_imported(call, node, &config)?,
+        (None, Some(lab)) if !lab.servers.is_empty() || !lab.is_unused() => start_further(call, &config)?,
+        (None, _) => start_first(call, &config)?,
+    };
+    announce(call, &node, &config)?;
+    Ok(if args.has("-daemon") { Outcome::Ended(0) } else { Outcome::Runs(Body::Server(node)) })
+}
+
+fn read_config<'a>(
+    call: &mut Call<'_>,
+    argument: &'a str,
+    overrides: Vec<(String, String)>,
+) -> Result<ServerConfig<'a>, String> {
+    let path = absolute(&call.script.env.cwd, argument);
+    let file_name = path.rsplit('/').next().unwrap_or_default();
+    // Older releases kept the KRaft files in `config/kraft`, and imported files are in `config` wherever they were.
+    let mut places = vec![path.clone(), path.replace("/kraft/", "/")];
+    if call.host.setup.aliases.iter().any(|alias| alias.file_name() == Some(file_name)) {
+        places.push(format!("{HOME}/config/{file_name}"));
+    }
+    let text = places.iter().find_map(|place| call.host.files.text(place).cloned());
+    let text = text.or_else(|| create_assumed_file(call, &path));
+    let text =
+        text.ok_or_else(|| format!("java.nio.file.NoSuchFileException: {argument}\n  = help: ls config"))?;
+    let given = properties::load(text.as_bytes()).map_err(|error| format!("{argument}: {error}"))?;
+    let settings = Settings::new(given.into_iter().chain(overrides));
+    let id = settings.id().unwrap_or("0");
+    let id = id
+        .parse()
+        .ok()
+        .filter(|id| (0..i32::MAX - 2).contains(id))
+        .ok_or_else(|| format!("{argument}: found the id \"{id}\", expected a number from 0"))?;
+    Ok(ServerConfig { argument, path, id, settings })
 }
 
 /// Returns the last number in a file name, such as 2 for `server-2.properties`.
@@ -48,301 +113,276 @@ fn number_in(path: &str) -> Option<i32> {
     name.split(|c: char| !c.is_ascii_digit()).rfind(|part| !part.is_empty())?.parse().ok()
 }
 
-/// Returns the port of a server's client listener.
-fn port(settings: &SortedMap<String, String>) -> Option<u16> {
-    let listeners = settings.get("advertised.listeners").or_else(|| settings.get("listeners"))?;
-    let clients = listeners.split(',').find(|listener| !listener.trim().starts_with("CONTROLLER"))?;
-    clients.rsplit(':').next()?.trim().parse().ok()
-}
-
-/// `kafka-server-start.sh [-daemon] FILE [--override KEY=VALUE]…`
-pub fn start_server(host: &mut Host, env: &ShellEnv, io: &Io, words: &[String]) -> Outcome {
-    let fail_start = |host: &mut Host, reason: &str| {
-        host.write(&io.err, &format!("{reason}\n"));
-        Outcome::Ended(1)
-    };
-    let Some(path) = words[1..].iter().find(|word| !word.starts_with('-')) else {
-        let usage = "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*";
-        return fail_start(host, usage);
-    };
-    // Older Kafka releases kept the KRaft files in `config/kraft`.
-    let at = absolute(&env.cwd, path);
-    let text = host.files.text(&at).or_else(|| host.files.text(&at.replace("/kraft/", "/"))).cloned();
-    let file = path.rsplit('/').next().unwrap_or(path).to_owned();
-    if let Some(node) = imported_node(host, &file) {
-        return attach(host, io, words, &node);
-    }
-    let Some(text) = text.or_else(|| create_assumed_file(host, io, &at, &file)) else {
-        return fail_start(host, &format!("java.nio.file.NoSuchFileException: {path}\n  = help: ls config"));
-    };
-    let mut properties = match settings(&text) {
-        Ok(given) => given,
-        Err(error) => return fail_start(host, &format!("{path}: {error}")),
-    };
-    let overrides = words.iter().zip(&words[1..]).filter(|(option, _)| *option == "--override");
-    properties
-        .extend(overrides.filter_map(|(_, pair)| pair.split_once('=')).map(|(k, v)| (k.into(), v.into())));
-    if properties.get("process.roles").is_some_and(|roles| roles == "controller") {
-        host.write(&io.out, "  = note: the lab's controller is already running\n");
-        return Outcome::Ended(0);
-    }
-    // `broker.id` takes precedence: lab sheets copy the file, add `broker.id` and leave `node.id` unchanged.
-    let id = properties.get("broker.id").or_else(|| properties.get("node.id")).and_then(|id| id.parse().ok());
-    let is_first = host.lab.is_none();
-    if is_first && let Err(reason) = start_first_server(host, id.unwrap_or(0), &properties) {
-        return fail_start(host, &reason);
-    }
-    let node = match is_first {
-        true => Ok(format!("broker-{}", id.unwrap_or(0))),
-        false => server(host, io, path, id.unwrap_or(0)),
-    };
-    let node = match node {
-        Ok(node) => node,
-        Err(reason) => return fail_start(host, &reason),
-    };
-    if !is_first && let Err(reason) = host.play_step(SessionStep::Start(node.clone())) {
-        return fail_start(host, &reason);
-    }
-    wait_until_ready(host, io, &node, port(&properties));
-    if let Some(lab) = &mut host.lab {
-        lab.files.insert(node.clone(), path.clone());
-    }
-    match words.iter().any(|word| word == "-daemon") {
-        true => Outcome::Ended(0),
-        false => Outcome::Runs(Body::Server(node)),
-    }
-}
-
-/// Returns the node that was imported from this properties file, if any.
-fn imported_node(host: &Host, file: &str) -> Option<String> {
-    let has_file_name = |name: &String| name.rsplit('/').next() == Some(file);
-    let aliases = host.setup.aliases.iter();
-    aliases.filter(|alias| alias.names.iter().any(has_file_name)).map(|alias| alias.node.clone()).next()
-}
-
-/// Attaches to an imported node, which starts with its cluster. Restarts the node if it is down.
-fn attach(host: &mut Host, io: &Io, words: &[String], node: &str) -> Outcome {
-    let is_down = |lab: &Lab| matches!(lab.node_state(node), ProcState::Down | ProcState::Halted);
-    let started = host.lab().map(|lab| is_down(lab)).and_then(|down| match down {
-        true => host.play_step(SessionStep::Start(node.to_owned())),
-        false => Ok(()),
-    });
-    if let Err(error) = started {
-        host.write(&io.err, &format!("{error}\n"));
-        return Outcome::Ended(1);
-    }
-    wait_until_ready(host, io, node, None);
-    match words.iter().any(|word| word == "-daemon") {
-        true => Outcome::Ended(0),
-        false => Outcome::Runs(Body::Server(node.to_owned())),
-    }
-}
-
 /// Creates a file such as `server1.properties` that a lab sheet assumes to exist. The broker ID is taken from
 /// its name.
-fn create_assumed_file(host: &mut Host, io: &Io, at: &str, file: &str) -> Option<Arc<str>> {
+fn create_assumed_file(call: &mut Call<'_>, path: &str) -> Option<Arc<str>> {
+    let (folder, file) = path.rsplit_once('/')?;
     let id = number_in(file).filter(|_| file.ends_with(".properties"))?;
-    let text = host.files.text("/opt/kafka/config/server.properties")?.to_string();
-    let text = format!("{text}broker.id={id}\n");
-    let folder = at.rsplit_once('/').map_or("/", |(folder, _)| folder);
-    host.files.create_dir_all(folder);
-    host.files.write(at, &text, false).ok()?;
-    let note = format!(
+    let original = call.host.files.text(&format!("{HOME}/config/server.properties"))?;
+    let text = format!("{original}broker.id={id}\nlog.dirs=/tmp/kafka-logs-{id}\n");
+    call.host.files.create_dir_all(folder);
+    call.host.files.write(path, &text, false).ok()?;
+    call.note(&format!(
         "{file} comes with the lab sheet; created it as a copy of server.properties with broker.id={id}"
-    );
-    host.write(&io.err, &format!("  = note: {note}\n"));
+    ));
     Some(text.into())
 }
 
+/// Returns the node that was imported from this file, unless the file has another id by now.
+fn imported_node(setup: &Setup, config: &ServerConfig<'_>) -> Option<String> {
+    let has_id =
+        |node: &String| setup.project.settings.get(node).is_none_or(|old| old.id() == config.settings.id());
+    let mut aliases = setup.aliases.iter().filter(|alias| alias.file_name() == Some(config.file_name()));
+    aliases.find(|alias| has_id(&alias.node)).map(|alias| alias.node.clone())
+}
+
+/// Starts an imported node. If it is the first, the other imported nodes wait for their own command.
+fn start_imported(call: &mut Call<'_>, node: String, config: &ServerConfig<'_>) -> Result<String, String> {
+    if call.host.lab.is_none() {
+        let mut lab = Lab::start(&call.host.setup)?;
+        let others = lab.aliases().iter().map(|alias| alias.node.clone()).filter(|other| *other != node);
+        lab.hold_back(&others.collect::<Vec<_>>())?;
+        call.host.lab = Some(lab);
+    }
+    let lab = call.host.lab()?;
+    if !lab.is_down(&node) {
+        if lab.servers.contains_key(&node) {
+            return Err(format!("{}: {node} is already running", config.argument));
+        }
+        // It has started with the cluster, from the file as it was imported.
+        if lab.started_with.get(&node) == Some(&config.settings) {
+            return Ok(node);
+        }
+        lab.play(SessionStep::Kill(node.clone()))?;
+    }
+    restart(call, &node, config)?;
+    Ok(node)
+}
+
 /// Starts a cluster with one running broker and several spares.
-fn start_first_server(
-    host: &mut Host,
-    id: i32,
-    properties: &SortedMap<String, String>,
-) -> Result<(), String> {
-    let is_managed = |key: &str| {
-        MANAGED_SETTINGS.iter().any(|own| key == *own || (own.ends_with('.') && key.starts_with(own)))
-    };
-    let config = properties.iter().filter(|(key, _)| !is_managed(key));
-    let config: serde_json::Map<_, _> =
-        config.map(|(key, value)| (key.clone(), value.as_str().into())).collect();
-    let mut ids: Vec<i32> = (0..SPARE_BROKERS).collect();
-    if !ids.contains(&id) {
-        ids.push(id);
-    }
-    let before = host.setup.document.clone();
-    host.setup.document = json!({
+fn start_first(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<String, String> {
+    check_listeners(config)?;
+    let (changes, notes) = config.settings.changes_since(&Settings::default())?;
+    let own: Map<_, _> = changes.set.into_iter().map(|(name, value)| (name, Value::from(value))).collect();
+    let ids = provisioned_ids(call.host, config);
+    let node =
+        |id: &i32| (id.to_string(), if *id == config.id { json!({ "config": own }) } else { json!({}) });
+    let controller = (101..).find(|id| !ids.contains(id)).unwrap_or(101);
+    let document = json!({
         "title": "A session on the lab host",
-        "cluster": { "brokers": ids, "controllers": 1, "config": config },
-        "steps": [],
-        "limit": crate::LIMIT,
+        "cluster": {
+            "brokers": ids.iter().map(node).collect::<Map<_, _>>(),
+            "controllers": { controller.to_string(): { "config": own } },
+            "config": { "auto.create.topics.enable": true },
+        },
     });
-    host.setup.document["cluster"]["config"]["auto.create.topics.enable"] = true.into();
-    host.setup.document["cluster"]["config"]["group.initial.rebalance.delay.ms"] = 0.into();
-    let started = Lab::start(&host.setup);
-    host.setup.document = before;
-    let mut lab = started?;
-    let first = format!("broker-{id}");
-    let spare: Vec<String> = lab
-        .nodes()
-        .iter()
-        .filter(|node| node.broker && node.name != first)
-        .map(|node| node.name.clone())
-        .collect();
-    for node in spare {
-        lab.play(SessionStep::Stop(node.clone(), true))?;
-        // Unregister the spare, so that the controller does not assign replicas to a broker that has not been
-        // started.
-        let id = node.rsplit('-').next().unwrap_or_default();
-        let line = format!("kafka-cluster unregister --bootstrap-server {first}:9092 --id {id}");
-        let words = line.split(' ').map(str::to_owned).collect();
-        lab.play(SessionStep::Run(CommandStep { words, ..CommandStep::default() }))?;
-        lab.spare.insert(node);
+    let mut lab = Lab::start(&Setup::new(document, call.host.setup.seed))?;
+    let (first, controller) = (format!("broker-{}", config.id), format!("controller-{controller}"));
+    let spare = ids.iter().filter(|id| **id != config.id).map(|id| format!("broker-{id}"));
+    lab.hold_back(&spare.collect::<Vec<_>>())?;
+    lab.containers
+        .iter_mut()
+        .filter(|c| c.process == controller)
+        .for_each(|c| c.kind = Kind::AddedController);
+    lab.started_with.extend([first.clone(), controller].map(|node| (node, config.settings.clone())));
+    call.host.discard_cluster();
+    call.host.lab = Some(lab);
+    notes.iter().for_each(|note| call.note(note));
+    Ok(first)
+}
+
+/// Returns the ids that servers can have: the usual ones, those after the first, and those of the files beside its own.
+fn provisioned_ids(host: &Host, config: &ServerConfig<'_>) -> Vec<i32> {
+    let folder = config.path.rsplit_once('/').map_or("", |(folder, _)| folder);
+    let id_in = |name: String| {
+        let text = host.files.text(&format!("{folder}/{name}"))?;
+        let settings = Settings::new(properties::load(text.as_bytes()).ok()?);
+        settings.id().filter(|_| settings.value("process.roles") != Some("controller"))?.parse().ok()
+    };
+    let siblings = host.files.list(folder).into_iter().filter(|name| name.ends_with(".properties"));
+    let mut ids = Vec::new();
+    for id in (config.id..config.id + 3).chain(0..SPARE_BROKERS).chain(siblings.filter_map(id_in)) {
+        if id >= 0 && !ids.contains(&id) && ids.len() < MAX_BROKERS {
+            ids.push(id);
+        }
     }
-    host.lab = Some(lab);
+    ids.sort_unstable();
+    ids
+}
+
+/// Starts a server in the existing cluster. If a copy still has the ID of its original, the number in its name
+/// is used.
+fn start_further(call: &mut Call<'_>, config: &ServerConfig<'_>) -> Result<String, String> {
+    check_listeners(config)?;
+    let (lab, argument, id) = (&*call.host.lab()?, config.argument, config.id);
+    let broker = |id: i32| lab.nodes().into_iter().find(|n| n.broker && n.id == id).map(|n| n.name.clone());
+    let has_same_id =
+        |node: &String| lab.started_with.get(node).is_some_and(|old| old.id() == config.settings.id());
+    let previous = lab.servers.iter().find(|(node, file)| file.path == config.path && has_same_id(node));
+    let previous = previous.map(|(node, _)| node.clone());
+    let is_free = |node: &String| lab.is_down(node);
+    if let Some(node) = previous.clone().or_else(|| broker(id)).filter(is_free) {
+        restart(call, &node, config)?;
+        return Ok(node);
+    }
+    if lab.servers.is_empty() {
+        let help = "remove this cluster with `docker compose down`, then start a new one from the file";
+        return Err(format!(
+            "{argument}: broker {id} is already running, or is not part of this cluster\n  = help: {help}"
+        ));
+    }
+    let suggested = number_in(argument).and_then(broker).filter(|node| previous.is_none() && is_free(node));
+    let Some(node) = suggested.filter(|_| broker(id).is_some()) else {
+        let free = lab.nodes().into_iter().filter(|node| node.broker && lab.spare.contains(&node.name));
+        let free: Vec<String> = free.map(|node| node.id.to_string()).collect();
+        let problem =
+            if broker(id).is_some() { "is already running" } else { "is not supported in this cluster" };
+        return Err(format!(
+            "{argument}: broker {id} {problem}\n  = help: the free ids are: {}",
+            free.join(", ")
+        ));
+    };
+    call.note(&format!(
+        "{argument} has the id of a running server; starting {node} instead, as the file name suggests"
+    ));
+    restart(call, &node, config)?;
+    Ok(node)
+}
+
+fn check_listeners(config: &ServerConfig<'_>) -> Result<(), String> {
+    match config.settings.has_secure_listener() {
+        true => Err(format!(
+            "{}: listeners with TLS or SASL are not supported in this shell\n  = help: use a scenario with \"security\"",
+            config.argument
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Starts a node that is down. An added controller that had the same settings gets the new ones too, since some
+/// of them, such as `num.partitions`, take effect there.
+fn restart(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result<(), String> {
+    let lab = call.host.lab()?;
+    let before = lab.started_with.get(node).cloned().filter(|before| *before != config.settings);
+    let notes = lab.start_with(node, &config.settings)?;
+    let follows = |name: &&String| {
+        lab.is_added(name) && before.is_some() && lab.started_with.get(*name) == before.as_ref()
+    };
+    let controllers: Vec<String> =
+        lab.nodes().into_iter().map(|node| &node.name).filter(follows).cloned().collect();
+    for controller in controllers {
+        if !lab.is_down(&controller) {
+            lab.play(SessionStep::Stop(controller.clone(), true))?;
+        }
+        lab.start_with(&controller, &config.settings)?;
+    }
+    notes.iter().for_each(|note| call.note(note));
     Ok(())
 }
 
-/// Returns the node to start for a properties file. If a copy still has the ID of its original, the number in
-/// its name is used.
-fn server(host: &mut Host, io: &Io, path: &str, id: i32) -> Result<String, String> {
-    let lab = host.lab()?;
-    let name = |id: i32| format!("broker-{id}");
-    let is_free = |id: i32| {
-        lab.nodes().iter().any(|n| n.name == name(id))
-            && matches!(lab.node_state(&name(id)), ProcState::Down | ProcState::Halted)
-    };
-    if is_free(id) {
-        return Ok(name(id));
+/// Registers a server's file and port, and prints Kafka's line once the controller has unfenced it.
+fn announce(call: &mut Call<'_>, node: &str, config: &ServerConfig<'_>) -> Result<(), String> {
+    let dirs = config.settings.log_dirs().unwrap_or(vec!["/tmp/kafka-logs"]);
+    let log_dirs = dirs.iter().map(|dir| absolute(&call.script.env.cwd, dir)).collect();
+    let lab = call.host.lab()?;
+    let file = ServerFile { argument: config.argument.to_owned(), path: config.path.clone(), log_dirs };
+    lab.servers.insert(node.to_owned(), file);
+    let is_broker = lab.brokers().contains(&node);
+    let mut ports = config.settings.client_ports();
+    if ports.is_empty() && is_broker {
+        ports.push(BROKER_PORT);
     }
-    if lab.spare.is_empty() && lab.ports.is_empty() {
-        // The cluster was started by docker, with all of its brokers.
-        let help = "remove this cluster with `docker compose down`, then start a new one from the file";
-        return Err(format!(
-            "{path}: broker {id} is already running, or is not part of this cluster\n  = help: {help}"
-        ));
-    }
-    let other = number_in(path).filter(|other| is_free(*other));
-    let Some(other) = other else {
-        let known = lab.nodes().iter().any(|n| n.name == name(id));
-        let problem = if known { "is already running" } else { "is not available on this host" };
-        return Err(format!(
-            "{path}: broker {id} {problem}\n  = help: give the file another id: echo broker.id=2 >> {path}"
-        ));
-    };
-    let text = format!(
-        "  = note: {path} has the id of a running server; starting broker {other} instead, as the file name suggests\n"
-    );
-    host.write(&io.err, &text);
-    Ok(name(other))
-}
-
-fn wait_until_ready(host: &mut Host, io: &Io, node: &str, port: Option<u16>) {
-    let Some(lab) = &mut host.lab else { return };
-    lab.spare.remove(node);
-    let is_named = !lab.aliases().is_empty();
-    let port = port.filter(|port| !lab.ports.contains_key(port) || lab.ports[port] == node);
-    let next = (9092..).find(|port| lab.ports.get(port).is_none_or(|known| known == node));
-    if let Some(port) = port.or(next).filter(|_| !is_named) {
+    lab.ports.retain(|_, known| known != node);
+    let mut notes = Vec::new();
+    for wanted in ports {
+        let is_free = |port: &u16| lab.ports.get(port).is_none_or(|owner| owner == node);
+        let Some(port) = (wanted..u16::MAX).find(is_free) else { continue };
         lab.ports.insert(port, node.to_owned());
+        notes.extend(
+            (port != wanted)
+                .then(|| format!("port {wanted} belongs to another server; {node} listens on {port}")),
+        );
     }
-    // Kafka logs "started" only after the controller has unfenced the broker.
-    for _ in 0..200 {
-        let is_ready = lab.view().is_some_and(|view| view.node_state(node) == "running");
-        if is_ready || lab.advance(50_000_000, Default::default()).is_err() {
-            break;
+    if dirs.len() > 1 && lab.aliases().is_empty() {
+        notes.push("several log.dirs are not supported for this server: it uses only the first".to_owned());
+    }
+    let is_ready = !is_broker || lab.await_ready(node);
+    if lab.is_down(node) {
+        return Err(format!("{node} has exited during its start; see `docker logs {node}`"));
+    }
+    let id = lab.nodes().iter().find(|known| known.name == node).map_or(config.id, |known| known.id);
+    let time = format_time(lab.wall_ms(), "%F %T");
+    notes.extend((!is_ready).then(|| format!("{node} is waiting for a majority of the controllers")));
+    notes.iter().for_each(|note| call.note(note));
+    if is_ready {
+        let text =
+            format!("[KafkaRaftServer nodeId={id}] Kafka Server started (kafka.server.KafkaRaftServer)");
+        call.host.write(&call.io.out, &format!("[{time},000] INFO {text}\n"));
+    }
+    Ok(())
+}
+
+/// `kafka-server-stop [--node-id=ID] [--process-role=ROLE]`: stops the servers on the lab host, or the one in
+/// the current container.
+pub fn stop(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let args = Spec::new("kafka-server-stop", "--node-id= --process-role=").parse(&call.words[1..])?;
+    let id = args.parsed::<i32>("--node-id", "a node id")?;
+    let role = args.value("--process-role").filter(|_| id.is_none());
+    if let Some(file) = args.operands.first() {
+        call.note(&format!("as in Kafka, {file} is ignored and all servers stop; --node-id=ID stops one"));
+    }
+    let (mut brokers, mut controllers) = (Vec::new(), Vec::new());
+    if let Some(lab) = &call.host.lab {
+        for node in lab.nodes() {
+            let is_here = match &call.script.env.container {
+                Some(container) => *container == node.name,
+                None => node.broker || lab.servers.contains_key(&node.name),
+            };
+            let own_role = if node.broker { "broker" } else { "controller" };
+            let roles = lab.started_with.get(&node.name).and_then(|all| all.value("process.roles"));
+            let is_selected = id.is_none_or(|id| id == node.id)
+                && role.is_none_or(|role| role == roles.unwrap_or(own_role));
+            if is_here && is_selected && !lab.is_down(&node.name) {
+                (if node.controller { &mut controllers } else { &mut brokers }).push(node.name.clone());
+            }
         }
     }
-    let id = node.rsplit('-').next().unwrap_or_default().to_owned();
-    let at = format_time(lab.wall_ms(), "%F %T");
-    let text = format!(
-        "[{at},000] INFO [KafkaRaftServer nodeId={id}] Kafka Server started (kafka.server.KafkaRaftServer)\n"
-    );
-    host.write(&io.out, &text);
-}
-
-/// `kafka-server-stop.sh`: stops all servers on the lab host, or only the one in the current container.
-pub fn stop_servers(host: &mut Host, env: &ShellEnv, io: &Io) -> Outcome {
-    let Some(lab) = &host.lab else {
-        host.write(&io.out, "No kafka server to stop\n");
-        return Outcome::Ended(1);
-    };
-    let all = lab.brokers().into_iter().map(str::to_owned);
-    let nodes: Vec<String> = all.filter(|node| env.container.as_ref().is_none_or(|on| on == node)).collect();
-    let is_running =
-        |node: &String| host.lab.as_ref().is_some_and(|lab| lab.node_state(node) == ProcState::Running);
-    let nodes: Vec<String> = nodes.into_iter().filter(is_running).collect();
-    for node in &nodes {
-        if let Err(reason) = host.play_step(SessionStep::Stop(node.clone(), false)) {
-            host.note(&reason);
-        }
+    if brokers.is_empty() && controllers.is_empty() {
+        call.host.write(&call.io.out, "No kafka server to stop\n");
+        return Ok(Outcome::Ended(1));
     }
-    Outcome::Runs(Body::Stopping(nodes, host.now() + 600_000_000_000, false))
+    // Brokers need a controller for a controlled shutdown.
+    let mut plan = Plan::default();
+    plan.terminate(&brokers, STOP_TIMEOUT);
+    plan.terminate(&controllers, STOP_TIMEOUT);
+    Ok(lifecycle::run(call.host, call.io, plan))
 }
 
-/// ^C for a server.
-pub fn stop_node(host: &mut Host, node: &str) {
-    let runs = host.lab.as_ref().is_some_and(|lab| lab.node_state(node) == ProcState::Running);
-    if runs && let Err(reason) = host.play_step(SessionStep::Stop(node.to_owned(), true)) {
-        host.note(&reason);
-    }
-}
-
-/// Renders the output of `jps` or `ps`: one line per server, with the file that it was started from.
-pub fn processes(host: &Host, words: &[String]) -> String {
-    let options: String = words[1..].iter().map(|word| word.trim_start_matches('-')).collect();
-    let has_user = words[0] == "ps" && options.contains(['u', 'f']);
-    let line = |(pid, node): (u32, String)| match words[0].as_str() {
-        "jps" => format!("{pid} Kafka {node}\n"),
-        _ => {
-            let file = host.lab.as_ref().and_then(|lab| lab.files.get(&node));
-            let file = file.map_or("config/server.properties", |file| file);
-            let user = if has_user { "student  " } else { "" };
-            format!("{user}{pid} ?  Sl  0:05 java kafka.Kafka {file} ({node})\n")
-        }
-    };
-    servers(host).into_iter().map(line).collect()
-}
-
-/// Returns the PID and name of each running server.
-pub fn servers(host: &Host) -> Vec<(u32, String)> {
-    let Some(lab) = &host.lab else { return Vec::new() };
-    let is_running = lab.nodes().iter().filter(|node| lab.node_state(&node.name) == ProcState::Running);
-    is_running.map(|node| (1_000 + node.id.unsigned_abs(), node.name.clone())).collect()
-}
-
-/// `kafka-storage random-uuid` and `format`. The lab's disks are already formatted.
-pub fn storage(host: &mut Host, io: &Io, words: &[String]) -> Outcome {
-    let text = match words.get(1).map(String::as_str) {
-        Some("random-uuid") => {
+/// `kafka-storage random-uuid` and `format`. The lab formats a disk itself when it is new or emptied.
+pub fn storage(call: &mut Call<'_>) -> Result<Outcome, String> {
+    const FORMAT: &str = "-t|--cluster-id= -c|--config= -g|--ignore-formatted -s|--standalone \
+                          -N|--no-initial-controllers -I|--initial-controllers=";
+    match call.argument() {
+        "random-uuid" => {
+            Spec::new("kafka-storage random-uuid", "").parse(&call.words[2..])?.no_operands()?;
             // Derived from the seed, and different on each call.
-            let from = host.setup.seed.wrapping_add(u64::from(host.next_id()) << 32 | 1);
-            let draw = (from ^ from >> 29).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            let letters = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-            let letter = |i: u32| char::from(letters[(draw.rotate_left(i * 11) % 62) as usize]);
-            (0..22).map(letter).chain(['\n']).collect()
+            let seed = call.host.setup.seed ^ u64::from(call.host.next_id()) << 32;
+            call.host.write(&call.io.out, &format!("{}\n", sim::runner::build::cluster_id(seed).to_text()));
         }
-        Some("format") => "  = note: the disks of this lab are already formatted\n".to_owned(),
-        _ => return fail(host, io, "kafka-storage: this shell supports only random-uuid and format"),
-    };
-    host.write(&io.out, &text);
-    Outcome::Ended(0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn properties_files_give_id_and_port() {
-        let properties = settings(
-            "# x=1\nnode.id=0\nbroker.id = 2\nlisteners=CONTROLLER://:9093,PLAINTEXT://localhost:9094\n",
-        )
-        .unwrap();
-        assert_eq!(properties["broker.id"], "2");
-        assert!(!properties.contains_key("x"));
-        assert_eq!(port(&properties), Some(9094));
-        assert_eq!(number_in("config/server-2.properties"), Some(2));
-        assert_eq!(number_in("config/server.properties"), None);
+        "format" => {
+            let args = Spec::new("kafka-storage format", FORMAT).parse(&call.words[2..])?;
+            args.no_operands()?;
+            if !args.has("-t") || !args.has("-c") {
+                return Err(
+                    "kafka-storage format: the options --cluster-id and --config are required".to_owned()
+                );
+            }
+            call.note("the lab formats each new or emptied disk itself, with its own cluster id and quorum");
+        }
+        other => {
+            let help = "the supported commands are random-uuid and format";
+            return Err(format!("kafka-storage: '{other}' is not supported in this shell\n  = help: {help}"));
+        }
     }
+    Ok(Outcome::Ended(0))
 }

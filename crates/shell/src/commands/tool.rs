@@ -3,12 +3,14 @@
 
 use serde_json::Value;
 
-use super::call::Outcome;
+use super::call::{Outcome, fail};
+use super::{disk, lifecycle};
 use crate::cluster::lab::Lab;
 use crate::cluster::step::{CommandStep, SessionStep};
 use crate::cluster::{expectations, names};
 use crate::files::absolute;
 use crate::host::Host;
+use crate::host::plan::Signal;
 use crate::host::task::{Body, Tool};
 use crate::lang::state::{Io, ShellEnv, Sink, Source, State, TaskId};
 use crate::tutorial::unsupported;
@@ -31,7 +33,7 @@ pub fn runs_forever(tool: &Tool, io: &Io) -> bool {
     let words = &tool.words;
     match words.first().map_or("", String::as_str) {
         "kafka-console-consumer" => !has_option(words, "--timeout-ms"),
-        "kafka-verifiable-consumer" | "kafka-replica-verification" => true,
+        "kafka-verifiable-consumer" | "kafka-replica-verification" | "connect-mirror-maker" => true,
         "kafka-verifiable-producer" => !has_option(words, "--max-messages"),
         "kafka-console-producer" => io.input == Source::Terminal,
         _ => false,
@@ -48,35 +50,26 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         }
     };
     let on = env.container.as_deref();
-    let notes = unsupported::translate_legacy_options(&mut words);
-    let mut is_address_value = false;
-    for word in &mut words {
-        if let Some((name, list)) = word.split_once('=').filter(|(n, _)| is_address_option(n)) {
-            *word = format!("{name}={}", names::addresses(lab, on, list));
-        } else if is_address_value {
-            *word = names::addresses(lab, on, word);
-        }
-        is_address_value = ADDRESS_OPTIONS.contains(&word.as_str());
+    // ZooKeeper answered whichever broker was down.
+    let running =
+        lab.brokers().into_iter().find(|broker| lab.is_ready(broker) && !lab.disconnected.contains(*broker));
+    let any_broker = match on.filter(|node| !lab.is_only_controller(node)) {
+        Some(node) => names::container_address(lab, node),
+        None => running.map_or("localhost:9092".to_owned(), |broker| names::host_address(lab, broker)),
+    };
+    let notes = unsupported::translate_legacy_options(&mut words, &any_broker);
+    if let Err(reason) = translate_addresses(lab, on, &mut words) {
+        return fail(host, io, &format!("{}: {reason}", words[0]));
     }
     if words[0] == "kafka-dump-log" {
-        // The tool addresses files as `NODE:PATH`. The node is the current container, or the server whose log
-        // directory contains the path.
-        let node_path = |path: &str| match (on, names::on_disk(lab, path)) {
-            (Some(node), Some((_, node_path))) => format!("{node}:{node_path}"),
-            (Some(node), None) => format!("{node}:{path}"),
-            (None, Some((node, node_path))) => format!("{node}:{node_path}"),
-            (None, None) => path.to_owned(),
-        };
-        for word in words.iter_mut().filter(|word| word.starts_with('/')) {
-            *word = word.split(',').map(node_path).collect::<Vec<_>>().join(",");
-        }
+        words = words.iter().map(|word| with_node_paths(lab, env, word)).collect();
     }
     let mut files = wire::sorted::SortedMap::new();
     for path in
         words.iter().skip(1).flat_map(|word| [word.as_str(), word.split_once('=').map_or("", |(_, v)| v)])
     {
-        if let Some(text) = host.files.text(&absolute(&env.cwd, path)).filter(|_| !path.is_empty()) {
-            let Some(lab) = &host.lab else { continue };
+        let Some(lab) = host.lab.as_ref().filter(|_| !path.is_empty()) else { continue };
+        if let Some(text) = host.files.text(&disk::host_path(host, env, &absolute(&env.cwd, path))) {
             files.insert(path.to_owned(), with_addresses(text, |list| names::addresses(lab, on, list)));
         }
     }
@@ -90,6 +83,46 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
         proc: None,
         input_ended: false,
     }))
+}
+
+/// Replaces the addresses in a tool's arguments by those of the lab's network. Fails if nothing listens there.
+fn translate_addresses(lab: &Lab, on: Option<&str>, words: &mut [String]) -> Result<(), String> {
+    let mut previous = String::new();
+    for word in words {
+        let (option, start) = match word.split_once('=') {
+            Some((name, _)) if is_address_option(name) => (name, name.len() + 1),
+            _ if word.contains("=bootstrap.servers=") => {
+                ("bootstrap.servers", word.rfind('=').unwrap_or(0) + 1)
+            }
+            _ => (previous.as_str(), 0),
+        };
+        let list = &word[start..];
+        let translated = match option {
+            "--bootstrap-controller" => Some(names::controller_addresses(lab, on, list)),
+            _ if is_address_option(option) => match names::closed_ports(lab, on, list) {
+                Some(reason) => return Err(reason),
+                None => Some(names::addresses(lab, on, list)),
+            },
+            _ => None,
+        };
+        previous.clone_from(word);
+        if let Some(list) = translated {
+            word.replace_range(start.., &list);
+        }
+    }
+    Ok(())
+}
+
+/// Rewrites the paths in log directories to `NODE:PATH`, as `kafka-dump-log` takes them.
+fn with_node_paths(lab: &Lab, env: &ShellEnv, word: &str) -> String {
+    let (option, list) = word.strip_prefix("--files=").map_or(("", word), |list| ("--files=", list));
+    let on_node = |path: &str| match disk::expand(lab, env, &absolute(&env.cwd, path)) {
+        Some((node, found)) if !found.is_empty() && !path.is_empty() => {
+            found.iter().map(|(_, actual)| format!("{node}:{actual}")).collect::<Vec<_>>().join(",")
+        }
+        _ => path.to_owned(),
+    };
+    format!("{option}{}", list.split(',').map(on_node).collect::<Vec<_>>().join(","))
 }
 
 /// Starts a tool, or forwards new input to it and checks whether it has exited.
@@ -244,15 +277,22 @@ fn address_hint(host: &Host, words: &[String]) -> Option<String> {
         .filter(|(option, _)| ADDRESS_OPTIONS.contains(&option.as_str()));
     let bootstrap: Vec<(&str, &str)> =
         lists.flat_map(|(_, list)| list.split(',')).filter_map(|address| address.rsplit_once(':')).collect();
-    if let Some((name, port)) = bootstrap.iter().find(|(host, _)| lab.proc(host).is_none()) {
+    if let Some((name, port)) =
+        bootstrap.iter().find(|(host, _)| lab.proc(host).is_none() && lab.named_cluster(host).is_none())
+    {
         let known = host.addresses().join(", ");
         return Some(format!("nothing is listening at {name}:{port}; the brokers are at {known}"));
     }
     let is_down = |name: &str| lab.proc(name).is_some_and(|proc| lab.has_ended(proc));
-    let other = lab.brokers().into_iter().find(|name| !is_down(name))?;
     let hosts: Vec<&str> = bootstrap.into_iter().map(|(host, _)| host).collect();
-    (!hosts.is_empty() && hosts.iter().all(|host| is_down(host)))
-        .then(|| format!("{} is down; try another broker: --bootstrap-server {other}:9092", hosts.join(", ")))
+    let other =
+        lab.cluster_of(hosts.first()?)?.nodes.iter().find(|node| node.broker && !is_down(&node.name))?;
+    let other = names::host_address(lab, &other.name);
+    let shown: Vec<String> = hosts.iter().map(|host| lab.display_name(host)).collect();
+    hosts
+        .iter()
+        .all(|host| is_down(host))
+        .then(|| format!("{} is down; try another broker: --bootstrap-server {other}", shown.join(", ")))
 }
 
 /// Sends SIGTERM to a tool and prints its final output.
@@ -271,7 +311,9 @@ pub fn end_tool(host: &mut Host, tool: &Tool, io: &Io) {
 pub fn end_process(host: &mut Host, proc: sim::world::ProcId) {
     if let Some(lab) = host.lab.as_mut().filter(|lab| !lab.has_ended(proc)) {
         let name = lab.name(proc);
-        if let Err(error) = lab.play(SessionStep::Stop(name, true)) {
+        // A stopped process would not handle the signal.
+        let continued = lifecycle::send(lab, &name, Signal::Continue);
+        if let Err(error) = continued.and_then(|()| lab.play(SessionStep::Stop(name, true))) {
             host.note(&error);
         }
     }
@@ -284,7 +326,9 @@ fn is_address_option(name: &str) -> bool {
 /// Translates the value of `bootstrap.servers` in a properties file to the lab's addresses.
 fn with_addresses(text: &str, addresses: impl Fn(&str) -> String) -> String {
     let line = |line: &str| match line.split_once('=') {
-        Some((name, list)) if name.trim() == "bootstrap.servers" => format!("{name}={}\n", addresses(list)),
+        Some((name, list)) if name.trim().ends_with("bootstrap.servers") => {
+            format!("{name}={}\n", addresses(list.trim()))
+        }
         _ => format!("{line}\n"),
     };
     match text.contains("bootstrap.servers") {

@@ -2,11 +2,13 @@
 //!
 //! Commands operate on this state. It depends on neither the commands nor the scheduler.
 
+pub mod plan;
 pub mod task;
 
 use wire::sorted::SortedMap;
 
 use crate::cluster::lab::{Lab, Setup};
+use crate::cluster::names;
 use crate::cluster::step::SessionStep;
 use crate::files::{Files, HOME};
 use crate::lang::state::{Io, Pipe, Script, ShellEnv, Sink, Source, State, TaskId};
@@ -14,6 +16,9 @@ use task::{Body, Task};
 
 /// Maximum size of the output that is buffered for the next reply, in bytes.
 const MAX_SCREEN_BYTES: usize = 8 << 20;
+/// PIDs that tasks skip, because nodes have them.
+const NODE_PIDS: std::ops::Range<u32> = 1_000..100_000;
+
 /// A terminal.
 #[derive(Clone, Debug, Default)]
 pub struct Tab {
@@ -45,6 +50,8 @@ pub struct Host {
     pub setup: Setup,
     /// The cluster, once it is up.
     pub lab: Option<Lab>,
+    /// The containers of `docker run`, as the services of a compose file.
+    pub run_services: serde_json::Map<String, serde_json::Value>,
     pub files: Files,
     pub tabs: Vec<Tab>,
     /// Index of the active terminal.
@@ -78,6 +85,7 @@ impl Host {
         Host {
             setup,
             lab: None,
+            run_services: serde_json::Map::new(),
             files: Files::default(),
             tabs: vec![Tab { name: "1".to_owned(), env, ..Tab::default() }],
             active_tab: 0,
@@ -97,16 +105,43 @@ impl Host {
 
     /// Returns a new ID for a task or pipe.
     pub fn next_id(&mut self) -> u32 {
-        self.last_id += 1;
+        self.last_id = if self.last_id + 1 == NODE_PIDS.start { NODE_PIDS.end } else { self.last_id + 1 };
         self.last_id
+    }
+
+    /// True if a task may have had this PID.
+    pub fn has_issued(&self, pid: u32) -> bool {
+        pid <= self.last_id && !NODE_PIDS.contains(&pid)
+    }
+
+    /// Drops the cluster, so that another can start. The clock starts again, and the tools that still run end.
+    pub fn discard_cluster(&mut self) {
+        if self.lab.take().is_none() {
+            return;
+        }
+        for task in self.tasks.values_mut() {
+            match (&mut task.body, &task.state) {
+                (_, State::Ended(_)) => {}
+                // An empty plan ends at its next turn and closes its pipes.
+                (Body::Tool(_) | Body::Server(_) | Body::Stopping(_), _) => {
+                    task.body = Body::Stopping(plan::Plan { status: 143, ..Default::default() });
+                    task.state = State::Ready;
+                }
+                (_, State::Sleeping(_)) => task.state = State::Ready,
+                _ => {}
+            }
+        }
     }
 
     /// Returns the cluster, starting it if necessary.
     pub fn lab(&mut self) -> Result<&mut Lab, String> {
         if self.lab.is_none() {
-            let lab = Lab::start(&self.setup)?;
-            let (brokers, controllers) =
-                (lab.brokers().len(), lab.nodes().iter().filter(|n| n.controller).count());
+            let mut lab = Lab::start(&self.setup)?;
+            lab.hold_back_profiles()?;
+            let (brokers, controllers) = (
+                lab.brokers().len(),
+                lab.nodes().iter().filter(|n| n.controller && !lab.is_down(&n.name)).count(),
+            );
             let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
             let text =
                 format!("{} and {} are up", count(brokers, "broker"), count(controllers, "controller"));
@@ -200,17 +235,7 @@ impl Host {
     /// Returns the broker addresses that are reachable from the lab host.
     pub fn addresses(&self) -> Vec<String> {
         let Some(lab) = &self.lab else { return vec!["localhost:9092".to_owned()] };
-        let all = lab.aliases().iter().flat_map(|alias| alias.addresses.clone());
-        let mut ports: Vec<String> = all.filter(|address| address.starts_with("localhost:")).collect();
-        if ports.is_empty() {
-            ports.extend(lab.ports.keys().map(|port| format!("localhost:{port}")));
-        }
-        if ports.is_empty() {
-            ports.extend(
-                (9092..).zip(lab.brokers()).map(|(port, _): (u16, &str)| format!("localhost:{port}")),
-            );
-        }
-        ports
+        lab.brokers().into_iter().map(|broker| names::host_address(lab, broker)).collect()
     }
 
     /// Executes and records a step, starting the cluster if necessary.

@@ -33,8 +33,8 @@ pub enum Body {
     Server(String),
     /// `timeout`: the supervised task and its deadline.
     Timeout(TaskId, u64),
-    /// Nodes that are shutting down, their deadline, and whether they are restarted afterwards.
-    Stopping(Vec<String>, u64, bool),
+    /// A command that waits for nodes to shut down, with what it does afterwards.
+    Stopping(super::plan::Plan),
 }
 
 impl From<Script> for Body {

@@ -31,10 +31,10 @@ impl Host {
             }
             (None, "docker") => DOCKER_COMMANDS.map(str::to_owned).to_vec(),
             (None, _) if words.first().is_some_and(|word| word.starts_with("docker")) => {
-                let lab = self.lab.as_ref();
-                let nodes = lab
-                    .iter()
-                    .flat_map(|lab| lab.nodes().iter().map(move |node| lab.display_name(&node.name)));
+                let containers =
+                    self.lab.iter().flat_map(|lab| lab.containers.iter().filter(|c| lab.exists(c)));
+                let is_compose = words.iter().any(|word| word.ends_with("compose"));
+                let nodes = containers.map(|c| if is_compose { &c.service.name } else { &c.name }.clone());
                 let tools = sim::scenario::tools().into_iter().map(str::to_owned);
                 nodes.chain(DOCKER_COMMANDS.map(str::to_owned)).chain(tools).collect()
             }

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::alias::Alias;
 use crate::cluster::lab::Setup;
+use crate::cluster::project::{Origin, Project, project_name};
 use crate::cluster::status;
 use crate::cluster::step::SessionStep;
 use crate::commands::{filters, jobs};
@@ -68,6 +69,7 @@ impl Shell {
     /// Creates a shell whose cluster starts on demand: the cluster of `scenario`, or three brokers and a
     /// controller.
     pub fn new(scenario: Option<Value>, seed: u64) -> Shell {
+        let origin = if scenario.is_some() { Origin::Scenario } else { Origin::BuiltIn };
         let document = scenario.unwrap_or_else(|| {
             json!({
                 "title": TITLE,
@@ -78,9 +80,8 @@ impl Shell {
                 },
             })
         });
-        let mut document = document;
-        document["limit"] = crate::LIMIT.into();
-        let host = Host::new(Setup { document, seed, aliases: Vec::new() });
+        let mut host = Host::new(Setup::new(document, seed));
+        host.setup.project.origin = origin;
         let (history, pace, pending_time, sheet) = (History::default(), None, 0, SheetStyle::default());
         Shell {
             host,
@@ -93,6 +94,29 @@ impl Shell {
             hints_shown: 0,
             sheet,
         }
+    }
+
+    /// Creates a shell whose cluster was imported from `files`, which are in a folder with the name `folder`.
+    pub fn from_import(
+        imported: &import::Imported,
+        files: &[(String, String)],
+        folder: &str,
+        seed: u64,
+    ) -> Result<Shell, String> {
+        let is_compose = |name: &str| imported.project.is_some() && !name.ends_with(".env");
+        let on_host = |(name, text): &(String, String)| {
+            (
+                format!("{}/{}", crate::files::HOME, name.rsplit(['/', '\\']).next().unwrap_or(name)),
+                text.clone(),
+            )
+        };
+        let compose_files = files.iter().filter(|(name, _)| is_compose(name)).map(on_host).collect();
+        let name = project_name(folder);
+        let project = Project { origin: Origin::Arguments, name, files: compose_files, ..Project::default() };
+        let setup = Setup::from_import(imported, project, seed)?;
+        let mut shell = Shell::new(None, seed).with_files(Vec::new(), files);
+        shell.host.setup = setup;
+        Ok(shell)
     }
 
     /// Treats all input as a lab sheet, even lines that arrive one at a time: anything that looks like sample

@@ -3,7 +3,7 @@
 use wire::sorted::SortedMap;
 
 use crate::cluster::lab::{Lab, Watch};
-use crate::commands::{self, Outcome, docker, filters, jobs, tool};
+use crate::commands::{self, Outcome, filters, jobs, lifecycle, tool};
 use crate::files::Files;
 use crate::host::task::{Body, Task};
 use crate::host::{Host, Job};
@@ -34,6 +34,7 @@ impl Host {
     /// Runs all tasks until each is blocked.
     pub(super) fn run_until_blocked(&mut self) {
         loop {
+            lifecycle::end_orphans(self);
             let ids: Vec<TaskId> = self.tasks.keys().copied().collect();
             let mut progressed = false;
             for id in ids {
@@ -97,7 +98,7 @@ impl Host {
             }
             Body::Server(node) if self.node_has_ended(node) => State::Ended(143),
             Body::Server(_) => State::Running,
-            Body::Stopping(nodes, until, restart) => docker::poll_shutdown(self, nodes, *until, *restart),
+            Body::Stopping(plan) => lifecycle::resume(self, &task.io, plan),
             Body::Timeout(other, until) => self.poll_timeout(*other, *until),
         };
         if matches!(state, State::Ended(_)) && task.owns_pipes {

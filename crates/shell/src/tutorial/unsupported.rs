@@ -9,7 +9,11 @@ const TOOLS: [(&str, &str, i32); 17] = [
         "Kafka 4 has no ZooKeeper: the KRaft controllers replace it and are already running",
         0,
     ),
-    ("zookeeper-server-stop", "Kafka 4 has no ZooKeeper; there is nothing to stop", 0),
+    (
+        "zookeeper-server-stop",
+        "not supported: Kafka 4 has no ZooKeeper, and the lab's controller keeps running",
+        1,
+    ),
     (
         "zookeeper-shell",
         "Kafka 4 has no ZooKeeper: use kafka-metadata-quorum or `status` to inspect the metadata",
@@ -40,7 +44,7 @@ const TOOLS: [(&str, &str, i32); 17] = [
         "run the tool by its own name: kafka-get-offsets, kafka-dump-log, kafka-consumer-groups and so on",
         1,
     ),
-    ("kafka-mirror-maker", "this lab has one cluster: there is nothing to mirror it to", 1),
+    ("kafka-mirror-maker", "removed in Kafka 4; use connect-mirror-maker mm2.properties", 1),
     ("connect-mirror-maker", "this lab has one cluster: there is nothing to mirror it to", 1),
     ("connect-standalone", "Kafka Connect is not part of this lab", 1),
     ("connect-distributed", "Kafka Connect is not part of this lab", 1),
@@ -56,41 +60,23 @@ const TOOLS: [(&str, &str, i32); 17] = [
 ];
 
 /// Other programs: names, hint and exit status. Status 0 lets the rest of a lab sheet continue.
-const PROGRAMS: [(&[&str], &str, i32); 12] = [
+const PROGRAMS: &[(&[&str], &str, i32)] = &[
+    (
+        &["systemctl", "service", "launchctl", "supervisorctl", "confluent"],
+        "services are not supported in this lab: use kafka-server-start and kafka-server-stop, or docker",
+        1,
+    ),
+    (
+        &["ssh", "scp"],
+        "other machines are not supported in this lab; `docker exec NODE` runs a command on a node",
+        1,
+    ),
+    (&["taskkill"], "not supported; use `jps` and `kill -9 PID`", 1),
     (
         &[
-            "useradd",
-            "adduser",
-            "usermod",
-            "groupadd",
-            "newgrp",
-            "passwd",
-            "ufw",
-            "firewall-cmd",
-            "dpkg",
-            "rpm",
-            "apk",
-            "pacman",
-            "sdk",
-            "ln",
-            "sysctl",
-            "apt",
-            "apt-get",
-            "yum",
-            "dnf",
-            "brew",
-            "choco",
-            "winget",
-            "tar",
-            "unzip",
-            "wget",
-            "snap",
-            "chmod",
-            "chown",
-            "systemctl",
-            "service",
-            "source",
-            ".",
+            "useradd", "adduser", "usermod", "groupadd", "newgrp", "passwd", "dpkg", "rpm", "apk", "pacman",
+            "sdk", "ln", "sysctl", "apt", "apt-get", "yum", "dnf", "brew", "choco", "winget", "tar", "unzip",
+            "wget", "snap", "chmod", "chown", "source", ".",
         ],
         "nothing needs to be installed or set up: Kafka's tools are ready",
         0,
@@ -119,7 +105,7 @@ const PROGRAMS: [(&[&str], &str, i32); 12] = [
         1,
     ),
     (
-        &["az", "aws", "gcloud", "ssh", "scp", "vagrant", "terraform", "multipass"],
+        &["az", "aws", "gcloud", "vagrant", "terraform", "multipass"],
         "you are already on the lab host: no cloud or other machine is needed",
         0,
     ),
@@ -144,14 +130,14 @@ const PROGRAMS: [(&[&str], &str, i32); 12] = [
         1,
     ),
     (
-        &["iptables", "tc", "pumba", "blockade", "toxiproxy-cli"],
-        "use the scenario steps `cut` and `link` for network faults, or `docker pause` to freeze a node",
+        &["iptables", "ufw", "firewall-cmd", "tc", "pumba", "blockade", "toxiproxy-cli"],
+        "not supported; `docker network disconnect` cuts a node off, and a scenario has the steps `cut` and `link`",
         1,
     ),
     (
         &["du", "df", "find", "tree", "stat", "free", "top", "htop", "uptime", "uname", "lsb_release"],
-        "use kafka-log-dirs --describe for disk usage and `status` for the running nodes",
-        0,
+        "not supported; use kafka-log-dirs --describe for disk usage and `status` for the running nodes",
+        1,
     ),
     (&["tmux", "screen", "gnome-terminal", "xterm"], "`tab NAME` opens another terminal", 0),
 ];
@@ -216,8 +202,9 @@ pub fn translate_legacy_command(words: &mut Vec<String>) {
     }
 }
 
-/// Rewrites or drops options that Kafka 4 or this lab does not have. Returns a note for each change.
-pub fn translate_legacy_options(words: &mut Vec<String>) -> Vec<String> {
+/// Rewrites or drops options that Kafka 4 or this lab does not have. `broker` is the address that replaces
+/// ZooKeeper's. Returns a note for each change.
+pub fn translate_legacy_options(words: &mut Vec<String>, broker: &str) -> Vec<String> {
     // For other tools, `--broker-list` is a list of broker IDs.
     const WITH_ADDRESSES: [&str; 4] =
         ["kafka-console-producer", "kafka-console-consumer", "kafka-get-offsets", "kafka-consumer-perf-test"];
@@ -242,12 +229,11 @@ pub fn translate_legacy_options(words: &mut Vec<String>) -> Vec<String> {
                 continue;
             }
             "--zookeeper" => {
-                let address = ["--bootstrap-server".to_owned(), "localhost:9092".to_owned()];
+                let address = ["--bootstrap-server".to_owned(), broker.to_owned()];
                 words.splice(index..(index + width).min(words.len()), address);
-                notes.push(
-                    "Kafka 4 has no ZooKeeper: using --bootstrap-server localhost:9092 instead of --zookeeper"
-                        .to_owned(),
-                );
+                notes.push(format!(
+                    "Kafka 4 has no ZooKeeper: using --bootstrap-server {broker} instead of --zookeeper"
+                ));
             }
             "--property" | "--reader-property" | "--formatter-property"
                 if is_registry_option(&words[index..]) =>
@@ -293,8 +279,10 @@ pub fn option_hint(words: &[String]) -> Option<String> {
     if let Some(word) = words.iter().find(joined).filter(|word| !known.iter().any(|k| word.starts_with(k))) {
         return Some(format!("did you mean {} {}?", &word[..7], &word[8..]));
     }
-    let needs_server =
-        !matches!(words[0].as_str(), "kafka-dump-log" | "kafka-producer-perf-test" | "kafka-e2e-latency");
+    let needs_server = !matches!(
+        words[0].as_str(),
+        "kafka-dump-log" | "kafka-producer-perf-test" | "kafka-e2e-latency" | "connect-mirror-maker"
+    );
     let has_server = has_option("--bootstrap-server")
         || has_option("--bootstrap-controller")
         || has_option("--help")
@@ -324,7 +312,7 @@ mod tests {
         let translated = |line: &str| {
             let mut words: Vec<String> = line.split(' ').map(str::to_owned).collect();
             translate_legacy_command(&mut words);
-            let notes = translate_legacy_options(&mut words).len();
+            let notes = translate_legacy_options(&mut words, "localhost:9092").len();
             (words.join(" "), notes)
         };
         let list = "kafka-topics --bootstrap-server localhost:9092 --list";
@@ -357,7 +345,7 @@ mod tests {
                 .map(str::to_owned)
                 .collect();
         translate_legacy_command(&mut words);
-        assert_eq!(translate_legacy_options(&mut words).len(), 1);
+        assert_eq!(translate_legacy_options(&mut words, "localhost:9092").len(), 1);
         assert_eq!(words.join(" "), "kafka-console-producer --bootstrap-server a");
     }
 }

@@ -9,7 +9,7 @@ use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Context, Editor, Helper, Highlighter, Hinter, Validator};
-use shell::{Alias, Reply, Shell};
+use shell::{Reply, Shell};
 
 use super::{import, load, out, usage_error};
 
@@ -79,16 +79,8 @@ fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
     for line in imported.scenario.lines().map_while(|line| line.strip_prefix("//")) {
         out::eprintln(line.strip_prefix(' ').unwrap_or(line));
     }
-    let file =
-        sim::scenario::parse(Path::new("imported.json"), imported.scenario).map_err(|e| e.to_string())?;
-    let document = file.document(None, &[]).map_err(|error| error.to_string())?;
-    let alias = |server: ::import::ServerAlias| Alias {
-        node: server.node,
-        names: server.names,
-        addresses: server.addresses,
-    };
-    let aliases = imported.nodes.into_iter().map(alias).collect();
-    Ok(Shell::new(Some(document), seed).with_files(aliases, &texts))
+    let folder = files[0].with_file_name(".").canonicalize().unwrap_or_default();
+    Shell::from_import(&imported, &texts, &folder.file_name().unwrap_or_default().to_string_lossy(), seed)
 }
 
 /// Runs lines from a pipe or a file.

@@ -115,6 +115,11 @@ impl Settings {
         own.into_iter().chain(defaults.filter(|_| own.is_none())).any(|policy| policy.contains("compact"))
     }
 
+    /// Applies an edit of a node's `server.properties`.
+    pub fn node_changed(&mut self, node: i32, changes: &crate::scenario::SettingChanges) {
+        changes.apply(self.nodes.entry(node).or_default());
+    }
+
     /// Applies a dynamic setting. `written` lists the topics that have records.
     pub fn changed<'a>(
         &mut self,

@@ -226,7 +226,7 @@ const COVERED: Field = opt(
 /// Concatenates the keys of a step: the verbs, the keys that every step accepts, and the keys of particular
 /// verbs.
 pub(super) const fn keys<const ALL: usize>(verbs: [Field; 25], common: &[Field]) -> [Field; ALL] {
-    let groups: [&[Field]; 7] = [
+    let groups: [&[Field]; 8] = [
         &verbs,
         common,
         &expect::EXTRA_KEYS,
@@ -234,6 +234,7 @@ pub(super) const fn keys<const ALL: usize>(verbs: [Field; 25], common: &[Field])
         &processes::EXTRA_KEYS,
         &[COVERED],
         &super::placement::STEP_KEYS,
+        &super::setting_changes::STEP_KEYS,
     ];
     let mut keys = [COVERED; ALL];
     let (mut index, mut part) = (0, 0);

@@ -72,8 +72,12 @@ pub(super) static RESUME: VerbSpec = VerbSpec {
 };
 
 pub(super) static START: VerbSpec = VerbSpec {
-    key: opt("start", TARGETS, "Start a new process with the same configuration."),
-    extra_keys: &["cluster", "topics"],
+    key: opt(
+        "start",
+        TARGETS,
+        "Start a new process with the same configuration, unless \"config\" changes it.",
+    ),
+    extra_keys: &["cluster", "topics", "config", "unset"],
     parse: |verb, names| Ok(Verb::Start(targets(verb.value, names)?)),
 };
 
