@@ -18,6 +18,7 @@ pub mod plain;
 mod program;
 pub mod sarif;
 pub mod terminal;
+pub mod tool_tables;
 mod verb;
 
 use std::collections::BTreeMap;

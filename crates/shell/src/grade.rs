@@ -19,6 +19,17 @@ use wire::sorted::SortedSet;
 /// Interval at which the next goal is checked, in nanoseconds.
 const POLL_INTERVAL: u64 = 100_000_000;
 
+/// The exercise that the shell's `grade` names, with its text if it is a file on the lab host.
+#[derive(Clone, Copy, Debug)]
+pub struct Exercise<'a> {
+    pub name: &'a str,
+    pub text: Option<&'a str>,
+}
+
+/// Grades the text of a saved session. Returns the report, and whether the exercise is solved. The front end
+/// supplies it, because it has the built-in exercises.
+pub type GradeFn = fn(Exercise<'_>, &str) -> Result<(String, bool), String>;
+
 /// A goal of an exercise.
 #[derive(Clone, Debug)]
 struct Goal {

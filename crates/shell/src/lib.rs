@@ -54,5 +54,5 @@ kafka-topics, kafka-console-producer and the other tools, docker and docker comp
   history       list the commands with their numbers   rate 800     chart messages per second, and dips below 800
   tab NAME      open or switch to a terminal           save FILE    write the session as a scenario for `highwater run`
   ^C            end the foreground command             edit FILE    edit a file on the lab host
-  exit          leave the shell
+  exit          leave the shell                        grade NAME   compare the session with an exercise
 ";

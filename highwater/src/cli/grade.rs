@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use sim::scenario::Scenario;
+use sim::scenario::{Scenario, ScenarioFile};
 
 use super::{load, out, usage_error};
 use crate::builtin;
@@ -38,8 +38,8 @@ pub fn grade(args: &GradeArgs) -> u8 {
 
 fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
     let exercise_path = resolve_exercise(&args.exercise)?;
-    let (exercise, _) = read(&exercise_path)?;
-    let (session, seed) = read(&args.session)?;
+    let (exercise, _) = read(&load(&exercise_path)?)?;
+    let (session, seed) = read(&load(&args.session)?)?;
     let seed = args.seed.or(seed).ok_or_else(|| {
         let file = args.session.display();
         format!("error: {file} does not record its seed\n  = help: add --seed with the seed that the shell printed")
@@ -48,10 +48,26 @@ fn load_and_grade(args: &GradeArgs) -> Result<(String, shell::Grade), String> {
     Ok((exercise_path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), grade))
 }
 
-/// Loads a scenario and, if it is a saved session, the seed that it was recorded with.
-fn read(path: &Path) -> Result<(Scenario, Option<u64>), String> {
-    let scenario_file = load(path)?;
-    super::programs::refuse("grade", &scenario_file)?;
+/// Grades the text of a session for the shell's `grade`. It reads no file: the lab host sees only its own.
+pub fn grade_in_shell(exercise: shell::grade::Exercise<'_>, session: &str) -> Result<(String, bool), String> {
+    let path = resolve_exercise(Path::new(exercise.name))?;
+    let name = path.file_stem().unwrap_or_default().to_string_lossy();
+    let built_in = builtin::all().into_iter().find(|(_, known, _)| *known == name).map(|(.., text)| text);
+    let text = exercise.text.or(built_in).ok_or_else(|| {
+        format!("error: {}: there is no such exercise\n  = help: name one such as exercise-4", exercise.name)
+    })?;
+    let parse = |path: &Path, text: &str| {
+        read(&sim::scenario::parse(path, text.to_owned()).map_err(|e| e.to_string())?)
+    };
+    let ((exercise, _), (session, seed)) = (parse(&path, text)?, parse(Path::new("session.json"), session)?);
+    let seed = seed.ok_or("error: this file is not a saved session")?;
+    let grade = shell::grade(&exercise, &session, seed).map_err(|error| format!("error: {error}"))?;
+    Ok((render(&name, &grade), grade.is_solved()))
+}
+
+/// Returns a scenario and, if it is a saved session, the seed that it was recorded with.
+fn read(scenario_file: &ScenarioFile) -> Result<(Scenario, Option<u64>), String> {
+    super::programs::refuse("grade", scenario_file)?;
     let document = scenario_file.document(None, &[]).map_err(|error| error.to_string())?;
     let from = document["from"].as_str().unwrap_or_default();
     let seed = from.strip_prefix("highwater shell --seed ").and_then(|seed| seed.parse().ok());

@@ -81,7 +81,15 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
     let who = "controller-101".len() + prefix.min(MAX_CLUSTER_PREFIX);
     let indent = who + 13;
     let _ = writeln!(page, "{DIM}  seconds  {:<who$}  what happened{DIM:#}", "who");
+    let mut output = Vec::new();
     for line in condense::timeline(report, named) {
+        if let Line::Entry(entry) = &line
+            && entry.tone == Tone::Output
+        {
+            output.push(entry.text.clone());
+            continue;
+        }
+        command_output(page, &std::mem::take(&mut output));
         let entry = match line {
             Line::Entry(entry) => entry,
             Line::More { count, first, until_seconds } => {
@@ -106,7 +114,6 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
         let rest = " ".repeat(indent);
         match entry.tone {
             Tone::Note => wrapped(page, &format!("{rest}| "), &format!("{rest}| "), &entry.text, style),
-            Tone::Output => wrapped(page, "    ", "      ", entry.text.replace('\t', "  ").trim_end(), style),
             Tone::Section => {
                 let _ = writeln!(page);
                 wrapped(page, "", "", &entry.text, style);
@@ -118,7 +125,16 @@ fn timeline(page: &mut Page, report: &RunReport, named: &BTreeSet<&str>) {
             }
         }
     }
+    command_output(page, &output);
     let _ = writeln!(page);
+}
+
+/// Writes consecutive lines that commands have printed.
+fn command_output(page: &mut Page, lines: &[String]) {
+    let lines: Vec<&str> = lines.iter().map(|line| line.trim_end_matches(' ')).collect();
+    for line in crate::tool_tables::fit(&lines, page.width.saturating_sub(6)) {
+        wrapped(page, "    ", "      ", line.replace('\t', "  ").trim_end(), Style::new());
+    }
 }
 
 /// True if the line starts with a partition, as in `purchases-0: `.

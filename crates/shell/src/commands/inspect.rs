@@ -7,6 +7,9 @@ use crate::lang::state::Io;
 
 /// Runs `status`, `why` or `rate`.
 pub fn run(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
+    if let Some(word) = words.iter().find(|word| name != "rate" || word.starts_with('-')) {
+        return fail(host, io, &format!("{name}: {word} is not supported in this shell"));
+    }
     let Some(lab) = &mut host.lab else {
         host.write(&io.out, "no cluster is running; start one with docker compose up -d\n");
         return Outcome::Ended(0);

@@ -8,6 +8,7 @@ mod control;
 pub mod disk;
 mod docker;
 pub mod filters;
+mod grade;
 mod inspect;
 pub mod jobs;
 mod kcat;
@@ -61,6 +62,7 @@ const COMMANDS: &[(&[&str], Command)] = &[
         control::function_builtin(c.host, c.script, c.io, c.words)
     }),
     (&["status", "why", "rate"], |c| inspect::run(c.host, c.io, c.name, &c.words[1..])),
+    (&["grade", "highwater"], |c| c.attempt(grade::grade)),
     (&["help"], |c| c.print(crate::HELP)),
     (&unsupported::EDITORS, |c| control::edit(c.host, c.script, c.io, c.argument())),
 ];

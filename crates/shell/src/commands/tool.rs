@@ -21,7 +21,11 @@ const ADDRESS_OPTIONS: [&str; 4] =
 
 /// True if a tool reads its standard input.
 pub fn reads_input(words: &[String]) -> bool {
-    words.first().is_some_and(|name| name == "kafka-console-producer")
+    match words.first().map_or("", String::as_str) {
+        // It asks for confirmation.
+        "kafka-acls" => has_option(words, "--remove") && !has_option(words, "--force"),
+        name => name == "kafka-console-producer",
+    }
 }
 
 fn has_option(words: &[String], option: &str) -> bool {

@@ -67,6 +67,9 @@ pub struct Host {
     pub recent_output: String,
     /// Files for the front end to write: name and contents.
     pub saved_files: Vec<(String, String)>,
+    /// The sessions that `save` has written, by name.
+    pub saved_sessions: SortedMap<String, std::sync::Arc<str>>,
+    pub grader: Option<crate::grade::GradeFn>,
     /// Path of a file for the front end to open in an editor.
     pub edit_request: Option<String>,
     /// The properties file that was last copied or edited; pasted settings are appended to it.
@@ -96,6 +99,8 @@ impl Host {
             screen: String::new(),
             recent_output: String::new(),
             saved_files: Vec::new(),
+            saved_sessions: SortedMap::new(),
+            grader: None,
             edit_request: None,
             draft_config: None,
             exited: false,

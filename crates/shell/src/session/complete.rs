@@ -4,9 +4,10 @@ use crate::files::absolute;
 use crate::host::Host;
 
 /// Commands offered in addition to Kafka's tools.
-const COMMANDS: [&str; 25] = [
-    "back", "cat", "cd", "cp", "docker", "echo", "exit", "fg", "for", "grep", "help", "history", "jobs",
-    "kill", "ls", "pace", "rate", "save", "sleep", "status", "tab", "wait", "watch", "while", "why",
+const COMMANDS: [&str; 27] = [
+    "back", "cat", "cd", "cp", "docker", "echo", "exit", "fg", "for", "grade", "move", "grep", "help",
+    "history", "jobs", "kill", "ls", "pace", "rate", "save", "sleep", "status", "tab", "wait", "watch",
+    "while", "why",
 ];
 
 const DOCKER_COMMANDS: [&str; 12] =

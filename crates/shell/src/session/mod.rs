@@ -119,6 +119,12 @@ impl Shell {
         Ok(shell)
     }
 
+    /// Enables the command `grade`.
+    pub fn with_grader(mut self, grader: crate::grade::GradeFn) -> Shell {
+        self.host.grader = Some(grader);
+        self
+    }
+
     /// Treats all input as a lab sheet, even lines that arrive one at a time: anything that looks like sample
     /// output is skipped.
     pub fn with_sheet(mut self) -> Shell {
@@ -474,6 +480,7 @@ impl Shell {
             Ok((text, digest)) => {
                 let run = format!("highwater run {name} --seed {}", self.host.setup.seed);
                 let count = lab.step_count();
+                self.host.saved_sessions.insert(name.to_owned(), text.as_str().into());
                 self.host.saved_files.push((name.to_owned(), text));
                 self.host.note(&format!("{count} steps; {run} replays them, with the digest {digest}"));
             }

@@ -3,7 +3,7 @@
 use crate::words::kafka_tool;
 
 /// Kafka tools that were removed or that the lab does not include: name, hint and exit status.
-const TOOLS: [(&str, &str, i32); 17] = [
+const TOOLS: &[(&str, &str, i32)] = &[
     (
         "zookeeper-server-start",
         "Kafka 4 has no ZooKeeper: the KRaft controllers replace it and are already running",
@@ -45,14 +45,8 @@ const TOOLS: [(&str, &str, i32); 17] = [
         1,
     ),
     ("kafka-mirror-maker", "removed in Kafka 4; use connect-mirror-maker mm2.properties", 1),
-    ("connect-mirror-maker", "this lab has one cluster: there is nothing to mirror it to", 1),
     ("connect-standalone", "Kafka Connect is not part of this lab", 1),
     ("connect-distributed", "Kafka Connect is not part of this lab", 1),
-    (
-        "kafka-streams-application-reset",
-        "this lab runs no Streams applications; kafka-consumer-groups --reset-offsets resets a group",
-        1,
-    ),
     ("kafka-share-groups", "share groups are not part of this lab", 1),
     ("kafka-console-share-consumer", "share groups are not part of this lab", 1),
     ("schema-registry-start", "the schema registry is not part of this lab", 1),

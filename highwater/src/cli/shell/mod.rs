@@ -45,7 +45,7 @@ pub fn shell(args: &ShellArgs) -> u8 {
         files => from_cluster_files(files, seed),
     };
     let shell = match shell {
-        Ok(shell) => shell,
+        Ok(shell) => shell.with_grader(super::grade::grade_in_shell),
         Err(error) => return usage_error(&error),
     };
     if std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
@@ -156,7 +156,9 @@ fn lock(shell: &Mutex<Shell>) -> MutexGuard<'_, Shell> {
 fn show(reply: &Reply) -> bool {
     // Kafka's tools print record contents verbatim, and a terminal would interpret any escape sequences.
     if std::io::stdout().is_terminal() {
-        out::plain(&wrap_notes(&expand_tabs(&reply.text), out::width()));
+        let lines: Vec<&str> = reply.text.split('\n').collect();
+        let text = reports::tool_tables::fit(&lines, out::width()).join("\n");
+        out::plain(&wrap_notes(&expand_tabs(&text), out::width()));
     } else {
         out::print(&reply.text);
     }
