@@ -92,6 +92,11 @@ fn documented_commands_solve_their_exercises() {
         let mut shell =
             shell::Shell::new(Some(file.document(None, &[]).expect("the base variant has a document")), 1);
         let reply = shell.line(lines.trim_end());
+        assert!(
+            name != "min-isr-equals-replicas" || reply.text.contains("NOT_ENOUGH_REPLICAS"),
+            "{}",
+            reply.text
+        );
         let (_, text) = reply.files.into_iter().next().unwrap_or_else(|| panic!("{name}: {}", reply.text));
         let session =
             scenario::parse(Path::new("my.json"), text.clone()).unwrap_or_else(|e| panic!("{name}: {e}"));

@@ -89,7 +89,9 @@ fn a_saved_session_is_graded() {
         (output.status.code(), text(&output.stdout) + &text(&output.stderr))
     };
     let sheet = "wait 10s\ndocker kill broker-1\nwait 30s\ndocker start broker-1\nwait 20s\nsave my-4.json\n";
-    shell(&folder, &["kill-broker-1", "--seed", "1"], sheet);
+    let inside = "grade exercise-4\nhighwater grade exercise-4 my-4.json\n";
+    let output = shell(&folder, &["kill-broker-1", "--seed", "1"], &format!("{sheet}{inside}"));
+    assert_eq!(text(&output.stdout).matches("kill-broker-1: solved").count(), 2);
     let (code, messages) = grade("exercise-4", "my-4.json");
     assert!(code == Some(0) && messages.contains("kill-broker-1: solved"), "{messages}");
 

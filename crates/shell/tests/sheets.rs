@@ -253,6 +253,7 @@ fn aliases_resolve_container_names_and_ports() {
         ("docker start project-right-1", "right"),
         ("kafka-topics --bootstrap-server localhost:39092 --create --topic t", "Created topic t."),
         ("docker exec lab-left kafka-topics --bootstrap-server right:19092 --list", "t\n"),
+        ("docker stop kafka1", "No such container"),
         ("docker stop zookeeper", "it is not part of this lab"),
         ("docker ps", "lab-left"),
         ("status", "broker-1 (lab-left) up"),

@@ -41,7 +41,7 @@ pub(super) static STEP: Schema = Schema::Object(&Object {
     doc: "A step has exactly one verb (the keys from wait to repeat), and optionally keys that accompany it.",
     fields: &KEYS,
 });
-static KEYS: [Field; 52] = keys(VERB_KEYS, &COMMON);
+static KEYS: [Field; 54] = keys(VERB_KEYS, &COMMON);
 
 /// Keys that every step accepts.
 const COMMON: [Field; 7] = [

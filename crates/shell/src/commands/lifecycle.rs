@@ -155,13 +155,11 @@ pub fn tools_in(host: &Host, node: &str) -> Vec<ProcId> {
 /// Kills the tools, scripts and shells in containers whose node has exited.
 pub fn end_orphans(host: &mut Host) {
     let Some(lab) = &mut host.lab else { return };
+    let is_orphan = |lab: &Lab, env: &ShellEnv| env.container.as_ref().is_some_and(|node| lab.is_down(node));
     let leave = |lab: &Lab, env: &mut ShellEnv| {
-        let is_orphan = |env: &ShellEnv| env.container.as_ref().is_some_and(|node| lab.is_down(node));
-        let was_orphan = is_orphan(env);
-        while is_orphan(env) {
+        while is_orphan(lab, env) {
             env.leave();
         }
-        was_orphan
     };
     let mut errors = Vec::new();
     for task in host.tasks.values_mut().filter(|task| !matches!(task.state, State::Ended(_))) {
@@ -171,12 +169,11 @@ pub fn end_orphans(host: &mut Host) {
                     errors.extend(send(lab, &name, Signal::Kill).err());
                 }
             }
-            Body::Script(script) => {
-                if leave(lab, &mut script.env) {
-                    script.frames.clear();
-                    script.status = KILLED;
-                    task.state = State::Ready;
-                }
+            Body::Script(script) if is_orphan(lab, &script.env) => {
+                leave(lab, &mut script.env);
+                script.frames.clear();
+                script.status = KILLED;
+                task.state = State::Ready;
             }
             _ => {}
         }

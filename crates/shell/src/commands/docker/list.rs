@@ -76,14 +76,14 @@ fn field(lab: &Lab, container: &Container, name: &str) -> Option<String> {
     })
 }
 
-type Filter<'a> = (&'a str, Box<dyn Fn(&Lab, &Container) -> bool + 'a>);
+type Test<'a> = Box<dyn Fn(&Lab, &Container) -> bool + 'a>;
 
-fn filter<'a>(args: &Args<'a>, key: &'a str, value: &'a str) -> Result<Filter<'a>, String> {
+fn filter<'a>(args: &Args<'a>, key: &'a str, value: &'a str) -> Result<(&'a str, Test<'a>), String> {
     let invalid = || {
         let expected = "name=, id=, status=, health=, ancestor= or label=com.docker.compose.service=";
         args.invalid("--filter", &format!("{key}={value}"), expected)
     };
-    let test: Box<dyn Fn(&Lab, &Container) -> bool + 'a> = match key {
+    let test: Test<'a> = match key {
         "name" => {
             let pattern = Regex::new(value).map_err(|_| invalid())?;
             Box::new(move |_, c| pattern.is_match(&c.name) || pattern.is_match(&format!("/{}", c.name)))
