@@ -83,7 +83,7 @@ fn record_event(
     }
 }
 
-/// Returns a warning if a record stores a setting, a quota or a credential that has no effect.
+/// Returns a warning if a record stores a setting or a quota that has no effect.
 fn no_effect_warning(record: &MetadataRecord) -> Option<String> {
     match record {
         MetadataRecord::Config(config) => {
@@ -95,9 +95,6 @@ fn no_effect_warning(record: &MetadataRecord) -> Option<String> {
             if !quota.remove && matches!(&*quota.key, "request_percentage" | "connection_creation_rate") =>
         {
             Some(format!("the quota {} has no effect: it is stored, but not enforced yet", quota.key))
-        }
-        MetadataRecord::UserScramCredential(credential) => {
-            Some(format!("the credential of {} has no effect: there is no SASL yet", credential.name))
         }
         _ => None,
     }

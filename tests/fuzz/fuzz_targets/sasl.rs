@@ -96,7 +96,7 @@ fn answer_a_client(data: &[u8], mechanism: Mechanism) {
             vec![ApiVersion { api_key: ApiKey::SaslAuthenticate as i16, min_version: 0, max_version: 2 }];
         let token = SaslAuthenticateResponse { auth_bytes: piece.into(), ..Default::default() };
         let frame = match step {
-            _ if how & 1 == 1 => Ok(Bytes::from([&id.to_be_bytes(), piece].concat()).into()),
+            _ if how & 1 == 1 => Ok(Bytes::from([&id.to_be_bytes()[..], piece].concat()).into()),
             0 => encode_response(
                 ApiKey::ApiVersions,
                 0,

@@ -200,7 +200,12 @@ impl Timeline {
         if let Some((topic, reason)) = narrator::internal_change(event) {
             self.add_internal_change(at, name, &topic, reason);
         } else if let Some((text, tone)) = narrator::node_event(event) {
-            self.add_entry_unless_routine(at, name, event, text, tone);
+            // A client with a wrong password is refused again after every backoff.
+            let repeats = matches!(event, Event::ConnectionRefused { .. })
+                && !self.warned.insert((name.to_owned(), text.clone()));
+            if !repeats {
+                self.add_entry_unless_routine(at, name, event, text, tone);
+            }
         }
     }
 
