@@ -133,6 +133,12 @@ impl Consumer {
             return self.fail_unsent_commits(now, &failure, out);
         }
         let text = match error {
+            // Java has the metadata first, so of a denied topic and a denied group it reports the topic.
+            ErrorCode::GROUP_AUTHORIZATION_FAILED
+                if self.net.metadata.topics().iter().any(|it| !it.resolved) =>
+            {
+                return;
+            }
             ErrorCode::GROUP_AUTHORIZATION_FAILED => {
                 Some(format!("Not authorized to access group: {}", self.group_mut().id))
             }
