@@ -224,6 +224,20 @@ mod tests {
     }
 
     #[test]
+    fn only_listeners_without_authentication_are_kept_on_loopback() {
+        let start = |client_auth| {
+            let map = ("listener.security.protocol.map", "CONTROLLER:PLAINTEXT,SSL:SSL");
+            let advertised = ("advertised.listeners", "SSL://localhost:9092");
+            let settings =
+                [map, advertised, ("inter.broker.listener.name", "SSL"), ("ssl.client.auth", client_auth)];
+            let properties = parse("SSL://0.0.0.0:9092,CONTROLLER://localhost:9093", &settings).unwrap();
+            Hosts::resolve(&properties.config, false).map(drop)
+        };
+        assert!(matches!(start("requested"), Err(StartError::Exposed { .. })));
+        assert!(start("required").is_ok());
+    }
+
+    #[test]
     fn unsupported_config_is_rejected_before_binding() {
         let old = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &[("zookeeper.connect", "x")]);
         assert!(old.unwrap_err().to_string().contains("controllers store the metadata"));
@@ -231,10 +245,10 @@ mod tests {
 
     #[test]
     fn warnings_name_the_setting_but_no_secret() {
-        let settings = [("num.replica.fetchers", "4"), ("ssl.key.password", "secret")];
+        let settings = [("num.replica.fetchers", "4"), ("delegation.token.secret.key", "secret")];
         let warnings = parse("PLAINTEXT://:9092,CONTROLLER://:9093", &settings).unwrap().warnings;
-        assert!(warnings[0].starts_with("num.replica.fetchers=4 has no effect: "), "{warnings:?}");
-        assert!(warnings[1].starts_with("ssl.key.password has no effect: "), "{warnings:?}");
+        assert!(warnings[1].starts_with("num.replica.fetchers=4 has no effect: "), "{warnings:?}");
+        assert!(warnings[0].starts_with("delegation.token.secret.key has no effect: "), "{warnings:?}");
     }
 
     #[test]
