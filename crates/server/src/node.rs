@@ -26,7 +26,7 @@ use crate::net::{BoundPort, ConnectionLimits, Limits, SocketEvent};
 use crate::network::Network;
 use crate::status::{Phase, StatusTable};
 use crate::tap::Tap;
-use crate::tls::NodeTls;
+use crate::tls::{Connector, NodeTls};
 use crate::{NodeFailure, Observer, lock, seed};
 
 /// Maximum number of socket events handled before timers and syncs are checked again.
@@ -201,7 +201,7 @@ fn run_node(
             return failed(error);
         }
     }
-    tls.secure(&mut net.sockets);
+    tls.listeners.iter().for_each(|(listener, tls)| net.sockets.require_tls(*listener, tls));
     let mut out = Outputs::new(0);
     out.events_wanted = observer.is_some() || collects_metrics;
     let counters = collects_metrics.then(Counters::default);
@@ -210,7 +210,7 @@ fn run_node(
         node,
         disk,
         net,
-        tls,
+        connector: tls.connector,
         out,
         clock,
         observer,
@@ -301,12 +301,12 @@ struct NodeDriver {
     node: Node,
     disk: FileDisk,
     net: FaultInjectingSockets,
-    tls: NodeTls,
+    connector: Connector,
     out: Outputs,
     clock: Clock,
     observer: Option<Observer>,
     counters: Option<Counters>,
-    /// The offset of the metadata from which the connection limits and the TLS settings were last read.
+    /// The offset of the metadata from which the connection limits were last read.
     limits_offset: Option<i64>,
     ended: Option<Phase>,
 }
@@ -314,7 +314,7 @@ struct NodeDriver {
 impl NodeDriver {
     /// Waits for events and handles them.
     fn poll_once(&mut self) {
-        self.apply_dynamic_settings();
+        self.update_limits();
         let node = &self.node;
         self.net.sockets.open_ports(|listener| node.listeners().any(|(open, _)| open == listener));
         let disk_timeout = self.disk.deadline().map(|at| at.saturating_duration_since(Instant::now()));
@@ -338,16 +338,11 @@ impl NodeDriver {
         }
     }
 
-    fn apply_dynamic_settings(&mut self) {
+    fn update_limits(&mut self) {
         let (config, image) = (self.node.config(), self.node.image());
         if self.limits_offset.replace(image.offset) != Some(image.offset) {
             let dynamic = Dynamic::for_broker(&image.configs, config.node_id);
             self.net.sockets.set_connection_limits(ConnectionLimits::of_node(config, dynamic));
-            for failure in self.tls.update(config, dynamic, &mut self.net.sockets) {
-                self.observe(&Event::Warning {
-                    text: format!("new TLS settings are not applied: {failure}"),
-                });
-            }
         }
     }
 
@@ -436,7 +431,7 @@ impl NodeDriver {
         match self
             .node
             .outbound_tls(conn)
-            .map(|settings| self.tls.connector.connect(settings, &to.host))
+            .map(|settings| self.connector.connect(settings, &to.host))
             .transpose()
         {
             Ok(session) => self.net.connect(conn, to, session),

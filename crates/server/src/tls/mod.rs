@@ -89,8 +89,7 @@ impl Acceptor {
     }
 }
 
-/// The TLS configurations of a process's outbound connections. The stores are read once for each listener or
-/// client, which is recognized by the address of its settings.
+/// The TLS configurations of a process's outbound connections. The stores of each are read once.
 #[derive(Default)]
 pub(crate) struct Connector(Vec<(Arc<TlsSettings>, Arc<ClientConfig>)>);
 
@@ -105,22 +104,12 @@ impl Connector {
 
     /// Returns the configuration for these settings.
     pub fn load(&mut self, settings: &Arc<TlsSettings>) -> Result<Arc<ClientConfig>, TlsError> {
-        if let Some((_, config)) = self.0.iter().find(|(known, _)| Arc::ptr_eq(known, settings)) {
+        if let Some((_, config)) = self.0.iter().find(|(known, _)| known == settings) {
             return Ok(config.clone());
         }
         let config = Arc::new(client_config(settings)?);
-        // Nobody else has the settings of a client that has ended.
-        self.0.retain(|(known, _)| Arc::strong_count(known) > 1);
         self.0.push((settings.clone(), config.clone()));
         Ok(config)
-    }
-
-    /// Uses `new` from now on where `settings` are asked for.
-    fn replace(&mut self, settings: &Arc<TlsSettings>, new: &TlsSettings) -> Result<(), TlsError> {
-        let config = Arc::new(client_config(new)?);
-        self.0.retain(|(known, _)| !Arc::ptr_eq(known, settings));
-        self.0.push((settings.clone(), config));
-        Ok(())
     }
 }
 

@@ -88,18 +88,4 @@ fn tls_listener_refuses_plain_text_and_clients_without_a_certificate() {
     let mut answer = Vec::new();
     plain.read_to_end(&mut answer).unwrap();
     assert_eq!(answer[..6], [0x15, 3, 3, 0, 2, 2], "a fatal alert");
-
-    let file = cluster.security().client_file(None);
-    let other = format!("{}/tests/data/authority.pem", env!("CARGO_MANIFEST_DIR"));
-    let stores = format!(
-        "listener.name.ssl.ssl.truststore.certificates=,listener.name.ssl.ssl.truststore.location={other}"
-    );
-    // The response comes over a connection that is open already.
-    let (code, printed) =
-        run_with(&cluster, &file, &format!("kafka-configs --alter --broker 1 --add-config {stores}"), "");
-    assert_eq!(code, 0, "{printed}");
-    let started = Instant::now();
-    while !run_with(&cluster, &file, "kafka-topics --list", "").1.contains("does not trust our certificate") {
-        assert!(started.elapsed() < TIMEOUT, "the new trust store is not used");
-    }
 }
