@@ -85,7 +85,7 @@ fn typed(page: &str) -> Option<(&str, &str)> {
 fn documented_commands_solve_their_exercises() {
     let all = pages();
     let all: Vec<(&str, &str)> = all.iter().filter_map(|page| typed(page)).collect();
-    assert_eq!(all.len(), 11, "every page but the last has commands to type");
+    assert_eq!(all.len(), 13, "every page but the twelfth has commands to type");
     for (name, lines) in all {
         let file = named(name);
         let exercise = file.variant(None).expect("the base variant is valid");

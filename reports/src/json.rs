@@ -3,6 +3,8 @@
 //! The structs here are its format. Scripts rely on the names and the order of their fields, so they are kept apart from
 //! [`RunReport`], which may change freely. `None` is written as `null` unless a field says otherwise.
 
+mod mirror;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Serialize, Serializer};
@@ -46,6 +48,8 @@ pub struct Document<'a> {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     programs: BTreeMap<&'a str, Program<'a>>,
     pub groups: Named<'a, Group<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    mirrors: Vec<mirror::Mirror<'a>>,
     partitions: Named<'a, Partition<'a>>,
     coverage: Coverage<'a>,
     pub options: &'a BTreeMap<String, String>,
@@ -228,6 +232,7 @@ impl<'a> Document<'a> {
             clients: Named(report.clients.iter().map(|(name, c)| (name.as_str(), client(c))).collect()),
             programs: report.programs.iter().map(|(name, p)| (name.as_str(), program(p))).collect(),
             groups: Named(report.groups.iter().map(|(name, g)| (name.as_str(), group(g))).collect()),
+            mirrors: report.mirrors.iter().map(mirror::mirror).collect(),
             partitions: Named(
                 report.partitions.iter().map(|p| (p.partition.as_str(), partition(p))).collect(),
             ),

@@ -14,6 +14,7 @@ pub mod fold;
 pub mod github;
 pub mod json;
 pub mod junit;
+mod mirror;
 pub mod plain;
 mod program;
 pub mod sarif;
@@ -23,6 +24,7 @@ mod verb;
 
 use std::collections::BTreeMap;
 
+pub use mirror::{CopyCounts, FailoverReads, FailoverReport, GroupFailover, MirrorReport};
 pub use program::{DeliveryReport, ProgramReport, ProgramWarning};
 pub use verb::VerbKind;
 
@@ -122,6 +124,8 @@ pub struct RunReport {
     pub programs: BTreeMap<String, ProgramReport>,
     /// The groups that a coordinator knew at the end, by name.
     pub groups: BTreeMap<String, GroupReport>,
+    /// The topics that mirrors copy, without the mirrors' own.
+    pub mirrors: Vec<MirrorReport>,
     /// Every effective option, by name.
     pub options: BTreeMap<String, String>,
     /// The events of the run in human-readable form.

@@ -111,6 +111,14 @@ checkers! {
     IntNonmonotonicPoll = "int-nonmonotonic-poll",
     /// A producer's messages are not in the order in which it sent them.
     NonmonotonicSend = "nonmonotonic-send",
+    /// A mirror has copied a later record of a partition, but not this one.
+    MirrorSkip = "mirror-skip",
+    /// A mirror's copies are not in the order of their source records.
+    MirrorReorder = "mirror-reorder",
+    /// A mirror has copied a record more than once.
+    MirrorDuplicate = "mirror-duplicate",
+    /// A group would skip records if it continued at the offset that a mirror has translated.
+    MirrorOffsetTooHigh = "mirror-offset-too-high",
     /// A program has left an input behind without a result.
     MissingResult = "missing-result",
     /// A program made a result from a record of an aborted transaction.

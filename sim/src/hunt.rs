@@ -13,11 +13,11 @@ use reports::{RunReport, Verdict};
 use crate::mutants::catalogue::{CATALOGUE, Entry, UNPROVEN};
 use crate::mutants::{Mutant, add_override};
 use crate::runner::{self, RunOptions};
-use crate::scenario::{self, Scenario};
+use crate::scenario::{self, Cluster, Scenario};
 
 /// The exploration scenarios, in the order in which they are tried.
-pub const SCENARIOS: [&str; 8] =
-    ["replication", "transactions", "chaos", "quorum", "groups", "unclean", "late", "elections"];
+pub const SCENARIOS: [&str; 9] =
+    ["replication", "transactions", "chaos", "quorum", "groups", "unclean", "late", "elections", "mirror"];
 
 /// The scenarios in which no finding is exempt: no disk loses data, and only one topic allows unclean
 /// elections.
@@ -89,7 +89,10 @@ pub fn path(name: &str) -> PathBuf {
 pub fn scenario(name: &str, mutant: Option<Mutant>) -> Scenario {
     let file = scenario::load(&path(name)).expect("the scenarios in scenarios/explore are valid");
     let names: Vec<String> = mutant.iter().map(|m| m.name().to_owned()).collect();
-    let changes: Vec<String> = add_override(&[], &names).into_iter().collect();
+    let clusters = file.variant(None).expect("the scenarios in scenarios/explore are valid");
+    let enable =
+        |cluster: &Cluster| Some(add_override(&[], &names)?.replacen("/cluster", &cluster.pointer(), 1));
+    let changes: Vec<String> = clusters.clusters().filter_map(enable).collect();
     file.with_overrides(None, &changes).expect("the name of an existing mutant is a valid override")
 }
 

@@ -14,7 +14,7 @@ use wire::sorted::{SortedMap, SortedSet};
 const ROWS: usize = 59;
 
 /// JSON pointers at which a twin may differ, in addition to settings, mutants and controllers.
-const ALLOWED_DIFFERENCES: [(&str, &str); 11] = [
+const ALLOWED_DIFFERENCES: [(&str, &str); 12] = [
     ("A08", "/steps/0/command"),
     ("A16", "/steps/6"),
     ("A21", "/steps/0/command"),
@@ -23,6 +23,7 @@ const ALLOWED_DIFFERENCES: [(&str, &str); 11] = [
     ("A41", "/topics/0/assignment"),
     ("A44", "/topics/0/assignment"),
     ("A48", "/steps/1/files"),
+    ("A50", "/clients/mm/mirror/properties/offset.lag.max"),
     ("A51", "/steps/1/files"),
     ("A37", "/steps/3/disk/node"),
     ("A56", "/steps/1"),

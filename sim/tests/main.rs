@@ -14,6 +14,7 @@ mod lab_sensitivity;
 mod labs;
 mod large_clusters;
 mod liveness_exemptions;
+mod mirror_checkers;
 mod mirror_maker;
 mod mutants;
 mod nodes;

@@ -197,6 +197,11 @@ pub enum ClientEvent {
     // --- consumers
     /// A poll returned records.
     Polled(Polled),
+    /// The console consumer has printed the records at these offsets.
+    RecordsPrinted {
+        partition: TopicPartition,
+        offsets: Vec<i64>,
+    },
     /// A consumer's position was set.
     PositionReset {
         partition: TopicPartition,

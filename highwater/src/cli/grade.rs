@@ -86,7 +86,7 @@ fn resolve_exercise(argument: &Path) -> Result<PathBuf, String> {
     let from = format!("\"from\": \"Course, exercise {number}\"");
     let found = builtin::all().into_iter().find(|(_, _, text)| text.contains(&from));
     found.map(|(_, name, _)| PathBuf::from(name)).ok_or_else(|| {
-        format!("error: {text}: there is no such exercise to grade\n  = help: exercise-1 to exercise-11 can be graded")
+        format!("error: {text}: there is no such exercise to grade\n  = help: exercise-1 to exercise-11, exercise-13 and exercise-14 can be graded")
     })
 }
 

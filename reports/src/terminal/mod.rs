@@ -17,6 +17,7 @@ use crate::{ClientReport, PartitionReport, RunReport, Tone, Verdict};
 
 mod allowed;
 mod found;
+mod mirror;
 
 /// Page width in columns when the output is not a terminal.
 pub const WIDTH: usize = 80;
@@ -55,10 +56,19 @@ pub fn render_with_width(report: &RunReport, width: usize) -> String {
     partitions(&mut page, &report.partitions, &named);
     clients(&mut page, report, &named);
     groups(&mut page, report, &named);
+    mirror::mirrors(&mut page, &report.mirrors);
     programs(&mut page, report);
     found::violations(&mut page, &report.violations);
     footer(&mut page, report);
     plain::escape_workflow_commands(&page.text).into_owned()
+}
+
+/// Renders only the figures of mirrors, at 80 columns and without styles.
+pub fn render_mirrors(mirrors: &[crate::MirrorReport]) -> String {
+    let mut page = Page { text: String::new(), width: WIDTH };
+    mirror::mirrors(&mut page, mirrors);
+    let escapes = [BOLD.render().to_string(), DIM.render().to_string(), BOLD.render_reset().to_string()];
+    escapes.iter().fold(page.text, |text, escape| text.replace(escape, ""))
 }
 
 fn header(page: &mut Page, report: &RunReport) {
@@ -424,6 +434,7 @@ mod tests {
             )]
             .into(),
             programs: Default::default(),
+            mirrors: Vec::new(),
             groups: [(
                 "billing".to_owned(),
                 GroupReport {

@@ -67,6 +67,12 @@ pub enum ExemptionKind {
     StayedEligible,
     /// A commit that got no response was retried, and arrived after a later commit.
     LateCommit,
+    /// A mirror that starts again copies everything after its stored position.
+    MirrorRestarted,
+    /// A mirror has failed to write a record, but has written later ones.
+    MirrorTaskFailed,
+    /// A mirror compares and commits a group's offsets in two requests, and the group can commit in between.
+    MirrorSyncedOffsets,
     /// A message that could not be read is not known to be lost: there is no guarantee that a partition is
     /// always readable.
     Unreadable,
@@ -113,6 +119,9 @@ impl ExemptionKind {
             }
             ExemptionKind::StayedEligible => "a replica that was removed stayed in the ELR and came back",
             ExemptionKind::LateCommit => "a commit that had timed out came behind a later one",
+            ExemptionKind::MirrorRestarted => "a mirror restarted without exactly-once mode",
+            ExemptionKind::MirrorTaskFailed => "a mirror could not write a record",
+            ExemptionKind::MirrorSyncedOffsets => "a mirror committed a translated offset",
             ExemptionKind::Unreadable => "the partition could not be read to its end",
         }
     }
@@ -153,6 +162,9 @@ impl ExemptionKind {
             | ExemptionKind::MarkersDeleted
             | ExemptionKind::MinIsrRaised
             | ExemptionKind::StayedEligible
+            | ExemptionKind::MirrorRestarted
+            | ExemptionKind::MirrorTaskFailed
+            | ExemptionKind::MirrorSyncedOffsets
             | ExemptionKind::LateCommit => false,
         }
     }

@@ -13,7 +13,7 @@
 //! Only the current ownership and the last offset of each partition are kept, so memory and work do not grow
 //! with time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::event::{Event, GroupAssignment, TopicPartition};
@@ -38,6 +38,8 @@ struct Group {
     may_rewind: SortedSet<TopicPartition>,
     /// Commits that got no response, with their count. Each may arrive late once.
     unacknowledged: SortedMap<(TopicPartition, i64), u32>,
+    /// The translated offsets that a mirror may commit.
+    translated: BTreeSet<(TopicPartition, i64)>,
     /// The process that was assigned each partition last, with its generation.
     last_owners: BTreeMap<TopicPartition, (usize, (u32, i32))>,
 }
@@ -321,6 +323,12 @@ impl Groups {
         }
     }
 
+    /// Records that a mirror may commit this offset for a group. It does so only if it has just read a lower one, but the
+    /// group may commit between the two requests.
+    pub fn on_translated_offset(&mut self, group: &Arc<str>, partition: &TopicPartition, offset: i64) {
+        self.group(group).translated.insert((partition.clone(), offset));
+    }
+
     /// Records that a member starts at the offset that its coordinator returned. If a higher one was committed, the
     /// coordinator has lost it, and a commit of the lower offset is no longer evidence of a late request.
     pub fn resumed(&mut self, process: usize, partition: &TopicPartition, offset: i64) {
@@ -402,7 +410,10 @@ impl Groups {
                     if *offset < *known && !may_go_back {
                         let unacknowledged = group.unacknowledged.get_mut(&(partition.clone(), *offset));
                         let late = unacknowledged.filter(|left| **left > 0).map(|left| *left -= 1).is_some();
-                        regressions.push((partition, *known, *offset, *since, late));
+                        let translated = group.translated.remove(&(partition.clone(), *offset));
+                        let exemption = (late.then_some(ExemptionKind::LateCommit))
+                            .or(translated.then_some(ExemptionKind::MirrorSyncedOffsets));
+                        regressions.push((partition, *known, *offset, *since, exemption));
                     }
                     if *offset < *known && resetting {
                         reset_topics.push(partition.topic.clone());
@@ -416,17 +427,16 @@ impl Groups {
         }
         let to_reset = |topic| OffsetReset { group: name.clone(), topic, kind: ExemptionKind::OffsetsReset };
         self.resets.extend(reset_topics.into_iter().map(to_reset));
-        for (partition, from, to, since, late) in regressions {
+        for (partition, from, to, since, exemption) in regressions {
             let text = format!(
                 "The committed offset of group {name} went back from {from} to {to}, although nobody had asked for that."
             );
             let detail = Detail::Group { group: name.clone(), since, previous: Some(from) };
             let observation = Checker::CommittedOffsetMonotonic.observed_at(to, text).with(detail);
             let violation = observation.on_partition(&partition.topic, partition.partition);
-            self.violations.push(if late {
-                violation.allowed_by(ExemptionKind::LateCommit)
-            } else {
-                violation
+            self.violations.push(match exemption {
+                Some(kind) => violation.allowed_by(kind),
+                None => violation,
             });
         }
     }

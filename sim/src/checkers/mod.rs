@@ -11,6 +11,7 @@ pub mod groups;
 pub mod history;
 pub mod incarnations;
 pub mod jepsen;
+pub mod mirror;
 pub mod positions;
 pub mod program;
 pub mod quorum;

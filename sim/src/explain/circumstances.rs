@@ -69,8 +69,10 @@ pub fn explanation_kind(checker: Checker) -> ExplanationKind {
         | MetadataLogMatching
         | FlushedBeforeCounted
         | CommittedMetadataNeverLost => ExplanationKind::Quorum,
-        CleanMarkHoldsOnce | MissingResult | AbortedInput | DuplicateResult | ReorderedResult
-        | NoProgress => ExplanationKind::Process,
+        CleanMarkHoldsOnce | MirrorSkip | MirrorReorder | MirrorDuplicate | MirrorOffsetTooHigh
+        | MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress => {
+            ExplanationKind::Process
+        }
     }
 }
 

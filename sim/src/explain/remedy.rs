@@ -192,6 +192,13 @@ impl RemedyKind {
 fn without_mutant(scenario: &Scenario, mutant: Mutant) -> Remedy {
     let mut fixed = scenario.clone();
     fixed.cluster.mutants.retain(|other| *other != mutant);
+    // A mirror has the client mutants of all its clusters.
+    if matches!(mutant, Mutant::Client(_)) {
+        fixed
+            .other_clusters
+            .iter_mut()
+            .for_each(|(cluster, _)| cluster.mutants.retain(|other| *other != mutant));
+    }
     Remedy {
         text: format!("the bug that was switched on is fixed: {mutant} ({})", mutant.origin()),
         settings: vec![format!("{}: no mutant {mutant}", scenario.cluster.title())],

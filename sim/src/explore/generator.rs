@@ -264,9 +264,10 @@ impl ScenarioGenerator {
     pub fn draw_clients(&mut self) -> Option<Value> {
         let table = schema_values::object_schema(schema_values::scenario(), "clients");
         let (mut all, count) = (Map::new(), 2 + self.rng.below(5));
-        // A transactional client needs two topics, and programs and functions the user's code.
+        // A transactional client needs two topics, programs and functions the user's code, and a mirror two clusters.
         let is_allowed = |kind: &&str| {
-            !matches!(*kind, "program" | "function") && (self.topics.len() > 1 || *kind != "transactional")
+            !matches!(*kind, "program" | "function" | "mirror")
+                && (self.topics.len() > 1 || *kind != "transactional")
         };
         // Transactional clients have the most complex interaction with the cluster, so they get a higher
         // weight.

@@ -110,7 +110,8 @@ impl LivenessPhase {
     pub fn new(generated: &GeneratedScenario, written: ExecutedSteps) -> LivenessPhase {
         LivenessPhase {
             initial_steps: generated.scenario.steps.len(),
-            stage: Stage::Heal,
+            // A scenario with a mirror has its own last steps.
+            stage: if generated.scenario.has_named_clusters() { Stage::Done } else { Stage::Heal },
             idle: generated.idle_period,
             stopped_producers: Vec::new(),
             extended_groups: Vec::new(),

@@ -5,7 +5,7 @@
 //! scenario schema, [`settings`] from Kafka's configuration tables, and [`size`] chooses the scale.
 //! [`generator`] creates the nodes, topics and clients, [`commands`] has templates for each tool,
 //! [`schedule`] orders the faults, and [`prune_invalid`] removes what validation rejects. The result is an
-//! ordinary scenario file.
+//! ordinary scenario file. For a share of the seeds, [`mirrored`] generates two clusters with a mirror instead.
 //!
 //! A generated scenario expects only that the guarantees of its configuration hold, that clients make
 //! progress after healing ([`liveness`]), and that the cluster settles at the end.
@@ -17,6 +17,7 @@ pub mod feasibility;
 pub mod findings;
 pub mod generator;
 pub mod liveness;
+pub mod mirrored;
 pub mod prune_invalid;
 pub mod rng;
 pub mod schedule;
@@ -42,10 +43,12 @@ pub struct GeneratedScenario {
 
 /// Generates a seed's scenario. The result is deterministic.
 pub fn generate(seed: u64) -> GeneratedScenario {
-    // A retry uses another seed, far from the range that users sweep.
-    let mut generated = (0..)
-        .find_map(|attempt: u64| try_generate(seed ^ attempt << 48))
-        .expect("some attempt generates a valid scenario");
+    let mut generated = generate_mirrored(seed).unwrap_or_else(|| {
+        // A retry uses another seed, far from the range that users sweep.
+        (0..)
+            .find_map(|attempt: u64| try_generate(seed ^ attempt << 48))
+            .expect("some attempt generates a valid scenario")
+    });
     generated.scenario.name = name(seed);
     generated
 }
@@ -60,6 +63,14 @@ pub fn name(seed: u64) -> String {
 pub fn text_by_name(name: &str) -> Option<String> {
     let seed = name.strip_suffix(".json").unwrap_or(name).strip_prefix("explore-")?.parse().ok()?;
     findings::run(seed).ok().map(|run| run.text)
+}
+
+fn generate_mirrored(seed: u64) -> Option<GeneratedScenario> {
+    let document = mirrored::generate(seed)?;
+    let file = crate::scenario::parse("drawn.json".as_ref(), crate::shrink::write::text(&document));
+    let scenario =
+        file.and_then(|file| file.variant(None)).expect("a scenario with a mirror is generated valid");
+    Some(GeneratedScenario { document, scenario, idle_period: false })
 }
 
 fn try_generate(seed: u64) -> Option<GeneratedScenario> {
@@ -110,13 +121,25 @@ mod tests {
             assert_eq!(text_by_name(&name(seed)).as_ref(), Some(&run.text));
             let file = parse(format!("{}.json", name(seed)).as_ref(), run.text).unwrap();
             let scenario = file.variant(None).unwrap();
-            assert!(scenario.steps.len() > generate(seed).scenario.steps.len());
+            assert!(
+                scenario.has_named_clusters() || scenario.steps.len() > generate(seed).scenario.steps.len()
+            );
             let again = runner::run(&scenario, &RunOptions::of_seed(seed)).unwrap().report;
             assert_eq!(
                 (again.digest, again.verdict),
                 (run.summary.digest, run.summary.verdict),
                 "seed {seed}"
             );
+        }
+    }
+
+    #[test]
+    fn scenarios_with_a_mirror_cover_its_modes() {
+        let drawn = (1..200).map(generate).filter(|generated| generated.scenario.has_named_clusters());
+        let texts: Vec<String> = drawn.map(|generated| generated.document.to_string()).collect();
+        for word in ["exactly.once", "IdentityReplicationPolicy", "\"security\"", "power_off", "\"start\""] {
+            let count = texts.iter().filter(|text| text.contains(word)).count();
+            assert!((1..texts.len()).contains(&count), "{word} is in {count} of {} scenarios", texts.len());
         }
     }
 
@@ -164,7 +187,8 @@ mod tests {
                 > size::LARGE * scenario.cluster.brokers().len() as i64
         };
         let large: Vec<&Scenario> = scenarios.iter().filter(is_large).collect();
-        assert!(large.len() >= 60, "{}", large.len());
+        let single = scenarios.iter().filter(|scenario| !scenario.has_named_clusters()).count();
+        assert!(large.len() * 5 >= single, "{}", large.len());
         assert!(large.iter().any(|scenario| scenario.topics.len() > 24 && scenario.clients.len() > 24));
     }
 
@@ -186,6 +210,7 @@ mod tests {
                 ClientKind::Admin { .. } => "admin",
                 ClientKind::Hostile { .. } => "hostile",
                 ClientKind::Program(_) => "program",
+                ClientKind::Mirror(_) => "mirror",
             }));
             settings.extend(scenario.cluster.config.into_keys());
             settings.extend(scenario.topics.into_iter().flat_map(|topic| topic.config.into_keys()));
@@ -200,6 +225,7 @@ mod tests {
             "transactional",
             "admin",
             "hostile",
+            "mirror",
             "chaos",
             "command",
             "repeat",

@@ -243,6 +243,7 @@ fn client<'a>(scenario: &'a Scenario, client: &'a Client) -> format::Client<'a> 
             ("transactional", Some(group.clone()), vec![from.clone(), to.clone()])
         }
         ClientKind::Admin { .. } => ("admin", None, Vec::new()),
+        ClientKind::Mirror(_) => ("mirror", None, Vec::new()),
         ClientKind::Hostile { .. } => ("hostile", None, Vec::new()),
         ClientKind::Program(program) => {
             let topics = program.delivery.iter().flat_map(|delivery| {

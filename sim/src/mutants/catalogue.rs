@@ -182,6 +182,19 @@ pub const CATALOGUE: &[Entry] = &[
         checkers: &[Checker::SingleOwnerPerGeneration],
         run: ("replication", 1),
     },
+    Entry {
+        mutant: "translation-by-arithmetic",
+        checkers: &[Checker::MirrorOffsetTooHigh],
+        run: ("mirror", 1),
+    },
+    Entry { mutant: "position-before-ack", checkers: &[Checker::MirrorSkip], run: ("mirror", 1) },
+    Entry { mutant: "resume-skips-record", checkers: &[Checker::MirrorSkip], run: ("mirror", 1) },
+    Entry { mutant: "mirror-reorders", checkers: &[Checker::MirrorReorder], run: ("mirror", 1) },
+    Entry {
+        mutant: "position-outside-transaction",
+        checkers: &[Checker::MirrorDuplicate],
+        run: ("mirror", 1),
+    },
 ];
 
 /// The mutants that no checker is required to catch, with the reason.

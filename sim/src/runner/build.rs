@@ -250,6 +250,7 @@ pub fn process_factory(
         ClientKind::Hostile { rate, count, targets, sends } => {
             ProcessFactory::Machine(hostile_factory(scenario, *rate, *count, targets, sends))
         }
+        ClientKind::Mirror(spec) => ProcessFactory::Client(super::mirror::factory(scenario, client, spec)),
         ClientKind::Program(program) => {
             let index = client.processes().iter().position(|name| name == process).unwrap_or(0);
             let code = match program.is_function() {
@@ -317,7 +318,7 @@ fn client_factory(scenario: &Scenario, client: &Client, process: &str, first: (u
                 Ok(Process::Admin(Box::new(created)))
             })
         }
-        ClientKind::Hostile { .. } | ClientKind::Program(_) => {
+        ClientKind::Hostile { .. } | ClientKind::Mirror(_) | ClientKind::Program(_) => {
             unreachable!("process_factory builds these kinds")
         }
     }

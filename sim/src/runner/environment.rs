@@ -179,6 +179,11 @@ pub trait ClusterProbe {
     /// Returns the log of a partition's leader, or `None` without a running leader.
     fn log_content(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> Option<LogContent>;
 
+    /// Returns a node's log of a partition from the offset `start` on, even if the node is down. Only the simulator has it.
+    fn stored_log(&self, _node: &str, _partition: &wire::TopicPartition, _start: i64) -> Option<LogContent> {
+        None
+    }
+
     /// Returns whether an open transaction keeps `read_committed` consumers from the high watermark of a partition.
     fn has_open_transaction(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool;
 

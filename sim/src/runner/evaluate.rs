@@ -46,6 +46,10 @@ pub trait View {
     fn quorum(&self) -> QuorumView;
     /// Returns the number of hits of an intercept, or `None` if no step has started it.
     fn intercept_hits(&self, name: &str) -> Option<u64>;
+    /// Returns the figures of all topics that mirrors copy. This reads their logs.
+    fn mirrors(&self) -> Vec<reports::MirrorReport> {
+        Vec::new()
+    }
     /// Returns the names of the checkers that have reported a violation so far.
     fn violations(&self) -> SortedSet<String>;
     /// Returns true if there is a violation that matches `name` as used in a scenario file.
@@ -143,6 +147,7 @@ pub(super) fn holds(expect: &Expect, view: &dyn View) -> Result<String, String> 
         }
         Subject::Client(name) => on_client(expect, view, name),
         Subject::Group(name) => on_group(expect, view, name),
+        Subject::Mirror(subject) => super::mirror::holds(expect, subject, &view.mirrors()),
         Subject::Quorum => on_quorum(expect, view),
         Subject::Node(target) => on_node(expect, view, target),
         Subject::Intercept(name) => {

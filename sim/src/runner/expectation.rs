@@ -115,7 +115,8 @@ fn bind_matcher(
 }
 
 fn needs_logs(expect: &Expect) -> bool {
-    expect.any(ExpectField::needs_logs) || matches!(expect.subject, Subject::Violation(_))
+    expect.any(ExpectField::needs_logs)
+        || matches!(expect.subject, Subject::Violation(_) | Subject::Mirror(_))
 }
 
 fn inputs_of(expect: &Expect) -> ConditionInputs {
@@ -166,7 +167,9 @@ struct LogScan {
 
 impl<'a> ExpectationPoller<'a> {
     fn new(expect: &'a Expect) -> ExpectationPoller<'a> {
-        let cheap: Vec<_> = expect.fields.iter().filter(|(field, _)| !field.needs_logs()).cloned().collect();
+        let is_cheap =
+            |field: ExpectField| !field.needs_logs() && !matches!(expect.subject, Subject::Mirror(_));
+        let cheap: Vec<_> = expect.fields.iter().filter(|(field, _)| is_cheap(*field)).cloned().collect();
         ExpectationPoller {
             expect,
             cheap_part: (!cheap.is_empty()).then(|| Expect { fields: cheap, ..expect.clone() }),
@@ -206,8 +209,10 @@ impl<'a> ExpectationPoller<'a> {
         } else if let Some(result) = self.result_without_logs(&view) {
             (self.result, self.last_scan) = (result, None);
         } else if self.begin_scan_if_due(runner, &view) {
-            let validated = runner.validated_against_logs(probe);
-            self.result = evaluate::holds(self.expect, &probe.view(&validated));
+            self.result = match self.expect.subject {
+                Subject::Mirror(_) => evaluate::holds(self.expect, &view),
+                _ => evaluate::holds(self.expect, &probe.view(&runner.validated_against_logs(probe))),
+            };
         }
         self.result.is_ok()
     }

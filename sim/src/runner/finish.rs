@@ -37,6 +37,7 @@ impl ScenarioRunner {
     /// now. Messages in flight and open transactions are not counted as lost.
     pub(super) fn validated_against_logs(&self, probe: &impl ClusterProbe) -> ScenarioRunner {
         let mut copy = self.clone();
+        copy.check_mirrors(probe);
         copy.for_each_cluster(|runner| runner.validate_against_logs(probe));
         copy
     }
@@ -83,12 +84,16 @@ impl ScenarioRunner {
             self.restore_cluster(env).await?;
         }
         // The cluster cannot become idle while other clients write or change it.
-        self.stop_clients(env, |kind| !is_consumer(kind) && !matches!(kind, ClientKind::Program(_))).await?;
+        self.stop_clients(env, |kind| {
+            !is_consumer(kind) && !matches!(kind, ClientKind::Program(_) | ClientKind::Mirror(_))
+        })
+        .await?;
         let restores =
             has_delivery || self.scenario.finally.restore || chaos::contains_chaos(&self.scenario.steps);
         if restores {
             self.restore_cluster(env).await?;
         }
+        self.finish_mirrors(env).await?;
         self.select(self.observer.cluster_of_programs());
         self.finish_programs(env).await?;
         for id in self.cluster_ids() {
@@ -102,6 +107,7 @@ impl ScenarioRunner {
             self.stalled_clients.extend(self.consumers_without_progress(env.probe()));
         }
         self.stop_clients(env, is_consumer).await?;
+        self.check_mirrors(env.probe());
         for id in self.cluster_ids() {
             self.select(id);
             // A program's results count only once a consumer can read them.
@@ -116,7 +122,7 @@ impl ScenarioRunner {
         env.check_invariants()
     }
 
-    async fn stop_clients<E: Environment>(
+    pub(super) async fn stop_clients<E: Environment>(
         &mut self,
         env: &mut E,
         selects: impl Fn(&ClientKind) -> bool,

@@ -10,6 +10,9 @@ use codecs::StdCodecs;
 use wire::Rope;
 use wire::batch::{Batch, Batches, ControlRecord};
 use wire::sorted::SortedMap;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::checkers::mirror::LogRecord;
 
 /// Upper bound for the decompressed size of any batch in a scenario.
 const MAX_BATCH_BYTES: usize = 256 << 20;
@@ -32,6 +35,8 @@ pub struct LogContent {
 struct StoredBatch {
     batch: Batch,
     aborted: bool,
+    /// True if no marker follows the batch of a transaction.
+    open: bool,
 }
 
 impl LogContent {
@@ -66,9 +71,10 @@ impl LogContent {
                 if header.is_transactional() {
                     ongoing.entry(header.producer_id).or_default().push(content.batches.len());
                 }
-                content.batches.push(StoredBatch { batch, aborted: false });
+                content.batches.push(StoredBatch { batch, aborted: false, open: false });
             }
         }
+        ongoing.into_values().flatten().for_each(|at| content.batches[at].open = true);
         content
     }
 
@@ -97,6 +103,23 @@ impl LogContent {
         messages
     }
 
+    /// Returns all records, each with a hash of its key, value and headers.
+    pub fn hashed_records(&self) -> Vec<LogRecord> {
+        let mut all = Vec::new();
+        for stored in &self.batches {
+            let Ok(records) = stored.batch.records(&StdCodecs, MAX_BATCH_BYTES) else { continue };
+            let committed = !stored.aborted && !stored.open;
+            let records = records.iter().map_while(Result::ok).filter(|r| r.offset >= self.start);
+            all.extend(records.map(|r| LogRecord { offset: r.offset, content: content_hash(&r), committed }));
+        }
+        all
+    }
+
+    /// Returns the offset after the last batch, or `None` without one.
+    pub fn last_batch_end(&self) -> Option<i64> {
+        self.epoch_ends.values().copied().max()
+    }
+
     /// Returns whether a `read_committed` consumer would see a record without a key at or after `offset`.
     pub fn has_keyless_record_from(&self, offset: i64) -> bool {
         let mut found = false;
@@ -112,6 +135,13 @@ impl LogContent {
             }
         }
     }
+}
+
+fn content_hash(record: &wire::batch::Record<'_>) -> u64 {
+    let add =
+        |hash: u64, bytes: Option<&[u8]>| bytes.map_or(hash.wrapping_add(1), |b| xxh3_64_with_seed(b, hash));
+    let hash = add(add(0, record.key), record.value);
+    record.headers.fold(hash, |hash, header| add(add(hash, Some(header.key.as_bytes())), header.value))
 }
 
 fn is_abort(batch: &Batch) -> bool {

@@ -31,6 +31,7 @@ mod intercepts;
 pub mod liveness;
 pub mod logs;
 mod members;
+mod mirror;
 pub mod narrator;
 mod network_faults;
 pub mod observer;

@@ -69,7 +69,10 @@ impl ScenarioRunner {
             let allows = |expect: &Expect| allows_no_progress(expect, client, &scenario.cluster);
             matches!(
                 client.kind,
-                ClientKind::Hostile { .. } | ClientKind::Admin { .. } | ClientKind::Program(_)
+                ClientKind::Hostile { .. }
+                    | ClientKind::Admin { .. }
+                    | ClientKind::Mirror(_)
+                    | ClientKind::Program(_)
             ) || any_verb(&scenario.steps, &|verb| matches!(verb, Verb::Expect(expect) if allows(expect)))
                 || scenario.finally.expect.iter().any(allows)
         };
@@ -128,8 +131,12 @@ impl ScenarioRunner {
         if processed.is_some_and(|(processed, index)| processed.has_all(index, committed)) {
             return Some(0);
         }
+        let mirrors = self.observer.mirrors.as_ref();
+        let start =
+            mirrors.map_or(0, |mirrors| mirrors.start_of_group(group, (self.selected(), partition.clone())));
         let is_missed = |offset: &i64| {
-            *offset < committed && !processed.is_some_and(|(processed, index)| processed.has(index, *offset))
+            (start..committed).contains(offset)
+                && !processed.is_some_and(|(processed, index)| processed.has(index, *offset))
         };
         let content = probe.log_content(self, &partition.topic, partition.partition)?;
         let in_log =

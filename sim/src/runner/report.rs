@@ -63,6 +63,7 @@ impl ScenarioRunner {
             clients: self.client_reports(),
             programs,
             groups,
+            mirrors: self.mirror_reports(probe),
             options: effective_options(scenario),
             timeline: self.observer.timeline.entries.clone(),
             partitions,
@@ -158,7 +159,10 @@ impl ScenarioRunner {
         let origin = self.observer.origin.0;
         let last_step_seconds = self.reports.last().map_or(0.0, |step| step.at_seconds);
         for client in &self.scenario.clients {
-            if matches!(client.kind, ClientKind::Admin { .. } | ClientKind::Hostile { .. }) {
+            if matches!(
+                client.kind,
+                ClientKind::Admin { .. } | ClientKind::Hostile { .. } | ClientKind::Mirror(_)
+            ) {
                 continue;
             }
             let Some(stats) = self.observer.stats(&client.name) else { continue };

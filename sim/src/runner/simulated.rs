@@ -316,6 +316,17 @@ impl ClusterProbe for World {
         sim_view(self, runner).content(topic, partition)
     }
 
+    fn stored_log(&self, node: &str, partition: &wire::TopicPartition, start: i64) -> Option<LogContent> {
+        let (host, folder) = (self.host(node)?, format!("/{partition}"));
+        let mut segments = self.files(host);
+        segments.retain(|path| {
+            path.ends_with(".log") && path.rsplit_once('/').is_some_and(|(dir, _)| dir.ends_with(&folder))
+        });
+        segments.sort();
+        let bytes = segments.iter().filter_map(|path| self.file(host, path)).collect::<Vec<_>>().concat();
+        Some(LogContent::parse(bytes, start, i64::MAX, None))
+    }
+
     fn has_open_transaction(&self, runner: &ScenarioRunner, topic: &str, partition: i32) -> bool {
         sim_view(self, runner).has_open_transaction(topic, partition) == Some(true)
     }

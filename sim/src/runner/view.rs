@@ -208,6 +208,10 @@ impl View for SimView<'_> {
         self.runner.observer.intercepts.hits(name)
     }
 
+    fn mirrors(&self) -> Vec<reports::MirrorReport> {
+        self.runner.mirror_reports(self.world)
+    }
+
     fn violations(&self) -> SortedSet<String> {
         self.runner.observer.finding_names()
     }

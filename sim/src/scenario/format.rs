@@ -180,14 +180,19 @@ const CLIENT: Schema = Schema::Object(&Object {
         opt("transactional", TRANSACTIONAL, "Reads one topic and writes to another, in transactions."),
         opt("admin", ADMIN, "Runs a command repeatedly."),
         opt("hostile", HOSTILE, "Sends invalid requests."),
+        opt(
+            "mirror",
+            super::mirror::MIRROR,
+            "Copies topics from one cluster to another, as MirrorMaker 2 does.",
+        ),
         opt("program", PROGRAM, "Runs your own executable. Needs --allow-programs."),
         opt("function", FUNCTION, "Runs your own async Rust function. Only the Rust library can supply one."),
     ],
 });
 
 /// Keys that select the kind of a client.
-pub const CLIENT_KINDS: [&str; 7] =
-    ["producer", "consumer", "transactional", "admin", "hostile", "program", "function"];
+pub const CLIENT_KINDS: [&str; 8] =
+    ["producer", "consumer", "transactional", "admin", "hostile", "mirror", "program", "function"];
 
 /// Hints for keys that users tend to put where they have no meaning: object name, key and explanation.
 pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 4] = [
@@ -201,7 +206,7 @@ pub const MISPLACED_KEYS: [(ObjectId, &str, &str); 4] = [
     (ObjectId::AdminClient, "rack", "Kafka's tools have no rack: client.rack is a setting of consumers"),
 ];
 
-const COMMON: [Field; 4] = [
+pub(super) const COMMON: [Field; 4] = [
     opt("config", CONFIG, "Kafka settings for the client."),
     opt(
         "start",
@@ -216,7 +221,7 @@ const COMMON: [Field; 4] = [
     opt("rack", Schema::Text, "The rack of the client (client.rack)."),
 ];
 
-const RESTART: Field = opt(
+pub(super) const RESTART: Field = opt(
     "restart",
     Schema::Duration,
     "The delay after which a process is started again if it was killed or has failed, but not after stop or exit \

@@ -292,6 +292,8 @@ pub enum ClientKind {
         /// Attacks to choose from; empty means all.
         sends: Vec<Attack>,
     },
+    /// Copies topics between clusters, as MirrorMaker 2 does.
+    Mirror(Box<super::MirrorSpec>),
     /// Runs a user's executable.
     Program(Box<Program>),
 }

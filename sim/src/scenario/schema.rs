@@ -91,6 +91,7 @@ pub enum ObjectId {
     Link,
     MemberRemoval,
     NamesFault,
+    Mirror,
     Negation,
     Network,
     Node,

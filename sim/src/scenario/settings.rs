@@ -204,7 +204,9 @@ pub(super) fn check_client_config(tree: &Tree, client: &Client) -> Result<(), Di
             transactional_config(&given, &client.name, group, *transaction_size).map(drop)
         }
         super::ClientKind::Admin { .. } => AdminConfig::parse(&given).map(drop),
-        super::ClientKind::Hostile { .. } | super::ClientKind::Program(_) => Ok(()),
+        super::ClientKind::Hostile { .. } | super::ClientKind::Mirror(_) | super::ClientKind::Program(_) => {
+            Ok(())
+        }
     };
     let config = tree.field("config");
     let entry_of = |name: &str| config.and_then(|config| config.entries().iter().find(|e| e.key == name));

@@ -95,20 +95,21 @@ pub(super) fn inline_files(path: &Path, text: &str) -> Result<String, Diagnostic
     find_references(&root, &mut references);
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let (mut inlined, mut copied, mut total) = (String::new(), 0, 0);
-    for (value, name) in references {
+    for Reference { span, name, key, content } in references {
         let refuse = |error: ValueFileError| {
-            Diagnostic::new(value.span.clone(), format!("the file \"{name}\" cannot be used: {error}"))
-                .help("name a text file in or below the scenario's folder, with one value on each line")
+            Diagnostic::new(span.clone(), format!("the file \"{name}\" cannot be used: {error}"))
+                .help(format!("name a text file in or below the scenario's folder, with {content}"))
         };
         let lines = read_below(folder, name).map_err(refuse)?;
         total += lines.iter().map(String::len).sum::<usize>();
         if total > MAX_FILE_BYTES {
             return Err(refuse(ValueFileError::TooLarge));
         }
-        inlined.push_str(&text[copied..value.span.start]);
+        inlined.push_str(&text[copied..span.start]);
+        inlined.push_str(key);
         inlined.push_str(&serde_json::Value::from(lines).to_string());
-        inlined.extend(text[value.span.clone()].matches('\n'));
-        copied = value.span.end;
+        inlined.extend(text[span.clone()].matches('\n'));
+        copied = span.end;
     }
     Ok(inlined + &text[copied..])
 }
@@ -122,16 +123,43 @@ fn read_below(folder: &Path, name: &str) -> Result<Vec<String>, ValueFileError> 
     read_value_lines(&file)
 }
 
-/// Collects each `"value": { "file": NAME }` in text order, including those in a variant's `set`.
-fn find_references<'t>(tree: &'t Tree, found: &mut Vec<(&'t Tree, &'t str)>) {
+/// A part of a scenario's text that the lines of a file replace.
+struct Reference<'t> {
+    span: std::ops::Range<usize>,
+    name: &'t str,
+    /// The text in front of the lines.
+    key: &'static str,
+    /// What the file must contain, for an error message.
+    content: &'static str,
+}
+
+/// Collects each `"value": { "file": NAME }`, and the `file` of each mirror, in text order, including those in a variant's
+/// `set`.
+fn find_references<'t>(tree: &'t Tree, found: &mut Vec<Reference<'t>>) {
     let Kind::Map(entries) = &tree.kind else { return };
     for entry in entries {
+        let is_mirror = entry.key == "mirror" || entry.key.ends_with("/mirror");
+        if let Some(file) = entry.value.entries().iter().find(|inner| is_mirror && inner.key == "file")
+            && let Some(name) = file.value.text().filter(|_| entry.value.field("properties").is_none())
+        {
+            let span = file.key_span.start..file.value.span.end;
+            found.push(Reference {
+                span,
+                name,
+                key: "\"properties\": ",
+                content: "MirrorMaker's properties",
+            });
+            continue;
+        }
         let name =
             entry.value.field("file").and_then(Tree::text).filter(|_| entry.value.entries().len() == 1);
         match name {
-            Some(name) if entry.key == "value" || entry.key.ends_with("/value") => {
-                found.push((&entry.value, name))
-            }
+            Some(name) if entry.key == "value" || entry.key.ends_with("/value") => found.push(Reference {
+                span: entry.value.span.clone(),
+                name,
+                key: "",
+                content: "one value on each line",
+            }),
             _ => find_references(&entry.value, found),
         }
     }

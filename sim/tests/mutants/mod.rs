@@ -89,7 +89,9 @@ fn shows_despite_unrelated_faults(entry: &Entry, proving: &ProvingRun, draw: u64
 #[expect(clippy::disallowed_methods, reason = "the number of draws is no part of a run")]
 fn unrelated_faults_and_clients_exempt_no_mutant() {
     let wanted: u64 = std::env::var("MUTANTS_SHOWN").map_or(1, |count| count.parse().unwrap());
-    let results = parallel_map(CATALOGUE, |entry| {
+    // The unrelated faults are written for one cluster.
+    let entries: Vec<Entry> = CATALOGUE.iter().copied().filter(|entry| entry.run.0 != "mirror").collect();
+    let results = parallel_map(&entries, |entry| {
         let mut proving = ProvingRun::of(entry, entry.run.1);
         let (mut draws, mut shown) = (0, 0);
         while draws < DRAWS || shown < wanted {

@@ -194,6 +194,8 @@ impl ConsoleConsumer {
             let mut taken = 0;
             let mut skipped_errors = Vec::new();
             let mut unprinted: SortedMap<TopicPartition, i64> = SortedMap::new();
+            let mut printed: SortedMap<TopicPartition, Vec<i64>> = SortedMap::new();
+            let events_wanted = out.events_wanted;
             self.consumer.start_poll(now, out);
             let polled = self.consumer.poll(codecs, out, &mut |partition, record| {
                 if taken == remaining || failure.is_some() {
@@ -201,6 +203,9 @@ impl ConsoleConsumer {
                     return;
                 }
                 taken += 1;
+                if events_wanted {
+                    printed.entry(partition.clone()).or_default().push(record.offset);
+                }
                 match formatter.write(partition, record, &mut text) {
                     Ok(()) => {}
                     Err(error) if skip_errors => skipped_errors.push(error),
@@ -210,6 +215,9 @@ impl ConsoleConsumer {
             // Rewind, so that records that were not printed are not committed.
             for (partition, offset) in unprinted {
                 self.consumer.seek(&partition, offset);
+            }
+            for (partition, offsets) in printed {
+                out.event(|| crate::ClientEvent::RecordsPrinted { partition, offsets });
             }
             self.count += taken;
             if taken > 0 {

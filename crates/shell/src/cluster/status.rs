@@ -27,6 +27,9 @@ pub fn status(lab: &Lab) -> String {
         }
         text.push_str(&cluster_status(lab, view));
     });
+    if let Some(mirrors) = lab.view().map(|view| view.mirrors()).filter(|mirrors| !mirrors.is_empty()) {
+        let _ = writeln!(text, "\n{}", reports::terminal::render_mirrors(&mirrors).trim_end());
+    }
     text
 }
 

@@ -423,6 +423,11 @@ impl History {
         partition.cleaned = partition.cleaned.max(offset);
     }
 
+    /// Returns the offset below which retention or compaction may have removed records.
+    pub fn intact_from(&self, at: PartitionIndex) -> i64 {
+        self.start(at).max(self.partitions[at.0].cleaned)
+    }
+
     /// Returns a view of the records that compaction may have removed so far.
     pub fn compaction(&self) -> Compaction<'_> {
         let last = self.partitions.iter().map(|partition| self.last_of_keys(partition)).collect();

@@ -230,6 +230,12 @@ impl Checkers {
         if self.has_only_results(topic) {
             return self.history.read_all(at, messages(records));
         }
+        if self.mirrored.contains_key(&at) {
+            let (copies, own): (Vec<_>, Vec<_>) =
+                records.iter().copied().partition(|record| self.is_mirrored(at, record.offset));
+            self.history.read_all(at, messages(&copies));
+            return self.history.record_final_reads(at, messages(&own));
+        }
         self.history.record_final_reads(at, messages(records));
     }
 

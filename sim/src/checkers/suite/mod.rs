@@ -8,6 +8,7 @@ mod clients;
 mod describe;
 mod exemptions;
 mod faults;
+mod mirror;
 mod nodes;
 mod programs;
 mod retries;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
 
+use super::evidence::Exemption;
 use super::evidence::deletions::Deletions;
 use super::evidence::min_isr_changes::MinIsrChanges;
 use super::evidence::out_of_isr::OutOfIsrIntervals;
@@ -27,7 +29,7 @@ use super::evidence::settings::Settings;
 use super::evidence::topology::Topology;
 use super::evidence::voters::Voters;
 use super::groups::Groups;
-use super::history::{FinalRead, History, Message, PartitionIndex};
+use super::history::{Bits, FinalRead, History, Message, PartitionIndex};
 use super::incarnations::Incarnations;
 use super::positions::Positions;
 use super::quorum::Quorum;
@@ -37,6 +39,7 @@ use super::{Checker, ExemptionKind, Violation};
 use crate::scenario::{ClientKind, Scenario};
 use crate::world::SimTime;
 pub use clients::ClientInfo;
+pub use exemptions::mirror::{RouteEnd, RouteEvidence};
 pub use nodes::Nodes;
 pub use programs::FinalEvidence;
 
@@ -98,6 +101,8 @@ pub struct Checkers {
     transactional_ids: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
     /// The messages that programs' records name, for each topic that programs have written to.
     program_writes: BTreeMap<Arc<str>, BTreeSet<Message>>,
+    /// The offsets of the records that mirrors have copied here. They are known only at the end of a run.
+    mirrored: BTreeMap<PartitionIndex, Bits>,
     /// Present only with real nodes, whose logs the checkers cannot see.
     real_nodes: Option<RealNodeEvidence>,
     /// The brokers that have started and are still opening their logs.
@@ -140,6 +145,7 @@ impl Checkers {
             producer_ids: SortedMap::new(),
             transactional_ids: SortedMap::new(),
             program_writes: BTreeMap::new(),
+            mirrored: BTreeMap::new(),
             real_nodes: None,
             loading: SortedSet::new(),
             covered: false,
@@ -241,6 +247,11 @@ impl Checkers {
         {
             self.accepted_after_expiry(&violation, expired);
         }
+        self.add_finding(at, violation, exemption);
+    }
+
+    /// Adds a violation whose exemption has been decided.
+    pub fn add_finding(&mut self, at: SimTime, violation: Violation, exemption: Option<Exemption>) {
         let (exemption_kind, evidence) =
             exemption.map(|exemption| (exemption.kind, exemption.evidence)).unzip();
         // Records with different causes are different findings.

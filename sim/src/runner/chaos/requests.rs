@@ -36,7 +36,7 @@ fn apis_of(kind: &ClientKind) -> Vec<Apis> {
         ClientKind::Consumer { group: None, .. } => FETCHING.to_vec(),
         ClientKind::Consumer { .. } => [FETCHING, MEMBERSHIP, COMMITTING].concat(),
         ClientKind::Transactional { .. } => [PRODUCING, FETCHING, MEMBERSHIP, TRANSACTIONS].concat(),
-        ClientKind::Admin { .. } | ClientKind::Hostile { .. } => Vec::new(),
+        ClientKind::Admin { .. } | ClientKind::Hostile { .. } | ClientKind::Mirror(_) => Vec::new(),
         ClientKind::Program(_) => [PRODUCING, FETCHING, MEMBERSHIP, COMMITTING, TRANSACTIONS].concat(),
     }
 }

@@ -248,7 +248,10 @@ impl Export {
             ClientKind::Transactional { from, .. } => {
                 Role::Copier { from: from.clone(), process: None, open: None }
             }
-            ClientKind::Admin { .. } | ClientKind::Hostile { .. } | ClientKind::Program(_) => return,
+            ClientKind::Admin { .. }
+            | ClientKind::Hostile { .. }
+            | ClientKind::Mirror(_)
+            | ClientKind::Program(_) => return,
         };
         let processes = self.clients.get(&client_index).map_or(Vec::new(), |state| state.processes.clone());
         self.clients.insert(client_index, ClientState { name: name.to_owned(), role, processes });

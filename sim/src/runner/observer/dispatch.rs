@@ -132,6 +132,9 @@ impl Observer {
                 }
                 self.collect_findings(at);
             }
+            (SimEventKind::Client(client::ClientEvent::Mirror(event)), ..) => {
+                self.on_mirror_event(at, proc, &process.name, event);
+            }
             (SimEventKind::Client(event), Role::Client(client), _) => {
                 for_each_subscriber!(self, |subscriber| subscriber.on_client_event(at, client, event));
                 self.collect_findings(at);

@@ -7,6 +7,7 @@ mod checkers;
 mod clients;
 mod cluster;
 mod dispatch;
+pub(super) mod mirrors;
 mod node_events;
 mod polled;
 mod programs;
@@ -131,6 +132,8 @@ pub struct Observer {
     pub intercepts: Intercepts,
     pub programs: ProgramHealth,
     pub(super) verdicts: Option<Box<ProgramVerdicts>>,
+    /// Present if the scenario has several clusters.
+    pub(super) mirrors: Option<Box<mirrors::Mirrors>>,
     /// Name and partition of each node's events since the last step that changed something.
     pub node_events: NodeEvents,
     /// The events after which a partition or a transaction may not recover by itself.
@@ -169,6 +172,7 @@ impl Observer {
             intercepts: Intercepts::default(),
             programs: ProgramHealth::new(scenario),
             verdicts: ProgramVerdicts::new(scenario),
+            mirrors: mirrors::Mirrors::new(scenario),
             node_events: NodeEvents::default(),
             damage: DamageEvents::default(),
             group_history: None,

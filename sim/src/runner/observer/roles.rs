@@ -46,6 +46,9 @@ impl Observer {
             _ => None,
         };
         self.clients.register(role, group);
+        if let Some((mirrors, group)) = self.mirrors.as_mut().zip(group) {
+            mirrors.register(role, group);
+        }
         if let Some(export) = &mut self.export {
             export.client(role.identity.index, name, client);
         }

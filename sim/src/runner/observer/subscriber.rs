@@ -125,6 +125,7 @@ macro_rules! for_each_subscriber {
                 clients: &mut $observer.clients,
                 checkers: &mut $observer.checkers,
             },
+            $observer.mirrors,
             $observer.node_events,
             $observer.timeline
         )

@@ -12,7 +12,8 @@ use crate::scenario::tree::Tree;
 use crate::scenario::values::{parse_partition, strings};
 use crate::scenario::verbs::command;
 use crate::scenario::{
-    Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, placement, read, security, units,
+    Attack, Client, ClientKind, Cluster, Commit, Duration, StartPosition, mirror, placement, read, security,
+    units,
 };
 
 pub(super) fn clients(root: &Tree, clusters: &[Cluster]) -> Result<Vec<Client>, Diagnostic> {
@@ -81,7 +82,12 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         "admin" => command::tool_words(tree.required("command")?)?,
         _ => Vec::new(),
     };
-    let cluster = placement::client_cluster(clusters, name, tree, &words)?;
+    let mirror = (kind == "mirror").then(|| mirror::parse(tree, clusters)).transpose()?;
+    let used = match &mirror {
+        Some(mirror) => mirror.clusters(),
+        None => vec![placement::client_cluster(clusters, name, tree, &words)?.id],
+    };
+    let cluster = &clusters[used[0].index()];
     let text = |key: &str| tree.field(key).and_then(Tree::text).map(str::to_owned);
     let processing = tree.optional("processing", read::duration)?.unwrap_or(Duration(0));
     if let Some(rate) = tree.field("rate")
@@ -120,6 +126,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
             abort_every: tree.optional("abort_every", read::integer)?.unwrap_or(0),
             processing,
         },
+        "mirror" => ClientKind::Mirror(Box::new(mirror.expect("the mirror was parsed above"))),
         "hostile" => hostile(tree, cluster)?,
         "function" => ClientKind::Program(Box::new(program::with_command(tree, Vec::new())?)),
         "program" => ClientKind::Program(Box::new(program::program(tree)?)),
@@ -139,7 +146,7 @@ fn client(name: &str, kind: &str, tree: &Tree, clusters: &[Cluster]) -> Result<C
         restart: tree.optional("restart", restart_delay)?,
         instances: tree.optional("instances", read::integer)?.unwrap_or(1),
         rack: tree.optional("rack", read::protocol_string)?,
-        clusters: vec![cluster.id],
+        clusters: used,
         location: tree.optional("location", |name| Ok(placement::cluster_named(clusters, name)?.id))?,
         login: security::user_login(tree, &security::all_users(clusters.iter()))?,
         kind,

@@ -16,7 +16,7 @@ pub use chaos::{Chaos, ChaosKind, Keep};
 pub use clock::Clock;
 pub use command::{Command, Pattern, TypedInput, tools};
 pub use disks::{DiskFault, Restore, RestoreSource, Snapshot};
-pub use expect::{Expect, ExpectField, Matcher, Quantile, Subject};
+pub use expect::{Expect, ExpectField, Matcher, MirrorSubject, Quantile, Subject};
 pub use intercept::Intercept;
 pub use members::RemoveMember;
 pub use network::{Cut, Heal, Link, NamesFault};

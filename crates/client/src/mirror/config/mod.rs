@@ -224,6 +224,16 @@ impl FlowConfig {
         self.source.consumer.isolation == Isolation::ReadCommitted
     }
 
+    /// Returns true if only the target's leader acknowledges a copy.
+    pub fn has_leader_acks(&self) -> bool {
+        self.task_producer.acks == crate::config::Acks::Leader
+    }
+
+    /// Returns the topic on the target that stores the positions.
+    pub fn positions_topic(&self) -> &str {
+        &self.offset_storage.topic.name
+    }
+
     /// Returns the name of a source topic in checkpoints (`renameTopicPartition`).
     pub(super) fn checkpointed_topic(&self, topic: &str) -> String {
         match self.policy.upstream(topic) {

@@ -58,6 +58,7 @@ pub(super) fn write(check: &Check<'_>, mut round: Round) -> CheckOutcome {
         violations: findings.iter().map(|found| violation(found, now, &causes)).collect(),
         clients: clients(&round),
         programs: deliveries(check, &round),
+        mirrors: Vec::new(),
         groups: BTreeMap::new(),
         options: sim::runner::effective_options(check.scenario),
         timeline: timeline.entries,

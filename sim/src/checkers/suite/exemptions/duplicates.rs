@@ -31,6 +31,10 @@ impl PartitionView<'_> {
                     .find_map(|topic| checkers.sent_by_command(topic, message, *topic != self.topic))
             })
             .or_else(|| upstream.iter().find_map(|topic| checkers.sent_by_program(topic, message)))
+            .or_else(|| {
+                let mut sources = upstream.iter().filter(|topic| **topic != self.topic);
+                sources.find_map(|topic| checkers.mirrored_twice(topic, message))
+            })
             .or_else(|| route().find_map(|topic| checkers.copied_again(topic, message)))
             .or_else(|| self.corrupt_on_leader(offset))
     }

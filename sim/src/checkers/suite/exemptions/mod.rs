@@ -6,6 +6,7 @@
 mod duplicates;
 mod groups;
 mod messages;
+pub(super) mod mirror;
 mod replicas;
 mod transactions;
 
@@ -221,6 +222,9 @@ fn checker_evidence(kind: ExemptionKind) -> &'static str {
         }
         ExemptionKind::LateCommit => {
             "The partition's owner had committed this lower offset before, and had received no response."
+        }
+        ExemptionKind::MirrorSyncedOffsets => {
+            "A mirror had translated the group's offset on another cluster to this lower offset."
         }
         ExemptionKind::OffsetsExpired => {
             "The group's committed offset expired after this record was first consumed."

@@ -42,6 +42,15 @@ pub enum ExpectField {
     Event,
     Partition,
     Hits,
+    Copied,
+    Behind,
+    Missing,
+    Shifted,
+    MissingAtFailover,
+    Reread,
+    Skipped,
+    WritePause,
+    ReadPause,
 }
 
 impl ExpectField {
@@ -66,6 +75,11 @@ impl ExpectField {
     /// Returns true if the field is measured in messages per second.
     pub fn is_rate(self) -> bool {
         matches!(self, Self::AckedRate | Self::ReceivedRate)
+    }
+
+    /// Returns true if the field is the length of a pause, in milliseconds.
+    pub fn is_pause(self) -> bool {
+        matches!(self, Self::WritePause | Self::ReadPause)
     }
 
     /// Returns true if the field can be measured over a sliding window, and so changes without an event.

@@ -99,8 +99,8 @@ const WORD: Schema = Schema::Either(&[Schema::Text, Schema::Object(&NOT)], "a wo
 const BOOLEAN: Schema = Schema::Either(&[Schema::Bool, Schema::Object(&NOT)], "true or false");
 
 /// Keys that select the subject of an expectation.
-pub(super) const SUBJECTS: [&str; 8] =
-    ["partition", "topic", "client", "group", "quorum", "node", "intercept", "violation"];
+pub(super) const SUBJECTS: [&str; 9] =
+    ["partition", "topic", "client", "group", "quorum", "node", "intercept", "mirror", "violation"];
 
 /// Returns the fields that are valid for a subject.
 pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
@@ -132,6 +132,19 @@ pub(super) fn expectation_fields(subject: &Subject) -> &'static [ExpectField] {
         Subject::Quorum => &[Leader, Epoch, Voters, Lag],
         Subject::Node(_) => &[State, Event, Partition],
         Subject::Intercept(_) => &[Hits],
+        Subject::Mirror(_) => &[
+            Copied,
+            Behind,
+            Missing,
+            Duplicated,
+            Aborted,
+            Shifted,
+            MissingAtFailover,
+            WritePause,
+            Reread,
+            Skipped,
+            ReadPause,
+        ],
         Subject::Violation(_) => &[],
     }
 }
@@ -161,6 +174,12 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
             Schema::Text,
             "An intercept, by the name that \"as\" gave it. \"within\" defaults to 60s.",
         ),
+        opt(
+            "mirror",
+            Schema::Text,
+            "The topics that mirrors copy from one cluster to another, such as dc1->dc2. \"topic\" selects one of \
+             them by its name on the source, and \"group\" one of the groups that have moved.",
+        ),
         opt("violation", WORD, "The name of a checker that has already reported a violation."),
         opt("leader", LEADER, "The broker id of the leader."),
         opt("isr", SET, "The in-sync replicas, in any order."),
@@ -177,7 +196,7 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
         opt("indefinite", NUMBER, "Messages with an unknown outcome: they failed, but may be in the log."),
         opt("received", NUMBER, "Records received."),
         opt("lost", NUMBER, "Messages that were acknowledged but are missing from the log."),
-        opt("duplicated", NUMBER, "Extra copies of messages in the log."),
+        opt("duplicated", NUMBER, "Extra copies of messages in the log, or of records on a mirror's target."),
         opt("processed", NUMBER, "Records processed."),
         opt("reprocessed", NUMBER, "Records that were processed more than once."),
         opt(
@@ -193,7 +212,11 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
             ),
             "For a client: committed transactions. For a group: committed offsets.",
         ),
-        opt("aborted", NUMBER, "Aborted transactions."),
+        opt(
+            "aborted",
+            NUMBER,
+            "For a client: aborted transactions. For a mirror: aborted records that it has made visible.",
+        ),
         opt("acked_rate", RATE, "Acknowledged messages per second."),
         opt("received_rate", RATE, "Records received per second."),
         opt(
@@ -239,5 +262,36 @@ pub(in crate::scenario) const EXPECT: Schema = Schema::Object(&Object {
         opt("voters", SET, "The quorum's voters."),
         opt("event", WORD, "A domain event of the node since the last step that was not an expect."),
         opt("hits", NUMBER, "The number of requests on which an intercept has acted."),
+        opt("copied", NUMBER, "Records that have a copy on a mirror's target."),
+        opt("behind", NUMBER, "Records that a mirror has yet to copy."),
+        opt("missing", NUMBER, "Acknowledged messages that have no copy on a mirror's target."),
+        opt("shifted", NUMBER, "Records whose copy has another offset."),
+        opt(
+            "missing_at_failover",
+            NUMBER,
+            "Acknowledged messages that had no copy when the first client resumed on a mirror's target.",
+        ),
+        opt(
+            "write_pause",
+            TIMES,
+            "Time from the last acknowledgement on a mirror's source to the first on its target. A plain duration is \
+             an upper bound.",
+        ),
+        opt(
+            "reread",
+            NUMBER,
+            "Records that a group has received on a mirror's source and again on its target.",
+        ),
+        opt(
+            "skipped",
+            NUMBER,
+            "Records that a group has passed on a mirror's target and received on neither cluster.",
+        ),
+        opt(
+            "read_pause",
+            TIMES,
+            "Time from a group's last record on a mirror's source to its first on the target. A plain duration is an \
+             upper bound.",
+        ),
     ],
 });

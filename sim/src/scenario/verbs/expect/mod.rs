@@ -2,6 +2,7 @@
 
 mod field;
 mod fields;
+mod mirror;
 mod text;
 
 use std::ops::Range;
@@ -20,6 +21,7 @@ use crate::scenario::{Duration, Step, Target, Verb, read, units};
 pub use field::{ExpectField, Quantile};
 pub(in crate::scenario) use fields::EXPECT as EXPECT_SCHEMA;
 use fields::{SUBJECTS, expectation_fields};
+pub use mirror::MirrorSubject;
 
 pub(super) static EXPECT: VerbSpec = VerbSpec {
     key: opt("expect", EXPECT_SCHEMA, "Check a condition. The run fails if it does not hold."),
@@ -93,6 +95,7 @@ pub enum Subject {
     Quorum,
     Node(Target),
     Intercept(String),
+    Mirror(MirrorSubject),
     /// A violation, matched by the name of its checker.
     Violation(Matcher),
 }
@@ -156,7 +159,13 @@ pub(in crate::scenario) fn expect(
     names: &mut Names<'_>,
 ) -> Result<Expect, Diagnostic> {
     let subject = subject_of(tree)?;
-    let on = read_subject(subject, names)?;
+    let is_mirror = subject.key == "mirror";
+    let on = if is_mirror {
+        Subject::Mirror(mirror::subject(tree, names)?)
+    } else {
+        read_subject(subject, names)?
+    };
+    let selects = |key: &str| key == subject.key || is_mirror && mirror::FILTERS.contains(&key);
     let cluster = match on {
         Subject::Quorum => names.quorum_cluster(&subject.value, subject.value.text().is_none())?,
         _ => None,
@@ -164,7 +173,7 @@ pub(in crate::scenario) fn expect(
     let allowed = expectation_fields(&on);
     let known: Vec<&str> = allowed.iter().map(|field| field.key()).collect();
     let mut fields = Vec::new();
-    for entry in tree.entries().iter().filter(|e| e.key != subject.key) {
+    for entry in tree.entries().iter().filter(|e| !selects(&e.key)) {
         let Some(&field) = allowed.iter().find(|field| field.key() == entry.key) else {
             let diagnostic = Diagnostic::new(
                 entry.key_span.clone(),
@@ -259,9 +268,10 @@ pub(in crate::scenario) fn reject_rates(expect: &Tree) -> Result<(), Diagnostic>
     })
 }
 
-/// Finds the entry that selects the subject. `partition` is an ordinary field if `node` is present.
+/// Finds the entry that selects the subject. `partition` is an ordinary field if `node` is present, and `topic` and
+/// `group` are filters if `mirror` is.
 fn subject_of(tree: &Tree) -> Result<&Entry, Diagnostic> {
-    if let Some(node) = tree.entries().iter().find(|e| e.key == "node") {
+    if let Some(node) = tree.entries().iter().find(|e| e.key == "node" || e.key == "mirror") {
         return Ok(node);
     }
     let mut found = tree.entries().iter().filter(|e| SUBJECTS.contains(&e.key.as_str()));
@@ -366,6 +376,7 @@ fn parse_matcher(
         }
         ExpectField::AckedRate | ExpectField::ReceivedRate => rate(tree),
         ExpectField::Latency => latencies(tree),
+        ExpectField::WritePause | ExpectField::ReadPause => limit(tree),
         ExpectField::Leader => id(tree, names).map(Matcher::Id),
         _ => number(tree),
     }

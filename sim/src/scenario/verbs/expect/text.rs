@@ -17,6 +17,7 @@ impl fmt::Display for Expect {
             match want {
                 Matcher::Bool(true) => write!(f, "{field}")?,
                 Matcher::Bool(false) => write!(f, "not {field}")?,
+                _ if field.is_pause() => write!(f, "{field} {}", describe(want, Unit::Milliseconds))?,
                 _ => write!(f, "{field} {}", describe(want, Unit::Count))?,
             }
         }
@@ -31,6 +32,7 @@ impl fmt::Display for Subject {
             Subject::Topic(name) | Subject::Client(name) => f.write_str(name),
             Subject::Group(group) => write!(f, "group {group}"),
             Subject::Intercept(name) => write!(f, "intercept {name}"),
+            Subject::Mirror(mirror) => write!(f, "{mirror}"),
             Subject::Quorum => f.write_str("the quorum"),
             Subject::Node(node) => write!(f, "{node}"),
             Subject::Violation(want) => write!(f, "violation {}", describe(want, Unit::Count)),

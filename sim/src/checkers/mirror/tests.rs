@@ -1,0 +1,177 @@
+//! A log is written as one character for each offset: a lowercase letter is a record, an uppercase letter the same
+//! record in an aborted transaction, and a dot a marker or a hole.
+
+use reports::{CopyCounts, FailoverReads};
+
+use super::traffic::{Moves, Pause, Reads, Writes};
+use super::*;
+use crate::world::SimTime;
+
+fn log(text: &str) -> Log {
+    let record = |(offset, letter): (i64, u8)| LogRecord {
+        offset,
+        content: u64::from(letter.to_ascii_lowercase()),
+        committed: letter.is_ascii_lowercase(),
+    };
+    let records = (0..).zip(text.bytes()).filter(|(_, letter)| *letter != b'.').map(record).collect();
+    Log { records, intact_from: 0, end: Some(text.len() as i64) }
+}
+
+/// Builds a journal from words, the Nth of which happens at time N: `start`, `start:FROM`, `retry:ORIGINS`,
+/// `reset:FROM,TO`, `checkpoint:UPSTREAM,DOWNSTREAM`, and `BASE_OFFSET:ORIGINS` for an acknowledged batch.
+fn journal(text: &str) -> Journal {
+    let mut journal = Journal::default();
+    for (at, word) in (0..).map(SimTime).zip(text.split(' ')) {
+        let (name, numbers) = word.split_once(':').unwrap_or((word, ""));
+        let numbers: Vec<i64> = numbers.split(',').filter_map(|number| number.parse().ok()).collect();
+        match name {
+            "start" => journal.started(0, at, numbers.first().copied(), false),
+            "retry" => journal.retried(numbers.into_iter()),
+            "reset" => journal.reset(0, at, Some(numbers[0]), numbers[1]),
+            "checkpoint" => {
+                journal.checkpointed(Checkpoint {
+                    group: "g".into(),
+                    upstream: numbers[0],
+                    downstream: numbers[1],
+                });
+            }
+            base_offset => journal.copied(0, at, base_offset.parse().unwrap(), numbers.into_iter()),
+        }
+    }
+    journal
+}
+
+fn describe(defect: &Defect) -> String {
+    match defect {
+        Defect::Skipped { origin, jumped: true, .. } => format!("jumped {origin}"),
+        Defect::Skipped { origin, acknowledged: Some(at), .. } => format!("lost {origin} at {at}"),
+        Defect::Skipped { origin, .. } => format!("skipped {origin}"),
+        Defect::Reordered { origin, retried: true, .. } => format!("retried {origin} late"),
+        Defect::Reordered { origin, .. } => format!("reordered {origin}"),
+        Defect::Duplicated { origin, cause: Some(Repetition::Retry), .. } => format!("retried {origin}"),
+        Defect::Duplicated { origin, cause: Some(Repetition::Reread(_)), .. } => format!("reread {origin}"),
+        Defect::Duplicated { origin, cause: None, .. } => format!("doubled {origin}"),
+        Defect::TooHigh { passed: Some(origin), .. } => format!("passes {origin}"),
+        Defect::TooHigh { passed: None, .. } => "beyond the end".to_owned(),
+    }
+}
+
+fn defects(comparison: &Comparison<'_>) -> String {
+    comparison.defects().iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn defects_are_found_with_their_causes() {
+    for (source, target, events, expected) in [
+        ("abcd", "abcd", "start 0:0,1,2,3", ""),
+        ("abcd", "ab", "start 0:0,1", ""),
+        ("ab.CD.e", "abcde", "start 0:0,1,3,4,6", ""),
+        ("abcd", "abd", "start 0:0,1 start:3 2:3", "skipped 2"),
+        ("abcd", "abd", "start 0:0,1,2 2:3", "lost 2 at 2"),
+        ("abcd", "ad", "start 0:0 reset:1,3 1:3", "jumped 1, jumped 2"),
+        // The mirror's report does not make a record a copy.
+        ("abcd", "abxd", "start 0:0,1,2,3", "lost 2 at 2"),
+        ("abcd", "acbd", "start 0:0,2,1,3", "reordered 1"),
+        ("abcd", "acbd", "start retry:0,2,1,3 0:0,2,1,3", "reordered 1"),
+        ("abcd", "cdab", "start retry:0,1 0:2,3 2:0,1", "retried 0 late, retried 1 late"),
+        ("abcd", "abcbcd", "start 0:0,1,2 start:1 3:1,2,3", "reread 1, reread 2"),
+        ("abcd", "abcbcd", "start 0:0 start:1 3:1,2,3", "reread 1, reread 2"),
+        ("abcd", "abcbcd", "start 0:0 retry:1,2 3:1,2,3", "retried 1, retried 2"),
+        ("abcd", "abcbcd", "start 0:0 retry:1 3:1,2,3", "retried 1, doubled 2"),
+        ("abcd", "abbcd", "start 0:0,1 2:1,2,3", "doubled 1"),
+        ("abcd", "a.BC.bcd.", "start 0:0 start:1 5:1,2,3", ""),
+        // Equal records on the source are no duplicates.
+        ("abab", "abab", "start 0:0,1", ""),
+        ("aaaa", "aaaaaa", "start 0:0 retry:1 3:1,2,3", "retried 1, retried 2"),
+    ] {
+        let (source_log, target_log, journal) = (log(source), log(target), journal(events));
+        let comparison = Comparison::new(&journal, &source_log, &target_log, false, &[]);
+        assert_eq!(defects(&comparison), expected, "{source} -> {target}: {events}");
+    }
+}
+
+#[test]
+fn a_translated_offset_may_be_too_low_but_not_too_high() {
+    let (plain, restarted) = ("start 0:0,1,3,4", "start 0:0,1,3,4 start:1 4:1,3");
+    for (target, events, checkpoint, expected) in [
+        ("abcd", plain, "3,1", ""),
+        ("abcd", plain, "2,2", ""),
+        ("abcd", plain, "3,2", ""),
+        ("abcd", plain, "3,3", "passes 3"),
+        ("abcd", plain, "2,3", "passes 3"),
+        ("abcd", plain, "5,4", ""),
+        ("abcd", plain, "5,5", "beyond the end"),
+        ("abcdbc", restarted, "1,4", ""),
+        ("abcdbc", restarted, "3,5", ""),
+        ("abcdbc", restarted, "0,4", "passes 0"),
+    ] {
+        let journal = journal(&format!("{events} checkpoint:{checkpoint}"));
+        let (source, target_log) = (log("ab.cd"), log(target));
+        let found = defects(&Comparison::new(&journal, &source, &target_log, false, &[]));
+        let found = found.trim_start_matches("reread 1, reread 3").trim_start_matches(", ");
+        assert_eq!(found, expected, "{target}: {checkpoint}");
+    }
+}
+
+#[test]
+fn removed_and_foreign_records_are_no_defects() {
+    let events = journal("start 0:0,1,2,3");
+    let trimmed = Log { intact_from: 2, ..log("..cd") };
+    for (source, target) in [(&log("abcd"), &trimmed), (&trimmed, &log("abcd"))] {
+        let comparison = Comparison::new(&events, source, target, false, &[]);
+        assert_eq!((defects(&comparison).as_str(), comparison.counts(&Writes::default()).behind), ("", 0));
+    }
+    // In a loop, `x` was written on the target, copied to the source, and copied back.
+    let (source, target, events) = (log("ax"), log("axx"), journal("start 0:0 2:1"));
+    let comparison = Comparison::new(&events, &source, &target, false, std::slice::from_ref(&(1..2)));
+    assert_eq!((defects(&comparison).as_str(), comparison.copy_offsets().collect()), ("", vec![0, 2]));
+}
+
+#[test]
+fn counts_say_how_the_copy_differs() {
+    let mut writes = Writes::default();
+    writes.acknowledged(SimTime(0), 0..4);
+    writes.acknowledged(SimTime(5), 5..7);
+    let (source, target) = (log("aB.c.def"), log("abccd"));
+    let events = journal("start 0:0,1 2:3 start:3 3:3,5");
+    let comparison = Comparison::new(&events, &source, &target, false, &[]);
+    let counts = CopyCounts { copied: 4, behind: 2, missing: 1, duplicated: 1, aborted: 1, shifted: 2 };
+    assert_eq!(comparison.counts(&writes), counts);
+    assert_eq!([0, 1, 2].map(|time| comparison.missing_at(SimTime(time), &writes)), [2, 1, 0]);
+
+    let (target, events) = (log("acd"), journal("start 0:0,3,5"));
+    let committed_only = Comparison::new(&events, &source, &target, true, &[]);
+    assert_eq!(committed_only.counts(&writes), CopyCounts { copied: 3, duplicated: 0, aborted: 0, ..counts });
+    assert_eq!(defects(&committed_only), "");
+}
+
+#[test]
+fn a_group_rereads_or_skips_after_a_failover() {
+    let reads = |offsets: std::ops::Range<i64>| {
+        let mut reads = Reads::default();
+        reads.positioned(SimTime(0), offsets.start);
+        offsets.for_each(|offset| reads.receive(SimTime(0), offset));
+        reads
+    };
+    let (source, target, events) = (log("..abcdef"), log("abcde"), journal("start 0:2,3,4,5,6"));
+    let comparison = Comparison::new(&events, &source, &target, false, &[]);
+    for (on_source, on_target, reread, skipped) in
+        [(2..5, 3..5, 0, 0), (2..5, 1..5, 2, 0), (2..5, 4..5, 0, 1), (2..5, 5..5, 0, 2), (4..5, 3..4, 0, 0)]
+    {
+        let found = comparison.reads(Some(&reads(on_source.clone())), Some(&reads(on_target.clone())));
+        assert_eq!(found, FailoverReads { reread, skipped }, "{on_source:?}, then {on_target:?}");
+    }
+}
+
+#[test]
+fn the_longest_pause_of_each_direction_is_kept() {
+    let mut moves = Moves::default();
+    for (cluster, at) in [(0, 1), (0, 10), (1, 15), (0, 16), (1, 17)] {
+        moves.active(cluster, SimTime(at));
+    }
+    let pause = |from, until| Some(Pause { from: SimTime(from), until: SimTime(until) });
+    assert_eq!(
+        [moves.pause(0, 1), moves.pause(1, 0), moves.pause(0, 2)],
+        [pause(10, 15), pause(15, 16), None]
+    );
+}

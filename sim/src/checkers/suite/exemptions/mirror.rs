@@ -1,0 +1,188 @@
+//! Turns the defects of a mirrored partition into violations, and decides which are exempt. The evidence is in the
+//! checkers of both clusters.
+
+use broker_core::coordinator::TRANSACTION_TOPIC;
+use wire::TopicPartition;
+
+use super::PartitionView;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::history::Message;
+use crate::checkers::mirror::{Checkpoint, Defect, PassStart, Repetition};
+use crate::checkers::suite::Checkers;
+use crate::checkers::{Checker, ExemptionKind, Violation};
+use crate::world::SimTime;
+
+/// The source or the target of a mirrored partition.
+#[derive(Clone, Copy)]
+pub struct RouteEnd<'a> {
+    pub cluster: &'a str,
+    pub partition: &'a TopicPartition,
+    pub checkers: &'a Checkers,
+}
+
+/// A mirrored partition, with everything that can exempt its defects.
+pub struct RouteEvidence<'a> {
+    pub source: RouteEnd<'a>,
+    pub target: RouteEnd<'a>,
+    pub exactly_once: bool,
+    /// True if the mirror's producer has `acks=1`.
+    pub leader_acks: bool,
+    /// The topic on the target in which the mirror stores its positions.
+    pub positions_topic: &'a str,
+    /// The error on which the mirror's task has failed or has passed over a record, if any.
+    pub task_failure: Option<&'a str>,
+}
+
+impl<'a> RouteEnd<'a> {
+    fn view(self) -> PartitionView<'a> {
+        self.checkers.view(&self.partition.topic, self.partition.partition)
+    }
+
+    fn located(self, exemption: Exemption) -> Exemption {
+        exemption.and(&format!("This was in {self}."))
+    }
+
+    /// Returns why the committed record at `offset` may be gone.
+    fn loss_at(self, offset: i64) -> Option<Exemption> {
+        self.view().committed_record_gone(offset, SimTime::ZERO).map(|loss| self.located(loss))
+    }
+
+    /// Returns why offsets of the partition may have been used twice.
+    fn any_loss(self) -> Option<Exemption> {
+        self.view().committed_loss(|_| true).map(|loss| self.located(loss)).or_else(|| self.loss_at(0))
+    }
+
+    /// Returns a loss of committed records in any partition of another topic of this cluster.
+    fn loss_in(self, topic: &str) -> Option<Exemption> {
+        (0..self.checkers.replicas.partitions(topic).len() as i32).find_map(|partition| {
+            RouteEnd { partition: &TopicPartition::new(topic, partition), ..self }.any_loss()
+        })
+    }
+}
+
+impl std::fmt::Display for RouteEnd<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.cluster, self.partition)
+    }
+}
+
+impl RouteEvidence<'_> {
+    /// Returns the violation, whose subject is the target partition.
+    pub fn violation(&self, defect: &Defect) -> Violation {
+        let (source, target) = (self.source, self.target);
+        let observation = match *defect {
+            Defect::Skipped { origin, .. } => Checker::MirrorSkip.observed(format!(
+                "The record at offset {origin} of {source} has no copy in {target}, although later records have one."
+            )),
+            Defect::Reordered { origin, offset, overtaken_by, .. } => Checker::MirrorReorder.observed_at(
+                offset,
+                format!(
+                    "The record at offset {origin} of {source} was copied to offset {offset}, behind the one at offset \
+                     {overtaken_by}."
+                ),
+            ),
+            Defect::Duplicated { origin, offset, first, .. } => Checker::MirrorDuplicate.observed_at(
+                offset,
+                format!("The record at offset {origin} of {source} was copied to the offsets {first} and {offset}."),
+            ),
+            Defect::TooHigh { checkpoint: Checkpoint { ref group, upstream, downstream }, passed } => {
+                let problem = passed.map_or("That is beyond the end of the log.".to_owned(), |origin| {
+                    format!("From there, the group would never get the record at offset {origin} of the source.")
+                });
+                Checker::MirrorOffsetTooHigh.observed(format!(
+                    "Offset {upstream} of group {group} in {source} was translated to {downstream}. {problem}"
+                ))
+            }
+        };
+        observation.on_partition(&target.partition.topic, target.partition.partition)
+    }
+
+    /// Returns why a defect is not a broken guarantee; `None` if it is one.
+    pub fn exemption(&self, defect: &Defect) -> Option<Exemption> {
+        match *defect {
+            Defect::Skipped { origin, jumped: true, .. } => Some(
+                ExemptionKind::OutOfRange.because(format!("auto.offset.reset moved the mirror past offset {origin}.")),
+            ),
+            Defect::Skipped { origin, acknowledged: Some(offset), .. } => {
+                self.copy_lost(offset).or_else(|| self.source.loss_at(origin))
+            }
+            Defect::Skipped { origin, acknowledged: None, .. } => self.never_acknowledged(origin),
+            Defect::Reordered { origin, retried, .. } => (retried && !self.exactly_once).then(|| {
+                ExemptionKind::NotIdempotent.because(format!(
+                    "The mirror retried offset {origin} without idempotence, with more than one request in flight."
+                ))
+            }),
+            Defect::Duplicated { origin, cause, .. } => self.repeated(origin, cause?),
+            Defect::TooHigh { .. } => self.source.any_loss().or_else(|| self.target.any_loss()),
+        }
+    }
+
+    fn copy_lost(&self, offset: i64) -> Option<Exemption> {
+        let uncommitted = || {
+            let mut drops = self.target.view().drops();
+            let dropped = drops.find(|dropped| self.leader_acks && dropped.offsets.contains(&offset))?;
+            Some(ExemptionKind::AcksOne.because(format!(
+                "The mirror sent it with acks=1, and broker-{} led epoch {} without offset {offset}.",
+                dropped.takeover.leader, dropped.takeover.epoch
+            )))
+        };
+        self.target.loss_at(offset).or_else(uncommitted).or_else(|| self.transaction_lost())
+    }
+
+    fn never_acknowledged(&self, origin: i64) -> Option<Exemption> {
+        let failed = || {
+            let error = self.task_failure?;
+            Some(
+                ExemptionKind::MirrorTaskFailed
+                    .because(format!("The mirror could not write it, after {error}.")),
+            )
+        };
+        self.source.loss_at(origin).or_else(failed).or_else(|| self.transaction_lost())
+    }
+
+    /// Returns why only a part of one of the mirror's transactions may have had effect.
+    fn transaction_lost(&self) -> Option<Exemption> {
+        let target = self.exactly_once.then_some(self.target)?;
+        (target.any_loss())
+            .or_else(|| target.loss_in(self.positions_topic))
+            .or_else(|| target.loss_in(TRANSACTION_TOPIC))
+    }
+
+    fn repeated(&self, origin: i64, cause: Repetition) -> Option<Exemption> {
+        let clock = self.target.view().clock();
+        match cause {
+            Repetition::Reread(pass) if pass.start == PassStart::Reset => {
+                Some(ExemptionKind::OutOfRange.because(format!(
+                    "At {}, the source no longer had the mirror's position, so the mirror went back.",
+                    clock.format(pass.at)
+                )))
+            }
+            _ if self.exactly_once => self.transaction_lost(),
+            Repetition::Reread(pass) => {
+                let position = pass.from.map_or("without a stored position".to_owned(), |from| {
+                    format!("from its stored position, offset {from}")
+                });
+                let evidence = format!("At {}, the mirror started again {position}.", clock.format(pass.at));
+                Some(ExemptionKind::MirrorRestarted.because(evidence))
+            }
+            Repetition::Retry => Some(
+                ExemptionKind::NotIdempotent
+                    .because(format!("The mirror retried offset {origin} without idempotence.")),
+            ),
+        }
+    }
+}
+
+impl Checkers {
+    /// Returns the exemption for a message that a transactional client has read twice in a mirrored topic.
+    pub(super) fn mirrored_twice(&self, topic: &str, message: Message) -> Option<Exemption> {
+        self.mirrored.keys().find(|at| self.history.name(**at).0 == topic)?;
+        let positions: Vec<_> = self.history.positions(topic, message).collect();
+        let (at, offset) = positions.iter().rfind(|(at, offset)| self.is_mirrored(*at, *offset))?;
+        (positions.len() > 1).then(|| {
+            let partition = self.history.name(*at).1;
+            ExemptionKind::MultipleRoutes
+                .because(format!("A mirror wrote another copy to offset {offset} of {topic}-{partition}."))
+        })
+    }
+}

@@ -1,0 +1,314 @@
+//! Collects what the checks of mirrors need: the events of mirrors, and the writes and reads of all other clients. Unlike
+//! the other checkers, this state spans all clusters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use client::mirror::{Flow, FlowConfig, Level, MirrorConfig, MirrorEvent, MirrorEventKind, is_own_topic};
+use client::{ClientEvent, SubmittedMessage, TopicPartition};
+use reports::{MirrorReport, Tone};
+use wire::sorted::SortedMap;
+
+use super::subscriber::{Observed, Subscriber};
+use super::{ClientRole, Observer, Role};
+use crate::checkers::Violation;
+use crate::checkers::evidence::Exemption;
+use crate::checkers::mirror::traffic::{Moves, Reads, Writes};
+use crate::checkers::mirror::{Checkpoint, Journal};
+use crate::scenario::{ClusterId, Scenario};
+use crate::world::{ProcId, SimEventKind, SimTime};
+
+/// A partition of one cluster.
+pub type Place = (ClusterId, TopicPartition);
+
+/// An enabled direction of a mirror that has been started.
+#[derive(Clone, Debug)]
+pub struct StartedFlow {
+    pub process: ProcId,
+    pub source: ClusterId,
+    pub target: ClusterId,
+    mirror: Arc<MirrorConfig>,
+    index: usize,
+    /// The error on which a task has failed, or has passed over a record.
+    pub task_failure: Option<Arc<str>>,
+}
+
+impl StartedFlow {
+    pub fn config(&self) -> &FlowConfig {
+        &self.mirror.flows[self.index]
+    }
+
+    /// Returns whether the flow copies a topic that is not the mirror's own.
+    pub fn copies(&self, topic: &str) -> bool {
+        self.config().copies(topic) && !is_own_topic(&self.mirror, &self.config().name.source, topic)
+    }
+}
+
+/// A process that may be a member of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Member {
+    /// By the index of a client's process.
+    Client(usize),
+    Command(ProcId),
+}
+
+/// The mirrors of a scenario with several clusters.
+#[derive(Clone)]
+pub struct Mirrors {
+    scenario: Arc<Scenario>,
+    /// In the order of their first start.
+    pub flows: Vec<StartedFlow>,
+    /// By source and target.
+    pub journals: BTreeMap<(Place, Place), Journal>,
+    pub writes: BTreeMap<Place, Writes>,
+    /// By group.
+    pub reads: BTreeMap<Arc<str>, BTreeMap<Place, Reads>>,
+    /// By topic.
+    pub write_moves: BTreeMap<Arc<str>, Moves>,
+    /// By group.
+    pub read_moves: BTreeMap<Arc<str>, Moves>,
+    groups: SortedMap<Member, Arc<str>>,
+    /// The groups for which an offset was translated, each with the partition on the target.
+    translated: BTreeSet<(Arc<str>, Place)>,
+    /// The lines that the timeline has once.
+    narrated: BTreeSet<String>,
+    /// The figures after the mirrors have stopped.
+    pub final_reports: Option<Vec<MirrorReport>>,
+}
+
+impl Mirrors {
+    pub(super) fn new(scenario: &Scenario) -> Option<Box<Mirrors>> {
+        scenario.has_named_clusters().then(|| {
+            Box::new(Mirrors {
+                scenario: Arc::new(scenario.clone()),
+                flows: Vec::new(),
+                journals: BTreeMap::new(),
+                writes: BTreeMap::new(),
+                reads: BTreeMap::new(),
+                write_moves: BTreeMap::new(),
+                read_moves: BTreeMap::new(),
+                groups: SortedMap::new(),
+                translated: BTreeSet::new(),
+                narrated: BTreeSet::new(),
+                final_reports: None,
+            })
+        })
+    }
+
+    /// Records the group of a client's process.
+    pub(super) fn register(&mut self, client: ClientRole, group: &str) {
+        self.groups.insert(Member::Client(client.identity.index), group.into());
+    }
+
+    /// Returns the first offset that a group has to process in a partition. Those below a translated offset are the
+    /// group's work on the other cluster.
+    pub fn start_of_group(&self, group: &str, place: Place) -> i64 {
+        let start = self.reads.get(group).and_then(|reads| reads.get(&place)?.start());
+        if self.translated.contains(&(group.into(), place)) { start.unwrap_or(i64::MAX) } else { 0 }
+    }
+
+    fn on_traffic(&mut self, at: SimTime, cluster: ClusterId, member: Member, event: &ClientEvent) {
+        match event {
+            ClientEvent::BatchAcked { partition, base_offset, records } => {
+                self.write_moves.entry(partition.topic.clone()).or_default().active(cluster.index(), at);
+                if *base_offset >= 0 {
+                    let writes = self.writes.entry((cluster, partition.clone())).or_default();
+                    writes.acknowledged(at, *base_offset..base_offset + records.len() as i64);
+                }
+            }
+            ClientEvent::GroupJoined { group, .. } => _ = self.groups.insert(member, group.clone()),
+            ClientEvent::Polled(polled) => {
+                let offsets = polled.records.iter().map(|record| record.offset);
+                self.received(at, member, (cluster, polled.partition.clone()), offsets);
+            }
+            ClientEvent::RecordsPrinted { partition, offsets } => {
+                self.received(at, member, (cluster, partition.clone()), offsets.iter().copied());
+            }
+            ClientEvent::PositionReset { partition, to, .. } => {
+                if let Some(group) = self.groups.get(&member) {
+                    let reads = self.reads.entry(group.clone()).or_default();
+                    reads.entry((cluster, partition.clone())).or_default().positioned(at, *to);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn received(&mut self, at: SimTime, member: Member, place: Place, offsets: impl Iterator<Item = i64>) {
+        let Some(group) = self.groups.get(&member) else { return };
+        self.read_moves.entry(group.clone()).or_default().active(place.0.index(), at);
+        let reads = self.reads.entry(group.clone()).or_default().entry(place).or_default();
+        offsets.for_each(|offset| reads.receive(at, offset));
+    }
+
+    /// Registers the enabled flows of a mirror between the scenario's clusters.
+    fn started(&mut self, process: ProcId, mirror: &Arc<MirrorConfig>) {
+        let cluster_of = |alias: &str| {
+            let servers = &mirror.clusters.iter().find(|cluster| *cluster.alias == *alias)?.bootstrap;
+            servers
+                .iter()
+                .find_map(|server| self.scenario.cluster_at(&format!("{}:{}", server.host, server.port)))
+        };
+        for (index, flow) in mirror.flows.iter().enumerate().filter(|(_, flow)| flow.enabled) {
+            let Some((source, target)) = cluster_of(&flow.name.source).zip(cluster_of(&flow.name.target))
+            else {
+                continue;
+            };
+            if !self.flows.iter().any(|known| known.process == process && known.index == index) {
+                self.flows.push(StartedFlow {
+                    process,
+                    source,
+                    target,
+                    mirror: mirror.clone(),
+                    index,
+                    task_failure: None,
+                });
+            }
+        }
+    }
+
+    fn flow_index(&self, process: ProcId, name: &Flow) -> Option<usize> {
+        self.flows.iter().position(|flow| flow.process == process && flow.config().name == *name)
+    }
+
+    fn record(&mut self, at: SimTime, flow_index: usize, event: &MirrorEventKind) {
+        let flow = &self.flows[flow_index];
+        let process = flow.process.0;
+        let route = |source: &TopicPartition, target: &TopicPartition| {
+            ((flow.source, source.clone()), (flow.target, target.clone()))
+        };
+        match event {
+            MirrorEventKind::Assigned { source, target, from } if flow.copies(&source.topic) => {
+                let journal = self.journals.entry(route(source, target)).or_default();
+                journal.started(process, at, *from, flow.config().exactly_once);
+            }
+            MirrorEventKind::Copied { source, target, base_offset, records } => {
+                if let Some(journal) = self.journals.get_mut(&route(source, target)) {
+                    journal.copied(process, at, *base_offset, origins(records));
+                }
+            }
+            MirrorEventKind::Retried { source, target, records, .. } => {
+                if let Some(journal) = self.journals.get_mut(&route(source, target)) {
+                    journal.retried(origins(records));
+                }
+            }
+            MirrorEventKind::SourceReset { source, from, to, .. } => {
+                let target =
+                    TopicPartition::new(flow.config().remote_topic(&source.topic).as_str(), source.partition);
+                if let Some(journal) = self.journals.get_mut(&route(source, &target)) {
+                    journal.reset(process, at, *from, *to);
+                }
+            }
+            MirrorEventKind::Checkpoint { group, source, target, upstream, downstream } => {
+                self.translated.insert((group.clone(), (flow.target, target.clone())));
+                if let Some(journal) = self.journals.get_mut(&route(source, target)) {
+                    journal.checkpointed(Checkpoint {
+                        group: group.clone(),
+                        upstream: *upstream,
+                        downstream: *downstream,
+                    });
+                }
+            }
+            MirrorEventKind::TaskFailed { error, .. } => {
+                self.flows[flow_index].task_failure = Some((*error).into())
+            }
+            MirrorEventKind::Log { level: Level::Error, .. } if flow.config().skips_failed_records => {
+                self.flows[flow_index].task_failure =
+                    Some("an error that errors.tolerance=all ignores".into());
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the timeline's line for an event, unless the timeline has it already.
+    fn narrate(&mut self, flow: &StartedFlow, event: &MirrorEventKind) -> Option<(String, Tone)> {
+        let Flow { source: from_alias, target: to_alias } = &flow.config().name;
+        let (text, tone) = match event {
+            MirrorEventKind::Assigned { source, target, from: None } if flow.copies(&source.topic) => (
+                format!("copies {} of {from_alias} to {} on {to_alias}", source.topic, target.topic),
+                Tone::Plain,
+            ),
+            MirrorEventKind::Assigned { source, from: Some(from), .. } if flow.copies(&source.topic) => {
+                (format!("{source}: continues to copy from {from_alias} at offset {from}"), Tone::Plain)
+            }
+            MirrorEventKind::GroupSynced { group, .. } => {
+                (format!("commits translated offsets of group {group} on {to_alias}"), Tone::Plain)
+            }
+            MirrorEventKind::TaskFailed { task, message, .. } => {
+                (format!("task {task} failed: {message}"), Tone::Bad)
+            }
+            MirrorEventKind::Log { level: Level::Warn | Level::Error, text, .. } => {
+                (text.lines().next()?.to_owned(), Tone::Bad)
+            }
+            _ => return None,
+        };
+        self.narrated.insert(text.clone()).then_some((text, tone))
+    }
+}
+
+fn origins(records: &[SubmittedMessage]) -> impl Iterator<Item = i64> + Clone {
+    records.iter().map(|record| record.number as i64)
+}
+
+impl Subscriber for Mirrors {
+    fn on_event(&mut self, event: &Observed<'_>) {
+        if let (SimEventKind::Client(client_event), Role::Other) = (&event.sim_event.kind, event.process.role)
+        {
+            self.on_traffic(
+                event.sim_event.at,
+                event.process.cluster,
+                Member::Command(event.proc),
+                client_event,
+            );
+        }
+    }
+
+    #[inline(never)]
+    fn on_client_event(&mut self, at: SimTime, client: ClientRole, event: &ClientEvent) {
+        self.on_traffic(at, client.cluster, Member::Client(client.identity.index), event);
+    }
+}
+
+impl Observer {
+    /// Handles an event of a mirror, which is a client or a command. It concerns the checkers of the target too.
+    pub(super) fn on_mirror_event(&mut self, at: SimTime, process: ProcId, name: &str, event: &MirrorEvent) {
+        let Some(mirrors) = &mut self.mirrors else { return };
+        if let MirrorEventKind::Started { config } = &event.kind {
+            mirrors.started(process, config);
+        }
+        let Some(index) = mirrors.flow_index(process, &event.flow) else { return };
+        mirrors.record(at, index, &event.kind);
+        let flow = mirrors.flows[index].clone();
+        if let Some((text, tone)) = mirrors.narrate(&flow, &event.kind) {
+            self.add_entry(at, name, text, tone);
+        }
+        let checkers = self.checkers_of_mut(flow.target);
+        match &event.kind {
+            MirrorEventKind::Assigned { target, .. } if flow.config().exactly_once => {
+                checkers.on_transactional_mirror(target);
+            }
+            MirrorEventKind::Checkpoint { group, target, downstream, .. }
+                if flow.config().sync_group_offsets.is_some() =>
+            {
+                checkers.groups.on_translated_offset(group, target, *downstream);
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds findings to a cluster's checkers and to the timeline.
+    pub(in crate::runner) fn add_findings(
+        &mut self,
+        at: SimTime,
+        cluster: ClusterId,
+        found: Vec<(Violation, Option<Exemption>)>,
+    ) {
+        self.in_cluster(cluster, |observer| {
+            let first_new = observer.checkers.findings.len();
+            for (violation, exemption) in found {
+                observer.checkers.add_finding(at, violation, exemption);
+            }
+            observer.add_finding_entries(at, first_new);
+        });
+    }
+}
