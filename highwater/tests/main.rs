@@ -26,6 +26,7 @@ mod matrix;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod programs;
 mod secrets;
+mod sheets;
 mod shell;
 mod shrink;
 mod test_cluster;

@@ -2,8 +2,16 @@
 
 use std::fmt::Write;
 
-/// Formats a wall-clock time in Unix milliseconds with a `date` format string.
+/// The wall clock before there is a cluster, in Unix milliseconds.
+pub const WALL_START_MS: i64 = sim::world::time::WALL_EPOCH_MS;
+
+/// Formats a wall-clock time in Unix milliseconds with a format of this crate's own.
 pub fn format_time(ms: i64, format: &str) -> String {
+    try_format_time(ms, format).expect("the crate's own formats are supported")
+}
+
+/// Formats a time with a format of `date`. Returns `None` for a conversion that is not supported.
+pub fn try_format_time(ms: i64, format: &str) -> Option<String> {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
@@ -20,7 +28,7 @@ pub fn format_time(ms: i64, format: &str) -> String {
     let mut text = String::new();
     let mut chars = format.chars();
     while let Some(c) = chars.next() {
-        let _ = match if c == '%' { chars.next() } else { None } {
+        let _ = match if c == '%' { Some(chars.next()?) } else { None } {
             None => write!(text, "{c}"),
             Some('a') => write!(text, "{}", DAYS[days.rem_euclid(7) as usize]),
             Some('b') => write!(text, "{}", MONTHS[month as usize - 1]),
@@ -35,10 +43,23 @@ pub fn format_time(ms: i64, format: &str) -> String {
             Some('S') => write!(text, "{}", &time[6..]),
             Some('s') => write!(text, "{}", ms.div_euclid(1_000)),
             Some('N') => write!(text, "{:09}", ms.rem_euclid(1_000) * 1_000_000),
-            Some(other) => write!(text, "{other}"),
+            Some(digits @ '1'..='9') if chars.next() == Some('N') => {
+                write!(
+                    text,
+                    "{:.*}",
+                    digits as usize - '0' as usize,
+                    format!("{:03}000000", ms.rem_euclid(1_000))
+                )
+            }
+            Some('y') => write!(text, "{:02}", year % 100),
+            Some('R') => write!(text, "{}", &time[..5]),
+            Some('Z') => write!(text, "UTC"),
+            Some('z') => write!(text, "+0000"),
+            Some('%') => write!(text, "%"),
+            Some(_) => return None,
         };
     }
-    text
+    Some(text)
 }
 
 #[cfg(test)]

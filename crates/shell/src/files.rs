@@ -1,15 +1,19 @@
-//! The in-memory file system of the lab host. Initially it holds the properties files that ship with Kafka.
+//! The file system of the lab host. It has three layers: what the session has written, the course's folder, and the
+//! files that ship with Kafka. Only the first ever changes, and it is in memory.
 
+use std::fmt;
 use std::sync::Arc;
 
 use wire::sorted::{SortedMap, SortedSet};
 
-/// Kafka's installation directory, and the initial working directory of a terminal.
+/// Kafka's installation directory, the place of the course's folder, and the initial working directory.
 pub const HOME: &str = "/opt/kafka";
 
-/// Size limits for one file and for all files together, in bytes.
-const MAX_FILE_BYTES: usize = 4 << 20;
+/// Size limit for one file, in bytes.
+pub const MAX_FILE_BYTES: usize = 4 << 20;
+/// Limits for all that a session writes.
 const MAX_TOTAL_BYTES: usize = 32 << 20;
+const MAX_ENTRIES: usize = 10_000;
 
 const CONFIG_FILES: [(&str, &str); 5] = [
     ("broker.properties", include_str!("../config/broker.properties")),
@@ -19,27 +23,85 @@ const CONFIG_FILES: [(&str, &str); 5] = [
     ("server.properties", include_str!("../config/server.properties")),
 ];
 
-/// Files and folders by their absolute paths.
+/// Read access to the folder of a course. The front end implements it, since this crate does no IO.
+///
+/// Paths are relative to the folder, separated by `/`, and contain no `.` or `..`. The folder itself is the empty path.
+pub trait Folder: Send + Sync {
+    /// Returns what is at a path, or `None` if there is nothing that the session may see.
+    fn kind(&self, path: &str) -> Option<FileKind>;
+    /// Returns the text of a file. It must be the same each time, so that `back` repeats a session.
+    fn read(&self, path: &str) -> Result<Arc<String>, FileError>;
+    /// Returns the names in a directory.
+    fn list(&self, path: &str) -> Vec<String>;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileKind {
+    File,
+    Directory,
+}
+
+/// Why a file cannot be read. The text follows the file's name in a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FileError {
+    Missing,
+    IsDirectory,
+    TooLarge,
+    Binary,
+    /// Another error of the real file system.
+    Io(String),
+}
+
+impl fmt::Display for FileError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            FileError::Missing => f.write_str("No such file or directory"),
+            FileError::IsDirectory => f.write_str("Is a directory"),
+            FileError::TooLarge => {
+                write!(f, "a file of more than {} MiB is not supported in this shell", MAX_FILE_BYTES >> 20)
+            }
+            FileError::Binary => f.write_str("a binary file is not supported in this shell"),
+            FileError::Io(text) => f.write_str(text),
+        }
+    }
+}
+
+/// Files and folders by their absolute paths.
+#[derive(Clone)]
 pub struct Files {
-    contents: SortedMap<String, Arc<str>>,
+    written: SortedMap<String, Arc<String>>,
+    written_bytes: usize,
     dirs: SortedSet<String>,
+    /// Paths that were removed, with all that is below them in the lower layers.
+    removed: SortedSet<String>,
+    pub folder: Option<Arc<dyn Folder>>,
+    shipped: Arc<SortedMap<String, Arc<String>>>,
+}
+
+/// Compares what the session has changed.
+impl PartialEq for Files {
+    fn eq(&self, other: &Files) -> bool {
+        (&self.written, &self.dirs, &self.removed) == (&other.written, &other.dirs, &other.removed)
+    }
 }
 
 impl Default for Files {
     fn default() -> Files {
-        let mut files = Files { contents: SortedMap::new(), dirs: SortedSet::from(["/".to_owned()]) };
-        for dir in [HOME, "/tmp", "/opt/kafka/bin", "/opt/kafka/config", "/opt/kafka/logs"] {
-            files.create_dir_all(dir);
+        let configs = CONFIG_FILES.map(|(name, text)| (format!("{HOME}/config/{name}"), text.to_owned()));
+        let tools = sim::scenario::tools().into_iter().map(|tool| {
+            (format!("{HOME}/bin/{tool}.sh"), format!("# {tool} comes with this shell: type its name\n"))
+        });
+        let dirs = ["/", "/opt", HOME, "/opt/kafka/bin", "/opt/kafka/config", "/opt/kafka/logs", "/tmp"];
+        Files {
+            written: SortedMap::new(),
+            written_bytes: 0,
+            dirs: dirs.into_iter().map(str::to_owned).collect(),
+            removed: SortedSet::new(),
+            folder: None,
+            shipped: Arc::new(
+                configs.into_iter().chain(tools).map(|(path, text)| (path, text.into())).collect(),
+            ),
         }
-        for (name, text) in CONFIG_FILES {
-            files.contents.insert(format!("{HOME}/config/{name}"), text.into());
-        }
-        for tool in sim::scenario::tools() {
-            let text = format!("# {tool} comes with this shell: type its name\n");
-            files.contents.insert(format!("{HOME}/bin/{tool}.sh"), text.into());
-        }
-        files
     }
 }
 
@@ -61,14 +123,53 @@ pub fn absolute(cwd: &str, path: &str) -> String {
     format!("/{}", parts.join("/"))
 }
 
+/// Returns the rest of `path` if it is `dir` or below it.
+pub fn below<'a>(dir: &str, path: &'a str) -> Option<&'a str> {
+    let rest = path.strip_prefix(dir.trim_end_matches('/'))?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix('/') }
+}
+
 impl Files {
+    fn is_removed(&self, path: &str) -> bool {
+        self.removed.iter().any(|removed| below(removed, path).is_some())
+    }
+
+    fn in_folder<'a>(&'a self, path: &'a str) -> Option<(&'a dyn Folder, &'a str)> {
+        Some((self.folder.as_deref()?, below(HOME, path).filter(|_| !self.is_removed(path))?))
+    }
+
+    /// Returns what is at an absolute path.
+    pub fn kind(&self, path: &str) -> Option<FileKind> {
+        if self.dirs.contains(path) {
+            return Some(FileKind::Directory);
+        }
+        if self.written.contains_key(path) || (self.shipped.contains_key(path) && !self.is_removed(path)) {
+            return Some(FileKind::File);
+        }
+        self.in_folder(path).and_then(|(folder, path)| folder.kind(path))
+    }
+
     /// Returns the contents of the file at an absolute path.
-    pub fn text(&self, path: &str) -> Option<&Arc<str>> {
-        self.contents.get(path)
+    pub fn read(&self, path: &str) -> Result<Arc<String>, FileError> {
+        if self.kind(path).ok_or(FileError::Missing)? == FileKind::Directory {
+            return Err(FileError::IsDirectory);
+        }
+        if let Some(text) = self.written.get(path) {
+            return Ok(text.clone());
+        }
+        match self.in_folder(path).filter(|(folder, path)| folder.kind(path) == Some(FileKind::File)) {
+            Some((folder, path)) => folder.read(path),
+            None => self.shipped.get(path).cloned().ok_or(FileError::Missing),
+        }
+    }
+
+    /// Like [`Files::read`], for callers that do not report the reason.
+    pub fn text(&self, path: &str) -> Option<Arc<String>> {
+        self.read(path).ok()
     }
 
     pub fn is_dir(&self, path: &str) -> bool {
-        self.dirs.contains(path)
+        self.kind(path) == Some(FileKind::Directory)
     }
 
     /// Creates a directory and its parents.
@@ -76,6 +177,9 @@ impl Files {
         let mut at = String::new();
         for part in path.split('/').filter(|part| !part.is_empty()) {
             at = format!("{at}/{part}");
+            if self.kind(&at) == Some(FileKind::File) || self.dirs.len() >= MAX_ENTRIES {
+                return;
+            }
             self.dirs.insert(at.clone());
         }
     }
@@ -83,83 +187,156 @@ impl Files {
     /// Writes or appends to a file. The error is the `strerror` text that a shell would print.
     pub fn write(&mut self, path: &str, text: &str, append: bool) -> Result<(), String> {
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
-        if self.is_dir(path) {
-            return Err("Is a directory".to_owned());
-        }
-        if !parent.is_empty() && !self.is_dir(parent) {
-            return Err("No such file or directory".to_owned());
-        }
-        let before = self.contents.get(path).filter(|_| append).map_or("", |text| text);
-        let all: usize = self.contents.values().map(|text| text.len()).sum();
-        if before.len() + text.len() > MAX_FILE_BYTES || all + text.len() > MAX_TOTAL_BYTES {
+        let before = match self.kind(path) {
+            Some(FileKind::Directory) => return Err(FileError::IsDirectory.to_string()),
+            None if !parent.is_empty() && !self.is_dir(parent) => return Err(FileError::Missing.to_string()),
+            Some(FileKind::File) if append => self.read(path).map_err(|error| error.to_string())?,
+            _ => Arc::default(),
+        };
+        let size = before.len() + text.len();
+        let total = self.written_bytes - self.written.get(path).map_or(0, |old| old.len()) + size;
+        if size > MAX_FILE_BYTES || total > MAX_TOTAL_BYTES || self.written.len() > MAX_ENTRIES {
             return Err("No space left on device".to_owned());
         }
-        let text = format!("{before}{text}");
-        self.contents.insert(path.to_owned(), text.into());
+        self.written_bytes = total;
+        let file = self.written.entry(path.to_owned()).or_default();
+        *file = before;
+        Arc::make_mut(file).push_str(text);
         Ok(())
     }
 
     /// Removes a file, or a directory recursively. Returns false if it did not exist.
     pub fn remove(&mut self, path: &str) -> bool {
-        let before = (self.contents.len(), self.dirs.len());
-        let prefix = format!("{path}/");
-        self.contents.retain(|known, _| known != path && !known.starts_with(&prefix));
-        self.dirs.retain(|known| known == "/" || (known != path && !known.starts_with(&prefix)));
-        before != (self.contents.len(), self.dirs.len())
+        let existed = self.kind(path).is_some();
+        self.written.retain(|known, _| below(path, known).is_none());
+        self.written_bytes = self.written.values().map(|text| text.len()).sum();
+        self.dirs.retain(|known| known == "/" || below(path, known).is_none());
+        if existed
+            && (self.kind(path).is_some() || self.shipped.keys().any(|known| below(path, known).is_some()))
+        {
+            self.removed.insert(path.to_owned());
+        }
+        existed
     }
 
     /// Lists a directory. Subdirectories have a trailing slash.
     pub fn list(&self, dir: &str) -> Vec<String> {
-        let prefix = if dir == "/" { "/".to_owned() } else { format!("{dir}/") };
-        let direct = |path: &String| {
-            path.strip_prefix(&prefix)
-                .filter(|rest| !rest.is_empty() && !rest.contains('/'))
-                .map(str::to_owned)
+        let known = self.dirs.iter().chain(self.written.keys()).chain(self.shipped.keys());
+        let direct =
+            known.filter_map(|path| below(dir, path)).filter(|name| !name.is_empty() && !name.contains('/'));
+        let mut names: Vec<String> = direct.map(str::to_owned).collect();
+        names.extend(self.in_folder(dir).into_iter().flat_map(|(folder, path)| folder.list(path)));
+        names.sort();
+        names.dedup();
+        let marked = |name: String| match self.kind(&absolute("/", &format!("{dir}/{name}")))? {
+            FileKind::Directory => Some(name + "/"),
+            FileKind::File => Some(name),
         };
-        let dirs = self.dirs.iter().filter_map(direct).map(|name| format!("{name}/"));
-        let mut list: Vec<String> = dirs.chain(self.contents.keys().filter_map(direct)).collect();
-        list.sort();
-        list
+        names.into_iter().filter_map(marked).collect()
     }
 
-    /// Expands `*` and `?` in the last component of `pattern`. The results keep the pattern's directory
-    /// prefix.
+    /// Returns the paths that match a glob, as it spells them. Returns none if it has no wildcard.
     pub fn glob(&self, cwd: &str, pattern: &str) -> Vec<String> {
-        let (dir, last) = pattern.rsplit_once('/').map_or(("", pattern), |(dir, last)| (dir, last));
-        let names =
-            self.list(&absolute(cwd, if pattern.starts_with('/') && dir.is_empty() { "/" } else { dir }));
-        let names = names.iter().map(|name| name.trim_end_matches('/'));
-        let found =
-            names.filter(|name| !name.starts_with('.') && glob_matches(last.as_bytes(), name.as_bytes()));
+        let is_wild = |text: &str| text.contains(['*', '?']) || (text.contains('[') && text.contains(']'));
+        if !is_wild(pattern) {
+            return Vec::new();
+        }
+        let mut found = vec![String::new()];
+        for (index, part) in pattern.split('/').enumerate() {
+            let mut next = Vec::new();
+            for before in found.iter().take(MAX_ENTRIES) {
+                let before = if index == 0 { String::new() } else { format!("{before}/") };
+                if !is_wild(part) {
+                    next.push(before + &part.replace('\\', ""));
+                    continue;
+                }
+                for name in self.list(&absolute(cwd, &before)) {
+                    let name = name.trim_end_matches('/');
+                    if (!name.starts_with('.') || part.starts_with('.')) && glob_matches(part, name) {
+                        next.push(format!("{before}{name}"));
+                    }
+                }
+            }
+            found = next;
+        }
+        found.retain(|path| {
+            self.kind(&absolute(cwd, path))
+                .is_some_and(|kind| kind == FileKind::Directory || !path.ends_with('/'))
+        });
         found
-            .map(|name| if pattern.contains('/') { format!("{dir}/{name}") } else { name.to_owned() })
-            .collect()
     }
 }
 
 /// True if `name` matches the glob `pattern`. On a mismatch, backtracks to the last `*`.
-pub fn glob_matches(pattern: &[u8], name: &[u8]) -> bool {
-    let (mut p, mut n) = (0, 0);
-    let mut star: Option<(usize, usize)> = None;
-    while n < name.len() {
-        match pattern.get(p) {
-            Some(b'*') => {
-                star = Some((p, n));
-                p += 1;
-            }
-            Some(c) if *c == b'?' || *c == name[n] => {
-                p += 1;
-                n += 1;
-            }
-            _ => {
-                let Some((at, from)) = star else { return false };
-                star = Some((at, from + 1));
-                p = at + 1;
-                n = from + 1;
-            }
+pub fn glob_matches(mut pattern: &str, mut name: &str) -> bool {
+    let mut star: Option<(&str, &str)> = None;
+    while let Some(c) = name.chars().next() {
+        if let Some(rest) = pattern.strip_prefix('*') {
+            (star, pattern) = (Some((rest, name)), rest);
+        } else if let Some(rest) = match_one(pattern, c) {
+            (pattern, name) = (rest, &name[c.len_utf8()..]);
+        } else if let Some((after, from)) = star {
+            let mut skipped = from.chars();
+            skipped.next();
+            (star, pattern, name) = (Some((after, skipped.as_str())), after, skipped.as_str());
+        } else {
+            return false;
         }
     }
-    pattern[p..].iter().all(|c| *c == b'*')
+    pattern.chars().all(|c| c == '*')
+}
+
+/// Returns the rest of the pattern if its first element matches `c`.
+fn match_one(pattern: &str, c: char) -> Option<&str> {
+    let mut chars = pattern.chars();
+    let (matches, rest) = match chars.next()? {
+        '?' => (true, chars.as_str()),
+        '\\' => (chars.next().unwrap_or('\\') == c, chars.as_str()),
+        '[' => match_set(chars.as_str(), c).unwrap_or((c == '[', chars.as_str())),
+        literal => (literal == c, chars.as_str()),
+    };
+    matches.then_some(rest)
+}
+
+/// Reads a bracket expression after its `[`. Returns whether it has `c`, and the rest; `None` if it is not closed.
+fn match_set(set: &str, c: char) -> Option<(bool, &str)> {
+    let body = set.strip_prefix(['!', '^']).unwrap_or(set);
+    let (mut rest, mut found) = (body, false);
+    loop {
+        if let Some(after) = rest.strip_prefix(']').filter(|_| rest.len() < body.len()) {
+            return Some((found == (body.len() == set.len()), after));
+        }
+        if let Some((class, after)) = rest.strip_prefix("[:").and_then(|class| class.split_once(":]")) {
+            found |= character_class(class).is_some_and(|has| has(&c));
+            rest = after;
+            continue;
+        }
+        let mut chars = rest.strip_prefix('\\').unwrap_or(rest).chars();
+        let first = chars.next()?;
+        let is_range = chars.as_str().starts_with('-') && !chars.as_str().starts_with("-]");
+        let last = if is_range { chars.nth(1)? } else { first };
+        found |= (first..=last).contains(&c);
+        rest = chars.as_str();
+    }
+}
+
+/// Returns the test for the ASCII characters of a POSIX class such as `digit`.
+pub fn character_class(name: &str) -> Option<fn(&char) -> bool> {
+    Some(match name {
+        "alnum" => char::is_ascii_alphanumeric,
+        "alpha" => char::is_ascii_alphabetic,
+        "blank" => |c| " \t".contains(*c),
+        "cntrl" => char::is_ascii_control,
+        "digit" => char::is_ascii_digit,
+        "graph" => char::is_ascii_graphic,
+        "lower" => char::is_ascii_lowercase,
+        "print" => |c| *c == ' ' || c.is_ascii_graphic(),
+        "punct" => char::is_ascii_punctuation,
+        "space" => |c| " \t\n\x0b\x0c\r".contains(*c),
+        "upper" => char::is_ascii_uppercase,
+        "xdigit" => char::is_ascii_hexdigit,
+        _ => return None,
+    })
 }
 
 #[cfg(test)]
@@ -173,8 +350,8 @@ mod tests {
         assert_eq!(absolute("/tmp", "~/config"), "/opt/kafka/config");
         let files = Files::default();
         assert!(files.glob(HOME, "config/*er.properties").contains(&"config/server.properties".to_owned()));
-        assert_eq!(files.glob(HOME, "config/s?rver*"), ["config/server.properties"]);
-        assert!(files.glob(HOME, "nothing*").is_empty());
+        assert_eq!(files.glob(HOME, "c*/[r-t]?rver*"), ["config/server.properties"]);
+        assert!(files.glob(HOME, "nothing*").is_empty() && files.glob(HOME, "c\\*").is_empty());
         assert!(files.list("/").contains(&"opt/".to_owned()));
     }
 
@@ -185,7 +362,7 @@ mod tests {
         assert_eq!(files.write("/tmp", "a", false).unwrap_err(), "Is a directory");
         files.write("/tmp/x", "a", false).unwrap();
         files.write("/tmp/x", "b", true).unwrap();
-        assert_eq!(files.text("/tmp/x").unwrap().as_ref(), "ab");
+        assert_eq!(files.text("/tmp/x").unwrap().as_str(), "ab");
         let large = "x".repeat(MAX_FILE_BYTES);
         assert_eq!(files.write("/tmp/x", &large, true).unwrap_err(), "No space left on device");
         assert!(files.remove("/tmp/x") && !files.remove("/tmp/x"));

@@ -37,8 +37,10 @@ mod tutorial;
 mod words;
 
 pub use cluster::alias::Alias;
+pub use files::{FileError, FileKind, Folder, MAX_FILE_BYTES};
 pub use grade::{Grade, grade};
-pub use session::{Reply, Shell};
+pub use session::{Reply, Sheet, Shell};
+pub use tutorial::encoding::decode_text;
 
 /// Maximum virtual duration of a session.
 pub(crate) const LIMIT: &str = "2000h";

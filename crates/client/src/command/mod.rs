@@ -47,6 +47,7 @@ mod verifiable_consumer;
 mod verifiable_producer;
 
 pub mod dump_log;
+pub mod kcat;
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -68,6 +69,7 @@ use console_producer::ConsoleProducer;
 use consumer_perf::ConsumerPerf;
 use e2e_latency::EndToEndLatency;
 pub use help::help_text;
+use kcat::{KcatConsumer, KcatProducer};
 use mirror_maker::MirrorMaker;
 use producer_perf::ProducerPerf;
 use replica_verification::ReplicaVerification;
@@ -174,6 +176,8 @@ enum Kind {
     VerifiableConsumer,
     ReplicaVerification,
     MirrorMaker,
+    KcatProducer,
+    KcatConsumer,
 }
 
 /// A `kafka-*` command as a process.
@@ -195,6 +199,8 @@ enum State {
     VerifiableConsumer(ToolProcess<VerifiableConsumer>),
     ReplicaVerification(ToolProcess<ReplicaVerification>),
     MirrorMaker(ToolProcess<MirrorMaker>),
+    KcatProducer(ToolProcess<KcatProducer>),
+    KcatConsumer(ToolProcess<KcatConsumer>),
     /// The tool's name is not known.
     Unknown,
     Ended,
@@ -205,7 +211,7 @@ impl CommandProcess {
     pub fn new(spec: CommandSpec, rng: Rng) -> CommandProcess {
         let name = spec.words.first().map_or("", String::as_str);
         let kind = TOOLS.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind);
-        let state = match kind {
+        let state = match kind.or_else(|| kcat::kind(&spec.words)) {
             Some(Kind::Admin(tool)) => State::Admin(Box::new(AdminTool::new(tool, rng))),
             Some(Kind::Producer) => State::Producer(ToolProcess::new(rng)),
             Some(Kind::Consumer) => State::Consumer(ToolProcess::new(rng)),
@@ -216,6 +222,8 @@ impl CommandProcess {
             Some(Kind::VerifiableConsumer) => State::VerifiableConsumer(ToolProcess::new(rng)),
             Some(Kind::ReplicaVerification) => State::ReplicaVerification(ToolProcess::new(rng)),
             Some(Kind::MirrorMaker) => State::MirrorMaker(ToolProcess::new(rng)),
+            Some(Kind::KcatProducer) => State::KcatProducer(ToolProcess::new(rng)),
+            Some(Kind::KcatConsumer) => State::KcatConsumer(ToolProcess::new(rng)),
             None => State::Unknown,
         };
         CommandProcess { spec, state }
@@ -252,6 +260,8 @@ impl CommandProcess {
             State::VerifiableConsumer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::ReplicaVerification(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::MirrorMaker(tool) => tool.handle(&self.spec, now, &input, codecs, out),
+            State::KcatProducer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
+            State::KcatConsumer(tool) => tool.handle(&self.spec, now, &input, codecs, out),
             State::Unknown => {
                 let name = self.spec.words.first().map_or("", String::as_str);
                 out.items.push(Output::Stderr(format!("{name}: command not found\n")));
@@ -265,6 +275,7 @@ impl CommandProcess {
     pub fn takes_input(&self) -> bool {
         match &self.state {
             State::Producer(tool) => tool.takes_input(),
+            State::KcatProducer(tool) => tool.takes_input(),
             _ => true,
         }
     }
@@ -282,6 +293,8 @@ impl CommandProcess {
             State::VerifiableConsumer(tool) => tool.deadline(),
             State::ReplicaVerification(tool) => tool.deadline(),
             State::MirrorMaker(tool) => tool.deadline(),
+            State::KcatProducer(tool) => tool.deadline(),
+            State::KcatConsumer(tool) => tool.deadline(),
             State::Unknown | State::Ended => None,
         }
     }

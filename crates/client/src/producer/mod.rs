@@ -235,6 +235,12 @@ impl Producer {
         self.net.close(out);
     }
 
+    /// Returns the number of a topic's partitions, or while it is not known the error of the last lookup, if any.
+    pub(crate) fn partition_count(&self, topic: TopicIndex) -> Result<usize, ErrorCode> {
+        let topic = self.net.metadata.topic(topic);
+        if topic.partitions.is_empty() { Err(topic.error) } else { Ok(topic.partitions.len()) }
+    }
+
     /// Submits a record and returns its partition.
     #[inline(always)]
     pub fn send(

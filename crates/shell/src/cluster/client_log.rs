@@ -45,6 +45,10 @@ impl WarningLog {
             Some(proc) => self.take(proc),
             None => self.take_others(tools),
         };
+        // kcat is not a Java program.
+        if words[0] == client::command::kcat::NAME {
+            return String::new();
+        }
         let address = |endpoint: &Endpoint| match world.host(&endpoint.host) {
             Some(host) => format!("{}/{}:{}", endpoint.host, world.address(host), endpoint.port),
             None => endpoint.to_string(),

@@ -1,310 +1,173 @@
-//! Built-in commands that complete immediately, without advancing simulated time.
+//! Small commands that print something at once: `echo`, `printf`, `seq`, `date` and their like.
 
-use std::fmt::Write;
+use super::call::{Call, Outcome};
+use crate::date::{WALL_START_MS, try_format_time};
+use crate::lang::escape::{Dialect, unescape};
+use crate::lang::format::Format;
+use crate::lang::refusal;
+use crate::lang::state::Sink;
+use crate::options::Spec;
 
-use crate::date::format_time;
-use crate::files::{HOME, absolute, glob_matches};
-use crate::host::Host;
-use crate::lang::escape::unescape;
-use crate::lang::state::ShellEnv;
-
-pub const NAMES: [&str; 34] = [
-    "trap", "ulimit", "umask", "disown", "shopt", ":", "alias", "[", "[[", "basename", "cd", "clear", "cp",
-    "date", "echo", "env", "export", "false", "hostname", "id", "ls", "mkdir", "mv", "printf", "pwd", "rm",
-    "seq", "set", "test", "touch", "true", "unset", "which", "whoami",
+pub const NAMES: [&str; 14] = [
+    ":", "basename", "clear", "date", "dirname", "echo", "false", "hostname", "id", "printf", "pwd", "seq",
+    "true", "whoami",
 ];
 
 /// Maximum number of values that `seq` prints.
-const MAX_SEQ_LEN: i64 = 1_000_000;
+const MAX_SEQ_LEN: i128 = 1_000_000;
+/// Maximum size of the output of `seq` and `printf`, in bytes.
+const MAX_OUTPUT_BYTES: usize = 32 << 20;
 
-/// Output and exit status of a built-in command.
-pub struct BuiltinOutput {
-    pub out: String,
-    pub err: String,
-    pub status: i32,
+pub fn run(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let (name, words) = (call.name, &call.words[1..]);
+    let text = match name {
+        ":" | "true" | "false" => return Ok(Outcome::Ended(i32::from(name == "false"))),
+        "echo" => echo(words).map_err(|why| format!("echo: {why}"))?,
+        "printf" => printf(words)?,
+        "seq" => seq(words)?,
+        "date" => date(call.host.lab.as_ref().map_or(WALL_START_MS, |lab| lab.wall_ms()), words)?,
+        _ => match (name, &Spec::new(name, "").parse(words)?.operands[..]) {
+            ("clear", []) => String::new(),
+            ("pwd", []) => format!("{}\n", call.script.env.cwd),
+            ("whoami", []) => "student\n".to_owned(),
+            ("id", []) => "uid=1000(student) gid=1000(student)\n".to_owned(),
+            ("hostname", []) => format!("{}\n", call.script.env.container.as_deref().unwrap_or("lab")),
+            ("basename", [path]) => format!("{}\n", basename(path, "")),
+            ("basename", [path, suffix]) => format!("{}\n", basename(path, suffix)),
+            ("dirname", paths @ [_, ..]) => paths.iter().map(|path| format!("{}\n", dirname(path))).collect(),
+            _ => return Err(refusal(&format!("{name}: this number of arguments"))),
+        },
+    };
+    if call.host.write(&call.io.out, &text) {
+        return Ok(Outcome::Ended(0));
+    }
+    // SIGPIPE ends the shell that runs a built-in, and with it any loop. So does a full disk here.
+    call.script.unwind(0);
+    Ok(Outcome::Ended(if matches!(call.io.out, Sink::Pipe(_)) { 141 } else { 1 }))
 }
 
-fn success(out: impl Into<String>) -> BuiltinOutput {
-    BuiltinOutput { out: out.into(), err: String::new(), status: 0 }
-}
-
-fn failure(err: impl Into<String>) -> BuiltinOutput {
-    BuiltinOutput { out: String::new(), err: err.into(), status: 1 }
-}
-
-/// Returns the key under which an alias is stored among the variables. It contains a space, so no variable
-/// can collide with it.
-pub fn alias_key(name: &str) -> String {
-    format!("alias {name}")
-}
-
-/// Runs the built-in command `words[0]`.
-pub fn builtin(host: &mut Host, env: &mut ShellEnv, words: &[String]) -> BuiltinOutput {
-    let arguments = &words[1..];
-    let operands: Vec<&String> = arguments.iter().filter(|word| !word.starts_with('-')).collect();
-    match words[0].as_str() {
-        ":" | "true" | "set" | "clear" | "trap" | "ulimit" | "umask" | "disown" | "shopt" => success(""),
-        "false" => failure(""),
-        "[" | "[[" | "test" => {
-            let arguments: Vec<&str> =
-                arguments.iter().map(String::as_str).filter(|w| !w.starts_with(']')).collect();
-            BuiltinOutput { status: i32::from(!holds(host, env, &arguments)), ..success("") }
-        }
-        "echo" => success(echo(arguments)),
-        "printf" => success(printf(arguments)),
-        "seq" => seq(&operands),
-        "date" => success(date(host, arguments)),
-        "pwd" => success(format!("{}\n", env.cwd)),
-        "whoami" => success("student\n"),
-        "id" => success("uid=1000(student) gid=1000(student)\n"),
-        "hostname" => success(format!("{}\n", env.container.as_deref().unwrap_or("lab"))),
-        "basename" => {
-            success(operands.first().map_or("", |p| p.rsplit('/').next().unwrap_or(p)).to_owned() + "\n")
-        }
-        "which" => success(operands.iter().map(|name| format!("{HOME}/bin/{name}\n")).collect::<String>()),
-        "env" => {
-            let operands = env.variables.iter().filter(|(name, _)| {
-                !name.contains([' ', '[']) && !["RANDOM", "!", "0"].contains(&name.as_str())
-            });
-            success(operands.fold(String::new(), |text, (k, v)| text + k + "=" + v + "\n"))
-        }
-        "alias" => {
-            let pairs = operands.iter().filter_map(|word| word.split_once('='));
-            env.variables.extend(pairs.map(|(name, text)| (alias_key(name), text.to_owned())));
-            success("")
-        }
-        "export" => {
-            let pairs = operands.iter().filter_map(|word| word.split_once('='));
-            env.variables.extend(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));
-            success("")
-        }
-        "unset" => {
-            operands.iter().for_each(|name| _ = env.variables.remove(*name));
-            success("")
-        }
-        "cd" => cd(host, env, operands.first().map_or("~", |path| path)),
-        "ls" => ls(host, env, &operands),
-        _ => file_command(host, env, words, &operands),
+fn basename<'a>(path: &'a str, suffix: &str) -> &'a str {
+    match path.trim_end_matches('/').rsplit('/').next().unwrap_or_default() {
+        "" => &path[..path.len().min(1)],
+        name => name.strip_suffix(suffix).filter(|rest| !rest.is_empty()).unwrap_or(name),
     }
 }
 
-fn cd(host: &mut Host, env: &mut ShellEnv, path: &str) -> BuiltinOutput {
-    let folder = absolute(&env.cwd, path);
-    if host.files.is_dir(&folder) {
-        env.cwd = folder;
-        return success("");
-    }
-    // Lab sheets `cd` into the directory where Kafka was unpacked.
-    if path.to_lowercase().contains("kafka") {
-        env.cwd = HOME.to_owned();
-        return success(format!("  = note: Kafka's files are in {HOME} here\n"));
-    }
-    // Container images install the tools in these directories.
-    if ["/bin", "/usr/bin", "/usr/local/bin"].contains(&path) {
-        env.cwd = format!("{HOME}/bin");
-        return success("");
-    }
-    // Lab sheets often start in a directory that ships with them. Succeed, so that the rest of the line still
-    // runs.
-    if !path.starts_with(['/', '.', '~', '-']) {
-        return success(format!("  = note: directory {path} does not exist in this lab and is not needed\n"));
-    }
-    failure(format!("bash: cd: {path}: No such file or directory\n"))
-}
-
-fn ls(host: &Host, env: &ShellEnv, paths: &[&String]) -> BuiltinOutput {
-    let here = ".".to_owned();
-    let paths = if paths.is_empty() { vec![&here] } else { paths.to_vec() };
-    let mut output = success("");
-    for path in &paths {
-        let absolute = absolute(&env.cwd, path);
-        let names = host.files.list(&absolute);
-        if !names.is_empty() || host.files.is_dir(&absolute) {
-            if paths.len() > 1 {
-                let _ = writeln!(output.out, "{path}:");
-            }
-            names.iter().for_each(|name| _ = writeln!(output.out, "{}", name.trim_end_matches('/')));
-        } else if host.files.text(&absolute).is_some() {
-            let _ = writeln!(output.out, "{path}");
-        } else {
-            let _ = writeln!(output.err, "ls: cannot access '{path}': No such file or directory");
-            output.status = 2;
-        }
-    }
-    output
-}
-
-/// `mkdir`, `touch`, `cp`, `mv`, `rm`.
-fn file_command(host: &mut Host, env: &ShellEnv, words: &[String], paths: &[&String]) -> BuiltinOutput {
-    let name = words[0].as_str();
-    if paths.is_empty() || (matches!(name, "cp" | "mv") && paths.len() < 2) {
-        return failure(format!("{name}: missing file operand\n"));
-    }
-    // Lab sheets copy Kafka's properties files within `config` and often forget to `cd` there first.
-    let config = format!("{HOME}/config");
-    let exists_in = |folder: &str| host.files.text(&absolute(folder, paths[0])).is_some();
-    let wrong_dir = name == "cp" && !exists_in(&env.cwd) && exists_in(&config);
-    let folder = if wrong_dir { config } else { env.cwd.clone() };
-    let resolve = |path: &str| absolute(&folder, path);
-    let (last, others) = paths.split_last().expect("an empty list of paths was rejected above");
-    let (mut err, mut out) = (String::new(), String::new());
-    match name {
-        "mkdir" => paths.iter().for_each(|path| host.files.create_dir_all(&resolve(path))),
-        "touch" => {
-            for path in paths {
-                if let Err(error) = host.files.write(&resolve(path), "", true) {
-                    let _ = writeln!(err, "touch: cannot touch '{path}': {error}");
-                }
-            }
-        }
-        "rm" => {
-            let forced = words.iter().any(|word| word.starts_with('-') && word.contains('f'));
-            for path in paths {
-                if !host.files.remove(&resolve(path)) && !forced {
-                    let _ = writeln!(err, "rm: cannot remove '{path}': No such file or directory");
-                }
-            }
-        }
-        _ => {
-            for path in others {
-                let text = host.files.text(&resolve(path)).cloned();
-                // Lab sheets rename the directory where Kafka was unpacked.
-                if text.is_none() && !host.files.is_dir(&resolve(path)) && path.starts_with("kafka") {
-                    let _ = writeln!(out, "  = note: Kafka's files are in {HOME} here");
-                    continue;
-                }
-                let Some(text) = text else {
-                    let _ = writeln!(err, "{name}: cannot stat '{path}': No such file or directory");
-                    continue;
-                };
-                let mut to = resolve(last);
-                if host.files.is_dir(&to) {
-                    to = format!("{to}/{}", path.rsplit('/').next().unwrap_or(path));
-                }
-                if to.ends_with(".properties") {
-                    host.draft_config = Some(to.clone());
-                }
-                match host.files.write(&to, &text, false) {
-                    Err(error) => _ = writeln!(err, "{name}: cannot create '{last}': {error}"),
-                    Ok(()) if name == "mv" && to != resolve(path) => _ = host.files.remove(&resolve(path)),
-                    Ok(()) => {}
-                }
-            }
-        }
-    }
-    let note = format!("  = note: found {} in {folder}; {last} is created there too\n", paths[0]);
-    BuiltinOutput { status: i32::from(!err.is_empty()), out: if wrong_dir { note } else { out }, err }
-}
-
-fn holds(host: &Host, env: &ShellEnv, words: &[&str]) -> bool {
-    for (connector, any) in [("||", true), ("-o", true), ("&&", false), ("-a", false)] {
-        if let Some(index) = words.iter().position(|word| *word == connector).filter(|index| *index > 0) {
-            let (first, rest) = (holds(host, env, &words[..index]), holds(host, env, &words[index + 1..]));
-            return if any { first || rest } else { first && rest };
-        }
-    }
-    let number = |text: &str| text.parse::<i64>().unwrap_or(0);
-    let path = |text: &str| absolute(&env.cwd, text);
-    match words {
-        ["!", rest @ ..] => !holds(host, env, rest),
-        ["-f" | "-e" | "-r" | "-s", name] => {
-            host.files.text(&path(name)).is_some() || host.files.is_dir(&path(name))
-        }
-        ["-d", name] => host.files.is_dir(&path(name)),
-        ["-z", text] => text.is_empty(),
-        ["-n", text] | [text] => !text.is_empty(),
-        // In `[[ … ]]` the right operand may be a pattern. Path patterns have already been expanded.
-        [a, "=" | "==", b] => a == b || glob_matches(b.as_bytes(), a.as_bytes()),
-        [a, "!=", b] => a != b && !glob_matches(b.as_bytes(), a.as_bytes()),
-        [a, "=~", b] => regex::Regex::new(b).is_ok_and(|pattern| pattern.is_match(a)),
-        [a, "<", b] => a < b,
-        [a, ">", b] => a > b,
-        [a, "-eq", b] => number(a) == number(b),
-        [a, "-ne", b] => number(a) != number(b),
-        [a, "-lt", b] => number(a) < number(b),
-        [a, "-le", b] => number(a) <= number(b),
-        [a, "-gt", b] => number(a) > number(b),
-        [a, "-ge", b] => number(a) >= number(b),
-        _ => false,
+fn dirname(path: &str) -> &str {
+    match path.trim_end_matches('/').trim_end_matches(|c| c != '/').trim_end_matches('/') {
+        "" if path.starts_with('/') => "/",
+        "" => ".",
+        parent => parent,
     }
 }
 
-fn date(host: &Host, words: &[String]) -> String {
-    let ms = host.lab.as_ref().map_or(0, |lab| lab.wall_ms());
-    let format = words.iter().find_map(|word| word.strip_prefix('+'));
-    format_time(ms, format.unwrap_or("%a %b %e %T UTC %Y")) + "\n"
+fn date(mut ms: i64, words: &[String]) -> Result<String, String> {
+    let args = Spec::new("date", "-u|--utc -I|--iso-8601? -d|--date=").parse(words)?;
+    if let Some(text) = args.value("-d") {
+        let seconds = text.strip_prefix('@').and_then(|seconds| seconds.parse::<u32>().ok());
+        ms = i64::from(seconds.ok_or_else(|| args.invalid("-d", text, "@SECONDS"))?) * 1_000;
+    }
+    let format = match (&args.operands[..], args.has("-I"), args.value("-I")) {
+        ([], false, _) => "%a %b %e %T UTC %Y",
+        ([], true, None | Some("date")) => "%F",
+        ([], true, Some("s" | "seconds")) => "%FT%T+00:00",
+        ([format], false, _) if format.starts_with('+') => &format[1..],
+        _ => return Err(refusal("date: anything but +FORMAT, -I or -Iseconds")),
+    };
+    Ok(try_format_time(ms, format).ok_or_else(|| refusal(&format!("date: the format '{format}'")))? + "\n")
 }
 
-fn echo(words: &[String]) -> String {
-    let options =
-        words.iter().take_while(|word| ["-e", "-n", "-ne", "-en", "-E"].contains(&word.as_str())).count();
-    let has = |letter: char| words[..options].iter().any(|word| word.contains(letter));
-    let text = words[options..].join(" ");
-    let text = if has('e') { unescape(&text) } else { text };
-    if has('n') { text } else { text + "\n" }
+/// As in bash, a word that is not made of the options `-n`, `-e` and `-E` is text.
+fn echo(words: &[String]) -> Result<String, String> {
+    let is_option = |word: &&String| {
+        word.strip_prefix('-')
+            .is_some_and(|letters| !letters.is_empty() && letters.chars().all(|c| "neE".contains(c)))
+    };
+    let (options, words) = words.split_at(words.iter().take_while(is_option).count());
+    let (options, text) = (options.concat(), words.join(" "));
+    let text = if options.rfind('e') > options.rfind('E') { unescape(&text, Dialect::Echo)? } else { text };
+    Ok(if options.contains('n') { text } else { text + "\n" })
 }
 
 /// Reuses the format until all arguments are consumed.
-fn printf(words: &[String]) -> String {
-    let Some((format, arguments)) = words.split_first() else { return String::new() };
-    let format = unescape(format);
+fn printf(words: &[String]) -> Result<String, String> {
+    let args = Spec::new("printf", "").options_first().parse(words)?;
+    let (format, arguments) = args.operands.split_first().ok_or("printf: expected a format")?;
+    let named = |why: String| format!("printf: {why}");
+    let format = Format::parse(format, "sbdixXof", true).map_err(named)?;
     let mut remaining = arguments.iter();
     let mut text = String::new();
     loop {
         let before = remaining.len();
-        let mut chars = format.chars().peekable();
-        while let Some(c) = chars.next() {
-            if c != '%' {
-                text.push(c);
-                continue;
-            }
-            while chars.next_if(|c| c.is_ascii_digit() || "-.+".contains(*c)).is_some() {}
-            match chars.next() {
-                Some('%') | None => text.push('%'),
-                Some('b') => text.push_str(&unescape(remaining.next().map_or("", |word| word))),
-                Some(_) => text.push_str(remaining.next().map_or("", |word| word)),
-            }
+        text += &format
+            .apply(|conversion| conversion.argument(remaining.next().unwrap_or(&"")))
+            .map_err(named)?;
+        if text.len() > MAX_OUTPUT_BYTES {
+            return Err(refusal("printf: so much output"));
         }
         if remaining.len() == 0 || remaining.len() == before {
-            return text;
+            return Ok(text);
         }
     }
 }
 
-fn seq(words: &[&String]) -> BuiltinOutput {
-    let numbers: Option<Vec<i64>> = words.iter().map(|word| word.parse().ok()).collect();
-    let (from, step, to) = match numbers.as_deref() {
+fn seq(words: &[String]) -> Result<String, String> {
+    // A negative number is not an option.
+    let is_negative = |word: &String| word.starts_with('-') && word.parse::<i64>().is_ok();
+    let (options, negative) = words.split_at(words.iter().position(is_negative).unwrap_or(words.len()));
+    let mut args =
+        Spec::new("seq", "-w|--equal-width -s|--separator= -f|--format=").options_first().parse(options)?;
+    args.operands.extend(negative.iter().map(String::as_str));
+    let is_plain = |word: &&&str| !word.starts_with(['+']) && !word.starts_with("-0");
+    let numbers =
+        args.operands.iter().map(|word| Some(word).filter(is_plain)?.parse::<i64>().ok().map(i128::from));
+    let (from, step, to) = match numbers.collect::<Option<Vec<_>>>().as_deref() {
         Some([to]) => (1, 1, *to),
         Some([from, to]) => (*from, 1, *to),
         Some([from, step, to]) if *step != 0 => (*from, *step, *to),
-        _ => return failure("seq: expected integers: LAST, FIRST LAST or FIRST STEP LAST\n"),
+        _ => return Err(refusal("seq: anything but the integers LAST, FIRST LAST or FIRST STEP LAST")),
     };
-    let count = (i128::from(to) - i128::from(from)) / i128::from(step);
-    if count > i128::from(MAX_SEQ_LEN) {
-        return failure(format!("seq: more than {MAX_SEQ_LEN} numbers\n"));
+    let count = if (to - from).signum() == -step.signum() { 0 } else { (to - from) / step + 1 };
+    let ends = [args.operands[0], args.operands[args.operands.len() - 1]];
+    let width = if args.has("-w") { ends[0].len().max(ends[1].len()) } else { 0 };
+    let format = match args.value("-f") {
+        Some(text) => {
+            Some(seq_format(text, from.abs().max(to.abs())).filter(|_| width == 0).ok_or_else(|| {
+                args.invalid("-f", text, "one %g or %.0f without -w, and numbers of up to six digits for %g")
+            })?)
+        }
+        None => None,
+    };
+    let mut text = String::new();
+    for index in 0..count {
+        if count > MAX_SEQ_LEN || text.len() > MAX_OUTPUT_BYTES {
+            return Err(refusal(&format!("seq: more than {MAX_SEQ_LEN} numbers, or so much output,")));
+        }
+        let number = from + index * step;
+        text += &match &format {
+            Some(format) => format.apply(|conversion| {
+                Ok(if conversion.letter == 'g' {
+                    conversion.integer(number as i64)
+                } else {
+                    conversion.float(number as f64)
+                })
+            })?,
+            None => format!("{number:0width$}"),
+        };
+        text += if index + 1 == count { "\n" } else { args.value("-s").unwrap_or("\n") };
     }
-    let numbers = (0..=count).map(|i| i128::from(from) + i * i128::from(step));
-    let in_range = |n: &i128| if step > 0 { *n <= i128::from(to) } else { *n >= i128::from(to) };
-    success(numbers.take_while(in_range).fold(String::new(), |text, n| text + &n.to_string() + "\n"))
+    Ok(text)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn words(line: &str) -> Vec<String> {
-        line.split(' ').map(str::to_owned).collect()
-    }
-
-    #[test]
-    fn echo_and_printf_match_bash() {
-        assert_eq!(echo(&words("-e a\\tb c")), "a\tb c\n");
-        assert_eq!(echo(&words("-n -x")), "-x");
-        assert_eq!(printf(&words("%s:%d\\n a 1 b 2")), "a:1\nb:2\n");
-        assert_eq!(printf(&words("100%%")), "100%");
-        assert_eq!(seq(&[&"3".to_owned()]).out, "1\n2\n3\n");
-        assert_eq!(seq(&[&"3".to_owned(), &"-2".to_owned(), &"0".to_owned()]).out, "3\n1\n");
-        assert_eq!(seq(&[&"0".to_owned(), &i64::MAX.to_string()]).status, 1);
-        assert_eq!(seq(&[&"5".to_owned(), &"1".to_owned()]).out, "");
-    }
+/// Parses a format with one conversion that prints integers up to `largest` without an exponent.
+fn seq_format(text: &str, largest: i128) -> Option<Format> {
+    let format = Format::parse(text, "gf", false).ok()?;
+    let conversions: Vec<_> = format.conversions().collect();
+    let [conversion] = conversions[..] else { return None };
+    let is_exact = if conversion.letter == 'g' {
+        largest < 1_000_000 && conversion.precision.is_none()
+    } else {
+        largest < 1 << 53
+    };
+    is_exact.then(|| format.clone())
 }

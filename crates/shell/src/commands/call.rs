@@ -30,11 +30,6 @@ impl<'a> Call<'a> {
         self.words.get(1).map_or("", String::as_str)
     }
 
-    /// Returns the command line with [`Call::name`] as its first word.
-    pub fn plain_words(&self) -> Vec<String> {
-        [&[self.name.to_owned()], &self.words[1..]].concat()
-    }
-
     /// Prints a remark that a real shell would not, on standard error.
     pub fn note(&mut self, text: &str) {
         self.host.write(&self.io.err, &format!("  = note: {text}\n"));
@@ -54,7 +49,7 @@ impl<'a> Call<'a> {
 
 /// Writes a line to standard error and ends the command with status 1.
 pub fn fail(host: &mut Host, io: &Io, reason: &str) -> Outcome {
-    host.write(&io.err, &format!("{reason}\n"));
+    host.report(io, reason);
     Outcome::Ended(1)
 }
 

@@ -1,51 +1,91 @@
-//! Commands that control the shell itself: subshells, functions, loops, and wrappers such as `xargs` and `timeout`.
+//! Commands that control the shell itself: leaving loops and functions, sleeping, and running scripts.
 
+use std::str::FromStr;
 use std::sync::Arc;
 
-use wire::sorted::SortedMap;
-
-use super::call::{Call, Outcome, fail, subshell};
+use super::call::{Call, Outcome, subshell};
+use super::{disk, files, variables};
 use crate::files::absolute;
-use crate::filter::read_files;
-use crate::host::Host;
-use crate::host::task::Body;
-use crate::lang::arithmetic;
 use crate::lang::parse::{ParseError, parse};
-use crate::lang::state::{Frame, Io, Script, ShellEnv, Source};
-use crate::words::parse_duration;
+use crate::lang::refusal;
+use crate::lang::state::{Frame, Io, Script, Source};
+use crate::lang::syntax::List;
+use crate::options::Spec;
+use crate::words::{command_name, parse_duration};
+
+/// Parses the only argument of a command, if it has one.
+pub fn number<T: FromStr>(call: &Call<'_>) -> Result<Option<T>, String> {
+    match &call.words[1..] {
+        [] => Some(None),
+        [word] => word.parse().ok().map(Some),
+        _ => None,
+    }
+    .ok_or_else(|| refusal(&format!("bash: {}", call.words.join(" "))))
+}
 
 /// `exit [STATUS]` and `logout`.
-pub fn exit(call: Call<'_>) -> Outcome {
-    let status = call.argument().parse();
-    let Call { host, script, .. } = call;
-    script.frames.clear();
-    if !script.interactive || !script.env.leave() {
-        script.status = status.unwrap_or(script.status);
-        host.exited |= script.interactive;
+pub fn exit(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let status = number::<i32>(call)?.unwrap_or(call.script.status) & 0xff;
+    call.script.unwind(0);
+    if call.script.interactive && !call.script.env.leave() {
+        call.host.exited = true;
     }
-    Outcome::Ended(script.status)
+    Ok(Outcome::Ended(status))
 }
 
 /// `break` and `continue`.
-pub fn leave_loop(Call { host, script, io, name, .. }: Call<'_>) -> Outcome {
-    let is_loop = |frame: &Frame| matches!(frame, Frame::Loop { .. } | Frame::For(..));
-    let Some(at) = script.frames.iter().rposition(is_loop) else {
-        let error = "only meaningful in a `for', `while', or `until' loop";
-        return fail(host, io, &format!("bash: {name}: {error}"));
-    };
-    script.frames.truncate(if name == "break" { at } else { at + 1 });
-    Outcome::Ended(0)
+pub fn leave_loop(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let count = number::<std::num::NonZeroUsize>(call)?.map_or(1, usize::from);
+    let frames = call.script.frames.iter().enumerate().rev();
+    let own = frames.take_while(|(_, frame)| !matches!(frame, Frame::Call(Some(_), _)));
+    let loops = own.filter(|(_, frame)| matches!(frame, Frame::Loop { .. } | Frame::For(..)));
+    let (at, _) =
+        loops.take(count).last().ok_or_else(|| refusal(&format!("bash: {} outside a loop", call.name)))?;
+    call.script.unwind(if call.name == "break" { at } else { at + 1 });
+    Ok(Outcome::Ended(0))
+}
+
+/// `return`
+pub fn leave_function(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let status = number::<i32>(call)?.unwrap_or(call.script.status) & 0xff;
+    let at = call.script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
+    let at = at.or(call.script.in_function.then_some(0));
+    call.script.unwind(at.ok_or_else(|| refusal("bash: return outside a function"))?);
+    Ok(Outcome::Ended(status))
+}
+
+/// Continues a script with `body`, which `return` leaves.
+pub fn enter(script: &mut Script, body: Arc<List>, arguments: Option<Vec<String>>) -> Outcome {
+    let before = arguments.map(|arguments| std::mem::replace(&mut script.env.arguments, arguments));
+    script.frames.extend([Frame::Call(before, Vec::new()), Frame::List(body, 0)]);
+    Outcome::Continues
 }
 
 /// `sleep TIME` and `wait TIME`.
-pub fn sleep(call: Call<'_>) -> Outcome {
-    let (name, time) = (call.name, call.argument());
-    match parse_duration(time) {
-        Some(span) => Outcome::Sleeps(span),
-        None => {
-            fail(call.host, call.io, &format!("{name}: {time}: expected a duration such as 10s, 500ms or 2m"))
-        }
-    }
+pub fn sleep(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let (name, time) = (call.name, call.words[1..].join(" "));
+    let span = parse_duration(&time).filter(|_| call.words.len() == 2);
+    span.map(Outcome::Sleeps)
+        .ok_or_else(|| format!("{name}: {time}: expected a duration such as 10s, 500ms or 2m"))
+}
+
+/// Waits for all background jobs, for some of them, or for a time.
+pub fn wait(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let (jobs, words) = (&call.host.jobs, &call.words[1..]);
+    let job = |word: &String| {
+        let job =
+            jobs.iter().find(|job| *word == job.task.to_string() || *word == format!("%{}", job.number));
+        job.map(|job| job.task)
+            .or_else(|| word.parse().ok().filter(|task| call.host.past_jobs.contains_key(task)))
+    };
+    let tasks = match words.iter().map(job).collect::<Option<Vec<_>>>() {
+        None => return sleep(call),
+        // A job does not wait for itself.
+        Some(_) if words.is_empty() => call.script.env.jobs.clone(),
+        Some(tasks) => tasks,
+    };
+    call.script.frames.push(Frame::JobStatus(tasks.last().copied().filter(|_| !words.is_empty())));
+    Ok(Outcome::Waits(tasks))
 }
 
 /// Handles `su`, `sudo -i` and `ssh`: opens a nested shell on the same host.
@@ -56,188 +96,141 @@ pub fn nested_shell(script: &mut Script, io: &Io) -> Outcome {
     Outcome::Ended(0)
 }
 
-/// `xargs [-I{}] [-n 1] COMMAND`: lines become arguments.
-pub fn xargs(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
-    let mut rest = &words[1..];
-    let (mut placeholder, mut single) = (None, false);
-    while let Some(option) = rest.first().and_then(|word| word.strip_prefix('-')) {
-        rest = &rest[1..];
-        let (letter, attached) = option.split_at(option.chars().next().map_or(0, char::len_utf8));
-        if !["I", "n", "L", "P", "d"].contains(&letter) {
-            continue;
-        }
-        let value = if attached.is_empty() { rest.first().cloned() } else { Some(attached.to_owned()) };
-        rest = if attached.is_empty() { rest.get(1..).unwrap_or_default() } else { rest };
-        match letter {
-            "I" => placeholder = value.filter(|value| !value.is_empty()),
-            _ => single |= matches!(letter, "n" | "L") && value.as_deref() == Some("1"),
-        }
-    }
-    let quoted =
-        |text: &str| if text.is_empty() { String::new() } else { sim::text::shell_quote(text).into_owned() };
-    let quote_word = |word: &String| match &placeholder {
-        Some(placeholder) if word.contains(placeholder.as_str()) => {
-            word.split(placeholder.as_str()).map(quoted).collect::<Vec<_>>().join("\"$line\"")
-        }
-        _ => sim::text::shell_quote(word).into_owned(),
-    };
-    let command = match rest {
-        [] => "echo".to_owned(),
-        rest => rest.iter().map(quote_word).collect::<Vec<_>>().join(" "),
-    };
-    let text = match placeholder {
-        Some(_) => format!("while read -r line; do {command}; done; true"),
-        None if single => format!("for word in $(cat); do {command} \"$word\"; done"),
-        None => format!("{command} $(cat)"),
-    };
-    subshell(&text, script.env.clone())
-        .map_or_else(|reason| fail(host, io, &format!("xargs: {reason}")), Outcome::Runs)
+/// Parses a script, which may have the line ends of Windows.
+fn parsed(text: &str) -> Result<List, String> {
+    parse(&text.replace("\r\n", "\n")).map_err(|error| match error {
+        ParseError::Syntax(reason) => reason,
+        ParseError::Incomplete => "syntax error: unexpected end of file".to_owned(),
+    })
 }
 
-/// `timeout 5 COMMAND`
-pub fn timeout(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
-    let mut rest = &words[1..];
-    while let Some(option) = rest.first().filter(|word| word.starts_with('-')) {
-        let width = if ["-s", "-k"].contains(&option.as_str()) { 2 } else { 1 };
-        rest = rest.get(width..).unwrap_or_default();
-    }
-    let Some((time, command)) = rest.split_first().filter(|(_, command)| !command.is_empty()) else {
-        return fail(
-            host,
-            io,
-            "timeout: expected a duration and a command: timeout 10 kafka-console-consumer …",
-        );
-    };
-    let Some(time) = parse_duration(time) else {
-        return fail(host, io, &format!("timeout: invalid time interval '{time}'"));
-    };
-    let text: Vec<_> = command.iter().map(|word| sim::text::shell_quote(word)).collect();
-    match subshell(&text.join(" "), script.env.clone()) {
-        Ok(body) => {
-            let io = Io {
-                input: if io.input == Source::Terminal { Source::Null } else { io.input },
-                ..io.clone()
-            };
-            let task = host.spawn(None, body, io, false);
-            Outcome::Runs(Body::Timeout(task, host.now() + time))
+/// Reports that a script cannot be run, with the exit status that bash has for the reason.
+fn cannot_run(call: &mut Call<'_>, message: &str, status: i32) -> Result<Outcome, String> {
+    call.host.report(call.io, &format!("bash: {message}"));
+    Ok(Outcome::Ended(status))
+}
+
+pub fn eval(call: &mut Call<'_>) -> Result<Outcome, String> {
+    match parsed(&call.words[1..].join(" ")) {
+        Ok(list) if list.0.is_empty() => Ok(Outcome::Ended(0)),
+        Ok(list) => {
+            call.script.frames.push(Frame::List(list.into(), 0));
+            Ok(Outcome::Continues)
         }
-        Err(reason) => fail(host, io, &format!("timeout: {reason}")),
+        Err(why) => cannot_run(call, &format!("eval: {why}"), 2),
     }
 }
 
-/// Runs `return`, `local`, `declare`, `shift` or `let`.
-pub fn function_builtin(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
-    let call = script.frames.iter().rposition(|frame| matches!(frame, Frame::Call(..)));
-    match (words[0].as_str(), call) {
-        ("let", _) => {
-            let variables = &script.env.variables;
-            let variable = |name: &str| variables.get(name).cloned().unwrap_or_default();
-            let mut assigned = SortedMap::new();
-            let value = arithmetic::evaluate(&words[1..].join(","), &variable, &mut assigned);
-            script.env.variables.extend(assigned);
-            Outcome::Ended(i32::from(value == 0))
+pub fn source(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let path = call.argument();
+    let text = match files::read(call.host, &call.script.env, path) {
+        Ok(text) => text,
+        Err(_) if ["rc", "profile", "/activate"].iter().any(|end| path.ends_with(end)) => {
+            call.host.note(&format!("{path} is not needed: Kafka's tools are ready"));
+            return Ok(Outcome::Ended(0));
         }
-        ("shift", _) => {
-            let count = words.get(1).and_then(|count| count.parse().ok()).unwrap_or(1);
-            let remaining = &mut script.env.arguments;
-            let enough = count <= remaining.len();
-            remaining.drain(..if enough { count } else { 0 });
-            Outcome::Ended(i32::from(!enough))
+        Err(why) => return cannot_run(call, &format!("{path}: {why}"), 1),
+    };
+    match parsed(&text) {
+        Ok(list) => {
+            let env = &mut call.script.env;
+            call.script.frames.push(Frame::Restore(vec![env.save("BASH_SOURCE")]));
+            env.variables.insert("BASH_SOURCE".to_owned(), path.to_owned());
+            Ok(enter(call.script, list.into(), (call.words.len() > 2).then(|| call.words[2..].to_vec())))
         }
-        ("return", Some(index)) => {
-            script.frames.truncate(index + 1);
-            Outcome::Ended(words.get(1).and_then(|status| status.parse().ok()).unwrap_or(script.status))
-        }
-        ("local", None) => fail(host, io, "bash: local: can only be used in a function"),
-        ("return", None) => {
-            fail(host, io, "bash: return: can only `return' from a function or sourced script")
-        }
-        (_, index) => {
-            for word in words[1..].iter().filter(|word| !word.starts_with('-')) {
-                let (name, value) = word.split_once('=').unwrap_or((word, ""));
-                let before = script.env.variables.insert(name.to_owned(), value.to_owned());
-                if let Some(Frame::Call(_, locals)) = index.and_then(|index| script.frames.get_mut(index))
-                    && locals.iter().all(|(known, _)| known != name)
-                {
-                    locals.push((name.to_owned(), before));
-                }
+        Err(why) => cannot_run(call, &format!("{path}: {why}"), 2),
+    }
+}
+
+/// `bash` and `sh`: runs `-c TEXT`, a file or standard input, or opens a nested shell.
+pub fn inner_shell(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let words = call.words;
+    run_shell(call, &words[1..])
+}
+
+fn run_shell(call: &mut Call<'_>, words: &[String]) -> Result<Outcome, String> {
+    // There are no start-up files, so a login shell is like any other.
+    let args = Spec::new("bash", "-c -e -u -x -o= -l|--login").options_first().parse(words)?;
+    let mut env = call.script.env.for_program();
+    for (option, value) in args.given().iter().filter(|(option, _)| !["-c", "-l"].contains(option)) {
+        let name = value.unwrap_or(&option[1..]);
+        *variables::option(&mut env.options, name).ok_or_else(|| args.invalid("-o", name, "pipefail"))? =
+            true;
+    }
+    let (text, name, arguments) = match (args.has("-c"), &args.operands[..]) {
+        (true, []) => return Err("bash: -c: option requires an argument".to_owned()),
+        (true, [text]) => ((*text).to_owned(), "bash", &[][..]),
+        (true, [text, name, rest @ ..]) => ((*text).to_owned(), *name, rest),
+        (false, [path, rest @ ..]) => match files::read(call.host, &env, path) {
+            Ok(text) => {
+                env.variables.insert("BASH_SOURCE".to_owned(), (*path).to_owned());
+                (text, *path, rest)
             }
-            Outcome::Ended(0)
-        }
-    }
-}
-
-/// `watch [-n SECONDS] COMMAND`, implemented as a loop.
-pub fn watch(host: &mut Host, script: &Script, io: &Io, words: &[String]) -> Outcome {
-    let mut rest = &words[1..];
-    let mut interval = "2".to_owned();
-    while let Some(option) = rest.first().filter(|word| word.starts_with('-')) {
-        if option == "-n" {
-            interval = rest.get(1).cloned().unwrap_or(interval);
-            rest = &rest[1..];
-        }
-        rest = rest.get(1..).unwrap_or_default();
-    }
-    let command = match rest {
-        [] => return fail(host, io, "watch: expected a command"),
-        [one] => one.clone(),
-        several => {
-            several.iter().map(|word| sim::text::shell_quote(word).into_owned()).collect::<Vec<_>>().join(" ")
-        }
-    };
-    let text = format!("while true; do {command}\nsleep {}; done", sim::text::shell_quote(&interval));
-    subshell(&text, script.env.clone())
-        .map_or_else(|reason| fail(host, io, &format!("watch: {reason}")), Outcome::Runs)
-}
-
-/// Returns the contents of a script on the lab host.
-pub fn script_text(host: &Host, script: &Script, path: &str) -> Option<String> {
-    let at = absolute(&script.env.cwd, path);
-    host.files.text(&at).filter(|_| !path.is_empty()).map(ToString::to_string)
-}
-
-pub fn source_script(host: &mut Host, io: &Io, text: &str, arguments: Option<Vec<String>>) -> Outcome {
-    match parse(text) {
-        Ok(list) => Outcome::Calls(Arc::new(list), arguments),
-        Err(ParseError::Syntax(reason)) => fail(host, io, &format!("bash: {reason}")),
-        Err(ParseError::Incomplete) => fail(host, io, "bash: syntax error: unexpected end of file"),
-    }
-}
-
-pub fn inner_shell(host: &mut Host, script: &mut Script, io: &Io, words: &[String]) -> Outcome {
-    let (text, arguments) = match &words[1..] {
-        rest if words[0] == "eval" => return source_script(host, io, &rest.join(" "), None),
-        [option, text, rest @ ..] if option.starts_with('-') && option.ends_with('c') => {
-            (text.clone(), rest.get(1..).unwrap_or_default())
-        }
-        [path, rest @ ..] => match read_files(&host.files, &script.env.cwd, std::slice::from_ref(path)) {
-            Ok(text) => (text, rest),
-            Err(reason) => return fail(host, io, &format!("bash: {reason}")),
+            Err(why) => return cannot_run(call, &format!("{path}: {why}"), 127),
         },
-        [] => match io.input {
-            Source::Pipe(pipe) => {
-                (host.pipes.get_mut(&pipe).map(|p| std::mem::take(&mut p.text)).unwrap_or_default(), &[][..])
-            }
-            _ if script.interactive => {
-                script.env.enter(script.env.container.clone());
-                return Outcome::Ended(0);
-            }
-            _ => return Outcome::Ended(0),
-        },
+        (false, []) if call.io.input == Source::Terminal => return Ok(nested_shell(call.script, call.io)),
+        (false, []) => ("eval \"$(cat)\"".to_owned(), "bash", &[][..]),
     };
-    let mut env = ShellEnv { arguments: arguments.to_vec(), ..script.env.clone() };
-    if let Some(path) = words.get(1).filter(|path| !path.starts_with('-')) {
-        env.variables.insert("0".to_owned(), path.clone());
+    env.arguments = arguments.iter().map(ToString::to_string).collect();
+    env.variables.insert("0".to_owned(), name.to_owned());
+    match parsed(&text) {
+        Ok(list) => Ok(Outcome::Runs(Script::new(list, env, 0).into())),
+        Err(why) if name == "bash" => cannot_run(call, &why, 2),
+        Err(why) => cannot_run(call, &format!("{name}: {why}"), 2),
     }
-    subshell(&text, env).map_or_else(|reason| fail(host, io, &format!("bash: {reason}")), Outcome::Runs)
 }
 
-pub fn edit(host: &mut Host, script: &Script, io: &Io, path: &str) -> Outcome {
-    let file = absolute(&script.env.cwd, path);
-    if path.is_empty() {
-        return fail(host, io, "edit: expected a file name");
+/// True if the word is the path of a script of the course or of the session. A script of Kafka's own is not: the
+/// tool runs in its place.
+pub fn is_script(call: &Call<'_>) -> bool {
+    let word = &call.words[0];
+    let is_kafkas = |text: &str| {
+        ["comes with this shell", "kafka-run-class", "Apache Software Foundation"]
+            .iter()
+            .any(|mark| text.contains(mark))
+    };
+    let is_tool = ["kafka-", "zookeeper-", "connect-"].iter().any(|start| call.name.starts_with(start));
+    word.contains('/')
+        && call
+            .host
+            .files
+            .kind(&disk::host_path(call.host, &call.script.env, &absolute(&call.script.env.cwd, word)))
+            .is_some()
+        && !(is_tool && files::read(call.host, &call.script.env, word).is_ok_and(|text| is_kafkas(&text)))
+}
+
+/// Runs a script that is named by its path, such as `./create-topics.sh`.
+pub fn run_script(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let words = call.words;
+    let text = match files::read(call.host, &call.script.env, &words[0]) {
+        Ok(text) => text,
+        Err(why) => return cannot_run(call, &format!("{}: {why}", words[0]), 126),
+    };
+    let line = text.strip_prefix("#!").and_then(|text| text.lines().next()).unwrap_or("sh");
+    let mut interpreter = line.split_whitespace().skip_while(|word| command_name(word) == "env");
+    match interpreter.next().map_or("sh", command_name) {
+        "sh" | "bash" => {
+            run_shell(call, &interpreter.map(str::to_owned).chain(words.iter().cloned()).collect::<Vec<_>>())
+        }
+        other => cannot_run(call, &refusal(&format!("{}: a program for {other}", words[0])), 126),
     }
-    host.draft_config = Some(file.clone());
-    host.edit_request = Some(file);
-    Outcome::Ended(0)
+}
+
+/// Runs an alias. It is not expanded recursively.
+pub fn run_alias(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let mut env = call.script.env.clone();
+    let text = env.variables.remove(&variables::alias_key(&call.words[0])).unwrap_or_default();
+    let text = format!("{text} {}", super::wrappers::quoted(&call.words[1..]));
+    subshell(&text, env).map(Outcome::Runs).map_err(|why| format!("bash: {why}"))
+}
+
+pub fn edit(call: &mut Call<'_>) -> Result<Outcome, String> {
+    let [path] = Spec::new(call.name, "").parse(&call.words[1..])?.operands[..] else {
+        return Err(format!("{}: expected one file name", call.name));
+    };
+    files::check_readable(call.host, &call.script.env, call.words)?;
+    let file = absolute(&call.script.env.cwd, path);
+    call.host.draft_config = Some(file.clone());
+    call.host.edit_request = Some(file);
+    Ok(Outcome::Ended(0))
 }

@@ -120,7 +120,7 @@ pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Option<Result<String, St
         });
     }
     let node = env.container.as_ref()?;
-    if let Some(text) = mounted_path(lab, node, path).and_then(|path| host.files.text(&path).cloned()) {
+    if let Some(text) = mounted_path(lab, node, path).and_then(|path| host.files.text(&path)) {
         return Some(Ok(text.to_string()));
     }
     if let Some((MountSource::Content(text), "")) = mount_at(lab, node, path) {
@@ -153,7 +153,7 @@ pub fn expand(lab: &Lab, env: &ShellEnv, pattern: &str) -> Option<(String, Vec<(
     for part in rest.split('/').skip(1) {
         let children = |parent: &String| {
             let mut names = entries(lab, &dir.node, &format!("{}{parent}", dir.actual));
-            names.retain(|name| glob_matches(part.as_bytes(), name.as_bytes()));
+            names.retain(|name| glob_matches(part, name));
             names.into_iter().map(|name| format!("{parent}/{name}")).collect::<Vec<_>>()
         };
         found = found.iter().flat_map(children).collect();
@@ -305,7 +305,7 @@ fn remove(call: &mut Call<'_>, operands: &[&str]) -> Result<(), String> {
 fn rest_of_pattern<'a>(pattern: &'a str, dir: &str) -> Option<Vec<&'a str>> {
     let mut parts = pattern.split('/').filter(|part| !part.is_empty());
     let mut pairs = dir.split('/').filter(|name| !name.is_empty()).zip(parts.by_ref());
-    pairs.all(|(name, part)| glob_matches(part.as_bytes(), name.as_bytes())).then(|| parts.collect())
+    pairs.all(|(name, part)| glob_matches(part, name)).then(|| parts.collect())
 }
 
 #[cfg(test)]

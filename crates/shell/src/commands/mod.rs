@@ -7,6 +7,7 @@ mod call;
 mod control;
 pub mod disk;
 mod docker;
+pub mod files;
 pub mod filters;
 mod grade;
 mod inspect;
@@ -16,16 +17,20 @@ mod kill;
 pub mod lifecycle;
 mod processes;
 mod servers;
+mod test;
 pub mod tool;
+mod variables;
+mod wrappers;
 
-use crate::files::absolute;
+use crate::files::{FileKind, absolute};
 use crate::filter;
 use crate::host::Host;
-use crate::lang::state::{Io, Script, ShellEnv, Source};
+use crate::lang::refusal;
+use crate::lang::state::{Io, Script, ShellEnv};
 use crate::tutorial::unsupported;
 use crate::words::{command_name, kafka_tool};
 pub use call::Outcome;
-use call::{Call, fail, subshell};
+use call::{Call, fail};
 
 type Command = fn(Call<'_>) -> Outcome;
 
@@ -45,33 +50,96 @@ const COMMANDS: &[(&[&str], Command)] = &[
     (&["killall"], |c| c.attempt(kill::killall)),
     (&["jobs"], |c| c.attempt(jobs::list)),
     (&["move"], |c| c.attempt(lifecycle::move_client)),
-    (&["kcat", "kafkacat"], kcat),
-    (&builtins::NAMES, builtin),
-    (&filter::NAMES, |c| filters::filter(c.host, c.script, c.io, &c.plain_words())),
-    (&["sleep"], |c| if c.argument().is_empty() { external(c) } else { control::sleep(c) }),
-    (&["wait"], wait),
-    (&["xargs"], |c| control::xargs(c.host, c.script, c.io, c.words)),
-    (&["timeout"], |c| control::timeout(c.host, c.script, c.io, c.words)),
-    (&["watch"], |c| control::watch(c.host, c.script, c.io, c.words)),
+    (&["kcat", "kafkacat"], |c| c.attempt(kcat::run)),
+    (&builtins::NAMES, |c| c.attempt(builtins::run)),
+    (&filter::NAMES, |c| c.attempt(filters::filter)),
+    (&["test", "[", "[["], |c| c.attempt(test::run)),
+    (&["cd"], |c| c.attempt(files::cd)),
+    (&["ls"], |c| c.attempt(files::ls)),
+    (&["mkdir", "touch", "rm"], |c| c.attempt(files::each_path)),
+    (&["cp", "mv"], |c| c.attempt(files::copy)),
+    (&["export", "local", "declare"], |c| c.attempt(variables::declare)),
+    (&["unset"], |c| c.attempt(variables::unset)),
+    (&["set"], |c| c.attempt(variables::set)),
+    (&["shift"], |c| c.attempt(variables::shift)),
+    (&["let"], |c| c.attempt(variables::evaluate)),
+    (&["read"], |c| c.attempt(variables::read)),
+    (&["alias"], |c| c.attempt(variables::alias)),
+    (&["sleep"], |c| c.attempt(control::sleep)),
+    (&["wait"], |c| c.attempt(control::wait)),
+    (&["source", "."], |c| c.attempt(control::source)),
+    (&["eval"], |c| c.attempt(control::eval)),
+    (&["bash", "sh"], |c| c.attempt(control::inner_shell)),
+    (&["exit", "logout"], |c| c.attempt(control::exit)),
+    (&["break", "continue"], |c| c.attempt(control::leave_loop)),
+    (&["return"], |c| c.attempt(control::leave_function)),
+    (&WRAPPERS, |c| c.attempt(wrappers::prefix)),
+    (&["su"], |c| c.attempt(wrappers::switch_user)),
+    (&["which"], |c| c.attempt(wrappers::which)),
+    (&["xargs"], |c| c.attempt(wrappers::xargs)),
+    (&[wrappers::XARGS_WITH_INPUT], |c| c.attempt(wrappers::xargs_with_input)),
+    (&["timeout"], |c| c.attempt(wrappers::timeout)),
+    (&["watch"], |c| c.attempt(wrappers::watch)),
     (&["ssh"], ssh),
-    (&["source", "."], source),
-    (&["bash", "sh", "eval"], |c| control::inner_shell(c.host, c.script, c.io, c.words)),
-    (&["exit", "logout"], control::exit),
-    (&["break", "continue"], control::leave_loop),
-    (&["return", "local", "declare", "shift", "let"], |c| {
-        control::function_builtin(c.host, c.script, c.io, c.words)
-    }),
     (&["status", "why", "rate"], |c| inspect::run(c.host, c.io, c.name, &c.words[1..])),
     (&["grade", "highwater"], |c| c.attempt(grade::grade)),
     (&["help"], |c| c.print(crate::HELP)),
-    (&unsupported::EDITORS, |c| control::edit(c.host, c.script, c.io, c.argument())),
+    (&unsupported::EDITORS, |c| c.attempt(control::edit)),
 ];
 
-/// Commands that the interpreter or the session handles before the table is consulted.
-const HANDLED_ELSEWHERE: [&str; 7] = ["read", "back", "history", "pace", "tab", "save", "fg"];
+/// Commands that the session handles before the table is consulted.
+const HANDLED_ELSEWHERE: [&str; 6] = ["back", "history", "pace", "tab", "save", "fg"];
 
-/// Wrapper commands that have no effect in this shell and are skipped.
-const WRAPPERS: [&str; 7] = ["sudo", "nohup", "time", "winpty", "exec", "command", "env"];
+/// Commands that only run their arguments.
+const WRAPPERS: [&str; 6] = ["sudo", "nohup", "winpty", "exec", "command", "env"];
+
+/// Commands of bash and of a usual Linux that this shell does not have.
+const MISSING: [&str; 44] = [
+    "base64",
+    "bg",
+    "builtin",
+    "comm",
+    "diff",
+    "disown",
+    "expr",
+    "fold",
+    "getopts",
+    "hash",
+    "hexdump",
+    "make",
+    "mapfile",
+    "md5sum",
+    "mktemp",
+    "nl",
+    "od",
+    "openssl",
+    "popd",
+    "printenv",
+    "pushd",
+    "readarray",
+    "readlink",
+    "readonly",
+    "realpath",
+    "rev",
+    "rmdir",
+    "sha256sum",
+    "shopt",
+    "shuf",
+    "split",
+    "strings",
+    "tac",
+    "tput",
+    "trap",
+    "type",
+    "typeset",
+    "ulimit",
+    "umask",
+    "unalias",
+    "uuid",
+    "uuidgen",
+    "xxd",
+    "yes",
+];
 
 /// Reserved words of the shell language.
 const RESERVED: [&str; 12] =
@@ -79,15 +147,28 @@ const RESERVED: [&str; 12] =
 
 /// True if the shell recognizes `word` as a command, including unsupported commands for which it has a hint.
 pub fn is_known_command(host: &Host, env: &ShellEnv, word: &str) -> bool {
-    let name = command_name(word);
     word.contains(['=', '$', '(', '`', ';'])
-        || [&RESERVED[..], &WRAPPERS, &HANDLED_ELSEWHERE].iter().any(|names| names.contains(&name))
-        || kafka_tool(name).is_some()
-        || find(name).is_some()
+        || names_command(env, word)
+        || host.files.kind(&absolute(&env.cwd, word)) == Some(FileKind::File)
+}
+
+/// True if `word` is the name of a command, a function or an alias, or starts a compound command.
+pub fn names_command(env: &ShellEnv, word: &str) -> bool {
+    let name = command_name(word);
+    [&RESERVED[..], &MISSING, &HANDLED_ELSEWHERE].iter().any(|names| names.contains(&name))
+        || runs(name)
         || unsupported::hint(name).is_some()
         || env.functions.contains_key(name)
-        || env.variables.contains_key(&builtins::alias_key(name))
-        || host.files.text(&absolute(&env.cwd, word)).is_some()
+        || env.variables.contains_key(&variables::alias_key(name))
+}
+
+/// True if this shell implements the command.
+pub fn runs(name: &str) -> bool {
+    kafka_tool(name).is_some() || find(name).is_some()
+}
+
+fn wraps(word: &str) -> bool {
+    WRAPPERS.contains(&command_name(word))
 }
 
 /// True if the name belongs to a built-in or a filter.
@@ -97,36 +178,26 @@ pub fn is_utility(name: &str) -> bool {
 
 /// Runs a simple command, or returns how the script must continue it.
 pub fn dispatch(host: &mut Host, script: &mut Script, io: &Io, mut words: Vec<String>) -> Outcome {
-    while words.len() > 1 && WRAPPERS.contains(&words[0].as_str()) {
-        words.remove(0);
-        while words.len() > 1 && (words[0].starts_with('-') || words[0].contains('=')) {
-            words.remove(0);
-        }
+    let is_alias = script.env.variables.contains_key(&variables::alias_key(&words[0]));
+    if let Some(body) = script.env.functions.get(&words[0]).filter(|_| !is_alias).cloned() {
+        return control::enter(script, body, Some(words.split_off(1)));
     }
-    // `sudo -i`, `sudo su`
-    if words[0].starts_with('-') || words[0] == "su" && words.iter().all(|word| word != "-c") {
-        return control::nested_shell(script, io);
-    }
-    let key = builtins::alias_key(&words[0]);
-    if let Some(text) = script.env.variables.get(&key) {
-        // An alias is not expanded recursively.
-        let mut env = script.env.clone();
-        env.variables.remove(&key);
-        let rest: String =
-            words[1..].iter().map(|word| format!(" {}", sim::text::shell_quote(word))).collect();
-        return subshell(&format!("{text}{rest}"), env)
-            .map_or_else(|why| fail(host, io, &format!("bash: {why}")), Outcome::Runs);
-    }
-    if let Some(body) = script.env.functions.get(&words[0]) {
-        return Outcome::Calls(body.clone(), Some(words.split_off(1)));
+    let call = Call { host, script, io, name: command_name(&words[0]), words: &words };
+    if is_alias || control::is_script(&call) {
+        return call.attempt(if is_alias { control::run_alias } else { control::run_script });
     }
     unsupported::translate_legacy_command(&mut words);
     let name = command_name(&words[0]).to_owned();
     if kafka_tool(&name).is_some() {
         words[0] = name;
-        return tool::kafka(host, &script.env, io, words);
+        return match files::check_readable(host, &script.env, &words) {
+            Ok(()) => tool::kafka(host, &script.env, io, words),
+            Err(why) => fail(host, io, &why),
+        };
     }
-    let command = find(&name).unwrap_or(external);
+    // `./status.sh` is a script that is missing, and not the command `status`.
+    let is_other_file = words[0].ends_with(".sh") || words[0].starts_with("./");
+    let command = find(&name).filter(|_| !is_other_file || name.starts_with("kafka-")).unwrap_or(unknown);
     let mut call = Call { host, script, io, name: &name, words: &words };
     match disk::intercept(&mut call) {
         Some(result) => call.attempt(|_| result),
@@ -138,68 +209,31 @@ fn find(name: &str) -> Option<Command> {
     COMMANDS.iter().find(|(names, _)| names.contains(&name)).map(|(_, command)| *command)
 }
 
-fn kcat(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
-    match kcat::translate(words, matches!(io.input, Source::Pipe(_))) {
-        Ok(translated) => {
-            let shown: Vec<_> = translated.iter().map(|word| sim::text::shell_quote(word)).collect();
-            host.write(&io.err, &format!("  = note: running {name} as {}\n", shown.join(" ")));
-            tool::kafka(host, &script.env, io, translated)
-        }
-        Err(why) => fail(host, io, &why),
-    }
-}
-
-fn builtin(call: Call<'_>) -> Outcome {
-    let words = call.plain_words();
-    let output = builtins::builtin(call.host, &mut call.script.env, &words);
-    call.host.write(&call.io.err, &output.err);
-    let has_reader = call.host.write(&call.io.out, &output.out);
-    Outcome::Ended(if has_reader { output.status } else { 141 })
-}
-
-/// Waits for a time, or without an argument for all background jobs.
-fn wait(call: Call<'_>) -> Outcome {
-    match call.argument() {
-        "" => Outcome::Waits(call.host.jobs.iter().map(|job| job.task).collect()),
-        _ => control::sleep(call),
-    }
-}
-
 /// Opens a shell if only a host is named. Remote commands are not supported.
 fn ssh(call: Call<'_>) -> Outcome {
     match call.words.iter().skip(1).filter(|word| !word.starts_with('-')).count() {
         1 => control::nested_shell(call.script, call.io),
-        _ => external(call),
+        _ => unknown(call),
     }
 }
 
-fn source(call: Call<'_>) -> Outcome {
-    match control::script_text(call.host, call.script, call.argument()) {
-        Some(text) => control::source_script(call.host, call.io, &text, None),
-        None => external(call),
-    }
-}
-
-/// Runs a script that is named by its path, such as `./create-topics.sh`, or reports an unknown command.
-fn external(Call { host, script, io, name, words }: Call<'_>) -> Outcome {
-    if words[0].contains('/') && control::script_text(host, script, &words[0]).is_some() {
-        return control::inner_shell(host, script, io, &[&["bash".to_owned()], words].concat());
-    }
-    unknown(host, io, name, words)
-}
-
-fn unknown(host: &mut Host, io: &Io, name: &str, words: &[String]) -> Outcome {
+/// Reports a command that this shell does not have.
+fn unknown(Call { host, name, words, .. }: Call<'_>) -> Outcome {
     let word = &words[0];
-    if let Some(text) = unsupported::http_hint(name, words) {
-        host.write(&io.err, &format!("  = note: {name}: {text}\n"));
-        return Outcome::Ended(1);
-    }
-    if let Some((text, status)) = unsupported::hint(name) {
-        host.write(&io.err, &format!("  = note: {name}: {text}\n"));
-        return Outcome::Ended(status);
-    }
-    let suggestion =
-        unsupported::nearest(name).map_or(String::new(), |near| format!("\n  = help: did you mean {near}?"));
-    host.write(&io.err, &format!("bash: {word}: command not found{suggestion}\n"));
-    Outcome::Ended(127)
+    let hint = unsupported::http_hint(name, words).map(|text| (text, 1)).or_else(|| unsupported::hint(name));
+    let (message, status) = match hint {
+        Some((text, 0)) => {
+            host.note(&format!("{name}: {text}"));
+            return Outcome::Ended(0);
+        }
+        Some((text, status)) => (format!("  = note: {name}: {text}"), status),
+        None if word.contains('/') => (format!("bash: {word}: No such file or directory"), 127),
+        None if MISSING.contains(&name) => (refusal(&format!("bash: {name}")), 127),
+        None => {
+            let help = unsupported::nearest(name).map(|near| format!("\n  = help: did you mean {near}?"));
+            (format!("bash: {word}: command not found{}", help.unwrap_or_default()), 127)
+        }
+    };
+    host.refuse(&message);
+    Outcome::Ended(status)
 }

@@ -92,7 +92,7 @@ fn read_config<'a>(
     if call.host.setup.aliases.iter().any(|alias| alias.file_name() == Some(file_name)) {
         places.push(format!("{HOME}/config/{file_name}"));
     }
-    let text = places.iter().find_map(|place| call.host.files.text(place).cloned());
+    let text = places.iter().find_map(|place| call.host.files.text(place));
     let text = text.or_else(|| create_assumed_file(call, &path));
     let text =
         text.ok_or_else(|| format!("java.nio.file.NoSuchFileException: {argument}\n  = help: ls config"))?;
@@ -115,7 +115,7 @@ fn number_in(path: &str) -> Option<i32> {
 
 /// Creates a file such as `server1.properties` that a lab sheet assumes to exist. The broker ID is taken from
 /// its name.
-fn create_assumed_file(call: &mut Call<'_>, path: &str) -> Option<Arc<str>> {
+fn create_assumed_file(call: &mut Call<'_>, path: &str) -> Option<Arc<String>> {
     let (folder, file) = path.rsplit_once('/')?;
     let id = number_in(file).filter(|_| file.ends_with(".properties"))?;
     let original = call.host.files.text(&format!("{HOME}/config/server.properties"))?;

@@ -1,6 +1,7 @@
 //! Runs Kafka's tools: translates a lab sheet's arguments, connects input and output, and adds hints when a
 //! tool fails.
 
+use client::command::kcat;
 use serde_json::Value;
 
 use super::call::{Outcome, fail};
@@ -16,14 +17,15 @@ use crate::lang::state::{Io, ShellEnv, Sink, Source, State, TaskId};
 use crate::tutorial::unsupported;
 
 /// Options whose value is a list of addresses.
-const ADDRESS_OPTIONS: [&str; 4] =
-    ["--bootstrap-server", "--bootstrap-controller", "--broker-list", "--bootstrap-servers"];
+const ADDRESS_OPTIONS: [&str; 5] =
+    ["-b", "--bootstrap-server", "--bootstrap-controller", "--broker-list", "--bootstrap-servers"];
 
 /// True if a tool reads its standard input.
 pub fn reads_input(words: &[String]) -> bool {
     match words.first().map_or("", String::as_str) {
         // It asks for confirmation.
         "kafka-acls" => has_option(words, "--remove") && !has_option(words, "--force"),
+        kcat::NAME => kcat::Arguments::parse(words).is_ok_and(|args| args.reads_input()),
         name => name == "kafka-console-producer",
     }
 }
@@ -40,6 +42,8 @@ pub fn runs_forever(tool: &Tool, io: &Io) -> bool {
         "kafka-verifiable-consumer" | "kafka-replica-verification" | "connect-mirror-maker" => true,
         "kafka-verifiable-producer" => !has_option(words, "--max-messages"),
         "kafka-console-producer" => io.input == Source::Terminal,
+        kcat::NAME if reads_input(words) => io.input == Source::Terminal,
+        kcat::NAME => kcat::Arguments::parse(words).is_ok_and(|args| args.keeps_consuming()),
         _ => false,
     }
 }
@@ -74,7 +78,7 @@ pub fn kafka(host: &mut Host, env: &ShellEnv, io: &Io, mut words: Vec<String>) -
     {
         let Some(lab) = host.lab.as_ref().filter(|_| !path.is_empty()) else { continue };
         if let Some(text) = host.files.text(&disk::host_path(host, env, &absolute(&env.cwd, path))) {
-            files.insert(path.to_owned(), with_addresses(text, |list| names::addresses(lab, on, list)));
+            files.insert(path.to_owned(), with_addresses(&text, |list| names::addresses(lab, on, list)));
         }
     }
     for note in notes {

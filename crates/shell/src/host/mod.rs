@@ -5,12 +5,17 @@
 pub mod plan;
 pub mod task;
 
-use wire::sorted::SortedMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use wire::sorted::{SortedMap, SortedSet};
 
 use crate::cluster::lab::{Lab, Setup};
 use crate::cluster::names;
 use crate::cluster::step::SessionStep;
 use crate::files::{Files, HOME};
+use crate::lang::expand::INITIAL_VARIABLES;
+use crate::lang::refusal;
 use crate::lang::state::{Io, Pipe, Script, ShellEnv, Sink, Source, State, TaskId};
 use task::{Body, Task};
 
@@ -18,6 +23,10 @@ use task::{Body, Task};
 const MAX_SCREEN_BYTES: usize = 8 << 20;
 /// PIDs that tasks skip, because nodes have them.
 const NODE_PIDS: std::ops::Range<u32> = 1_000..100_000;
+/// Maximum size of the unread text in a pipe, in bytes.
+const MAX_PIPE_BYTES: usize = 64 << 20;
+/// The start of a line that a real shell would not print.
+const NOTE: &str = "  = note: ";
 
 /// A terminal.
 #[derive(Clone, Debug, Default)]
@@ -58,6 +67,8 @@ pub struct Host {
     pub active_tab: usize,
     pub tasks: SortedMap<TaskId, Task>,
     pub jobs: Vec<Job>,
+    /// The exit status of each background job that has left `jobs`, for `wait`. It is 143 for one that was killed.
+    pub past_jobs: SortedMap<TaskId, i32>,
     pub pipes: SortedMap<u32, Pipe>,
     /// The exit status of the last command.
     pub status: i32,
@@ -76,6 +87,12 @@ pub struct Host {
     pub draft_config: Option<String>,
     /// True once the user has exited the shell.
     pub exited: bool,
+    /// Set by the front end when the user types ^C while a command runs.
+    pub interrupted: Arc<AtomicBool>,
+    /// Number of commands that this shell could not run.
+    pub refusals: u32,
+    /// The notes and refusals that were shown since the last line of input.
+    said: SortedSet<String>,
     last_id: u32,
 }
 
@@ -84,7 +101,8 @@ impl Host {
     pub fn new(setup: Setup) -> Host {
         // `$RANDOM` is derived from the seed too.
         let variables = [("RANDOM".to_owned(), setup.seed.to_string())].into();
-        let env = ShellEnv { cwd: HOME.to_owned(), variables, ..ShellEnv::default() };
+        let mut env = ShellEnv { cwd: HOME.to_owned(), variables, ..ShellEnv::default() };
+        env.export(INITIAL_VARIABLES.map(|(name, value)| (name.to_owned(), value.to_owned())));
         Host {
             setup,
             lab: None,
@@ -94,6 +112,7 @@ impl Host {
             active_tab: 0,
             tasks: SortedMap::new(),
             jobs: Vec::new(),
+            past_jobs: SortedMap::new(),
             pipes: SortedMap::new(),
             status: 0,
             screen: String::new(),
@@ -104,6 +123,9 @@ impl Host {
             edit_request: None,
             draft_config: None,
             exited: false,
+            interrupted: Arc::default(),
+            refusals: 0,
+            said: SortedSet::new(),
             last_id: 0,
         }
     }
@@ -165,7 +187,8 @@ impl Host {
 
     /// Prints on a terminal. Lines from an inactive terminal are prefixed with its name.
     pub fn show(&mut self, tab: usize, text: &str) {
-        if self.screen.len() > MAX_SCREEN_BYTES {
+        let is_note = text.starts_with(NOTE) && text.lines().count() == 1;
+        if self.screen.len() > MAX_SCREEN_BYTES || (is_note && !self.said.insert(text.to_owned())) {
             return;
         }
         let Some(terminal) = self.tabs.get_mut(tab) else { return };
@@ -189,7 +212,33 @@ impl Host {
     /// Prints a note that a real shell would not, such as a difference between this lab and the lab sheet's
     /// setup.
     pub fn note(&mut self, text: &str) {
-        self.show(self.active_tab, &format!("  = note: {text}\n"));
+        self.show(self.active_tab, &format!("{NOTE}{text}\n"));
+    }
+
+    /// Lets notes and refusals be shown again. A loop shows each of them once.
+    pub fn forget_notes(&mut self) {
+        self.said.clear();
+    }
+
+    /// Says that this shell cannot do something. No redirection hides it.
+    pub fn refuse(&mut self, message: &str) {
+        self.refusals += 1;
+        if self.said.insert(message.to_owned()) {
+            self.show(self.active_tab, &format!("{message}\n"));
+        }
+    }
+
+    /// Prints a command's error message, which has no final newline.
+    pub fn report(&mut self, io: &Io, message: &str) {
+        if message.contains("not supported") {
+            self.refuse(message);
+        } else {
+            self.write(&io.err, &format!("{message}\n"));
+        }
+    }
+
+    pub fn is_interrupted(&self) -> bool {
+        self.interrupted.load(Ordering::Relaxed)
     }
 
     /// Writes to a task's output. Returns false if a pipe has no reader or a file cannot be written.
@@ -201,11 +250,15 @@ impl Host {
                 let Some(pipe) = self.pipes.get_mut(pipe).filter(|pipe| !pipe.reader_closed) else {
                     return false;
                 };
+                if pipe.text.len() + text.len() > MAX_PIPE_BYTES {
+                    self.refuse(&refusal(&format!("bash: more than {} MiB in a pipe", MAX_PIPE_BYTES >> 20)));
+                    return false;
+                }
                 pipe.text.push_str(text);
             }
             Sink::File(path) => {
                 if let Err(error) = self.files.write(path, text, true) {
-                    self.show(self.active_tab, &format!("{path}: {error}\n"));
+                    self.refuse(&format!("{path}: {error}"));
                     return false;
                 }
             }
@@ -217,9 +270,9 @@ impl Host {
     // --- tasks
 
     /// Starts a task in `job`, or as the root of a new job.
-    pub fn spawn(&mut self, job: Option<TaskId>, body: Body, io: Io, owns_pipes: bool) -> TaskId {
+    pub fn spawn(&mut self, job: Option<TaskId>, body: Body, io: Io) -> TaskId {
         let id = self.next_id();
-        let task = Task { job: job.unwrap_or(id), io, owns_pipes, body, state: State::Ready };
+        let task = Task { job: job.unwrap_or(id), io, body, state: State::Ready };
         self.tasks.insert(id, task);
         id
     }
@@ -227,12 +280,20 @@ impl Host {
     /// Starts a job for a command line typed on a terminal.
     pub fn start_script(&mut self, script: Script, tab: usize, input: Source) -> TaskId {
         let io = Io { input, out: Sink::Terminal(tab), err: Sink::Terminal(tab) };
-        self.spawn(None, Body::Script(Box::new(script)), io, false)
+        self.spawn(None, Body::Script(Box::new(script)), io)
     }
 
     /// True if the task has exited or was removed.
     pub fn has_ended(&self, id: TaskId) -> bool {
         self.tasks.get(&id).is_none_or(|task| matches!(task.state, State::Ended(_)))
+    }
+
+    /// Returns the exit status of a background job that has ended.
+    pub fn job_status(&self, job: TaskId) -> i32 {
+        match self.tasks.get(&job).map(|task| &task.state) {
+            Some(State::Ended(status)) => *status,
+            _ => self.past_jobs.get(&job).copied().unwrap_or(127),
+        }
     }
 
     // --- the cluster

@@ -14,8 +14,6 @@ pub struct Task {
     /// The job that this task belongs to, identified by its root task.
     pub job: TaskId,
     pub io: Io,
-    /// True if the task's pipes are closed when it exits.
-    pub owns_pipes: bool,
     pub body: Body,
     pub state: State,
 }

@@ -1,223 +1,286 @@
 //! Integer arithmetic for `$(( … ))`, `(( … ))` and `let`.
 
-use wire::sorted::SortedMap;
+use super::refusal;
 
 /// Maximum nesting depth of an expression.
 const MAX_DEPTH: u32 = 60;
 
-/// Binary operators by increasing precedence. Within a level, an operator precedes any that is its prefix.
-const BINARY_OPERATORS: [&[&str]; 7] =
-    [&["||"], &["&&"], &["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"], &["**"]];
+/// Binary operators by increasing precedence.
+const BINARY_OPERATORS: [&[&str]; 10] = [
+    &["||"],
+    &["&&"],
+    &["|"],
+    &["^"],
+    &["&"],
+    &["==", "!="],
+    &["<=", ">=", "<", ">"],
+    &["<<", ">>"],
+    &["+", "-"],
+    &["*", "/", "%"],
+];
 
-/// Evaluates an expression such as `i+1` and adds its assignments to `assigned`. As in bash, anything that is
-/// not a number counts as 0.
-pub fn evaluate(
-    text: &str,
-    variable: &dyn Fn(&str) -> String,
-    assigned: &mut SortedMap<String, String>,
-) -> i64 {
-    let chars: Vec<char> = text.chars().filter(|c| !"$\"'".contains(*c)).collect();
-    let mut evaluator = Evaluator { chars, pos: 0, depth: 0, variable, assigned };
-    let mut value = evaluator.conditional();
-    while evaluator.eat(",") {
-        value = evaluator.conditional();
+/// The operators of two characters, except `++` and `--`, whose meaning depends on what is next to them.
+const LONG_OPERATORS: [&str; 14] =
+    ["||", "&&", "==", "!=", "<=", ">=", "<<", ">>", "**", "+=", "-=", "*=", "/=", "%="];
+
+/// The variables that an expression reads and assigns.
+pub trait Variables {
+    fn read(&mut self, name: &str) -> Result<String, String>;
+    fn assign(&mut self, name: &str, value: String);
+}
+
+/// Evaluates an expression such as `i+1`, in which `$` has already been expanded.
+pub fn evaluate(text: &str, variables: &mut dyn Variables) -> Result<i64, String> {
+    let text = text.replace('"', "");
+    if text.trim().is_empty() {
+        return Ok(0);
     }
-    value
+    let mut evaluator = Evaluator { text: &text, rest: &text, depth: 0, skipping: false, variables };
+    let value = evaluator.sequence()?;
+    if evaluator.peek().is_empty() { Ok(value) } else { Err(evaluator.invalid()) }
+}
+
+/// Parses a number without a sign: decimal, octal after `0`, hexadecimal after `0x`, or `BASE#DIGITS`.
+pub fn literal(text: &str) -> Option<i64> {
+    let (digits, radix) = match (text.split_once('#'), text.strip_prefix("0x")) {
+        (Some((base, digits)), _) => (digits, base.parse().ok().filter(|base| (2..=36).contains(base))?),
+        (None, Some(digits)) => (digits, 16),
+        (None, None) => (text, if text.starts_with('0') { 8 } else { 10 }),
+    };
+    i64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with(['+', '-']))
 }
 
 struct Evaluator<'a> {
-    chars: Vec<char>,
-    pos: usize,
+    text: &'a str,
+    rest: &'a str,
     depth: u32,
-    variable: &'a dyn Fn(&str) -> String,
-    assigned: &'a mut SortedMap<String, String>,
+    /// True in an operand that `&&`, `||` or `?` does not evaluate.
+    skipping: bool,
+    variables: &'a mut dyn Variables,
 }
 
-impl Evaluator<'_> {
-    /// Returns the position of the next token. Whitespace matters only within a token: `a - -1` is not
-    /// `a--1`.
-    fn next(&self) -> usize {
-        self.pos + self.chars[self.pos..].iter().take_while(|c| c.is_whitespace()).count()
+type Value = Result<i64, String>;
+
+fn starts_name(text: &str) -> bool {
+    text.trim_start().starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+}
+
+impl<'a> Evaluator<'a> {
+    fn invalid(&self) -> String {
+        refusal(&format!("the arithmetic expression '{}'", self.text.trim()))
     }
 
-    fn next_is(&self, text: &str) -> bool {
-        let at = self.next();
-        text.chars().enumerate().all(|(i, c)| self.chars.get(at + i) == Some(&c))
+    /// Returns the next token, or the empty string at the end.
+    fn peek(&self) -> &'a str {
+        let rest = self.rest.trim_start();
+        let word = rest.find(|c: char| !c.is_ascii_alphanumeric() && !"_#".contains(c)).unwrap_or(rest.len());
+        let is_long = LONG_OPERATORS.iter().any(|operator| rest.starts_with(operator))
+            || ((rest.starts_with("++") || rest.starts_with("--")) && starts_name(&rest[2..]));
+        let single = rest.chars().next().map_or(0, char::len_utf8);
+        &rest[..if is_long { 2 } else { word.max(single) }]
     }
 
-    fn eat(&mut self, text: &str) -> bool {
-        let found = self.next_is(text);
-        if found {
-            self.pos = self.next() + text.len();
+    fn take(&mut self) -> &'a str {
+        let token = self.peek();
+        self.rest = &self.rest.trim_start()[token.len()..];
+        token
+    }
+
+    fn eat(&mut self, token: &str) -> bool {
+        self.peek() == token && self.take() == token
+    }
+
+    fn get(&mut self, name: &str) -> Value {
+        if self.skipping {
+            return Ok(0);
         }
-        found
+        let text = self.variables.read(name)?;
+        let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
+        let value = if text.trim().is_empty() { Some(0) } else { literal(digits) };
+        value.map(|value| value * sign).ok_or_else(|| refusal(&format!("arithmetic with {name}='{text}'")))
     }
 
-    /// Consumes `operator` only if a variable name follows; `--5` is 5.
-    fn eat_prefix_operator(&mut self, operator: &str) -> bool {
-        let from = self.pos;
-        let found = self.eat(operator)
-            && self.chars.get(self.next()).is_some_and(|c| c.is_ascii_alphabetic() || *c == '_');
-        if !found {
-            self.pos = from;
+    fn set(&mut self, name: &str, value: i64) -> i64 {
+        if !self.skipping {
+            self.variables.assign(name, value.to_string());
         }
-        found
-    }
-
-    fn get(&self, name: &str) -> i64 {
-        let text = self.assigned.get(name).cloned().unwrap_or_else(|| (self.variable)(name));
-        text.trim().parse().unwrap_or(0)
-    }
-
-    fn assign(&mut self, name: &str, value: i64) -> i64 {
-        self.assigned.insert(name.to_owned(), value.to_string());
         value
+    }
+
+    /// Parses a nested operand, and evaluates it unless `skips`.
+    fn nested(&mut self, skips: bool, parse: impl FnOnce(&mut Self) -> Value) -> Value {
+        if self.depth == MAX_DEPTH {
+            return Err(self.invalid());
+        }
+        let before = self.skipping;
+        (self.depth, self.skipping) = (self.depth + 1, before || skips);
+        let value = parse(self);
+        (self.depth, self.skipping) = (self.depth - 1, before);
+        value
+    }
+
+    fn sequence(&mut self) -> Value {
+        let mut value = self.assignment()?;
+        while self.eat(",") {
+            value = self.assignment()?;
+        }
+        Ok(value)
+    }
+
+    fn assignment(&mut self) -> Value {
+        let from = self.rest;
+        let (name, operator) = (self.take(), self.take());
+        if !starts_name(name) || !["=", "+=", "-=", "*=", "/=", "%="].contains(&operator) {
+            self.rest = from;
+            return self.conditional();
+        }
+        let before = if operator == "=" { None } else { Some(self.get(name)?) };
+        let value = self.nested(false, Self::assignment)?;
+        let value = before.map_or(Ok(value), |before| self.apply(&operator[..1], before, value))?;
+        Ok(self.set(name, value))
     }
 
     /// `TEST ? A : B`
-    fn conditional(&mut self) -> i64 {
-        self.depth += 1;
-        let test = if self.depth > MAX_DEPTH { 0 } else { self.level(0) };
-        let value = if self.eat("?") {
-            let (yes, _, no) = (self.conditional(), self.eat(":"), self.conditional());
-            if test != 0 { yes } else { no }
-        } else {
-            test
-        };
-        self.depth -= 1;
-        value
+    fn conditional(&mut self) -> Value {
+        let test = self.binary(0)?;
+        if !self.eat("?") {
+            return Ok(test);
+        }
+        let yes = self.nested(test == 0, Self::sequence)?;
+        if !self.eat(":") {
+            return Err(self.invalid());
+        }
+        let no = self.nested(test != 0, Self::conditional)?;
+        Ok(if test != 0 { yes } else { no })
     }
 
-    fn level(&mut self, level: usize) -> i64 {
-        let Some(operators) = BINARY_OPERATORS.get(level) else { return self.factor() };
-        let mut value = self.level(level + 1);
-        while let Some(operator) = operators.iter().find(|operator| self.next_is(operator)) {
-            if *operator == "*" && self.next_is("**") {
-                break;
+    fn binary(&mut self, lowest: usize) -> Value {
+        let mut value = self.power()?;
+        loop {
+            let operator = self.peek();
+            let level = BINARY_OPERATORS.iter().position(|operators| operators.contains(&operator));
+            let Some(level) = level.filter(|level| *level >= lowest) else { return Ok(value) };
+            self.take();
+            let skips = (operator == "&&" && value == 0) || (operator == "||" && value != 0);
+            let next = self.nested(skips, |this| this.binary(level + 1))?;
+            value = self.apply(operator, value, next)?;
+        }
+    }
+
+    fn power(&mut self) -> Value {
+        let base = self.factor()?;
+        if !self.eat("**") {
+            return Ok(base);
+        }
+        let exponent = u32::try_from(self.nested(false, Self::power)?).map_err(|_| self.invalid())?;
+        Ok(base.wrapping_pow(exponent))
+    }
+
+    fn factor(&mut self) -> Value {
+        match self.take() {
+            operator @ ("++" | "--") => {
+                let name = self.take();
+                let value = self.get(name)?.wrapping_add(if operator == "++" { 1 } else { -1 });
+                Ok(self.set(name, value))
             }
-            self.eat(operator);
-            let next = self.level(level + 1);
-            value = apply_operator(operator, value, next);
-        }
-        value
-    }
-
-    fn factor(&mut self) -> i64 {
-        self.depth += 1;
-        let value = match () {
-            () if self.depth > MAX_DEPTH => 0,
-            () if self.eat_prefix_operator("++") => self.increment(1).1,
-            () if self.eat_prefix_operator("--") => self.increment(-1).1,
-            () if self.eat("-") => self.factor().wrapping_neg(),
-            () if self.eat("+") => self.factor(),
-            () if self.eat("!") => i64::from(self.factor() == 0),
-            () if self.eat("(") => {
-                let value = self.conditional();
-                self.eat(")");
-                value
+            "-" => Ok(self.nested(false, Self::factor)?.wrapping_neg()),
+            "+" => self.nested(false, Self::factor),
+            "!" => Ok(i64::from(self.nested(false, Self::factor)? == 0)),
+            "~" => Ok(!self.nested(false, Self::factor)?),
+            "(" => {
+                let value = self.nested(false, Self::sequence)?;
+                if self.eat(")") { Ok(value) } else { Err(self.invalid()) }
             }
-            () => self.name_or_number(),
-        };
-        self.depth -= 1;
-        value
-    }
-
-    fn word(&mut self) -> String {
-        self.pos = self.next();
-        let rest = self.chars[self.pos..].iter();
-        let word: String = rest.take_while(|c| c.is_ascii_alphanumeric() || "_{}".contains(**c)).collect();
-        self.pos += word.len();
-        word.trim_matches(['{', '}']).to_owned()
-    }
-
-    /// Increments or decrements the next variable. Returns its old and new value.
-    fn increment(&mut self, by: i64) -> (i64, i64) {
-        let name = self.word();
-        let before = self.get(&name);
-        (before, self.assign(&name, before.wrapping_add(by)))
-    }
-
-    fn name_or_number(&mut self) -> i64 {
-        let from = self.pos;
-        let word = self.word();
-        if let Ok(number) = word.parse() {
-            return number;
-        }
-        for (operator, by) in [("++", 1), ("--", -1)] {
-            if self.eat(operator) {
-                let to = self.pos;
-                self.pos = from;
-                let (before, _) = self.increment(by);
-                self.pos = to;
-                return before;
+            name if starts_name(name) => {
+                let value = self.get(name)?;
+                for (operator, by) in [("++", 1), ("--", -1)] {
+                    if let Some(rest) = self.rest.trim_start().strip_prefix(operator) {
+                        self.rest = rest;
+                        self.set(name, value.wrapping_add(by));
+                        break;
+                    }
+                }
+                Ok(value)
             }
+            number => literal(number).ok_or_else(|| self.invalid()),
         }
-        let operator = ["+=", "-=", "*=", "/=", "%="].into_iter().find(|operator| self.next_is(operator));
-        if let Some(operator) = operator {
-            self.eat(operator);
-            let value = apply_operator(&operator[..1], self.get(&word), self.conditional());
-            return self.assign(&word, value);
-        }
-        if !self.next_is("==") && self.eat("=") {
-            let value = self.conditional();
-            return self.assign(&word, value);
-        }
-        self.get(&word)
     }
-}
 
-fn apply_operator(operator: &str, a: i64, b: i64) -> i64 {
-    match operator {
-        "||" => i64::from(a != 0 || b != 0),
-        "&&" => i64::from(a != 0 && b != 0),
-        "==" => i64::from(a == b),
-        "!=" => i64::from(a != b),
-        "<=" => i64::from(a <= b),
-        ">=" => i64::from(a >= b),
-        "<" => i64::from(a < b),
-        ">" => i64::from(a > b),
-        "+" => a.wrapping_add(b),
-        "-" => a.wrapping_sub(b),
-        "*" => a.wrapping_mul(b),
-        "/" => a.checked_div(b).unwrap_or(0),
-        "%" => a.checked_rem(b).unwrap_or(0),
-        _ => a.wrapping_pow(u32::try_from(b).unwrap_or(0)),
+    fn apply(&self, operator: &str, a: i64, b: i64) -> Value {
+        Ok(match operator {
+            "||" => i64::from(a != 0 || b != 0),
+            "&&" => i64::from(a != 0 && b != 0),
+            "|" => a | b,
+            "^" => a ^ b,
+            "&" => a & b,
+            "==" => i64::from(a == b),
+            "!=" => i64::from(a != b),
+            "<=" => i64::from(a <= b),
+            ">=" => i64::from(a >= b),
+            "<" => i64::from(a < b),
+            ">" => i64::from(a > b),
+            "<<" => a.wrapping_shl(b as u32),
+            ">>" => a.wrapping_shr(b as u32),
+            "+" => a.wrapping_add(b),
+            "-" => a.wrapping_sub(b),
+            "*" => a.wrapping_mul(b),
+            _ if self.skipping => 0,
+            _ if b == 0 => return Err(refusal(&format!("{}: division by 0", self.text.trim()))),
+            "/" => a.wrapping_div(b),
+            _ => a.wrapping_rem(b),
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
-    fn eval(text: &str) -> (i64, String) {
-        let variable = |name: &str| if name == "i" { "4".to_owned() } else { String::new() };
-        let mut assigned = SortedMap::new();
-        let value = evaluate(text, &variable, &mut assigned);
-        (value, assigned.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "))
+    impl Variables for BTreeMap<String, String> {
+        fn read(&mut self, name: &str) -> Result<String, String> {
+            Ok(self.get(name).cloned().unwrap_or_default())
+        }
+
+        fn assign(&mut self, name: &str, value: String) {
+            self.insert(name.to_owned(), value);
+        }
+    }
+
+    /// Returns the value of an expression, and of `i`, which starts as 4.
+    fn eval(text: &str) -> Option<(i64, i64)> {
+        let mut variables = BTreeMap::from([("i".to_owned(), "4".to_owned())]);
+        Some((evaluate(text, &mut variables).ok()?, variables["i"].parse().ok()?))
     }
 
     #[test]
     fn arithmetic_matches_bash() {
-        for (text, value, assigned) in [
-            ("i+1", 5, ""),
-            ("(2 + $i) * 3", 18, ""),
-            ("1/0", 0, ""),
-            ("2 ** 3 * 2", 16, ""),
-            ("i < 10 && i != 3", 1, ""),
-            ("i % 2 == 0 ? 7 : 8", 7, ""),
-            ("10 - 3 - 2", 5, ""),
-            ("i++", 4, "i=5"),
-            ("++i * 2", 10, "i=5"),
-            ("n = i + 1, n * 2", 10, "n=5"),
-            ("i += 2", 6, "i=6"),
-            ("-i - -1", -3, ""),
-            ("!none", 1, ""),
-            ("--5 + --i", 8, "i=3"),
-            ("", 0, ""),
+        for (text, value, i) in [
+            ("(2 + i) * 3", 18, 4),
+            ("2 ** 3 ** 2", 512, 4),
+            ("i % 2 == 0 ? 7 : i++", 7, 4),
+            ("10 - 3 - 2", 5, 4),
+            ("i++", 4, 5),
+            ("++i * 2", 10, 5),
+            ("n = i + 1, n * 2", 10, 4),
+            ("i += 2", 6, 6),
+            ("-i - -1", -3, 4),
+            ("0 && i++ / 0", 0, 4),
+            ("--5 + --i", 8, 3),
+            ("010 + 0x10 + 10#08 + (1 << 4)", 48, 4),
+            ("", 0, 4),
         ] {
-            assert_eq!(eval(text), (value, assigned.to_owned()), "{text}");
+            assert_eq!(eval(text), Some((value, i)), "{text}");
         }
-        assert_eq!(eval(&"(".repeat(100_000)).0, 0);
-        assert_eq!(eval(&"-".repeat(100_000)).0, 0);
+    }
+
+    #[test]
+    fn invalid_expressions_have_no_value() {
+        for text in
+            ["1/0", "1.5", "08", "1 +", "1 2", "a[1]", "é", &"(".repeat(100_000), &"-".repeat(100_000)]
+        {
+            assert_eq!(eval(text), None, "{text}");
+        }
     }
 }

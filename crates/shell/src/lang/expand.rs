@@ -1,214 +1,389 @@
-//! Word expansion: variables, command substitution, arithmetic, braces and globs.
+//! Word expansion: variables, command substitution, arithmetic, field splitting and globs.
+//!
+//! A command substitution takes virtual time, so expansion stops at the first one whose output is not known. The
+//! interpreter runs it and expands the command again from the start. Expansion therefore changes nothing itself: it
+//! collects its assignments in [`Scope::assigned`].
 
-use std::cell::Cell;
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use wire::sorted::SortedMap;
 
-use super::arithmetic;
-use crate::files::{Files, glob_matches};
-use crate::lang::syntax::{Command, CommandKind, Expansion, List, Piece, Redirect, RedirectTarget, Word};
+use super::arithmetic::{self, Variables};
+use super::parse::{assignment, is_name};
+use super::state::{ShellEnv, element_key};
+use super::syntax::{Expansion, List, Parameter, Part, Piece, Word};
+use super::{braces, refusal};
+use crate::files::{Files, HOME, glob_matches};
 
-/// Maximum number of words that one brace range expands to.
-const MAX_BRACE_WORDS: i64 = 100_000;
+/// Maximum number of bytes that the words of one command expand to.
+const MAX_EXPANDED_BYTES: usize = 32 << 20;
 
-/// Returns the command substitutions in a command's words, in execution order.
-pub fn command_substitutions(command: &Command) -> Vec<Arc<List>> {
-    let mut found = Vec::new();
-    let mut visit = |word: &Word| collect_substitutions(word, &mut found);
-    match &command.kind {
-        CommandKind::Simple { assignments, words } => {
-            assignments.iter().for_each(|(_, word)| visit(word));
-            words.iter().for_each(&mut visit);
-        }
-        CommandKind::For { values, .. } | CommandKind::Array { values, .. } => {
-            values.iter().for_each(&mut visit)
-        }
-        CommandKind::Case { word, .. } => visit(word),
-        _ => {}
-    }
-    for Redirect { to, .. } in &command.redirects {
-        if let RedirectTarget::Read(word)
-        | RedirectTarget::Write(word)
-        | RedirectTarget::Append(word)
-        | RedirectTarget::HereDocument(word) = to
-        {
-            visit(word);
-        }
-    }
-    found
+/// Variables that bash maintains and this shell does not.
+const MISSING_VARIABLES: [&str; 11] = [
+    "_",
+    "BASH",
+    "BASHPID",
+    "BASH_VERSINFO",
+    "BASH_VERSION",
+    "EPOCHREALTIME",
+    "EPOCHSECONDS",
+    "FUNCNAME",
+    "LINENO",
+    "PIPESTATUS",
+    "PPID",
+];
+
+/// The exported variables of a new terminal.
+pub const INITIAL_VARIABLES: [(&str, &str); 4] =
+    [("HOME", HOME), ("PATH", "/opt/kafka/bin:/usr/bin:/bin"), ("SHELL", "/bin/bash"), ("USER", "student")];
+
+/// Why expansion has no result.
+#[derive(Debug)]
+pub enum Stop {
+    /// The output of this command substitution is needed.
+    Needs(Arc<List>),
+    Failed(String),
 }
 
-fn collect_substitutions(word: &Word, found: &mut Vec<Arc<List>>) {
-    for part in &word.0 {
-        match &part.piece {
-            Piece::CommandSubstitution(list) => found.push(list.clone()),
-            Piece::Variable(_, Expansion::OrDefault(word) | Expansion::Trim { pattern: word, .. }) => {
-                collect_substitutions(word, found)
-            }
-            _ => {}
-        }
+impl From<String> for Stop {
+    fn from(message: String) -> Stop {
+        Stop::Failed(message)
     }
 }
+
+type Expanded<T> = Result<T, Stop>;
 
 /// The context in which words are expanded.
 pub struct Scope<'a> {
-    pub variables: &'a SortedMap<String, String>,
-    /// Positional parameters, from `$1`.
-    pub arguments: &'a [String],
-    /// Variables assigned by arithmetic expansions.
-    pub assigned: SortedMap<String, String>,
-    /// State of the `$RANDOM` generator, if it was used.
-    pub random: Cell<Option<u64>>,
+    env: &'a ShellEnv,
+    files: &'a Files,
     /// The exit status of the last command.
     pub status: i32,
-    /// Output of the command substitutions, in order.
-    pub outputs: VecDeque<String>,
-    /// File system for glob expansion.
-    pub files: &'a Files,
-    pub cwd: &'a str,
+    /// The value of `$SECONDS`.
+    pub seconds: u64,
+    /// Output of the command substitutions that have run, in order.
+    pub outputs: &'a [String],
+    pub assigned: SortedMap<String, String>,
+    expanded_bytes: usize,
 }
 
-impl Scope<'_> {
-    /// Expands words into arguments, with field splitting.
-    pub fn arguments(&mut self, words: &[Word]) -> Vec<String> {
-        let mut all = Vec::new();
-        for word in words {
-            match word.plain().map(expand_braces) {
-                Some(expanded) if expanded.len() > 1 => all.extend(expanded),
-                _ => self.fields(word, &mut all),
+/// The fields of a word, while they are built.
+#[derive(Default)]
+struct Fields {
+    /// Each field as text and as a glob pattern.
+    done: Vec<(String, String)>,
+    current: Option<(String, String)>,
+    /// True if a blank has just ended a field, so that a following separator does not end another.
+    after_blank: bool,
+}
+
+impl Fields {
+    fn push(&mut self, text: &str, quoted: bool) {
+        let (field, pattern) = self.current.get_or_insert_default();
+        field.push_str(text);
+        if quoted {
+            pattern.push_str(&escape_glob(text))
+        } else {
+            pattern.push_str(text)
+        }
+        self.after_blank = false;
+    }
+
+    fn end(&mut self) {
+        self.done.extend(self.current.take());
+    }
+
+    fn push_split(&mut self, text: &str, separators: &str) {
+        for c in text.chars() {
+            if !separators.contains(c) {
+                self.push(c.encode_utf8(&mut [0; 4]), false);
+            } else if " \t\n".contains(c) {
+                self.after_blank |= self.current.is_some();
+                self.end();
+            } else if !std::mem::take(&mut self.after_blank) {
+                self.current.get_or_insert_default();
+                self.end();
             }
         }
-        all
+    }
+}
+
+fn escape_glob(text: &str) -> String {
+    text.chars().flat_map(|c| "\\*?[]".contains(c).then_some('\\').into_iter().chain([c])).collect()
+}
+
+impl Variables for Scope<'_> {
+    fn read(&mut self, name: &str) -> Result<String, String> {
+        let value = self.lookup(name)?;
+        self.required(name, value)
+    }
+
+    fn assign(&mut self, name: &str, value: String) {
+        self.assigned.insert(name.to_owned(), value);
+    }
+}
+
+impl<'a> Scope<'a> {
+    pub fn new(env: &'a ShellEnv, files: &'a Files) -> Scope<'a> {
+        Scope {
+            env,
+            files,
+            status: 0,
+            seconds: 0,
+            outputs: &[],
+            assigned: SortedMap::new(),
+            expanded_bytes: 0,
+        }
+    }
+
+    /// Expands words into arguments, with field splitting and globs.
+    pub fn arguments(&mut self, words: &[Word]) -> Expanded<Vec<String>> {
+        let declares = matches!(words.first().and_then(Word::plain), Some("export" | "local" | "declare"));
+        let mut all = Vec::new();
+        for word in words {
+            if let Some((name, value)) = Some(word).filter(|_| declares).and_then(assignment) {
+                all.push(format!("{name}={}", self.value(&value)?));
+                continue;
+            }
+            let alternatives = braces::expand(word)?;
+            for word in alternatives.as_deref().unwrap_or(std::slice::from_ref(word)) {
+                let mut fields = Fields::default();
+                self.fields(self.with_home(word).as_ref().unwrap_or(word), false, &mut fields)?;
+                fields.end();
+                for (text, pattern) in fields.done {
+                    let found = self.files.glob(&self.env.cwd, &pattern);
+                    if found.is_empty() { all.push(text) } else { all.extend(found) }
+                }
+            }
+        }
+        Ok(all)
     }
 
     /// Expands a word into one string, without field splitting.
-    pub fn text(&mut self, word: &Word) -> String {
-        word.0.iter().map(|part| self.piece(&part.piece)).collect()
+    pub fn text(&mut self, word: &Word) -> Expanded<String> {
+        self.escaped(word, str::to_owned)
     }
 
-    fn piece(&mut self, piece: &Piece) -> String {
-        match piece {
-            Piece::Text(text) => text.clone(),
-            Piece::Variable(name, expansion) => self.expand_variable(name, expansion),
-            Piece::CommandSubstitution(_) => self.outputs.pop_front().unwrap_or_default(),
-            Piece::Arithmetic(text) => self.arithmetic(text).to_string(),
+    /// Expands the value of an assignment.
+    pub fn value(&mut self, word: &Word) -> Expanded<String> {
+        self.text(self.with_home(word).as_ref().unwrap_or(word))
+    }
+
+    /// Expands a word into a glob pattern, in which quoted text matches itself.
+    pub fn pattern(&mut self, word: &Word) -> Expanded<String> {
+        self.escaped(word, escape_glob)
+    }
+
+    /// Expands a word into one string, and applies `escape` to its quoted parts.
+    pub fn escaped(&mut self, word: &Word, escape: fn(&str) -> String) -> Expanded<String> {
+        let mut all = String::new();
+        for part in &word.0 {
+            let text = self.piece(&part.piece)?;
+            all.push_str(&if part.quoted { escape(&text) } else { text });
         }
+        Ok(all)
     }
 
-    /// Evaluates an arithmetic expression.
-    pub fn arithmetic(&mut self, text: &str) -> i64 {
-        let mut assigned = std::mem::take(&mut self.assigned);
-        let value = arithmetic::evaluate(text, &|name| self.variable(name), &mut assigned);
-        self.assigned = assigned;
-        value
+    pub fn arithmetic(&mut self, word: &Word) -> Expanded<i64> {
+        let text = self.text(word)?;
+        Ok(arithmetic::evaluate(&text, self)?)
     }
 
-    fn expand_variable(&mut self, name: &str, expansion: &Expansion) -> String {
-        let value = match self.list_values(name) {
-            Some(values) if *expansion == Expansion::Length => return values.len().to_string(),
-            Some(values) => values.join(" "),
-            None => self.variable(name),
+    /// Returns the next output of a command substitution, with its trailing newlines.
+    pub fn output(&mut self, list: &Arc<List>) -> Expanded<&'a str> {
+        let (output, rest) = self.outputs.split_first().ok_or_else(|| Stop::Needs(list.clone()))?;
+        self.outputs = rest;
+        Ok(output)
+    }
+
+    /// Replaces a leading `~`, if there is one.
+    fn with_home(&self, word: &Word) -> Option<Word> {
+        let [Part { quoted: false, piece: Piece::Text(text) }, others @ ..] = &word.0[..] else {
+            return None;
         };
-        match expansion {
-            Expansion::Plain => value,
-            Expansion::Length => value.chars().count().to_string(),
-            Expansion::OrDefault(word) => {
-                // Command substitutions in the default have already run, so their output must be consumed
-                // even if it is not used.
-                let other = self.text(word);
-                if value.is_empty() { other } else { value }
+        let rest = text.strip_prefix('~')?;
+        let start = [Part::variable("HOME", true), Part::text(rest, false)];
+        (rest.starts_with('/') || (rest.is_empty() && others.is_empty()))
+            .then(|| Word([&start, others].concat()))
+    }
+
+    fn piece(&mut self, piece: &Piece) -> Expanded<String> {
+        let text = match piece {
+            Piece::Text(text) => text.clone(),
+            Piece::Variable(parameter, expansion) => match self.parameter(parameter, expansion)? {
+                Ok(value) => value,
+                Err(word) => self.text(word)?,
+            },
+            Piece::CommandSubstitution(list) => self.output(list)?.trim_end_matches('\n').to_owned(),
+            Piece::Arithmetic(word) => self.arithmetic(word)?.to_string(),
+        };
+        self.count(text.len())?;
+        Ok(text)
+    }
+
+    fn count(&mut self, bytes: usize) -> Result<(), String> {
+        self.expanded_bytes += bytes + 1;
+        if self.expanded_bytes > MAX_EXPANDED_BYTES {
+            return Err(refusal(&format!("a command of more than {} MiB", MAX_EXPANDED_BYTES >> 20)));
+        }
+        Ok(())
+    }
+
+    /// Returns the value of an expansion, or the word that replaces it.
+    fn parameter<'w>(
+        &mut self,
+        parameter: &Parameter,
+        expansion: &'w Expansion,
+    ) -> Expanded<Result<String, &'w Word>> {
+        let name = &parameter.name;
+        let value = match (self.list(parameter)?, expansion) {
+            (Some((values, _)), Expansion::Length) => return Ok(Ok(values.len().to_string())),
+            (Some(_), Expansion::Trim { .. }) => {
+                return Err(refusal("trimming all elements of a list").into());
             }
+            (Some((values, joins)), _) => {
+                let separator: String =
+                    if joins { self.separators().chars().take(1).collect() } else { " ".into() };
+                Some(values.join(&separator)).filter(|_| !values.is_empty() || *expansion == Expansion::Plain)
+            }
+            (None, _) => self.element(parameter)?,
+        };
+        Ok(Ok(match expansion {
+            Expansion::Plain => self.required(name, value)?,
+            Expansion::Length => self.required(name, value)?.chars().count().to_string(),
             Expansion::Trim { end, longest, pattern } => {
-                let pattern = self.text(pattern);
-                trim_pattern(&value, &pattern, *end, *longest).to_owned()
+                let value = self.required(name, value)?;
+                trim_pattern(&value, &self.pattern(pattern)?, *end, *longest).to_owned()
             }
+            Expansion::Fallback { operator, or_empty, word } => {
+                match (operator, value.filter(|value| !or_empty || !value.is_empty())) {
+                    ('+', None) => String::new(),
+                    ('+', Some(_)) | ('-', None) => return Ok(Err(word)),
+                    (_, Some(value)) => value,
+                    ('=', None) if is_name(name) && parameter.index.is_none() => {
+                        let value = self.text(word)?;
+                        self.assign(name, value.clone());
+                        value
+                    }
+                    ('=', None) => return Err(format!("${name}: cannot assign in this way").into()),
+                    _ if !word.0.is_empty() => return Err(format!("{name}: {}", self.text(word)?).into()),
+                    _ if *or_empty => return Err(format!("{name}: parameter null or not set").into()),
+                    _ => return Err(format!("{name}: parameter not set").into()),
+                }
+            }
+        }))
+    }
+
+    /// Returns the values of `$@`, `$*`, `NAME[@]` or `NAME[*]`, and true for the forms with `*`.
+    fn list(&mut self, Parameter { name, index }: &Parameter) -> Result<Option<(Vec<String>, bool)>, String> {
+        Ok(match (name.as_str(), index.as_ref().and_then(Word::plain)) {
+            ("@" | "*", _) => Some((self.env.arguments.clone(), name == "*")),
+            (_, Some(all @ ("@" | "*"))) => {
+                self.lookup(name)?;
+                Some((self.env.elements(name), all == "*"))
+            }
+            _ => None,
+        })
+    }
+
+    fn element(&mut self, Parameter { name, index }: &Parameter) -> Expanded<Option<String>> {
+        let Some(index) = index else { return Ok(self.lookup(name)?) };
+        let mut index = self.arithmetic(index)?;
+        if index < 0 {
+            index += self.env.elements(name).len() as i64;
+        }
+        let index =
+            usize::try_from(index).map_err(|_| refusal(&format!("an index before the start of {name}")))?;
+        let first = self.lookup(name)?;
+        Ok(if index == 0 { first } else { self.lookup(&element_key(name, index))? })
+    }
+
+    fn required(&self, name: &str, value: Option<String>) -> Result<String, String> {
+        match value {
+            None if self.env.options.nounset => {
+                Err(format!("{}{name}: unbound variable", if is_name(name) { "" } else { "$" }))
+            }
+            value => Ok(value.unwrap_or_default()),
         }
     }
 
-    /// Returns all elements for `NAME[@]`, or all positional parameters for `@`.
-    fn list_values(&self, name: &str) -> Option<Vec<String>> {
-        if matches!(name, "@" | "*") {
-            return Some(self.arguments.to_vec());
-        }
-        let name = name.strip_suffix("[@]").or_else(|| name.strip_suffix("[*]"))?;
-        Some(elements(self.variables, name))
+    fn stored(&self, name: &str) -> Option<&str> {
+        self.assigned.get(name).or_else(|| self.env.variables.get(name)).map(String::as_str)
     }
 
-    fn variable(&self, name: &str) -> String {
-        match name {
+    fn separators(&self) -> String {
+        self.stored("IFS").unwrap_or(" \t\n").to_owned()
+    }
+
+    fn lookup(&mut self, name: &str) -> Result<Option<String>, String> {
+        let stored = self.stored(name).map(str::to_owned);
+        Ok(Some(match name {
             "?" => self.status.to_string(),
-            "#" => self.arguments.len().to_string(),
-            "0" => self.variables.get(name).cloned().unwrap_or_else(|| "bash".to_owned()),
+            "#" => self.env.arguments.len().to_string(),
             "$" => "4711".to_owned(),
-            "PWD" => self.cwd.to_owned(),
+            "0" => stored.unwrap_or_else(|| "bash".to_owned()),
+            "PWD" => self.env.cwd.clone(),
+            "SECONDS" if stored.is_some() => return Err(refusal("assigning to SECONDS")),
+            "SECONDS" => self.seconds.to_string(),
+            // The variable holds the state of the generator.
             "RANDOM" => {
-                let before = || self.variables.get(name).and_then(|text| text.parse().ok()).unwrap_or(0);
-                let next = self.random.get().unwrap_or_else(before);
+                let state: u64 = stored.and_then(|text| text.parse().ok()).unwrap_or(0);
                 let next =
-                    next.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-                self.random.set(Some(next));
+                    state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+                self.assign(name, next.to_string());
                 (next >> 49).to_string()
             }
-            _ if name.starts_with(|c: char| c.is_ascii_digit()) => {
+            _ if stored.is_some() => return Ok(stored),
+            "IFS" => self.separators(),
+            "HOSTNAME" => self.env.container.clone().unwrap_or_else(|| "lab".to_owned()),
+            "OSTYPE" => "linux-gnu".to_owned(),
+            "UID" | "EUID" => "1000".to_owned(),
+            _ if MISSING_VARIABLES.contains(&name) => return Err(refusal(&format!("${name}"))),
+            _ => {
                 let index = name.parse::<usize>().ok().and_then(|index| index.checked_sub(1));
-                index.and_then(|index| self.arguments.get(index)).cloned().unwrap_or_default()
+                return Ok(index.and_then(|index| self.env.arguments.get(index)).cloned());
             }
-            _ => match name.strip_suffix(']').and_then(|name| name.split_once('[')) {
-                Some((array, index)) => {
-                    let index =
-                        arithmetic::evaluate(index, &|name| self.variable(name), &mut SortedMap::new());
-                    self.variables.get(&format!("{array}[{index}]")).cloned().unwrap_or_default()
-                }
-                None => self.variables.get(name).cloned().unwrap_or_default(),
-            },
-        }
+        }))
     }
 
-    fn fields(&mut self, word: &Word, all: &mut Vec<String>) {
-        let mut field: Option<String> = None;
-        let mut pattern = false;
-        for part in &word.0 {
-            // `"$@"` and `"${NAME[@]}"` expand to one argument per value.
-            if let Piece::Variable(name, Expansion::Plain) = &part.piece
-                && (name == "@" || name.ends_with("[@]"))
-                && let Some(mut values) = self.list_values(name)
+    /// Adds the fields of a word. Its literal text is split too if the word is `nested` in an expansion.
+    fn fields(&mut self, word: &Word, nested: bool, fields: &mut Fields) -> Expanded<()> {
+        for Part { quoted, piece } in &word.0 {
+            if let Piece::Variable(parameter, Expansion::Plain) = piece
+                && let Some((values, _)) = self.list(parameter)?.filter(|(_, joins)| !joins || !quoted)
             {
-                let Some(last) = values.pop() else { continue };
-                for value in values {
-                    field.get_or_insert_default().push_str(&value);
-                    all.extend(field.take());
+                for (index, value) in values.iter().enumerate() {
+                    self.count(value.len())?;
+                    if index > 0 {
+                        fields.end();
+                    }
+                    if *quoted {
+                        fields.push(value, true)
+                    } else {
+                        fields.push_split(value, &self.separators())
+                    }
                 }
-                field.get_or_insert_default().push_str(&last);
                 continue;
             }
-            let text = self.piece(&part.piece);
-            if part.quoted || matches!(part.piece, Piece::Text(_)) {
-                pattern |= !part.quoted && text.contains(['*', '?']);
-                field.get_or_insert_default().push_str(&text);
-                continue;
-            }
-            if text.starts_with(char::is_whitespace) {
-                all.extend(field.take());
-            }
-            let mut split = text.split_whitespace().peekable();
-            while let Some(next) = split.next() {
-                field.get_or_insert_default().push_str(next);
-                if split.peek().is_some() || text.ends_with(char::is_whitespace) {
-                    all.extend(field.take());
+            let text = match piece {
+                Piece::Variable(parameter, expansion @ Expansion::Fallback { .. }) if !quoted => {
+                    match self.parameter(parameter, expansion)? {
+                        Ok(value) => value,
+                        Err(word) => {
+                            self.fields(word, true, fields)?;
+                            continue;
+                        }
+                    }
                 }
+                piece => self.piece(piece)?,
+            };
+            match *quoted || (matches!(piece, Piece::Text(_)) && !nested) {
+                true => fields.push(&text, *quoted),
+                false => fields.push_split(&text, &self.separators()),
             }
         }
-        let Some(field) = field else { return };
-        let found = if pattern { self.files.glob(self.cwd, &field) } else { Vec::new() };
-        if found.is_empty() { all.push(field) } else { all.extend(found) }
+        Ok(())
     }
-}
-
-/// Returns the elements of an array, which are stored as the variables `NAME[0]`, `NAME[1]` and so on.
-pub fn elements(variables: &SortedMap<String, String>, name: &str) -> Vec<String> {
-    (0..).map_while(|index: usize| variables.get(&format!("{name}[{index}]")).cloned()).collect()
 }
 
 /// Removes the prefix or suffix of `text` that matches `pattern`.
@@ -219,83 +394,11 @@ fn trim_pattern<'a>(text: &'a str, pattern: &str, end: bool, longest: bool) -> &
     }
     let is_match = |boundary: &usize| {
         let (front, back) = text.split_at(*boundary);
-        glob_matches(pattern.as_bytes(), if end { back } else { front }.as_bytes())
+        glob_matches(pattern, if end { back } else { front })
     };
     match boundaries.into_iter().find(is_match) {
         Some(boundary) if end => &text[..boundary],
         Some(boundary) => &text[boundary..],
         None => text,
-    }
-}
-
-/// Expands `{1..10}` and `{a,b}`, keeping any prefix and suffix.
-fn expand_braces(text: &str) -> Vec<String> {
-    let unchanged = || vec![text.to_owned()];
-    let Some((before, rest)) = text.split_once('{') else { return unchanged() };
-    let Some((inner, after)) = rest.split_once('}') else { return unchanged() };
-    let inner: Vec<String> = match inner.split_once("..") {
-        Some((from, to)) => match (from.parse::<i64>(), to.parse::<i64>()) {
-            (Ok(from), Ok(to)) if from.abs_diff(to) < MAX_BRACE_WORDS as u64 => match from <= to {
-                true => (from..=to).map(|n| n.to_string()).collect(),
-                false => (to..=from).rev().map(|n| n.to_string()).collect(),
-            },
-            _ => return unchanged(),
-        },
-        None if inner.contains(',') => inner.split(',').map(str::to_owned).collect(),
-        None => return unchanged(),
-    };
-    inner.iter().map(|one| format!("{before}{one}{after}")).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::lang::parse::parse;
-
-    fn arguments(line: &str) -> Vec<String> {
-        let list = parse(line).unwrap();
-        let CommandKind::Simple { words, .. } = &list.0[0].first.commands[0].kind else { panic!("{list:?}") };
-        let variables = [("i", "4"), ("two", "a b"), ("l[0]", "x y"), ("l[1]", "z"), ("f", "a.b.c")];
-        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        let outputs = VecDeque::from(["1\n2\n3".to_owned()]);
-        let files = Files::default();
-        let arguments = ["one".to_owned(), "t w o".to_owned()];
-        let assigned = SortedMap::new();
-        let mut scope = Scope {
-            variables: &variables,
-            arguments: &arguments,
-            assigned,
-            random: Cell::default(),
-            status: 3,
-            outputs,
-            files: &files,
-            cwd: "/",
-        };
-        scope.arguments(words)
-    }
-
-    #[test]
-    fn expands_variables_braces_and_arithmetic() {
-        assert_eq!(arguments("$two \"$two\" x$two"), ["a", "b", "a b", "xa", "b"]);
-        assert_eq!(
-            arguments("{1..3} f-{a,b}.txt '{1..3}' {x}"),
-            ["1", "2", "3", "f-a.txt", "f-b.txt", "{1..3}", "{x}"]
-        );
-        assert_eq!(arguments("$((i+1)) $(( (2 + $i) * 3 )) $((1/0)) $?"), ["5", "18", "0", "3"]);
-        assert_eq!(arguments("$(seq 3) ${none:-there} $none"), ["1", "2", "3", "there"]);
-        assert_eq!(arguments("${none:-${none:-$i}} ${none:-$(seq 3)}"), ["4", "1", "2", "3"]);
-    }
-
-    #[test]
-    fn expands_parameters_arrays_and_trimmed_values() {
-        assert_eq!(arguments("$# $1 \"$2\" $3 \"a$@b\""), ["2", "one", "t w o", "aone", "t w ob"]);
-        assert_eq!(
-            arguments("\"${l[@]}\" ${#l[@]} ${l[1]} ${l[i-3]} \"${l[*]}\""),
-            ["x y", "z", "2", "z", "z", "x y z"]
-        );
-        assert_eq!(
-            arguments("${f%.*} ${f%%.*} ${f#*.} ${f##*.} ${f%x} ${#f}"),
-            ["a.b", "a", "b.c", "c", "a.b.c", "5"]
-        );
     }
 }

@@ -32,6 +32,8 @@ pub enum Connector {
 pub struct Pipeline {
     /// True if preceded by `!`.
     pub negated: bool,
+    /// True if preceded by `time`.
+    pub timed: bool,
     /// Never empty.
     pub commands: Vec<Command>,
 }
@@ -87,7 +89,9 @@ pub enum CommandKind {
         values: Vec<Word>,
     },
     /// `(( … ))`
-    Arithmetic(String),
+    Arithmetic(Word),
+    /// `[[ … ]]`
+    Test(Vec<Word>),
     /// `{ …; }`
     Group(Arc<List>),
     /// `( … )`: changes to variables and the working directory do not outlive it.
@@ -116,6 +120,8 @@ pub enum RedirectTarget {
     Append(Word),
     /// The text of a here-document.
     HereDocument(Word),
+    /// `< <( … )`
+    Output(Arc<List>),
     /// `>&1`
     Duplicate(u8),
 }
@@ -137,11 +143,18 @@ pub enum Piece {
     /// Literal text.
     Text(String),
     /// `$NAME`, and `${NAME…}`
-    Variable(String, Expansion),
+    Variable(Parameter, Expansion),
     /// `$( … )`
     CommandSubstitution(Arc<List>),
     /// `$(( … ))`
-    Arithmetic(String),
+    Arithmetic(Word),
+}
+
+/// A variable, a special parameter such as `?`, or an element of an array.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Parameter {
+    pub name: String,
+    pub index: Option<Word>,
 }
 
 /// The form of a parameter expansion.
@@ -149,8 +162,14 @@ pub enum Piece {
 pub enum Expansion {
     /// `$NAME` or `${NAME}`
     Plain,
-    /// `${NAME:-…}`: a default for an empty value.
-    OrDefault(Word),
+    /// `${NAME:-…}`, `${NAME:=…}`, `${NAME:?…}` and `${NAME:+…}`.
+    Fallback {
+        /// One of `-=?+`.
+        operator: char,
+        /// True with a colon: an empty value counts as unset.
+        or_empty: bool,
+        word: Word,
+    },
     /// `${#NAME}`: the length of the value, or the number of elements of an array.
     Length,
     /// `${NAME#…}`, `${NAME%…}`: removes a prefix or suffix that matches a pattern.
@@ -161,6 +180,25 @@ pub enum Expansion {
         longest: bool,
         pattern: Word,
     },
+}
+
+impl List {
+    /// Returns the list of one command.
+    pub fn of(kind: CommandKind, redirects: Vec<Redirect>) -> List {
+        let first = Pipeline { negated: false, timed: false, commands: vec![Command { kind, redirects }] };
+        List(vec![Item { first, rest: Vec::new(), background: false, text: String::new() }])
+    }
+}
+
+impl Part {
+    pub fn text(text: impl Into<String>, quoted: bool) -> Part {
+        Part { quoted, piece: Piece::Text(text.into()) }
+    }
+
+    pub fn variable(name: impl Into<String>, quoted: bool) -> Part {
+        let parameter = Parameter { name: name.into(), index: None };
+        Part { quoted, piece: Piece::Variable(parameter, Expansion::Plain) }
+    }
 }
 
 impl Word {

@@ -2,10 +2,17 @@
 
 mod complete;
 mod history;
+mod input;
+mod markdown;
 mod scheduler;
 mod sheet;
 mod terminals;
+#[cfg(test)]
+mod tests;
 mod time;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
 
@@ -15,14 +22,16 @@ use crate::cluster::project::{Origin, Project, project_name};
 use crate::cluster::status;
 use crate::cluster::step::SessionStep;
 use crate::commands::{filters, jobs};
+use crate::files::Folder;
 use crate::host::task::Body;
 use crate::host::{Host, Tab};
-use crate::lang::parse::{ParseError, parse};
 use crate::lang::state::{Script, Source, TaskId};
 use crate::lang::syntax::List;
+use crate::tutorial::encoding::unix_lines;
 use crate::tutorial::paste::{self, LineKind, PastedFile};
 use crate::words::parse_duration;
 use history::{History, SnapshotKind};
+pub use markdown::Sheet;
 use scheduler::TYPING_DELAY;
 use sheet::SheetStyle;
 
@@ -56,6 +65,7 @@ pub struct Shell {
     pending_time: u64,
     /// The lines of an incomplete command.
     incomplete: String,
+    held: input::Held,
     /// Set while the contents of a file are being pasted.
     file: Option<PastedFile>,
     /// True once the note about skipped lines has been shown.
@@ -89,6 +99,7 @@ impl Shell {
             pace,
             pending_time,
             incomplete: String::new(),
+            held: input::Held::default(),
             file: None,
             skipped: false,
             hints_shown: 0,
@@ -130,6 +141,17 @@ impl Shell {
     pub fn with_sheet(mut self) -> Shell {
         self.sheet.always = true;
         self
+    }
+
+    /// Makes the files of a course visible in the initial working directory.
+    pub fn with_folder(mut self, folder: Arc<dyn Folder>) -> Shell {
+        self.host.files.folder = Some(folder);
+        self
+    }
+
+    /// Returns the flag with which another thread interrupts a call of [`Shell::line`], as ^C does.
+    pub fn interrupt_flag(&self) -> Arc<AtomicBool> {
+        self.host.interrupted.clone()
     }
 
     /// Sets the imported node names, and copies the files that the cluster was imported from to the lab host.
@@ -181,12 +203,14 @@ impl Shell {
             self.sheet = SheetStyle { pasted: text.trim_end().contains('\n'), ..SheetStyle::default() };
         }
         self.sheet.pasted |= self.sheet.always;
-        for line in text.split('\n') {
-            if !self.host.exited {
-                self.process_line(line);
-                self.sheet.after_blank = line.trim().is_empty();
-                self.sheet.after_output &= !self.sheet.after_blank;
+        for line in unix_lines(text.strip_suffix('\r').unwrap_or(text)).split('\n') {
+            if !self.host.exited && !self.host.is_interrupted() {
+                self.take_line(line);
             }
+        }
+        if self.host.interrupted.swap(false, Ordering::Relaxed) {
+            self.host.status = 130;
+            return self.interrupt();
         }
         self.reply()
     }
@@ -230,11 +254,7 @@ impl Shell {
 
     /// Ends a script: delivers pending input to the commands that read it, and leaves other jobs running.
     pub fn finish(&mut self) -> Reply {
-        let unfinished = !self.incomplete.is_empty();
-        if unfinished {
-            let _ = self.end_of_input();
-            self.host.show(self.host.active_tab, "bash: syntax error: unexpected end of file\n");
-        }
+        self.abandon_incomplete();
         for tab in 0..self.host.tabs.len() {
             if let Some(job) =
                 self.host.tabs[tab].foreground.filter(|job| self.host.terminal_reader(*job).is_some())
@@ -275,31 +295,13 @@ impl Shell {
         }
     }
 
-    fn process_line(&mut self, line: &str) {
-        if self.incomplete.is_empty() && (self.consume_non_command(line) || self.forward_input(line)) {
-            return;
-        }
-        let text = self.normalize_command(line);
-        let words: Vec<&str> = text.split_whitespace().collect();
-        if self.incomplete.is_empty() && (self.session_command(&words) || self.is_sample_output(line, &words))
-        {
-            return;
-        }
-        self.incomplete.push_str(&text);
-        match parse(&self.incomplete) {
-            Ok(list) => {
-                let text = std::mem::take(&mut self.incomplete);
-                if !list.0.is_empty() {
-                    self.run(list, &text);
-                }
-            }
-            Err(ParseError::Incomplete) => self.incomplete.push('\n'),
-            Err(ParseError::Syntax(error)) => {
-                self.incomplete.clear();
-                self.host.show(self.host.active_tab, &format!("bash: {error}\n"));
-                self.host.status = 2;
-            }
-        }
+    /// True if a command such as `cat > FILE` takes all lines, up to ^D.
+    fn is_reading_text(&self) -> bool {
+        let reader =
+            self.host.tabs[self.host.active_tab].foreground.and_then(|job| self.host.terminal_reader(job));
+        reader
+            .and_then(|id| self.host.tasks.get(&id))
+            .is_some_and(|task| matches!(task.body, Body::Filter(_)))
     }
 
     fn is_reading_input(&self) -> bool {
@@ -312,13 +314,26 @@ impl Shell {
     /// consumed.
     fn forward_input(&mut self, line: &str) -> bool {
         let Some(job) = self.host.tabs[self.host.active_tab].foreground else { return false };
-        let Some(reader) = self.host.terminal_reader(job) else { return false };
-        if paste::control_key(line).is_some() {
+        if !self.is_reading_input() || paste::control_key(line).is_some() {
             return false;
         }
-        let is_tool = self.host.tasks.get(&reader).is_some_and(|task| matches!(task.body, Body::Tool(_)));
-        match if is_tool { paste::classify_line(line) } else { LineKind::Input(line.to_owned()) } {
+        let is_tool = !self.is_reading_text();
+        let kind = match paste::classify_line(line) {
+            LineKind::Input(_) if is_tool && self.is_command_among_messages(line) => LineKind::Command,
+            // Sheets leave out the ^D after `cat > FILE`.
+            LineKind::Command
+                if !is_tool && self.sheet.pasted && !line.starts_with(' ') && self.sheet.after_blank =>
+            {
+                self.type_into(job, "", true);
+                self.reap_jobs();
+                LineKind::Command
+            }
+            _ if !is_tool => LineKind::Input(line.to_owned()),
+            kind => kind,
+        };
+        match kind {
             LineKind::Input(text) => {
+                self.echo("> ", &text);
                 self.sheet.marks_messages = line.trim_start().starts_with('>');
                 self.snapshot_before(line);
                 self.type_into(job, &format!("{text}\n"), false);
@@ -424,7 +439,7 @@ impl Shell {
             self.name_terminal(active, job);
         }
         let keeps_running = self.host.tabs[active].foreground.is_some() && !self.is_reading_input();
-        if keeps_running {
+        if keeps_running && !self.host.is_interrupted() {
             self.hint("the command keeps running; ^C ends it, and your next command opens another terminal");
         }
         self.snapshot_if_changed(before);

@@ -7,8 +7,12 @@ use crate::commands::{self, Outcome, filters, jobs, lifecycle, tool};
 use crate::files::Files;
 use crate::host::task::{Body, Task};
 use crate::host::{Host, Job};
+use crate::lang::refusal;
 use crate::lang::script::{self, Context, Interpreter};
 use crate::lang::state::{Io, Pipe, Script, Sink, Source, State, TaskId};
+
+/// Maximum number of tasks, which bounds scripts that call themselves.
+const MAX_TASKS: usize = 1_000;
 
 /// The prompt returns once a command that runs forever has printed this many bytes.
 const MAX_FOLLOW_BYTES: usize = 16 << 10;
@@ -43,10 +47,30 @@ impl Host {
                     progressed = true;
                 }
             }
-            if !progressed {
+            if self.tasks.len() > MAX_TASKS {
+                self.end_largest_jobs();
+            }
+            if !progressed || self.is_interrupted() {
                 return;
             }
         }
+    }
+
+    /// Ends the scripts that start processes without end: the job with most tasks, or else the newest jobs.
+    fn end_largest_jobs(&mut self) {
+        let mut sizes: SortedMap<TaskId, usize> = SortedMap::new();
+        self.tasks.values().for_each(|task| *sizes.entry(task.job).or_default() += 1);
+        let mut sizes: Vec<(usize, TaskId)> = sizes.into_iter().map(|(job, size)| (size, job)).collect();
+        sizes.sort_unstable();
+        let is_one_job = sizes.last().is_some_and(|(size, _)| *size > MAX_TASKS / 2);
+        for (_, job) in sizes.split_off(if is_one_job { sizes.len() - 1 } else { 0 }) {
+            let is_script = |task: &Task| task.job != job || matches!(task.body, Body::Script(_));
+            if is_one_job || self.tasks.values().all(is_script) {
+                jobs::interrupt(self, job);
+            }
+        }
+        self.status = 1;
+        self.refuse(&format!("bash: {}", refusal(&format!("running more than {MAX_TASKS} processes"))));
     }
 
     fn is_runnable(&self, id: TaskId) -> bool {
@@ -74,9 +98,8 @@ impl Host {
                 ended || (!tool.input_ended && input)
             }
             // A script is in this state while `read` waits for a line.
-            Body::Filter(_) | Body::Script(_) => {
-                input.is_some_and(|pipe| !pipe.text.is_empty() || pipe.closed)
-            }
+            Body::Script(script) => script.has_input(&self.pipes),
+            Body::Filter(_) => input.is_some_and(|pipe| !pipe.text.is_empty() || pipe.closed),
             Body::Server(node) => self.node_has_ended(node),
             Body::Stopping(..) | Body::Timeout(..) => false,
         }
@@ -89,7 +112,9 @@ impl Host {
     fn run_task(&mut self, id: TaskId) {
         let Some(mut task) = self.tasks.remove(&id) else { return };
         let state = match &mut task.body {
-            Body::Script(script) => Interpreter { context: self }.run_script(task.job, script, &task.io),
+            Body::Script(script) => {
+                Interpreter { context: self, job: task.job, script, streams: &task.io }.run()
+            }
             Body::Filter(filter) => filters::run_filter(self, filter, &task.io),
             Body::Tool(tool) => {
                 // A background job must not block the prompt.
@@ -101,26 +126,8 @@ impl Host {
             Body::Stopping(plan) => lifecycle::resume(self, &task.io, plan),
             Body::Timeout(other, until) => self.poll_timeout(*other, *until),
         };
-        if matches!(state, State::Ended(_)) && task.owns_pipes {
-            self.close_pipes(&task.io);
-        }
         task.state = state;
         self.tasks.insert(id, task);
-    }
-
-    fn close_pipes(&mut self, io: &Io) {
-        for sink in [&io.out, &io.err] {
-            if let Sink::Pipe(pipe) = sink
-                && let Some(pipe) = self.pipes.get_mut(pipe)
-            {
-                pipe.closed = true;
-            }
-        }
-        if let Source::Pipe(pipe) = io.input
-            && let Some(pipe) = self.pipes.get_mut(&pipe)
-        {
-            pipe.reader_closed = true;
-        }
     }
 
     /// Implements `timeout`: interrupts the job `other` at the deadline.
@@ -147,11 +154,15 @@ impl Host {
         loop {
             self.run_until_blocked();
             self.collect_output();
-            if self.has_ended(job) || self.exited {
+            if self.has_ended(job) || self.exited || self.is_interrupted() {
                 return;
             }
-            if let Err(error) = self.lab() {
-                return self.abort_job(job, &error);
+            if self.lab.is_none() {
+                if let Err(error) = self.lab() {
+                    return self.abort_job(job, &error);
+                }
+                // A script may have waited for the clock.
+                continue;
             }
             let now = self.now();
             let started = *started.get_or_insert(now);
@@ -185,7 +196,7 @@ impl Host {
             return self.note(&error);
         }
         let until = self.now() + span;
-        while self.now() < until {
+        while self.now() < until && !self.is_interrupted() {
             if let Err(error) = self.advance_to_next_wakeup(until - self.now()) {
                 return self.note(&error);
             }
@@ -248,7 +259,7 @@ impl Host {
         self.tasks.values().filter(|task| task.job == job).any(|task| match &task.body {
             Body::Server(_) => true,
             Body::Tool(tool) => !matches!(task.state, State::Ended(_)) && tool::runs_forever(tool, &task.io),
-            Body::Filter(filter) => task.io.input == Source::Terminal || filter.runs_forever(),
+            Body::Filter(_) => task.io.input == Source::Terminal,
             Body::Script(script) => script::runs_forever(script),
             Body::Stopping(..) | Body::Timeout(..) => false,
         })
@@ -275,29 +286,40 @@ impl Context for Host {
         commands::dispatch(self, script, io, words)
     }
 
-    fn spawn(&mut self, job: TaskId, body: Body, io: Io, owns_pipes: bool) -> TaskId {
-        Host::spawn(self, Some(job), body, io, owns_pipes)
+    fn spawn(&mut self, job: TaskId, body: Body, io: Io) -> TaskId {
+        Host::spawn(self, Some(job), body, io)
     }
 
     fn spawn_job(&mut self, script: Script, io: Io, text: String) -> (u32, TaskId) {
-        let task = Host::spawn(self, None, script.into(), io, false);
+        let task = Host::spawn(self, None, script.into(), io);
         let number = self.jobs.iter().map(|job| job.number).max().unwrap_or(0) + 1;
         self.jobs.push(Job { number, task, text });
+        self.past_jobs.insert(task, 143);
         (number, task)
     }
 
-    fn reap(&mut self, task: TaskId) -> Option<(State, Option<Script>)> {
-        let Task { state, body, .. } = self.tasks.remove(&task)?;
-        Some(match body {
-            Body::Script(script) => (state, Some(*script)),
-            _ => (state, None),
-        })
+    fn reap(&mut self, task: TaskId) -> Option<State> {
+        self.tasks.remove(&task).map(|task| task.state)
     }
 
-    fn add_pipe(&mut self, pipe: Pipe) -> u32 {
-        let id = self.next_id();
-        self.pipes.insert(id, pipe);
-        id
+    fn job_status(&self, job: TaskId) -> i32 {
+        Host::job_status(self, job)
+    }
+
+    fn next_id(&mut self) -> u32 {
+        Host::next_id(self)
+    }
+
+    fn read_file(&self, script: &Script, path: &str) -> Result<String, String> {
+        commands::files::read(self, &script.env, path)
+    }
+
+    fn report(&mut self, io: &Io, message: &str) {
+        Host::report(self, io, message);
+    }
+
+    fn seconds(&self) -> f64 {
+        self.lab.as_ref().map_or(0.0, Lab::seconds)
     }
 
     fn pipes(&mut self) -> &mut SortedMap<u32, Pipe> {

@@ -3,6 +3,7 @@
 use super::Shell;
 use crate::commands;
 use crate::files::{HOME, absolute};
+use crate::lang::parse::is_name;
 use crate::tutorial::paste::{self, PastedFile};
 use crate::tutorial::windows;
 
@@ -23,6 +24,16 @@ pub(super) struct SheetStyle {
     pub marks_messages: bool,
     /// True if the previous line was blank.
     pub after_blank: bool,
+    /// True if only lines with a prompt are commands, as in a block of Markdown that has prompts.
+    pub only_prompted: bool,
+    /// True within a block of Markdown, where no sentence follows a producer's messages.
+    pub in_code_block: bool,
+    /// True if each command and message is shown before its output.
+    pub echoes: bool,
+    /// Number of lines that were shown in this way.
+    pub echoed: u32,
+    /// Number of complete commands so far.
+    pub commands: u32,
 }
 
 impl Shell {
@@ -55,7 +66,10 @@ impl Shell {
             return false;
         };
         let env = &self.host.tabs[self.host.active_tab].env;
-        if commands::is_known_command(&self.host, env, first) {
+        if self.sheet.only_prompted && paste::control_key(line).is_none() {
+            return true;
+        }
+        if commands::is_known_command(&self.host, env, first) || paste::control_key(line).is_some() {
             return false;
         }
         let text = line.trim();
@@ -70,15 +84,39 @@ impl Shell {
         found
     }
 
-    fn note_skipped_line(&mut self) {
-        if !std::mem::replace(&mut self.skipped, true) {
+    /// True if a line has a prompt, or starts with an assignment or with a command that this shell knows.
+    pub(super) fn starts_with_command(&self, line: &str) -> bool {
+        let (text, prompted) = paste::strip_prompt(line);
+        let Some(first) = text.split_whitespace().next() else { return false };
+        let is_variable = |name: &str| is_name(name) && !name.contains(char::is_lowercase);
+        (prompted && !line.trim_start().starts_with('>'))
+            || first.split_once('=').is_some_and(|(name, _)| is_variable(name))
+            || first.starts_with("./")
+            || commands::names_command(&self.host.tabs[self.host.active_tab].env, first)
+    }
+
+    /// True if a line that follows a producer is a command, although it could be a message: it starts with the name
+    /// of a command, and it stands apart or has the punctuation of a command.
+    pub(super) fn is_command_among_messages(&self, line: &str) -> bool {
+        let has_punctuation = line.contains(['|', '>', '$', '/', '"']) || line.contains(" -");
+        let is_set_off = self.sheet.pasted && (self.sheet.after_blank || self.sheet.marks_messages);
+        let first = line.split_whitespace().next().unwrap_or_default();
+        let is_sure = commands::runs(first) || first.starts_with("./");
+        !line.trim_start().starts_with('>')
+            && self.starts_with_command(line)
+            && ((is_sure && has_punctuation) || (is_set_off && (is_sure || has_punctuation)))
+    }
+
+    pub(super) fn note_skipped_line(&mut self) {
+        if !self.sheet.echoes && !std::mem::replace(&mut self.skipped, true) {
             self.host.note("this line is text of the lab sheet, not a command; such lines are skipped");
         }
     }
 
     /// True if a pasted line after producer messages is the lab sheet's text and not another message.
     fn ends_messages(&self, line: &str) -> bool {
-        let is_text = paste::is_prose(line, commands::is_utility) || paste::is_output(line);
+        let is_prose = !self.sheet.in_code_block && paste::is_prose(line, commands::is_utility);
+        let is_text = is_prose || (paste::is_output(line) && !line.trim_start().starts_with('{'));
         let is_set_off = self.sheet.marks_messages || self.sheet.after_blank;
         self.sheet.pasted && is_set_off && is_text && !line.trim_start().starts_with('>')
     }
@@ -93,7 +131,7 @@ impl Shell {
                 return true;
             }
         }
-        if self.is_reading_input() && !self.ends_messages(line) {
+        if self.is_reading_text() || (self.is_reading_input() && !self.ends_messages(line)) {
             return false;
         }
         if let Some(file) = paste::heading(line).filter(|_| self.sheet.pasted) {
@@ -105,7 +143,7 @@ impl Shell {
             self.host.note("skipping the contents of a file, which this lab does not need; start the cluster with docker compose up -d");
             return true;
         }
-        if paste::is_setting(line) {
+        if paste::is_setting(line) && !self.sheet.only_prompted {
             self.write_setting(line);
             return true;
         }
@@ -120,14 +158,13 @@ impl Shell {
         is_prose
     }
 
-    /// Directs the following settings to `file`, if it exists.
-    fn select_config_file(&mut self, file: &str) {
+    /// Directs the following settings to `file`, and returns true, if it exists.
+    pub(super) fn select_config_file(&mut self, file: &str) -> bool {
         let cwd = &self.host.tabs[self.host.active_tab].env.cwd;
         let name = file.rsplit('/').next().unwrap_or(file);
         let paths = [absolute(cwd, file), format!("{HOME}/config/{name}")];
-        if let Some(path) = paths.into_iter().find(|path| self.host.files.text(path).is_some()) {
-            self.host.draft_config = Some(path);
-        }
+        let found = paths.into_iter().find(|path| self.host.files.text(path).is_some());
+        found.map(|path| self.host.draft_config = Some(path)).is_some()
     }
 
     /// Appends a setting to the file that was last copied or edited.
@@ -137,6 +174,7 @@ impl Shell {
                 "this is a setting, but there is no file to add it to; copy one first (cp config/server.properties config/server-1.properties)",
             );
         };
+        self.echo("  ", line);
         self.snapshot_before(line);
         let text = format!("{}\n", line.trim());
         match self.host.files.write(&path, &text, true) {

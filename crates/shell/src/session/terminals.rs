@@ -102,6 +102,7 @@ impl Shell {
             ended.map(|job| (job.number, job.task, job.text.clone())).collect();
         for (number, task, text) in ended {
             host.show(host.active_tab, &format!("[{number}]+  Done  {text}\n"));
+            host.past_jobs.insert(task, host.job_status(task));
             host.jobs.retain(|job| job.task != task);
             host.tasks.retain(|_, other| other.job != task);
         }

@@ -2,6 +2,8 @@
 //!
 //! These are pure functions of text.
 
+pub mod encoding;
+pub mod markdown;
 pub mod paste;
 pub mod unsupported;
 pub mod windows;

@@ -39,7 +39,9 @@ pub fn strip_prompt(line: &str) -> (&str, bool) {
     // `~/kafka $ ls`, `ubuntu:~$ ls`
     let is_folder = before.starts_with("~/") || before.ends_with('~') || before.contains(":~/");
     let bracketed = before.starts_with('[') && before.ends_with(']');
-    if is_shell || ((has_user || is_folder) && words == 1) || (has_user && bracketed) {
+    // `me@laptop ~> ls`, as fish has it.
+    let is_fish = has_user && is_folder && words == 2;
+    if is_shell || is_fish || ((has_user || is_folder) && words == 1) || (has_user && bracketed) {
         (text[at + 1..].trim_start(), true)
     } else {
         (line, false)
@@ -67,7 +69,10 @@ pub fn heading(line: &str) -> Option<&str> {
 pub fn normalize(line: &str) -> String {
     let line = line.trim_end_matches('\r');
     // `^` is the line continuation of Windows' `cmd`.
-    let line = line.strip_suffix(" ^").map_or(line.to_owned(), |rest| format!("{rest} \\"));
+    let line = line
+        .strip_suffix(" ^")
+        .filter(|rest| !rest.contains("grep "))
+        .map_or(line.to_owned(), |rest| format!("{rest} \\"));
     let line = line.replace(['\u{a0}', '\u{202f}'], " ").replace(['“', '”', '„'], "\"");
     let words = line.split(' ').map(|word| {
         let mut letters = word.chars();
@@ -122,8 +127,9 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
         first.strip_suffix(['.', ')', '-']).is_some_and(|n| !n.is_empty() && n.parse::<u32>().is_ok());
     let is_rule = first.len() > 2 && first.chars().all(|c| "=-~_*+|".contains(c));
     let is_tag = first.starts_with('<') && text.ends_with('>');
-    let is_markup =
-        ["*", "-", "•", "|"].contains(first) || first.starts_with("```") || first.starts_with("**");
+    let is_markup = ["*", "-", "--", "//", "•", "|"].contains(first)
+        || first.starts_with("```")
+        || first.starts_with("**");
     let is_markup = is_markup || is_rule || is_tag;
     let is_url = ["http://", "https://"].iter().any(|start| first.starts_with(start));
     let letters = |word: &str| word.chars().all(|c| c.is_alphabetic() || ",.:;!?'’()/".contains(c));
@@ -135,6 +141,30 @@ pub fn is_prose(line: &str, is_utility: fn(&str) -> bool) -> bool {
         first.starts_with(char::is_uppercase) && !is_command && !rest.is_empty() && letters(first);
     let is_diagram = first.chars().next().is_some_and(|c| ('\u{2190}'..'\u{2bff}').contains(&c));
     is_number || is_markup || is_url || is_sentence || is_diagram
+}
+
+/// Returns a placeholder such as `<container id>`, which a shell would take for two redirections.
+pub fn placeholder(line: &str) -> Option<&str> {
+    let unquoted = |at: &usize| ['\'', '"'].iter().all(|quote| line[..*at].matches(*quote).count() % 2 == 0);
+    let code = line.split(" #").next().unwrap_or(line);
+    code.match_indices('<').map(|(at, _)| at).filter(unquoted).find_map(|at| {
+        let (name, after) = code[at + 1..].split_once('>')?;
+        let is_name = name.starts_with(char::is_alphabetic)
+            && name.ends_with(char::is_alphabetic)
+            && name.chars().all(|c| c.is_alphanumeric() || " _-".contains(c));
+        (is_name && !code[..at].ends_with('<') && !after.starts_with(char::is_alphabetic))
+            .then(|| &code[at..at + name.len() + 2])
+    })
+}
+
+/// True if the quote that a line leaves open is an apostrophe within a word, as in `it's`.
+pub fn has_open_apostrophe(line: &str) -> bool {
+    let Some((before, after)) = line.rsplit_once('\'') else { return false };
+    let closed = format!("{before}{after}");
+    before.ends_with(char::is_alphabetic)
+        && after.starts_with(char::is_alphabetic)
+        && crate::lang::parse::parse(closed.trim_end()).is_ok()
+        && crate::lang::parse::parse(line.trim_end()).is_err()
 }
 
 /// True if the line is a `key=value` setting of a properties file.
@@ -151,6 +181,8 @@ pub enum PastedFile {
     Pkl,
     /// A compose file.
     Compose,
+    /// JSON, which is recognised by its second line, since `{` also starts a group of commands.
+    Json,
 }
 
 impl PastedFile {
@@ -167,12 +199,18 @@ impl PastedFile {
     pub fn accepts(self, line: &str) -> (bool, bool) {
         let line = line.trim_end();
         match self {
+            PastedFile::Pkl if is_command(line) => (false, false),
             PastedFile::Pkl => (true, line != "}"),
+            PastedFile::Json => {
+                let inside = line.trim_start().starts_with(['"', '{', '}', '[', ']', ',']);
+                (inside, inside)
+            }
             PastedFile::Compose => {
                 let inside = line.is_empty()
                     || line.starts_with([' ', '#', '-'])
                     || line.ends_with(':')
                     || line.contains(": ");
+                let inside = inside && (line.starts_with(' ') || !is_command(line));
                 (inside, inside)
             }
         }
@@ -211,7 +249,8 @@ fn is_command(line: &str) -> bool {
     let second = rest.first().copied().unwrap_or_default();
     prompted
         || is_session_command(&words)
-        || matches!(name, "docker-compose")
+        || matches!(name, "docker-compose" | "kcat" | "kafkacat")
+        || text.split('|').skip(1).any(|stage| stage.split_whitespace().next().is_some_and(is_kafka_client))
         || (name == "docker" && second.chars().all(|c| c.is_ascii_lowercase()) && !rest.is_empty())
         || kafka_tool(first).is_some()
         || (["kafka-", "zookeeper-"].iter().any(|start| name.starts_with(start))
@@ -220,6 +259,10 @@ fn is_command(line: &str) -> bool {
         || (*first == "for" && second != "sale" && rest.get(1) == Some(&"in") && text.contains(';'))
         || (matches!(*first, "cd" | "mkdir" | "cp" | "gedit" | "nano" | "sudo")
             && (1..=3).contains(&rest.len()))
+}
+
+fn is_kafka_client(word: &str) -> bool {
+    kafka_tool(word).is_some() || ["docker", "docker-compose", "kcat", "kafkacat"].contains(&word)
 }
 
 /// Returns `C` or `D` if the line spells out ^C or ^D, optionally followed by a remark.

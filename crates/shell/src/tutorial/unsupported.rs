@@ -275,7 +275,7 @@ pub fn option_hint(words: &[String]) -> Option<String> {
     }
     let needs_server = !matches!(
         words[0].as_str(),
-        "kafka-dump-log" | "kafka-producer-perf-test" | "kafka-e2e-latency" | "connect-mirror-maker"
+        "kcat" | "kafka-dump-log" | "kafka-producer-perf-test" | "kafka-e2e-latency" | "connect-mirror-maker"
     );
     let has_server = has_option("--bootstrap-server")
         || has_option("--bootstrap-controller")

@@ -32,6 +32,7 @@ pub fn is_windows_command(line: &str, prompt: &str) -> bool {
         || word.ends_with(".bat")
         || word.starts_with("$env:")
         || (line.contains('\\')
+            && !line.contains([';', '\'', '$'])
             && !line.trim_end().ends_with('\\')
             && COMMANDS.iter().any(|(name, _)| *name == word))
 }

@@ -1,19 +1,23 @@
 //! `highwater shell`: connects a terminal or a pipe to the lab host.
 
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use clap::Args;
+use nix::sys::signal::{SigSet, Signal};
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Context, Editor, Helper, Highlighter, Hinter, Validator};
-use shell::{Reply, Shell};
+use shell::{Reply, Sheet, Shell};
 
 use super::{import, load, out, usage_error};
 
 mod clock;
+mod folder;
+mod sheet;
 
 /// Identifies a file that was written by an earlier `save`.
 const SAVED_SESSION_MARKER: &str = "\"title\": \"A session on the lab host\"";
@@ -22,7 +26,8 @@ const SAVED_SESSION_MARKER: &str = "\"title\": \"A session on the lab host\"";
 #[derive(Args, Debug)]
 pub struct ShellArgs {
     /// A scenario that defines the cluster, topics and clients (its steps are ignored), your lab's
-    /// docker-compose.yml, or the server.properties of every server [default: three brokers and a controller]
+    /// docker-compose.yml, or the server.properties of every server; and a lab sheet to run, such as
+    /// lab.md [default: three brokers and a controller]
     #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// The seed [default: random, and printed]
@@ -33,7 +38,40 @@ pub struct ShellArgs {
 /// Runs a session and returns the exit code of its last command.
 pub fn shell(args: &ShellArgs) -> u8 {
     let seed = args.seed.unwrap_or_else(crate::source::random_seed);
-    let shell = match args.files.as_slice() {
+    let (shell, sheet) = match open(&args.files, seed) {
+        Ok(opened) => opened,
+        Err(error) => return usage_error(&error),
+    };
+    if sheet.is_none() && std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
+        out::eprintln(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
+        return run_interactive(shell);
+    }
+    out::eprintln(&format!("seed {seed}"));
+    match sheet {
+        Some(sheet) => sheet::run_file(shell, sheet),
+        None => sheet::run_input(shell.with_sheet()),
+    }
+}
+
+/// Creates the session for the files of the command line, and reads the lab sheet among them.
+fn open(files: &[PathBuf], seed: u64) -> Result<(Shell, Option<Sheet>), String> {
+    let (sheets, others): (Vec<PathBuf>, Vec<PathBuf>) =
+        files.iter().cloned().partition(|path| sheet::is_sheet(path));
+    if let [first, second, ..] = &sheets[..] {
+        let (first, second) = (first.display(), second.display());
+        return Err(format!("error: {first} and {second} are both lab sheets\n  = help: run one at a time"));
+    }
+    let sheet = sheets.first().map(|path| sheet::read(path)).transpose()?;
+    let shell = cluster(&others, seed)?.with_grader(super::grade::grade_in_shell);
+    match others.iter().find(|path| is_cluster_file(path)).or(sheets.first()) {
+        Some(file) => Ok((shell.with_folder(Arc::new(folder::CourseFolder::beside(file)?)), sheet)),
+        None => Ok((shell, sheet)),
+    }
+}
+
+/// Creates a session for the cluster of a scenario, of compose files or of properties files.
+fn cluster(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
+    match files {
         [] => Ok(Shell::new(None, seed)),
         [one] if !is_cluster_file(one) => {
             let document = load(one).and_then(|file| {
@@ -43,17 +81,6 @@ pub fn shell(args: &ShellArgs) -> u8 {
             document.map(|document| Shell::new(Some(document), seed))
         }
         files => from_cluster_files(files, seed),
-    };
-    let shell = match shell {
-        Ok(shell) => shell.with_grader(super::grade::grade_in_shell),
-        Err(error) => return usage_error(&error),
-    };
-    if std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
-        out::eprintln(&format!("seed {seed}; type the commands of your lab sheet, or `help`"));
-        run_interactive(shell)
-    } else {
-        out::eprintln(&format!("seed {seed}"));
-        run_script(shell.with_sheet())
     }
 }
 
@@ -83,34 +110,29 @@ fn from_cluster_files(files: &[PathBuf], seed: u64) -> Result<Shell, String> {
     Shell::from_import(&imported, &texts, &folder.file_name().unwrap_or_default().to_string_lossy(), seed)
 }
 
-/// Runs lines from a pipe or a file.
-fn run_script(mut shell: Shell) -> u8 {
-    let mut input = std::io::stdin().lock();
-    let mut line = Vec::new();
-    loop {
-        line.clear();
-        match input.read_until(b'\n', &mut line) {
-            Ok(0) => break,
-            Ok(_) => {}
-            Err(error) => return usage_error(&format!("error: standard input cannot be read: {error}")),
-        }
-        let text = String::from_utf8_lossy(&line);
-        let reply = shell.line(text.trim_end_matches('\n'));
-        if let Some((path, _)) = &reply.edit {
-            out::eprintln(&format!(
-                "  = note: no editor is available in a script; append a line with: echo broker.id=1 >> {path}"
-            ));
-        }
-        if show(&reply) || out::closed() {
-            return shell.status();
-        }
+/// Lets ^C end a running command instead of the session. If the command does not react, a second ^C ends the
+/// program. At the prompt the editor reads ^C as a key. `ctrlc` is not used, because it would take SIGTERM too.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the thread only waits for a signal; what has run until then is recorded"
+)]
+fn catch_interrupts(flag: Arc<AtomicBool>) {
+    let signals = SigSet::from(Signal::SIGINT);
+    if signals.thread_block().is_ok() {
+        std::thread::spawn(move || {
+            while signals.wait().is_ok() {
+                if flag.swap(true, Ordering::Relaxed) {
+                    std::process::exit(130);
+                }
+            }
+        });
     }
-    show(&shell.finish());
-    shell.status()
 }
 
 /// Runs an interactive session.
 fn run_interactive(shell: Shell) -> u8 {
+    let interrupted = shell.interrupt_flag();
+    catch_interrupts(interrupted.clone());
     let shell = Arc::new(Mutex::new(shell));
     let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true).build();
     let mut editor: Editor<Completions, DefaultHistory> = match Editor::with_config(config) {
@@ -129,6 +151,7 @@ fn run_interactive(shell: Shell) -> u8 {
         };
         let line = editor.readline(&prompt);
         drop(clock);
+        interrupted.store(false, Ordering::Relaxed);
         let reply = match line {
             Ok(line) => lock(&shell).line(&line),
             Err(ReadlineError::Interrupted) => lock(&shell).interrupt(),

@@ -326,7 +326,7 @@ fn check_node(value: &Tree, on: Option<&str>, nodes: &[&str]) -> Result<(), Diag
 fn tool_line(value: &Tree) -> Result<CommandLine, Diagnostic> {
     let line = split(read::text(value)?).map_err(|message| Diagnostic::new(value.span.clone(), message))?;
     let words = &line.words;
-    if tools().contains(&words[0].as_str()) {
+    if tools().contains(&words[0].as_str()) || client::command::kcat::Mode::of(words).is_some() {
         return Ok(line);
     }
     let diagnostic = Diagnostic::new(value.span.clone(), format!("there is no tool \"{}\"", words[0]));

@@ -111,18 +111,18 @@ fn start(
     if opens_shell && docker.io.input == Source::Terminal {
         docker.script.env.enter(node);
         docker.script.env.cwd = cwd;
-        docker.script.env.variables.extend(variables);
+        docker.script.env.export(variables);
         return Ok(Outcome::Ended(0));
     }
-    let mut env = ShellEnv { container: node, cwd, enclosing: Vec::new(), ..docker.script.env.clone() };
-    env.variables.extend(variables);
+    let mut env = ShellEnv { container: node, cwd, enclosing: Vec::new(), ..docker.script.env.for_program() };
+    env.export(variables);
     let mut inside = Script { env, ..Script::default() };
     if !args.has("--detach") {
         return Ok((docker.dispatch)(docker.host, &mut inside, docker.io, command));
     }
     let (io, text) = (Io { input: Source::Null, out: Sink::Null, err: Sink::Null }, command.join(" "));
     if let Outcome::Runs(body) = (docker.dispatch)(docker.host, &mut inside, &io, command) {
-        let task = docker.host.spawn(None, body, io, false);
+        let task = docker.host.spawn(None, body, io);
         let number = docker.host.jobs.iter().map(|job| job.number).max().unwrap_or(0) + 1;
         docker.host.jobs.push(Job { number, task, text });
     }

@@ -86,7 +86,7 @@ pub(super) fn compose_files(docker: &mut Docker<'_>, args: &Args<'_>) -> Result<
     let name = docker.compose.and_then(|global| global.value("--project-name"));
     let mut files = Vec::new();
     for path in addressed_files(docker) {
-        match docker.host.files.text(&path).cloned() {
+        match docker.host.files.text(&path) {
             Some(text) if current.origin != Origin::Scenario => files.push((path, text.to_string())),
             None if !matches!(current.origin, Origin::BuiltIn | Origin::Scenario) => {
                 return Err(format!("open {path}: no such file or directory"));

@@ -8,8 +8,8 @@ mod word;
 use std::sync::Arc;
 
 use crate::lang::syntax::{
-    Command, CommandKind, Connector, Expansion, Item, List, Part, Piece, Pipeline, Redirect, RedirectTarget,
-    STDOUT_AND_STDERR, Word,
+    Command, CommandKind, Connector, Expansion, Item, List, Parameter, Part, Piece, Pipeline, Redirect,
+    RedirectTarget, STDOUT_AND_STDERR, Word,
 };
 
 /// Maximum nesting depth of commands.
@@ -25,9 +25,14 @@ pub enum ParseError {
 
 type ParseResult<T> = Result<T, ParseError>;
 
+/// Returns the error for valid syntax of bash that this shell does not implement.
+fn unsupported(what: &str) -> ParseError {
+    ParseError::Syntax(super::refusal(what))
+}
+
 /// Parses a list of commands.
 pub fn parse(text: &str) -> ParseResult<List> {
-    let mut parser = Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, depth: 0 };
+    let mut parser = Parser::new(text, 0);
     let list = parser.list(&[])?;
     match parser.peek() {
         None => Ok(list),
@@ -35,15 +40,27 @@ pub fn parse(text: &str) -> ParseResult<List> {
     }
 }
 
+/// Returns the delimiter of the here-document that is open at the end of `text`.
+pub fn awaited_delimiter(text: &str) -> Option<String> {
+    let mut parser = Parser::new(text, 0);
+    parser.list(&[]).err().and(parser.delimiter)
+}
+
 struct Parser {
     chars: Vec<char>,
     pos: usize,
     /// Position at which parsing resumes after the here-documents of the current line.
     heredoc_end: Option<usize>,
+    /// The delimiter of the here-document that is being read.
+    delimiter: Option<String>,
     depth: u32,
 }
 
 impl Parser {
+    fn new(text: &str, depth: u32) -> Parser {
+        Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, delimiter: None, depth }
+    }
+
     fn peek(&self) -> Option<char> {
         self.chars.get(self.pos).copied()
     }
@@ -152,8 +169,12 @@ impl Parser {
         }
         let background = !self.next_is("&>") && self.eat("&");
         // `;;` ends a `case` branch and is left for the caller.
+        if self.next_is(";&") || self.next_is(";;&") {
+            return Err(unsupported("falling through to the next branch of `case`"));
+        }
         let ends = self.next_is(";;") || self.eat(";");
-        if !background && !ends && !matches!(self.peek(), None | Some('\n' | ')')) {
+        let closes = ["}", "done", "fi", "then", "do", "else", "esac"].contains(&self.peek_word().as_str());
+        if !background && !ends && !closes && !matches!(self.peek(), None | Some('\n' | ')')) {
             return Err(self.unexpected());
         }
         let text: String = self.chars[from..to.max(from)].iter().collect();
@@ -167,13 +188,18 @@ impl Parser {
     }
 
     fn pipeline(&mut self) -> ParseResult<Pipeline> {
+        let timed = self.peek_word() == "time" && self.eat("time");
+        self.skip_blanks();
+        if timed && self.next_is("-") {
+            return Err(unsupported("an option of `time`"));
+        }
         let negated = self.peek_word() == "!" && self.eat("!");
         self.skip_blanks();
         let mut commands = vec![self.command()?];
         loop {
             self.skip_blanks();
             if self.next_is("||") || !self.eat("|") {
-                return Ok(Pipeline { negated, commands });
+                return Ok(Pipeline { negated, timed, commands });
             }
             if self.eat("&") {
                 let last = commands.last_mut().expect("a pipeline starts with one command");
@@ -210,7 +236,7 @@ impl Parser {
 
     fn compound(&mut self) -> ParseResult<Option<CommandKind>> {
         if let Some(text) = self.arithmetic() {
-            return Ok(Some(CommandKind::Arithmetic(text)));
+            return Ok(Some(CommandKind::Arithmetic(self.expression(&text)?)));
         }
         if self.eat("(") {
             let list = self.list(&[])?;
@@ -245,6 +271,7 @@ impl Parser {
                 self.expect("}")?;
                 Ok(Some(CommandKind::Group(Arc::new(list))))
             }
+            "select" | "coproc" => Err(unsupported(&format!("`{word}`"))),
             "do" | "done" | "then" | "else" | "elif" | "fi" | "}" => Err(self.unexpected()),
             _ if is_function_name(&word) => {
                 let from = self.pos;
@@ -282,6 +309,22 @@ impl Parser {
         None
     }
 
+    /// Parses text in which only `$`, backticks and backslashes are special, as in arithmetic and here-documents.
+    fn expression(&self, text: &str) -> ParseResult<Word> {
+        self.inner(text)?.quoted_until(None).map_err(|error| match error {
+            ParseError::Incomplete => ParseError::Syntax("unexpected end of a substitution".to_owned()),
+            other => other,
+        })
+    }
+
+    /// Returns a parser for text that is nested in the current command.
+    fn inner(&self, text: &str) -> ParseResult<Parser> {
+        if self.depth > MAX_DEPTH {
+            return Err(ParseError::Syntax("commands are nested too deeply".to_owned()));
+        }
+        Ok(Parser::new(text, self.depth + 1))
+    }
+
     /// Consumes the `()` after a function name, if present.
     fn empty_parens(&mut self) -> bool {
         let from = self.pos;
@@ -304,9 +347,8 @@ impl Parser {
         if self.peek().is_none() {
             return Err(ParseError::Incomplete);
         }
-        let first = Pipeline { negated: false, commands: vec![self.command()?] };
-        let body = Item { first, rest: Vec::new(), background: false, text: name.clone() };
-        Ok(CommandKind::Function { name, body: Arc::new(List(vec![body])) })
+        let Command { kind, redirects } = self.command()?;
+        Ok(CommandKind::Function { name, body: Arc::new(List::of(kind, redirects)) })
     }
 
     fn case(&mut self) -> ParseResult<CommandKind> {
@@ -340,30 +382,25 @@ impl Parser {
 
     /// Parses `[[ … ]]`, where words are not split and `&&` and `<` are operators of the test.
     fn test(&mut self) -> ParseResult<CommandKind> {
-        let plain = |text: &str| Word(vec![Part { quoted: true, piece: Piece::Text(text.to_owned()) }]);
         self.eat("[[");
-        let mut words = vec![plain("[[")];
+        let mut words: Vec<Word> = Vec::new();
         loop {
             self.skip_whitespace();
             if self.peek().is_none() {
                 return Err(ParseError::Incomplete);
             }
-            if words.last() == Some(&plain("=~")) {
-                let rest = self.chars[self.pos..].iter();
-                let pattern: String = rest.take_while(|c| !c.is_whitespace()).collect();
-                self.pos += pattern.chars().count();
-                words.push(plain(pattern.trim_matches(['"', '\''])));
+            if words.last().and_then(Word::plain) == Some("=~") {
+                words.push(self.word_until(|c| " \t\n".contains(c), true)?);
                 continue;
             }
             if let Some(operator) = ["&&", "||", "(", ")", "<", ">"].into_iter().find(|o| self.eat(o)) {
-                words.push(plain(operator));
+                words.push(Word(vec![Part::text(operator, false)]));
                 continue;
             }
-            let mut word = self.operand()?;
+            let word = self.operand()?;
             if word.plain() == Some("]]") {
-                return Ok(CommandKind::Simple { assignments: Vec::new(), words });
+                return Ok(CommandKind::Test(words));
             }
-            word.0.iter_mut().for_each(|part| part.quoted = true);
             words.push(word);
         }
     }
@@ -377,24 +414,14 @@ impl Parser {
             )));
         };
         let test = if test.trim().is_empty() { "1" } else { test };
-        let arithmetic_list = |texts: [&str; 2]| {
-            let item = |text: &str| {
-                let command =
-                    Command { kind: CommandKind::Arithmetic(text.to_owned()), redirects: Vec::new() };
-                let first = Pipeline { negated: false, commands: vec![command] };
-                Item { first, rest: Vec::new(), background: false, text: format!("(({text}))") }
-            };
-            Arc::new(List(texts.map(item).to_vec()))
+        let before_test = |text: &str| -> ParseResult<Arc<List>> {
+            let item = |text| Ok(List::of(CommandKind::Arithmetic(self.expression(text)?), Vec::new()).0);
+            Ok(Arc::new(List([item(text)?, item(test)?].concat())))
         };
+        let (first, test) = (Some(before_test(first)?), before_test(step)?);
         self.skip_blanks();
         self.eat(";");
-        let body = self.body()?;
-        Ok(CommandKind::Loop {
-            until: false,
-            first: Some(arithmetic_list([first, test])),
-            test: arithmetic_list([step, test]),
-            body,
-        })
+        Ok(CommandKind::Loop { until: false, first, test, body: self.body()? })
     }
 
     fn body(&mut self) -> ParseResult<Arc<List>> {
@@ -424,6 +451,8 @@ impl Parser {
                 values.push(self.word()?);
                 self.skip_blanks();
             }
+        } else {
+            values.push(Word(vec![Part::variable("@", true)]));
         }
         self.eat(";");
         Ok(CommandKind::For { name, values, body: self.body()? })
@@ -464,10 +493,15 @@ impl Parser {
                 _ => {}
             }
             let word = self.word()?;
-            if let Some((name, append)) =
-                array_assignment(&word).filter(|_| words.is_empty() && self.eat("("))
-            {
+            if let Some((name, append)) = array_assignment(&word).filter(|_| self.next_is("(")) {
+                if !words.is_empty() || !assignments.is_empty() {
+                    return Err(unsupported(&format!("{name}=(…) after another word")));
+                }
+                self.pos += 1;
                 return self.array(name, append);
+            }
+            if words.is_empty() && assigns_element(&word) {
+                return Err(unsupported("assigning to an element of an array"));
             }
             match assignment(&word).filter(|_| words.is_empty()) {
                 Some(set) => assignments.push(set),
@@ -491,26 +525,35 @@ impl Parser {
                     self.pos += 1;
                     return Ok(CommandKind::Array { name, append, values });
                 }
+                Some('[') => return Err(unsupported("an index in the list of an array")),
                 Some(_) => values.push(self.operand()?),
             }
         }
     }
 
     fn redirect(&mut self) -> ParseResult<Option<Redirect>> {
-        let digit = self.peek().and_then(|c| c.to_digit(3)).map(|d| d as u8);
-        let explicit_fd = digit.filter(|_| matches!(self.chars.get(self.pos + 1), Some('<' | '>')));
-        if explicit_fd.is_some() {
+        let digits: String = self.chars[self.pos..].iter().take_while(|c| c.is_ascii_digit()).collect();
+        let mut explicit_fd = None;
+        if !digits.is_empty() && matches!(self.chars.get(self.pos + digits.len()), Some('<' | '>')) {
+            let reads = self.chars[self.pos + digits.len()] == '<';
+            explicit_fd =
+                digits.parse().ok().filter(|fd: &u8| if reads { *fd == 0 } else { matches!(fd, 1 | 2) });
+            explicit_fd.ok_or_else(|| unsupported(&format!("redirecting file descriptor {digits}")))?;
+            self.pos += digits.len();
+        }
+        if let Some(operator) = ["<(", ">(", "<>", "<&", ">|"].into_iter().find(|o| self.next_is(o)) {
+            return Err(unsupported(&format!("`{operator}`")));
+        }
+        if self.next_is("&>") {
             self.pos += 1;
+            explicit_fd = Some(STDOUT_AND_STDERR);
         }
-        if self.eat("&>") {
-            return Ok(Some(Redirect { fd: STDOUT_AND_STDERR, to: RedirectTarget::Write(self.operand()?) }));
-        }
-        let (out, input) = (explicit_fd.unwrap_or(1), explicit_fd.unwrap_or(0));
+        let (out, input) = (explicit_fd.unwrap_or(1), 0);
         let redirect = |fd, to| Ok(Some(Redirect { fd, to }));
         match () {
             () if self.eat("<<<") => {
                 let mut word = self.operand()?;
-                word.0.push(Part { quoted: true, piece: Piece::Text("\n".to_owned()) });
+                word.0.push(Part::text("\n", true));
                 redirect(input, RedirectTarget::HereDocument(word))
             }
             () if self.eat("<<") => redirect(input, RedirectTarget::HereDocument(self.here_document()?)),
@@ -518,21 +561,17 @@ impl Parser {
                 self.skip_blanks();
                 // `< <(COMMAND)` reads the output of a command.
                 if self.eat("<(") {
-                    let piece = self.command_substitution()?;
-                    return redirect(
-                        input,
-                        RedirectTarget::HereDocument(Word(vec![Part { quoted: false, piece }])),
-                    );
+                    return redirect(input, RedirectTarget::Output(self.command_substitution()?));
                 }
                 redirect(input, RedirectTarget::Read(self.operand()?))
             }
             () if self.eat(">>") => redirect(out, RedirectTarget::Append(self.operand()?)),
-            () if self.eat(">&") => match self.peek().and_then(|c| c.to_digit(3)) {
+            () if self.eat(">&") => match self.peek().and_then(|c| c.to_digit(3)).filter(|fd| *fd > 0) {
                 Some(fd) => {
                     self.pos += 1;
                     redirect(out, RedirectTarget::Duplicate(fd as u8))
                 }
-                None => Err(self.unexpected()),
+                None => Err(unsupported("`>&` with anything but 1 or 2")),
             },
             () if self.eat(">") => redirect(out, RedirectTarget::Write(self.operand()?)),
             () => Ok(None),
@@ -557,6 +596,7 @@ impl Parser {
             .iter()
             .map(|part| if let Piece::Text(text) = &part.piece { text.as_str() } else { "" })
             .collect();
+        self.delimiter = Some(end.clone());
         let line_end = self.chars[self.pos..].iter().position(|c| *c == '\n').map(|i| self.pos + i + 1);
         let mut at = self.heredoc_end.or(line_end).ok_or(ParseError::Incomplete)?;
         let mut text = String::new();
@@ -567,6 +607,7 @@ impl Parser {
             let line = if indented { line.trim_start_matches('\t') } else { &line };
             let is_last = length == rest.len();
             if line == end {
+                self.delimiter = None;
                 // Parsing resumes here after the newline that ends the command's own line.
                 self.heredoc_end = Some(at + length + usize::from(!is_last));
                 break;
@@ -581,9 +622,7 @@ impl Parser {
         if quoted {
             return Ok(Word(vec![Part { quoted: true, piece: Piece::Text(text) }]));
         }
-        let mut inner =
-            Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, depth: self.depth + 1 };
-        inner.quoted_until(None)
+        self.expression(&text)
     }
 }
 
@@ -605,18 +644,35 @@ fn is_meta(c: char) -> bool {
     " \t\n;|&<>()".contains(c)
 }
 
-fn is_name(text: &str) -> bool {
+pub fn is_name(text: &str) -> bool {
     let mut chars = text.chars();
     chars.next().is_some_and(|c| c.is_ascii_alphabetic() || c == '_')
         && chars.all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
-/// `NAME=value`
-fn assignment(word: &Word) -> Option<(String, Word)> {
+/// True for `NAME[…]=value`.
+fn assigns_element(word: &Word) -> bool {
+    let mut texts = word.0.iter().filter_map(|part| match &part.piece {
+        Piece::Text(text) if !part.quoted => Some(text),
+        _ => None,
+    });
+    let opens =
+        texts.clone().next().and_then(|text| text.split_once('[')).is_some_and(|(name, _)| is_name(name));
+    opens && texts.any(|text| text.contains("]=") || text.contains("]+="))
+}
+
+/// Splits `NAME=value`. `NAME+=value` becomes `NAME=${NAME-}value`.
+pub fn assignment(word: &Word) -> Option<(String, Word)> {
     let Some(Part { quoted: false, piece: Piece::Text(text) }) = word.0.first() else { return None };
-    let (name, value) = text.split_once('=').filter(|(name, _)| is_name(name))?;
+    let (target, value) = text.split_once('=')?;
+    let name = Some(target.strip_suffix('+').unwrap_or(target)).filter(|name| is_name(name))?;
     let mut parts = word.0.clone();
     parts[0].piece = Piece::Text(value.to_owned());
+    if name != target {
+        let or_nothing = Expansion::Fallback { operator: '-', or_empty: false, word: Word::default() };
+        let piece = Piece::Variable(Parameter { name: name.to_owned(), index: None }, or_nothing);
+        parts.insert(0, Part { quoted: true, piece });
+    }
     Some((name.to_owned(), Word(parts)))
 }
 

@@ -1,13 +1,19 @@
 //! Parses words: quoting, variables and command substitution.
 
 use super::*;
+use crate::lang::escape::{Dialect, unescape};
 
 impl Parser {
     /// Parses a word. The next character must be part of one.
     pub(super) fn word(&mut self) -> ParseResult<Word> {
+        self.word_until(is_meta, true)
+    }
+
+    /// Parses a word up to an unquoted character for which `ends` holds.
+    pub(super) fn word_until(&mut self, ends: fn(char) -> bool, single_quotes: bool) -> ParseResult<Word> {
         let mut parts = Vec::new();
         let mut text = String::new();
-        while let Some(c) = self.peek().filter(|c| !is_meta(*c)) {
+        while let Some(c) = self.peek().filter(|c| !ends(*c)) {
             self.pos += 1;
             let special = match c {
                 '\\' => match self.peek() {
@@ -16,12 +22,13 @@ impl Parser {
                         self.pos += 1;
                         continue;
                     }
+                    Some(c) if !single_quotes && !"\\$`\"}".contains(c) => vec![Part::text("\\", true)],
                     Some(c) => {
                         self.pos += 1;
                         vec![Part { quoted: true, piece: Piece::Text(c.to_string()) }]
                     }
                 },
-                '\'' => vec![Part { quoted: true, piece: Piece::Text(self.until('\'')?) }],
+                '\'' if single_quotes => vec![Part { quoted: true, piece: Piece::Text(self.until('\'')?) }],
                 '"' => self.quoted_until(Some('"'))?.0,
                 '`' => vec![self.backticks(false)?],
                 '$' => match self.dollar(false)? {
@@ -67,7 +74,7 @@ impl Parser {
                 c if Some(c) == end => break,
                 '\\' => match self.peek() {
                     Some('\n') => self.pos += 1,
-                    Some(c @ ('\\' | '$' | '`' | '"')) => {
+                    Some(c) if "\\$`".contains(c) || Some(c) == end => {
                         self.pos += 1;
                         text.push(c);
                     }
@@ -93,11 +100,22 @@ impl Parser {
         Ok(Word(parts))
     }
 
-    pub(super) fn backticks(&mut self, quoted: bool) -> ParseResult<Part> {
-        let text = self.until('`')?;
-        let mut inner =
-            Parser { chars: text.chars().collect(), pos: 0, heredoc_end: None, depth: self.depth + 1 };
-        let list = inner.list(&[]).map_err(|error| match error {
+    /// Returns the text up to `end`, which a backslash escapes. The backslashes are kept.
+    fn escaped_until(&mut self, end: char) -> ParseResult<String> {
+        let from = self.pos;
+        while self.peek().ok_or(ParseError::Incomplete)? != end {
+            self.pos = (self.pos + if self.next_is("\\") { 2 } else { 1 }).min(self.chars.len());
+        }
+        self.pos += 1;
+        Ok(self.chars[from..self.pos - 1].iter().collect())
+    }
+
+    fn backticks(&mut self, quoted: bool) -> ParseResult<Part> {
+        let text = self.escaped_until('`')?;
+        if ["\\\\", "\\`", "\\$", "\\\""].iter().any(|escape| text.contains(escape)) {
+            return Err(unsupported("an escape between backticks"));
+        }
+        let list = self.inner(&text)?.list(&[]).map_err(|error| match error {
             ParseError::Incomplete => ParseError::Syntax("incomplete command between backticks".to_owned()),
             other => other,
         })?;
@@ -105,105 +123,97 @@ impl Parser {
     }
 
     /// Parses a command substitution up to its closing parenthesis.
-    pub(super) fn command_substitution(&mut self) -> ParseResult<Piece> {
+    pub(super) fn command_substitution(&mut self) -> ParseResult<Arc<List>> {
         self.depth += 1;
-        let list = self.list(&[])?;
+        let mut list = self.list(&[])?;
         self.depth -= 1;
-        if self.eat(")") {
-            Ok(Piece::CommandSubstitution(Arc::new(list)))
-        } else {
-            Err(ParseError::Incomplete)
+        // `$(< FILE)` stands for `$(cat < FILE)`.
+        if let [Item { first, .. }] = &mut list.0[..]
+            && let [Command { kind: CommandKind::Simple { assignments, words }, redirects }] =
+                &mut first.commands[..]
+            && let ([], [], [Redirect { fd: 0, .. }]) = (&assignments[..], &words[..], &redirects[..])
+        {
+            words.push(Word(vec![Part::text("cat", false)]));
         }
+        if self.eat(")") { Ok(Arc::new(list)) } else { Err(ParseError::Incomplete) }
     }
 
     /// Parses a parameter expansion after `${`.
-    pub(super) fn parameter_expansion(&mut self) -> ParseResult<Piece> {
+    fn parameter_expansion(&mut self, quoted: bool) -> ParseResult<Piece> {
+        let from = self.pos;
         let is_length = self.next_is("#") && !self.next_is("#}") && self.eat("#");
         let special = self.peek().filter(|c| "?!$#@*".contains(*c));
         let name = self.chars[self.pos..].iter().take_while(|c| c.is_ascii_alphanumeric() || **c == '_');
-        let mut name: String = special.map_or_else(|| name.collect(), |c| c.to_string());
+        let name: String = special.map_or_else(|| name.collect(), |c| c.to_string());
         self.pos += name.len();
+        let mut index = None;
         if self.eat("[") {
-            name = format!("{name}[{}]", self.until(']')?);
+            index = Some(self.nested_word(|c| c == ']', true)?);
+            self.eat("]");
         }
+        let operator = |at: usize| self.chars.get(at).copied().filter(|c| "-=?+".contains(*c));
+        let or_empty = self.next_is(":");
         let end = self.next_is("%");
-        let expansion = match () {
-            () if is_length => Expansion::Length,
-            () if [":-", "-"].iter().any(|operator| self.eat(operator)) => {
-                return Ok(Piece::Variable(name, Expansion::OrDefault(self.up_to_brace()?)));
-            }
-            () if end || self.next_is("#") => {
-                let longest = self.eat("%%") || self.eat("##");
-                self.pos += usize::from(!longest);
-                let pattern = self.up_to_brace()?;
-                return Ok(Piece::Variable(name, Expansion::Trim { end, longest, pattern }));
-            }
-            () => Expansion::Plain,
+        let expansion = if is_length {
+            Expansion::Length
+        } else if let Some(operator) = operator(self.pos + usize::from(or_empty)) {
+            self.pos += 1 + usize::from(or_empty);
+            Expansion::Fallback { operator, or_empty, word: self.nested_word(|c| c == '}', !quoted)? }
+        } else if end || self.next_is("#") {
+            let longest = self.eat("%%") || self.eat("##");
+            self.pos += usize::from(!longest);
+            Expansion::Trim { end, longest, pattern: self.nested_word(|c| c == '}', true)? }
+        } else {
+            Expansion::Plain
         };
-        match (self.eat("}"), self.peek()) {
-            (true, _) => Ok(Piece::Variable(name, expansion)),
-            (false, None) => Err(ParseError::Incomplete),
-            (false, _) => {
-                let rest = self.until('}')?;
-                Err(ParseError::Syntax(format!(
-                    "${{{name}{rest}}}: this shell does not support this substitution"
-                )))
-            }
+        if !name.is_empty() && self.eat("}") {
+            return Ok(Piece::Variable(Parameter { name, index }, expansion));
         }
+        self.pos = from;
+        Err(unsupported(&format!("the substitution ${{{}}}", self.until('}')?)))
     }
 
-    pub(super) fn up_to_brace(&mut self) -> ParseResult<Word> {
+    fn nested_word(&mut self, ends: fn(char) -> bool, single_quotes: bool) -> ParseResult<Word> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return Err(ParseError::Syntax("commands are nested too deeply".to_owned()));
         }
-        let mut word = self.quoted_until(Some('}'))?;
+        let word = self.word_until(ends, single_quotes)?;
         self.depth -= 1;
-        for part in &mut word.0 {
-            if let Piece::Text(text) = &mut part.piece {
-                text.retain(|c| c != '"');
-            }
-        }
         Ok(word)
     }
 
     /// Parses the expansion after a `$`. Returns `None` if the `$` is literal.
-    pub(super) fn dollar(&mut self, quoted: bool) -> ParseResult<Option<Part>> {
+    fn dollar(&mut self, quoted: bool) -> ParseResult<Option<Part>> {
+        if let Some(text) = self.arithmetic() {
+            return Ok(Some(Part { quoted, piece: Piece::Arithmetic(self.expression(&text)?) }));
+        }
         let piece = match self.peek() {
-            Some('(') if self.next_is("((") => {
-                self.pos += 2;
-                let mut text = String::new();
-                while !self.eat("))") {
-                    text.push(self.peek().ok_or(ParseError::Incomplete)?);
-                    self.pos += 1;
-                }
-                Piece::Arithmetic(text)
-            }
             Some('(') => {
                 self.pos += 1;
-                self.command_substitution()?
+                Piece::CommandSubstitution(self.command_substitution()?)
             }
             Some('{') => {
                 self.pos += 1;
-                self.parameter_expansion()?
+                self.parameter_expansion(quoted)?
             }
             Some('\'') if !quoted => {
                 self.pos += 1;
-                let text = self.until('\'')?;
-                return Ok(Some(Part {
-                    quoted: true,
-                    piece: Piece::Text(crate::lang::escape::unescape(&text)),
-                }));
+                let text =
+                    unescape(&self.escaped_until('\'')?, Dialect::Quote).map_err(ParseError::Syntax)?;
+                return Ok(Some(Part::text(text, true)));
             }
+            Some('"') if !quoted => return Ok(Some(Part::text("", true))),
+            Some(c @ ('[' | '-')) => return Err(unsupported(&format!("`${c}`"))),
             Some(c) if c.is_ascii_digit() || "?!$#@*".contains(c) => {
                 self.pos += 1;
-                Piece::Variable(c.to_string(), Expansion::Plain)
+                return Ok(Some(Part::variable(c, quoted)));
             }
             Some(c) if c.is_ascii_alphabetic() || c == '_' => {
                 let rest = self.chars[self.pos..].iter();
                 let name: String = rest.take_while(|c| c.is_ascii_alphanumeric() || **c == '_').collect();
                 self.pos += name.len();
-                Piece::Variable(name, Expansion::Plain)
+                return Ok(Some(Part::variable(name, quoted)));
             }
             _ => return Ok(None),
         };

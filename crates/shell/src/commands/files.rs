@@ -1,0 +1,194 @@
+//! Commands for the files of the lab host: `cd`, `ls`, `mkdir`, `touch`, `cp`, `mv` and `rm`.
+
+use super::call::{Call, Outcome};
+use crate::files::{FileError, FileKind, HOME, absolute};
+use crate::host::Host;
+use crate::lang::refusal;
+use crate::lang::state::ShellEnv;
+use crate::options::Spec;
+
+/// Returns the contents of a file, or the reason why it cannot be read. All commands read through this.
+pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Result<String, String> {
+    match absolute(&env.cwd, path).as_str() {
+        _ if path.is_empty() => Err(FileError::Missing.to_string()),
+        "/dev/null" => Ok(String::new()),
+        device if device.starts_with("/dev/") || device.starts_with("/proc/") => Err(refusal("this file")),
+        path => super::disk::read(host, env, path).unwrap_or_else(|| {
+            host.files.read(path).map(|text| text.to_string()).map_err(|error| error.to_string())
+        }),
+    }
+}
+
+/// Refuses a command line that names a file of the course which is too large or binary. Kafka's tools would report
+/// it as missing.
+pub fn check_readable(host: &Host, env: &ShellEnv, words: &[String]) -> Result<(), String> {
+    for path in words[1..].iter().map(|word| word.split_once('=').map_or(word.as_str(), |(_, value)| value)) {
+        match host.files.read(&absolute(&env.cwd, path)) {
+            Ok(_) | Err(FileError::Missing | FileError::IsDirectory) => {}
+            Err(error) => return Err(format!("{}: {path}: {error}", words[0])),
+        }
+    }
+    Ok(())
+}
+
+pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, String> {
+    let env = &mut script.env;
+    let path = match Spec::new("cd", "").parse(&words[1..])?.operands[..] {
+        [] => HOME,
+        ["-"] => return Err(refusal("cd -")),
+        [path] => path,
+        _ => return Err("bash: cd: too many arguments".to_owned()),
+    };
+    let folder = absolute(&env.cwd, path);
+    match host.files.kind(&folder) {
+        Some(FileKind::Directory) => env.cwd = folder,
+        Some(FileKind::File) => return Err(format!("bash: cd: {path}: Not a directory")),
+        // Container images install the tools in these directories.
+        None if ["/bin", "/usr/bin", "/usr/local/bin"].contains(&path) => env.cwd = format!("{HOME}/bin"),
+        // Lab sheets `cd` into the directory where Kafka was unpacked.
+        None if path.to_lowercase().contains("kafka") => {
+            env.cwd = HOME.to_owned();
+            host.note(&format!("Kafka's files are in {HOME} here"));
+        }
+        // Lab sheets often start with the way to their own directory. Succeed, so that the rest of the line runs.
+        None if script.interactive && !path.starts_with(['/', '.']) => {
+            host.note(&format!("directory {path} does not exist in this lab; staying in {}", env.cwd));
+        }
+        None => return Err(format!("bash: cd: {path}: No such file or directory")),
+    }
+    Ok(Outcome::Ended(0))
+}
+
+/// Lists one name on each line, as `ls` does in a pipe.
+pub fn ls(Call { host, script, io, words, .. }: &mut Call<'_>) -> Result<Outcome, String> {
+    let args = Spec::new("ls", "-1 -a|--all -A|--almost-all -d|--directory").parse(&words[1..])?;
+    let paths = if args.operands.is_empty() { vec!["."] } else { args.operands.clone() };
+    let (mut files, mut dirs, mut status) = (Vec::new(), Vec::new(), 0);
+    for path in &paths {
+        match host.files.kind(&absolute(&script.env.cwd, path)).filter(|_| !path.is_empty()) {
+            Some(FileKind::Directory) if !args.has("-d") => dirs.push(*path),
+            Some(_) => files.push(format!("{path}\n")),
+            None => {
+                host.report(io, &format!("ls: cannot access '{path}': No such file or directory"));
+                status = 2;
+            }
+        }
+    }
+    files.sort();
+    dirs.sort_unstable();
+    let hidden =
+        args.given().iter().rfind(|(option, _)| ["-a", "-A"].contains(option)).map(|(option, _)| *option);
+    let mut sections: Vec<String> =
+        Some(files.concat()).filter(|text| !text.is_empty()).into_iter().collect();
+    for dir in dirs {
+        let listed = host.files.list(&absolute(&script.env.cwd, dir));
+        let mut names: Vec<&str> = listed.iter().map(|name| name.trim_end_matches('/')).collect();
+        names.retain(|name| hidden.is_some() || !name.starts_with('.'));
+        names.extend([".", ".."].into_iter().filter(|_| hidden == Some("-a")));
+        names.sort_unstable();
+        let heading = if paths.len() > 1 { format!("{dir}:\n") } else { String::new() };
+        sections.push(names.iter().fold(heading, |text, name| text + name + "\n"));
+    }
+    host.write(&io.out, &sections.join("\n"));
+    Ok(Outcome::Ended(status))
+}
+
+/// `mkdir`, `touch` and `rm`.
+pub fn each_path(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, String> {
+    let (options, verb) = match *name {
+        "mkdir" => ("-p|--parents", "create directory"),
+        "rm" => ("-r|-R|--recursive -f|--force", "remove"),
+        _ => ("", "touch"),
+    };
+    let args = Spec::new(name, options).parse(&words[1..])?;
+    if args.operands.is_empty() && !args.has("-f") {
+        return Err(format!("{name}: expected the name of a file"));
+    }
+    let mut status = 0;
+    for operand in &args.operands {
+        let path = absolute(&script.env.cwd, operand);
+        let kind = host.files.kind(&path).filter(|_| !operand.is_empty());
+        let error = match (*name, kind) {
+            ("touch", Some(_)) => None,
+            ("touch", None) => host.files.write(&path, "", true).err(),
+            ("mkdir", Some(FileKind::Directory)) if args.has("-p") => None,
+            ("mkdir", Some(_)) => Some("File exists".to_owned()),
+            ("mkdir", None) => {
+                if args.has("-p") || host.files.is_dir(&absolute(&path, "..")) {
+                    host.files.create_dir_all(&path);
+                }
+                (!host.files.is_dir(&path)).then(|| FileError::Missing.to_string())
+            }
+            (_, None) => (!args.has("-f")).then(|| FileError::Missing.to_string()),
+            (_, Some(FileKind::Directory)) if !args.has("-r") => Some(FileError::IsDirectory.to_string()),
+            _ if crate::files::below(&path, &script.env.cwd).is_some() => {
+                Some(refusal("removing the working directory"))
+            }
+            _ => (!host.files.remove(&path)).then(|| FileError::Missing.to_string()),
+        };
+        if let Some(error) = error {
+            // As in a locale of UTF-8.
+            let shown = if *name == "mkdir" { format!("‘{operand}’") } else { format!("'{operand}'") };
+            host.report(io, &format!("{name}: cannot {verb} {shown}: {error}"));
+            status = 1;
+        }
+    }
+    Ok(Outcome::Ended(status))
+}
+
+/// `cp` and `mv`, for files.
+pub fn copy(Call { host, script, io, name, words }: &mut Call<'_>) -> Result<Outcome, String> {
+    let args = Spec::new(name, "-f|--force").parse(&words[1..])?;
+    let [sources @ .., target] = &args.operands[..] else {
+        return Err(format!("{name}: expected two file names"));
+    };
+    let first = sources.first().ok_or_else(|| format!("{name}: expected two file names"))?;
+    // Lab sheets copy Kafka's properties files within `config` and often forget to `cd` there first.
+    let (config, mut env) = (format!("{HOME}/config"), script.env.clone());
+    let exists_in = |folder: &str| host.files.kind(&absolute(folder, first)).is_some();
+    if *name == "cp" && !exists_in(&env.cwd) && exists_in(&config) {
+        host.note(&format!("found {first} in {config}; {target} is created there too"));
+        env.cwd = config;
+    }
+    if (sources.len() > 1 || target.ends_with('/')) && !host.files.is_dir(&absolute(&env.cwd, target)) {
+        return Err(format!("{name}: target '{target}': No such file or directory"));
+    }
+    let mut status = 0;
+    for source in sources {
+        if let Err(error) = copy_file(host, &env, *name == "mv", source, target) {
+            host.report(io, &format!("{name}: {error}"));
+            status = 1;
+        }
+    }
+    Ok(Outcome::Ended(status))
+}
+
+fn copy_file(host: &mut Host, env: &ShellEnv, moves: bool, source: &str, target: &str) -> Result<(), String> {
+    let (from, mut to) = (absolute(&env.cwd, source), absolute(&env.cwd, target));
+    let text = match (read(host, env, source), host.files.kind(&from)) {
+        (Ok(text), _) => text,
+        (_, Some(FileKind::Directory)) => return Err(refusal(&format!("{source}: a directory"))),
+        // Lab sheets rename the directory where Kafka was unpacked.
+        (_, None) if source.starts_with("kafka_") || (moves && source.starts_with("kafka")) => {
+            host.note(&format!("Kafka's files are in {HOME} here"));
+            return Ok(());
+        }
+        (Err(error), _) => return Err(format!("cannot stat '{source}': {error}")),
+    };
+    if host.files.is_dir(&to) {
+        to = absolute(&to, from.rsplit('/').next().unwrap_or_default());
+    }
+    if to == from {
+        return Err(format!("'{source}' and '{target}' are the same file"));
+    }
+    host.files
+        .write(&to, &text, false)
+        .map_err(|error| format!("cannot create regular file '{target}': {error}"))?;
+    if moves {
+        host.files.remove(&from);
+    }
+    if to.ends_with(".properties") {
+        host.draft_config = Some(to);
+    }
+    Ok(())
+}

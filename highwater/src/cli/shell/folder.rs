@@ -1,0 +1,86 @@
+//! Gives the lab host read access to the folder of a course, and to nothing outside it.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use shell::{FileError, FileKind, Folder, MAX_FILE_BYTES};
+
+/// Maximum number of names that are listed in one directory.
+const MAX_NAMES: usize = 10_000;
+/// Maximum size of all files that a session reads, in bytes.
+const MAX_TOTAL_BYTES: usize = 256 << 20;
+
+pub struct CourseFolder {
+    /// Without links.
+    root: PathBuf,
+    /// The files that were read, which keep their first contents for the whole session.
+    texts: Mutex<BTreeMap<String, Arc<String>>>,
+}
+
+impl CourseFolder {
+    /// Opens the folder in which a file is.
+    pub fn beside(file: &Path) -> Result<CourseFolder, String> {
+        let folder = file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
+        let root = folder.canonicalize().map_err(|error| format!("error: {}: {error}", folder.display()))?;
+        Ok(CourseFolder { root, texts: Mutex::default() })
+    }
+
+    /// Follows all links, and returns the path if it is still within the folder.
+    fn resolve(&self, path: &str) -> Option<PathBuf> {
+        self.root.join(path).canonicalize().ok().filter(|path| path.starts_with(&self.root))
+    }
+}
+
+impl Folder for CourseFolder {
+    /// Devices, sockets and named pipes are left out, since reading them can block.
+    fn kind(&self, path: &str) -> Option<FileKind> {
+        let metadata = self.resolve(path)?.metadata().ok()?;
+        if metadata.is_dir() {
+            Some(FileKind::Directory)
+        } else {
+            metadata.is_file().then_some(FileKind::File)
+        }
+    }
+
+    fn read(&self, path: &str) -> Result<Arc<String>, FileError> {
+        let mut texts = self.texts.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(text) = texts.get(path) {
+            return Ok(text.clone());
+        }
+        let text = Arc::new(read_text(
+            &self.resolve(path).filter(|path| path.is_file()).ok_or(FileError::Missing)?,
+        )?);
+        if texts.values().map(|text| text.len()).sum::<usize>() > MAX_TOTAL_BYTES {
+            let limit = MAX_TOTAL_BYTES >> 20;
+            return Err(FileError::Io(format!(
+                "reading more than {limit} MiB in all is not supported in this shell"
+            )));
+        }
+        texts.insert(path.to_owned(), text.clone());
+        Ok(text)
+    }
+
+    fn list(&self, path: &str) -> Vec<String> {
+        let entries = self.resolve(path).and_then(|path| path.read_dir().ok()).into_iter().flatten();
+        let mut names: Vec<String> =
+            entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
+        names.sort();
+        names.truncate(MAX_NAMES);
+        names
+    }
+}
+
+/// Reads a text file of bounded size, in any of the usual encodings.
+pub fn read_text(path: &Path) -> Result<String, FileError> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path)
+        .and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes));
+    match read {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Err(FileError::Missing),
+        Err(error) => Err(FileError::Io(error.to_string())),
+        Ok(length) if length > MAX_FILE_BYTES => Err(FileError::TooLarge),
+        Ok(_) => shell::decode_text(&bytes).ok_or(FileError::Binary),
+    }
+}

@@ -1,0 +1,88 @@
+//! Runs a lab sheet without a terminal: from standard input, or from a file.
+
+use std::io::{BufRead, Read};
+use std::path::Path;
+
+use shell::{MAX_FILE_BYTES, Reply, Sheet, Shell};
+
+use super::folder::read_text;
+use super::{out, show, usage_error};
+
+/// True for a lab sheet, by the extension of its file.
+pub fn is_sheet(path: &Path) -> bool {
+    is_markdown(path) || has_extension(path, &["txt", "sh"])
+}
+
+fn is_markdown(path: &Path) -> bool {
+    has_extension(path, &["md", "markdown", "mdx"])
+}
+
+fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    path.extension()
+        .is_some_and(|extension| extensions.iter().any(|known| extension.eq_ignore_ascii_case(known)))
+}
+
+/// Reads a sheet. A file that is not Markdown is one block of commands.
+pub fn read(path: &Path) -> Result<Sheet, String> {
+    let text = read_text(path).map_err(|error| format!("error: {}: {error}", path.display()))?;
+    let sheet = if is_markdown(path) { Sheet::new(&text) } else { Sheet::plain(&text) };
+    if sheet.is_finished() {
+        let path = sim::text::shell_quote_path(path);
+        return Err(format!(
+            "error: {path} has no code blocks\n  = help: highwater shell < {path} runs all its lines"
+        ));
+    }
+    Ok(sheet)
+}
+
+/// Shows each command of a sheet with its output. Returns 1 if the shell cannot run one of them.
+pub fn run_file(mut shell: Shell, mut sheet: Sheet) -> u8 {
+    while !sheet.is_finished() && !out::closed() {
+        show_without_editor(&sheet.step(&mut shell));
+    }
+    show(&shell.finish());
+    out::print(&sheet.summary());
+    u8::from(!sheet.is_supported())
+}
+
+/// Runs the lines of standard input as they arrive, and returns the exit code of the last command.
+pub fn run_input(mut shell: Shell) -> u8 {
+    let mut input = std::io::stdin().lock();
+    loop {
+        let text = match next_lines(&mut input) {
+            Ok(Some(text)) => text,
+            Ok(None) => break,
+            Err(error) => return usage_error(&format!("error: standard input cannot be read: {error}")),
+        };
+        if show_without_editor(&shell.line(text.strip_suffix('\n').unwrap_or(&text))) || out::closed() {
+            return shell.status();
+        }
+    }
+    show(&shell.finish());
+    shell.status()
+}
+
+/// Reads one line, or all of the input if it is UTF-16, in which a byte 10 need not end a line.
+fn next_lines(input: &mut impl BufRead) -> std::io::Result<Option<String>> {
+    let (mut input, mut bytes) = (input.take(MAX_FILE_BYTES as u64), Vec::new());
+    if input.read_until(b'\n', &mut bytes)? == 0 {
+        return Ok(None);
+    }
+    if bytes.contains(&0) || bytes.starts_with(&[0xff, 0xfe]) {
+        input.read_to_end(&mut bytes)?;
+    }
+    if input.limit() == 0 {
+        return Err(std::io::Error::other(format!("it has no line end within {} MiB", MAX_FILE_BYTES >> 20)));
+    }
+    shell::decode_text(&bytes).map(Some).ok_or_else(|| std::io::Error::other("it is not text"))
+}
+
+fn show_without_editor(reply: &Reply) -> bool {
+    let exited = show(reply);
+    if let Some((path, _)) = &reply.edit {
+        out::eprintln(&format!(
+            "  = note: no editor is available in a script; append a line with: echo broker.id=1 >> {path}"
+        ));
+    }
+    exited
+}

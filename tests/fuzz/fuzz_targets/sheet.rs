@@ -1,0 +1,19 @@
+//! Fuzzes lab sheets: the Markdown reader, the shell's parser and its small commands end without a panic.
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use shell::{Sheet, Shell};
+
+fuzz_target!(|data: &[u8]| {
+    let Some(text) = shell::decode_text(data) else { return };
+    // These let hours of virtual time pass, which is slow but no hang.
+    if ["sleep", "wait", "watch", "timeout", "perf"].iter().any(|word| text.contains(word)) {
+        return;
+    }
+    for mut sheet in [Sheet::new(&text), Sheet::plain(&text)] {
+        let mut shell = Shell::new(None, 1);
+        while !sheet.is_finished() {
+            sheet.step(&mut shell);
+        }
+    }
+});
