@@ -108,6 +108,15 @@ wire::mutants! {
     /// A partition is assigned before its previous owner has revoked it (consumer protocol).
     GivenBeforeRevoked = "given-before-revoked", "synthetic, against KIP-848";
 
+    // --- authorization
+
+    /// The fast path of Produce appends without asking the authorizer.
+    ProduceFastPathUnchecked = "produce-fast-path-unchecked", "synthetic";
+    /// A fetch session keeps its permission after the ACLs have changed.
+    FetchSessionKeepsPermission = "fetch-session-keeps-permission", "synthetic";
+    /// A forwarded request is checked with the principal of the broker instead of the client's.
+    ForwardedAsBroker = "forwarded-as-broker", "synthetic, against KIP-590";
+
     // --- the quorum
 
     /// A voter persists its epoch but keeps its vote only in memory.

@@ -63,6 +63,8 @@ checkers! {
     RecoveryKeepsPromised = "RecoveryKeepsPromised",
     /// The clean shutdown marker is valid for only one start.
     CleanMarkHoldsOnce = "CleanMarkHoldsOnce",
+    /// No request succeeds without a matching ACL.
+    AuthorizedAccess = "AuthorizedAccess",
     /// There is at most one leader in an epoch of the quorum.
     ElectionSafety = "ElectionSafety",
     /// A voter votes for at most one candidate in an epoch.

@@ -16,8 +16,18 @@ use crate::runner::{self, RunOptions};
 use crate::scenario::{self, Cluster, Scenario};
 
 /// The exploration scenarios, in the order in which they are tried.
-pub const SCENARIOS: [&str; 9] =
-    ["replication", "transactions", "chaos", "quorum", "groups", "unclean", "late", "elections", "mirror"];
+pub const SCENARIOS: [&str; 10] = [
+    "replication",
+    "transactions",
+    "chaos",
+    "quorum",
+    "groups",
+    "unclean",
+    "late",
+    "elections",
+    "mirror",
+    "acls",
+];
 
 /// The scenarios in which no finding is exempt: no disk loses data, and only one topic allows unclean
 /// elections.

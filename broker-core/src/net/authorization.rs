@@ -5,8 +5,9 @@ use alloc::boxed::Box;
 use wire::sans_io::ConnId;
 use wire::{EncodeError, Rope};
 
-use super::{Net, RequestToken};
+use super::{Conn, Net, RequestToken, Requester};
 use crate::authorizer::{Amendment, DenialLog};
+use crate::io::Listener;
 use crate::replica::WriteGrants;
 
 /// The authorizer's state for one inbound connection.
@@ -18,6 +19,12 @@ pub(super) struct ConnAuthorization {
 }
 
 impl Net {
+    /// Returns the listener and the peer of an inbound connection.
+    pub(crate) fn inbound_peer(&self, conn: ConnId) -> Option<(Listener, &Requester)> {
+        let Conn::In(inbound) = self.conns.get(conn)? else { return None };
+        Some((inbound.listener(), inbound.requester(false)?))
+    }
+
     /// Registers changes for the response to a request.
     pub(crate) fn amend_response(&mut self, amendment: Amendment) {
         if let Some(state) = self.authorization(amendment.token.conn) {

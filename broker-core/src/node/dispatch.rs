@@ -21,6 +21,7 @@ use crate::coordinator::group::membership::Sender;
 use crate::coordinator::{BrokerParts, GroupCoordinator, find};
 use crate::ctx::Ctx;
 use crate::io::Listener;
+use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
 /// Decodes a request. Trailing bytes are ignored, as in Kafka: librdkafka's Metadata request has three.
@@ -331,7 +332,9 @@ impl Core {
                 return Ok(());
             }
         };
-        ctx.net.set_forwarded(token.conn, client);
+        let broker =
+            ctx.net.requester(token).filter(|_| ctx.config.mutants.has(Mutant::ForwardedAsBroker)).cloned();
+        ctx.net.set_forwarded(token.conn, broker.unwrap_or(client));
         record_client(ctx, token.conn, Reader::from_slice(&request.request_data), request.request_data.len());
         let mut reader = Reader::from_slice(&request.request_data);
         reader.skip(inner.body_position)?;

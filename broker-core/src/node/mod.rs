@@ -255,6 +255,11 @@ impl Node {
         &self.core.image
     }
 
+    /// Returns the listener and the peer of an open inbound connection.
+    pub fn requester(&self, conn: ConnId) -> Option<(Listener, &crate::net::Requester)> {
+        self.net.inbound_peer(conn)
+    }
+
     /// The replica of the metadata log.
     pub fn raft(&self) -> &Raft {
         &self.core.raft

@@ -19,6 +19,7 @@ use super::{ReplicaManager, find_topic};
 use crate::authorizer::Check;
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
+use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
 /// Number of topics that a connection remembers.
@@ -125,7 +126,9 @@ impl ReplicaManager {
         context_ix: ContextIx,
     ) {
         let checked_for = self.fetch_contexts.get(context_ix).checked_for;
-        if checked_for != Some((token.conn, image.security.acls.version())) {
+        if checked_for != Some((token.conn, image.security.acls.version()))
+            && !(checked_for.is_some() && ctx.config.mutants.has(Mutant::FetchSessionKeepsPermission))
+        {
             self.check_fetch(ctx, image, token, context_ix);
         }
     }

@@ -16,6 +16,7 @@ use super::fetch::{FetchOp, Isolation, PartitionRead, RequestPath};
 use super::session::{ContextIx, PartitionFetch, TopicKey, TopicRef};
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
+use crate::mutant::Mutant;
 use crate::net::RequestToken;
 
 impl ReplicaManager {
@@ -75,7 +76,7 @@ impl ReplicaManager {
                 refusal: ErrorCode::NONE,
             });
         }
-        if ctx.config.authorizer.is_some() {
+        if ctx.config.authorizer.is_some() && !ctx.config.mutants.has(Mutant::ProduceFastPathUnchecked) {
             authorize_produce(ctx, image, token, &mut partitions, None);
         }
         let deadline = ctx.now.mono.plus_millis(request.timeout_ms.max(0) as u64);

@@ -4,6 +4,7 @@
 //! A checker reports a [`Violation`]. It counts as a broken guarantee unless there is [`evidence`] that
 //! exempts its record. [`suite::Checkers`] owns the checkers and the evidence.
 
+pub mod authorization;
 pub mod evidence;
 pub mod exactly_once;
 mod exemption_kind;

@@ -69,6 +69,7 @@ pub fn explanation_kind(checker: Checker) -> ExplanationKind {
         | MetadataLogMatching
         | FlushedBeforeCounted
         | CommittedMetadataNeverLost => ExplanationKind::Quorum,
+        AuthorizedAccess => ExplanationKind::Process,
         CleanMarkHoldsOnce | MirrorSkip | MirrorReorder | MirrorDuplicate | MirrorOffsetTooHigh
         | MissingResult | AbortedInput | DuplicateResult | ReorderedResult | NoProgress => {
             ExplanationKind::Process

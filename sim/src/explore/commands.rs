@@ -98,7 +98,7 @@ fn placeholder_value(generator: &mut ScenarioGenerator, placeholder: &str) -> St
     }
 }
 
-fn line(generator: &mut ScenarioGenerator, template: &str) -> String {
+pub(super) fn line(generator: &mut ScenarioGenerator, template: &str) -> String {
     let mut line = String::new();
     for (index, part) in template.split(['{', '}']).enumerate() {
         line.push_str(&if index % 2 == 0 { part.to_owned() } else { placeholder_value(generator, part) });

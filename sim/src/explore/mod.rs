@@ -10,6 +10,7 @@
 //! A generated scenario expects only that the guarantees of its configuration hold, that clients make
 //! progress after healing ([`liveness`]), and that the cluster settles at the end.
 
+pub mod acls;
 pub mod bounds;
 pub mod commands;
 pub mod excuse;
@@ -88,6 +89,9 @@ fn try_generate(seed: u64) -> Option<GeneratedScenario> {
     file.insert("limit".to_owned(), json!("24h"));
     let (mut document, mut scenario) = prune_invalid::prune(Value::Object(file))?;
     if feasibility::correct(&mut document, &scenario) {
+        (document, scenario) = prune_invalid::prune(document)?;
+    }
+    if acls::secure(seed, &mut generator, &mut document) {
         (document, scenario) = prune_invalid::prune(document)?;
     }
     Some(GeneratedScenario { document, scenario, idle_period: generator.idle_period })

@@ -152,6 +152,13 @@ pub const CATALOGUE: &[Entry] = &[
         checkers: &[Checker::SingleOwnerPerGeneration],
         run: ("replication", 1),
     },
+    Entry { mutant: "produce-fast-path-unchecked", checkers: &[Checker::AuthorizedAccess], run: ("acls", 1) },
+    Entry {
+        mutant: "fetch-session-keeps-permission",
+        checkers: &[Checker::AuthorizedAccess],
+        run: ("acls", 1),
+    },
+    Entry { mutant: "forwarded-as-broker", checkers: &[Checker::AuthorizedAccess], run: ("acls", 1) },
     Entry { mutant: "vote-not-persisted", checkers: &[Checker::OneVotePerEpoch], run: ("elections", 3) },
     Entry { mutant: "two-votes", checkers: &[Checker::OneVotePerEpoch], run: ("elections", 1) },
     Entry {

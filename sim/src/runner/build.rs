@@ -18,6 +18,7 @@ use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
 use super::hostile::{Hostile, HostileSpec};
+use crate::checkers::authorization::AuthorizedAccess;
 use crate::mutants;
 use crate::scenario::{
     Attack, BOOTSTRAP_SERVERS, BROKER_PORT, CONTROLLER_PORT, Client, ClientKind, Cluster, DurationRange, LAB,
@@ -121,11 +122,15 @@ fn add_nodes(world: &mut World, scenario: &Scenario, seed: u64) -> Result<Vec<(u
         // Only voters are formatted with the voter set; the other nodes discover it
         // (`--no-initial-controllers`).
         let cluster = NewCluster { voters: voters.clone().filter(|_| node.voter), ..cluster.clone() };
+        let has_authorizer = config.authorizer.is_some();
         let mut proc = ProcSpec::node(&node.name, NodeSetup { config: Arc::new(config), cluster });
         proc.start = nanos_range(cost.start);
         proc.cost.request = Nanos(cost.request.0);
         proc.cost.kib = Nanos(cost.per_kib.0);
         let id = world.add_proc(proc);
+        if has_authorizer {
+            world.inspect(id, || Box::new(AuthorizedAccess::default()));
+        }
         world.format(id).map_err(|error| BuildError::Format { node: node.name.clone(), error })?;
     }
     Ok(published)

@@ -136,7 +136,9 @@ impl Environment for Simulation {
         let broker = build::bootstrap(&runner.scenario).swap_remove(0);
         let login =
             runner.scenario.cluster.security.as_ref().and_then(|it| it.login(crate::scenario::ADMIN_USER));
-        let maker = TopicCreator::new(&runner.scenario.topics, broker, login.cloned());
+        let scenario = runner.scenario.clone();
+        let acls = scenario.cluster.declared_acls();
+        let maker = TopicCreator::new(acls.cloned(), &runner.scenario.topics, broker, login.cloned());
         let proc = self.add_process(ProcSpec {
             name: runner.scenario.cluster.host_name("topic-maker"),
             host: LAB.to_owned(),
@@ -150,6 +152,19 @@ impl Environment for Simulation {
         let timeout =
             || RunFailure::liveness("the declared topics were not created within 60 s of the start");
         result(self.world()).ok_or_else(timeout)?.map_err(RunFailure::liveness)?;
+        if let Some(acls) = acls {
+            // A denial is not retriable, so no client may reach a broker before the ACLs do.
+            let have_acls = |world: &World| {
+                let mut nodes =
+                    scenario.cluster.nodes.iter().filter_map(|node| world.node(world.proc(&node.name)?));
+                nodes.all(|node| node.image().security.acls.len() == acls.len())
+            };
+            if !advance(runner, self, deadline, TimeDependence::None, |_, world| have_acls(world))? {
+                return Err(RunFailure::liveness(
+                    "the declared ACLs did not reach all nodes within 60 s of the start",
+                ));
+            }
+        }
         self.kill(proc).await.map_err(|error| RunFailure::in_verb("kill", error))
     }
 

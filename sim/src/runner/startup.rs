@@ -81,7 +81,7 @@ impl ScenarioRunner {
         if !ready {
             return timeout("not all brokers were unfenced");
         }
-        if self.scenario.topics.is_empty() {
+        if self.scenario.topics.is_empty() && self.scenario.cluster.declared_acls().is_none() {
             return Ok(());
         }
         env.create_topics(self, deadline).await?;

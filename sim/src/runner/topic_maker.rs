@@ -1,10 +1,13 @@
-//! Creates the declared topics before step 0, with the requests that any admin client would send.
+//! Creates the declared ACLs and topics before step 0, with the requests that any admin client would send.
 
 use std::any::Any;
+use std::sync::Arc;
 
 use broker_core::disk::Disk;
 use broker_core::io::{Input, Listener, Output, Outputs};
 use wire::Rope;
+use wire::acl::AclBinding;
+use wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
 use wire::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
 };
@@ -20,6 +23,7 @@ use crate::world::Machine;
 
 const CREATE_TOPICS_VERSION: i16 = 7;
 const CREATE_PARTITIONS_VERSION: i16 = 3;
+const CREATE_ACLS_VERSION: i16 = 3;
 const TIMEOUT_MS: i32 = 30_000;
 
 /// The reason why the declared topics were not created.
@@ -27,6 +31,8 @@ const TIMEOUT_MS: i32 = 30_000;
 pub enum TopicError {
     #[error("topic {topic}: {}: {message}", code.name())]
     Refused { topic: String, code: ErrorCode, message: String },
+    #[error("the declared ACLs were not created: {}", .0.name())]
+    AclsRefused(ErrorCode),
     #[error("the response to {api} cannot be decoded: {error}")]
     Decode { api: &'static str, error: DecodeError },
     #[error("no response to {api} from {broker}: {error}")]
@@ -38,6 +44,8 @@ pub enum TopicError {
 /// Connects to a broker and sends each request after the response to the previous one.
 #[derive(Clone)]
 pub struct TopicCreator {
+    /// The ACLs, until they are created. They come first, since followers may need them to replicate.
+    acls: Option<Arc<[AclBinding]>>,
     requests: Vec<TopicRequest>,
     /// Number of requests that have succeeded.
     completed: usize,
@@ -50,9 +58,15 @@ pub struct TopicCreator {
 }
 
 impl TopicCreator {
-    /// Creates a client that creates `topics`, which must not be empty, through the broker at `to`.
-    pub fn new(topics: &[Topic], to: Endpoint, login: Option<Login>) -> TopicCreator {
+    /// Creates a client that creates `acls` and `topics`, which must not both be empty, through the broker at `to`.
+    pub fn new(
+        acls: Option<Arc<[AclBinding]>>,
+        topics: &[Topic],
+        to: Endpoint,
+        login: Option<Login>,
+    ) -> TopicCreator {
         TopicCreator {
+            acls,
             requests: topic_requests(topics),
             completed: 0,
             to,
@@ -93,6 +107,11 @@ impl TopicCreator {
 
     fn request(&self) -> Rope {
         let (correlation_id, client_id) = (self.completed as i32 + 1, Some("highwater"));
+        if let Some(acls) = &self.acls {
+            let request = CreateAclsRequest { creations: acls.iter().map(acl_creation).collect() };
+            let frame = frame::encode_request(CREATE_ACLS_VERSION, 0, client_id, &request);
+            return frame.expect("the names of declared ACLs are short");
+        }
         let frame = match &self.requests[self.completed] {
             TopicRequest::CreateTopics(topics) => {
                 let topics = topics.iter().map(creatable_topic).collect();
@@ -125,6 +144,16 @@ impl TopicCreator {
             }
         };
         let unreadable = |error| TopicError::Decode { api: self.api(), error };
+        if self.acls.is_some() {
+            let (_, response) = frame::decode_response::<CreateAclsRequest<'_>>(frame, CREATE_ACLS_VERSION)
+                .map_err(unreadable)?;
+            let error = response
+                .results
+                .iter()
+                .map(|result| ErrorCode(result.error_code))
+                .find(|code| code.is_error());
+            return error.map_or(Ok(()), |code| Err(TopicError::AclsRefused(code)));
+        }
         match self.requests[self.completed] {
             TopicRequest::CreateTopics(_) => {
                 let (_, response) =
@@ -146,10 +175,25 @@ impl TopicCreator {
     }
 
     fn api(&self) -> &'static str {
+        if self.acls.is_some() {
+            return "CreateAcls";
+        }
         match self.requests[self.completed] {
             TopicRequest::CreateTopics(_) => "CreateTopics",
             TopicRequest::CreatePartitions { .. } => "CreatePartitions",
         }
+    }
+}
+
+fn acl_creation(AclBinding { pattern, entry }: &AclBinding) -> AclCreation<'_> {
+    AclCreation {
+        resource_type: pattern.resource_type.code(),
+        resource_name: pattern.name.as_str().into(),
+        resource_pattern_type: pattern.pattern_type.code(),
+        principal: entry.principal.as_str().into(),
+        host: entry.host.as_str().into(),
+        operation: entry.operation.code(),
+        permission_type: entry.permission.code(),
     }
 }
 
@@ -183,8 +227,8 @@ impl Machine for TopicCreator {
                 self.on_sasl_response(now, conn, &frame, out);
             }
             Input::Frame { conn, frame, .. } => match self.check_response(&frame) {
-                Ok(()) if self.completed + 1 < self.requests.len() => {
-                    self.completed += 1;
+                Ok(()) if self.completed + usize::from(self.acls.is_none()) < self.requests.len() => {
+                    self.completed += usize::from(self.acls.take().is_none());
                     self.send_request(now, conn, out);
                 }
                 result => self.done = Some(result),

@@ -79,7 +79,7 @@ const CLUSTER: Schema = Schema::Object(&Object {
         ),
         opt("config", CONFIG, "Kafka settings for every node."),
         opt("topics", Schema::List(&TOPIC), "In \"clusters\": the topics that exist from the start."),
-        opt("security", security::SECURITY, "Users and passwords. Default: no authentication."),
+        opt("security", security::SECURITY, "Users, passwords and ACLs. Default: no authentication."),
         opt("network", NETWORK, "Initial settings of all network links."),
         opt("host", HOST, "Processing times of the nodes and their disks."),
         opt("mutants", NAMES, "Known bugs to enable in all nodes and clients. docs/mutants.md lists them."),

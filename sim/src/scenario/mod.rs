@@ -4,6 +4,7 @@
 //! was found, what was expected, and the most similar valid word. `ScenarioFile::variant` then returns the
 //! scenario with a variant applied.
 
+mod acls;
 mod attack;
 mod build;
 mod clusters;
@@ -35,6 +36,7 @@ mod value_templates;
 mod values;
 mod verbs;
 
+pub use acls::Authorization;
 pub use attack::Attack;
 pub use clusters::{ClusterId, ClusterLink, Placement};
 pub use end::{ExpectedViolation, ExpectedViolations, Finally};

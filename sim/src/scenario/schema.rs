@@ -65,6 +65,7 @@ pub struct Object {
 /// Identifies an [`Object`] in code, so that its name can be reworded without changing any behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectId {
+    Acl,
     AdminClient,
     Bounds,
     Chaos,

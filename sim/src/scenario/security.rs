@@ -7,6 +7,7 @@ use wire::security::scram::{Credential, Hash, MIN_ITERATIONS};
 use wire::security::{Login, Mechanism, Secret, jaas};
 use wire::sorted::SortedMap;
 
+use super::acls::{self, Authorization};
 use super::nearest::suggestion;
 use super::schema::{Field, Object, ObjectId, Schema, opt};
 use super::tree::{Entry, Tree};
@@ -38,6 +39,8 @@ pub(super) const SECURITY: Schema = Schema::Object(&Object {
              SCRAM-SHA-256.",
         ),
         opt("users", Schema::Map(&Schema::Scalar), "The password of each user."),
+        acls::AUTHORIZER,
+        acls::ACLS,
     ],
 });
 
@@ -54,6 +57,8 @@ pub(super) const PASSWORD: Field =
 #[derive(Clone, Debug, PartialEq)]
 pub struct Security {
     pub mechanism: Mechanism,
+    /// `None` without an authorizer.
+    pub authorization: Option<Authorization>,
     /// Shared by all copies of the scenario, so that a sweep derives each user's keys once.
     users: Arc<SortedMap<String, User>>,
 }
@@ -95,7 +100,7 @@ impl Security {
             check_user_name(entry, index, mechanism)?;
             users.insert(entry.key.clone(), user(password(&entry.value)?));
         }
-        Ok(Some(Security { mechanism, users: Arc::new(users) }))
+        Ok(Some(Security { mechanism, authorization: Authorization::parse(tree)?, users: Arc::new(users) }))
     }
 
     pub fn user_names(&self) -> impl Iterator<Item = &str> {
@@ -142,6 +147,9 @@ impl Security {
 
     /// Secures the listeners in a node's settings. `given` tells the settings of the scenario, which are kept.
     pub(super) fn secure_node(&self, config: &mut SortedMap<String, String>, given: impl Fn(&str) -> bool) {
+        if self.authorization.is_some() {
+            Authorization::configure_node(config);
+        }
         let mut added = Vec::new();
         if !["listeners", "advertised.listeners", "inter.broker.listener.name"].into_iter().any(&given) {
             added

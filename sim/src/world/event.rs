@@ -49,6 +49,8 @@ pub enum SimEventKind {
     },
     /// Description of a change to a clock.
     Clock(String),
+    /// The inspector found a request of this node that succeeded without permission.
+    Unauthorized(String),
     /// An intercept has acted on a request of this client, or on its response.
     Intercept(Box<crate::intercept::Hit>),
 }

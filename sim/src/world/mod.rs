@@ -17,6 +17,7 @@ pub mod clock;
 pub mod digest;
 pub mod disk;
 pub mod event;
+mod inspection;
 mod interception;
 pub mod link;
 pub mod net;
@@ -46,6 +47,7 @@ pub use capture::{CapturedFrame, FrameCapture};
 pub use digest::DigestTrail;
 pub use disk::{After, CorruptionTarget, DiskFault, DiskImage, DiskSpec, FaultKind, SimDisk, Unsynced};
 pub use event::{ProcEvent, ProgramEvent, SimEvent, SimEventKind};
+pub use inspection::{InputFilter, Inspector};
 pub use link::LinkSpec;
 pub use process::{
     Boot, ClientBoot, ClientFactory, ClientStartError, Machine, MachineFactory, NODE_START_TIME, NodeSetup,
@@ -120,6 +122,8 @@ pub struct World {
     traced_calls: Option<Vec<program::TracedCall>>,
     /// The proxy in front of the nodes, if the scenario has intercepts.
     interception: Option<Box<interception::Interception>>,
+    /// Set if a node has an authorizer.
+    inspector: Option<Box<dyn Inspector>>,
     /// Set if the scenario has functions.
     functions: Option<Arc<program::function::FunctionHost>>,
     events_wanted: bool,
@@ -155,6 +159,7 @@ impl World {
             capture: None,
             traced_calls: None,
             interception: None,
+            inspector: None,
             functions: None,
             events_wanted: true,
             counts: Counts::default(),

@@ -383,6 +383,8 @@ pub(super) struct Proc {
     /// The last incarnation that the runtime has executed.
     pub executed: u32,
     pub slot: Slot,
+    /// Set for a node that the inspector of the world checks.
+    pub input_filter: Option<Box<super::InputFilter>>,
     pub out: Outputs,
     pub client_out: client::Outputs,
     /// `Slot::ports_fingerprint` when the ports were last registered with the network.
@@ -420,6 +422,7 @@ impl Proc {
             incarnation: 0,
             executed: 0,
             slot: Slot::Empty,
+            input_filter: None,
             out: Outputs::new(0),
             client_out: client::Outputs::new(0),
             ports_fingerprint: 0,

@@ -14,6 +14,7 @@ use wire::sans_io::{ConnId, Nanos, Now};
 use super::digest::ItemKind;
 use super::disk::{DiskPort, Unsynced};
 use super::event::{ProcEvent, SimEventKind};
+use super::inspection::Inspected;
 use super::net::{Arrival, Delivery, EndRef, ExitKind, Listening};
 use super::process::{Boot, ClientBoot, InboxItem, IntoInput, ProcId, ProcState, ProcessFactory, Slot};
 use super::program::ProgramError;
@@ -355,7 +356,7 @@ impl World {
     #[inline(always)]
     fn handle(&mut self, p: u32, item: impl IntoInput) -> Option<Nanos> {
         self.counts.events += 1;
-        let World { procs, hosts, chunks, queue, digest, now, .. } = self;
+        let World { procs, hosts, chunks, queue, digest, now, inspector, events, .. } = self;
         let proc = &mut procs[p as usize];
         let host = &mut hosts[proc.host as usize];
         let clocks = host.clock.now(*now);
@@ -371,6 +372,7 @@ impl World {
             cost: Nanos::ZERO,
         };
         let (slot, out, client_out) = (&mut proc.slot, &mut proc.out, &mut proc.client_out);
+        let filter = &mut proc.input_filter;
         let full_check = self.counts.events.is_multiple_of(FULL_CHECK_EVERY);
         let handled = catch_unwind(AssertUnwindSafe(
             #[inline(always)]
@@ -378,7 +380,22 @@ impl World {
                 Slot::Empty => {}
                 Slot::Node(node) => {
                     if let Some(input) = item.for_node() {
-                        node.handle(clocks, input, &mut disk, out);
+                        if let Some(filter) = filter
+                            && filter.wants(&input)
+                            && let Some(inspector) = inspector
+                        {
+                            let inspected = Inspected {
+                                inspector: &mut **inspector,
+                                filter,
+                                proc: ProcId(p),
+                                node,
+                                at: *now,
+                                events,
+                            };
+                            inspected.handle(clocks, input, &mut disk, out);
+                        } else {
+                            node.handle(clocks, input, &mut disk, out);
+                        }
                     }
                     if full_check {
                         node.check_invariants();

@@ -87,6 +87,13 @@ impl ProvingRun {
         let position = draw.below(own.len() as u64 / 4 + 1) as usize;
         own.splice(position..position, draw.faults_of_the_extra_brokers());
         steps.extend(own);
+        if draw.document["cluster"].get("security").is_some() {
+            for name in ["side-writer", "weak-writer"] {
+                if let Some(client) = draw.document["clients"].get_mut(name) {
+                    client["producer"]["user"] = "admin".into();
+                }
+            }
+        }
         draw.document["steps"] = steps.into();
         draw.document["limit"] = "30m".into();
         draw.document

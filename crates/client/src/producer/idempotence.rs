@@ -203,8 +203,14 @@ impl Producer {
                 self.set_identity(Some(identity), out);
             }
             error if error.retriable() => self.schedule_identity_retry(now, error, out),
+            // The waiting messages fail, but the producer asks again, since it may get an ACL later
+            // (`Sender.shouldHandleAuthorizationError`).
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
-                self.idempotence.fatal = Some(ClientError::from_code(error, None));
+                let denied = ClientError::from_code(error, None);
+                while let Some((slot, batch)) = self.accumulator.take_any() {
+                    self.fail_batch(slot, &batch, &denied, out);
+                }
+                self.schedule_identity_retry(now, error, out);
             }
             error => {
                 let text = alloc::format!("Unexpected error in InitProducerIdResponse; {}", error.message());

@@ -345,7 +345,7 @@ impl Producer {
         }
         self.warn_of_stale_metadata(slot, result);
         if !should_retry {
-            let error = failure(result);
+            let error = failure(result, &self.accumulator.slot(slot).partition.topic);
             self.note_failure(&batch, &error);
             return self.fail_sent_batch(slot, &batch, &error, out);
         }
@@ -446,8 +446,12 @@ impl Producer {
 }
 
 /// Returns the exception with which a batch fails.
-fn failure(result: &BatchResult<'_>) -> ClientError {
+fn failure(result: &BatchResult<'_>, topic: &str) -> ClientError {
     let message = match result.error {
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
+            let text = alloc::format!("Not authorized to access topics: [{topic}]");
+            return ClientError::from_code(result.error, Some(&text));
+        }
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
             Some("The producer is not authorized to do idempotent sends")
         }

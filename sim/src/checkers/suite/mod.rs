@@ -240,6 +240,12 @@ impl Checkers {
             || self.positions.has_violations()
     }
 
+    /// Records that a node has served a request without permission.
+    pub fn on_unauthorized(&mut self, at: SimTime, node: i32, text: &str) {
+        let observation = super::Checker::AuthorizedAccess.observed(text.to_owned());
+        self.add_violation(at, observation.on(super::Subject::Node(node)));
+    }
+
     fn add_violation(&mut self, at: SimTime, violation: Violation) {
         let exemption = self.committed_too_early(&violation).or_else(|| self.exemption(&violation));
         if let Some(expired) =

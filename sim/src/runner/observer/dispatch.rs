@@ -135,6 +135,11 @@ impl Observer {
             (SimEventKind::Client(client::ClientEvent::Mirror(event)), ..) => {
                 self.on_mirror_event(at, proc, &process.name, event);
             }
+            (SimEventKind::Unauthorized(text), Role::Node(id), _) => {
+                let first_new = self.checkers.findings.len();
+                self.checkers.on_unauthorized(at, id, text);
+                self.add_finding_entries(at, first_new);
+            }
             (SimEventKind::Client(event), Role::Client(client), _) => {
                 for_each_subscriber!(self, |subscriber| subscriber.on_client_event(at, client, event));
                 self.collect_findings(at);

@@ -242,24 +242,37 @@ fn unknown_producer_id_bumps_the_epoch() {
 
 #[test]
 fn idempotent_write_authorization_failure_is_fatal() {
-    for key in [ApiKey::InitProducerId, ApiKey::Produce] {
-        let mut fake = FakeCluster::new(1, 1);
-        fake.rule = Box::new(move |seen: &SeenRequest| match seen.key {
-            refused if refused == key => RequestAction::Reject(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
-            _ => RequestAction::Respond,
-        });
-        let mut shop = process(spec(&[]));
-        fake.start(&mut shop);
-        fake.run(&mut shop, ms(3000));
-        let failed = fake.failed();
-        assert_eq!(failed.iter().map(|failed| failed.0).collect::<Vec<_>>(), (0..10).collect::<Vec<_>>());
-        let (_, outcome, error, text) = &failed[9];
-        assert_eq!((*outcome, *error), (FailureOutcome::Failed, "UNKNOWN_SERVER_ERROR"));
-        assert_eq!(text, "Cannot execute transactional method because we are in an error state");
-        assert_eq!(fake.partitions[0].end(), 0);
-        fake.stop(&mut shop);
-        assert_eq!(fake.exit, Some(0));
-    }
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = Box::new(|seen: &SeenRequest| match seen.key {
+        ApiKey::Produce => RequestAction::Reject(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
+        _ => RequestAction::Respond,
+    });
+    let mut shop = process(spec(&[]));
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(3000));
+    let failed = fake.failed();
+    assert_eq!(failed.iter().map(|failed| failed.0).collect::<Vec<_>>(), (0..10).collect::<Vec<_>>());
+    let (_, outcome, error, text) = &failed[9];
+    assert_eq!((*outcome, *error), (FailureOutcome::Failed, "UNKNOWN_SERVER_ERROR"));
+    assert_eq!(text, "Cannot execute transactional method because we are in an error state");
+    assert_eq!(fake.partitions[0].end(), 0);
+    fake.stop(&mut shop);
+    assert_eq!(fake.exit, Some(0));
+}
+
+#[test]
+fn denied_producer_id_fails_the_messages_and_is_requested_again() {
+    let mut fake = FakeCluster::new(1, 1);
+    fake.rule = Box::new(|seen: &SeenRequest| match seen.key {
+        ApiKey::InitProducerId => RequestAction::Reject(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
+        _ => RequestAction::Respond,
+    });
+    let mut shop = process(spec(&[]));
+    fake.start(&mut shop);
+    fake.run(&mut shop, ms(3000));
+    let errors: Vec<_> = fake.failed().iter().map(|failed| failed.2).collect();
+    assert_eq!(errors, ["CLUSTER_AUTHORIZATION_FAILED"; 10]);
+    assert!(fake.count(ApiKey::InitProducerId) > 1 && fake.count(ApiKey::Produce) == 0);
 }
 
 #[test]
