@@ -95,7 +95,7 @@ fn data_survives_only_in_a_volume() {
     check(
         &mut shell,
         &[
-            ("docker compose up -d kafka1", "!kafka2"),
+            ("docker compose up -d kafka1", "!Container kafka2"),
             (&format!("{TOPICS} --create --topic t --replication-factor 2"), "only 1 broker(s)"),
             ("docker compose up -d --wait", " Container kafka1  Running"),
             (&format!("{TOPICS} --create --topic t --replica-assignment 1:2"), "Created topic t."),

@@ -1,7 +1,7 @@
 //! Starts, signals and removes nodes and clients, and ends what runs in a container together with it.
 
 use sim::scenario::Placement;
-use sim::world::{ProcId, ProcState};
+use sim::world::{ProcId, ProcState, TaskId};
 
 use super::call::{Call, Outcome};
 use crate::cluster::lab::Lab;
@@ -161,6 +161,11 @@ pub fn end_orphans(host: &mut Host) {
             env.leave();
         }
     };
+    // A shell that stops its own container first completes that command. A plan is not in the table while it runs.
+    let is_plan = |id: &TaskId| host.tasks.get(id).is_none_or(|task| matches!(task.body, Body::Stopping(_)));
+    let has_plan = |state: &State| matches!(state, State::Waiting(ids) if ids.iter().any(is_plan));
+    let busy: Vec<TaskId> =
+        host.tasks.values().filter(|task| has_plan(&task.state)).map(|task| task.job).collect();
     let mut errors = Vec::new();
     for task in host.tasks.values_mut().filter(|task| !matches!(task.state, State::Ended(_))) {
         match &mut task.body {
@@ -169,7 +174,7 @@ pub fn end_orphans(host: &mut Host) {
                     errors.extend(send(lab, &name, Signal::Kill).err());
                 }
             }
-            Body::Script(script) if is_orphan(lab, &script.env) => {
+            Body::Script(script) if is_orphan(lab, &script.env) && !busy.contains(&task.job) => {
                 leave(lab, &mut script.env);
                 script.frames.clear();
                 script.status = KILLED;

@@ -245,7 +245,13 @@ fn print_result(host: &mut Host, tool: &Tool, io: &Io, out: &str, err: &str, sta
     if needs_empty_group {
         print_group_members_hint(host, tool, io);
     }
-    if status == 0 {
+    if let Some((lab, node)) = host.lab.as_ref().zip(tool.on.as_ref()).filter(|(lab, node)| lab.is_down(node))
+    {
+        let text =
+            format!("  = note: {} has ended with its container {}\n", tool.words[0], lab.display_name(node));
+        host.write(&io.err, &text);
+    }
+    if status == 0 || status == lifecycle::KILLED {
         return;
     }
     if let Some(help) = unsupported::option_hint(&tool.words).or_else(|| address_hint(host, &tool.words)) {

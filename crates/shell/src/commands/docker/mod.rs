@@ -84,9 +84,7 @@ struct Docker<'a> {
 
 pub fn docker(call: &mut Call<'_>, dispatch: Dispatch) -> Result<Outcome, String> {
     if call.script.env.container.is_some() {
-        let help = "this shell runs in a container; leave it with `exit`";
-        call.host.write(&call.io.err, &format!("bash: {}: command not found\n  = help: {help}\n", call.name));
-        return Ok(Outcome::Ended(127));
+        call.note("a container has no docker; running this on the lab host, as in another terminal");
     }
     let is_compose = call.name.ends_with("-compose") || call.argument() == "compose";
     let words = &call.words[if call.argument() == "compose" { 2 } else { 1 }..];
