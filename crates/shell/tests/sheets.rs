@@ -282,7 +282,7 @@ fn only_exit_ends_a_session() {
         ("cd /none", 1),
         ("seq 1 99999999999", 1),
         ("kafka-server-start.sh none.properties", 1),
-        ("grep '(' config/server.properties", 1),
+        ("grep -E '(' config/server.properties", 1),
         ("bash -c 'exit 3'", 3),
         ("(exit 4)", 4),
         ("false || true && ! true", 1),

@@ -7,6 +7,9 @@ use crate::lang::refusal;
 use crate::lang::state::ShellEnv;
 use crate::options::Spec;
 
+/// Marks that the last `cd` stayed where it was, so that `cd ..` stays too. No variable has a space in its name.
+const STAYED: &str = "cd stayed";
+
 /// Returns the contents of a file, or the reason why it cannot be read. All commands read through this.
 pub fn read(host: &Host, env: &ShellEnv, path: &str) -> Result<String, String> {
     match absolute(&env.cwd, path).as_str() {
@@ -40,7 +43,9 @@ pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, St
         _ => return Err("bash: cd: too many arguments".to_owned()),
     };
     let folder = absolute(&env.cwd, path);
+    let has_stayed = env.variables.remove(STAYED).is_some();
     match host.files.kind(&folder) {
+        _ if has_stayed && path == ".." => {}
         Some(FileKind::Directory) => env.cwd = folder,
         Some(FileKind::File) => return Err(format!("bash: cd: {path}: Not a directory")),
         // Container images install the tools in these directories.
@@ -52,6 +57,7 @@ pub fn cd(Call { host, script, words, .. }: &mut Call<'_>) -> Result<Outcome, St
         }
         // Lab sheets often start with the way to their own directory. Succeed, so that the rest of the line runs.
         None if script.interactive && !path.starts_with(['/', '.']) => {
+            env.variables.insert(STAYED.to_owned(), String::new());
             host.note(&format!("directory {path} does not exist in this lab; staying in {}", env.cwd));
         }
         None => return Err(format!("bash: cd: {path}: No such file or directory")),

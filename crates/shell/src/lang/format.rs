@@ -20,7 +20,7 @@ enum Segment {
 #[derive(Clone, Debug)]
 pub struct Conversion {
     flags: String,
-    width: usize,
+    pub width: usize,
     pub precision: Option<usize>,
     pub letter: char,
 }

@@ -70,6 +70,9 @@ impl Sheet {
     }
 
     fn start_block(&mut self, shell: &mut Shell, block: &Block) {
+        if !shell.is_reading_input() && save_json(shell, block) {
+            return;
+        }
         let lines: VecDeque<_> = (block.line..).zip(block.text.lines().map(str::to_owned)).collect();
         let is_settings = lines.iter().any(|(_, line)| paste::is_setting(line))
             && (block.is_plain() || ["properties", "ini", "conf"].contains(&block.language.as_str()));

@@ -101,7 +101,10 @@ impl Shell {
         let ended: Vec<(u32, TaskId, String)> =
             ended.map(|job| (job.number, job.task, job.text.clone())).collect();
         for (number, task, text) in ended {
-            host.show(host.active_tab, &format!("[{number}]+  Done  {text}\n"));
+            // The jobs of a script end without a message.
+            if host.tabs.iter().any(|tab| tab.env.jobs.contains(&task)) {
+                host.show(host.active_tab, &format!("[{number}]+  Done  {text}\n"));
+            }
             host.past_jobs.insert(task, host.job_status(task));
             host.jobs.retain(|job| job.task != task);
             host.tasks.retain(|_, other| other.job != task);

@@ -31,8 +31,9 @@ pub fn strip_prompt(line: &str) -> (&str, bool) {
         return (line, false);
     };
     let before = &text[..at];
-    let has_user =
-        before.contains('@') && !before.trim_start_matches('[').trim_end_matches(']').contains("  ");
+    let has_user = before.contains('@')
+        && !before.contains('<')
+        && !before.trim_start_matches('[').trim_end_matches(']').contains("  ");
     let is_shell = ["bash-", "sh-", "PS "].iter().any(|shell| before.starts_with(shell))
         || before.get(1..3) == Some(":\\");
     let words = before.split_whitespace().count();

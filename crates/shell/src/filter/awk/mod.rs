@@ -222,7 +222,13 @@ impl Awk {
             let value =
                 self.value(arguments.next().ok_or_else(|| refusal("awk: printf with too few arguments"))?)?;
             match conversion.letter {
-                's' => conversion.text(&value.text()?),
+                's' => match value.text()? {
+                    // Some implementations count bytes, and others characters.
+                    text if !text.is_ascii() && (conversion.width > 0 || conversion.precision.is_some()) => {
+                        Err(refusal("awk: a width for text that is not ASCII"))
+                    }
+                    text => conversion.text(&text),
+                },
                 'f' => Ok(conversion.float(value.number())),
                 _ => Ok(conversion.integer(value.number() as i64)),
             }
