@@ -77,6 +77,11 @@ impl Observer {
 impl OffsetReset {
     /// Returns `None` if the command line does not change committed offsets.
     fn of(words: &[String]) -> Option<OffsetReset> {
+        if words.first().is_some_and(|tool| tool == "kafka-streams-application-reset") {
+            let group = words.iter().skip_while(|word| *word != "--application-id").nth(1);
+            let reset = OffsetReset { group: group.map(|group| group.as_str().into()) };
+            return (!words.iter().any(|word| word == "--dry-run")).then_some(reset);
+        }
         let resets =
             |word: &String| matches!(word.as_str(), "--reset-offsets" | "--delete-offsets" | "--delete");
         words.iter().any(resets).then(|| {
