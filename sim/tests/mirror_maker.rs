@@ -24,9 +24,14 @@ offset.storage.partitions = 2
 
 /// Runs the steps on two clusters of one broker, of which dc1 has the topic `orders`. All steps must pass.
 fn run(steps: &[Value]) {
+    run_with(steps, |_| {});
+}
+
+/// Like `run`, after `change` has edited each cluster.
+fn run_with(steps: &[Value], change: impl Fn(&mut Value)) {
     let config = json!({ "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "auto.create.topics.enable": true });
     let orders = json!({ "name": "orders", "partitions": 1, "replication_factor": 1 });
-    let file = json!({
+    let mut file = json!({
         "title": "MirrorMaker",
         "about": "What does a mirror copy?",
         "clusters": {
@@ -35,6 +40,7 @@ fn run(steps: &[Value]) {
         },
         "steps": steps,
     });
+    ["dc1", "dc2"].into_iter().for_each(|name| change(&mut file["clusters"][name]));
     let file = scenario::parse(Path::new("mirror.json"), file.to_string()).unwrap_or_else(|e| panic!("{e}"));
     let scenario = file.variant(None).unwrap_or_else(|e| panic!("{e}"));
     let report = runner::run(&scenario, &RunOptions::of_seed(1)).unwrap().report;
@@ -195,6 +201,29 @@ fn large_record_stops_the_task_unless_errors_are_tolerated() {
         read("dc1.orders", "", &["before\nafter\n"]),
         end_is("dc1.orders", 2),
     ]);
+}
+
+#[test]
+fn mirror_authenticates_and_copies_acls() {
+    let login = "security.protocol = SASL_PLAINTEXT\nsasl.mechanism = SCRAM-SHA-256\nsasl.jaas.config = \
+                 org.apache.kafka.common.security.scram.ScramLoginModule required username=\"mm\" password=\"one\";";
+    let mut listed = tool("dc2", "acls --list --topic dc1.orders", &["User:bob, host=*, operation=READ"]);
+    listed["lacks"] = json!(["WRITE", "operation=ALL"]);
+    let steps = [
+        tool("dc1", "acls --add --allow-principal User:alice --operation Write --topic orders", &[]),
+        tool("dc1", "acls --add --allow-principal User:bob --operation All --topic orders", &[]),
+        produce("orders", 0..3),
+        mirror("mm", login),
+        wait(4),
+        end_is("dc1.orders", 3),
+        listed,
+    ];
+    run_with(&steps, |cluster| {
+        cluster["security"] = json!({ "users": { "mm": "one" } });
+        cluster["config"]["authorizer.class.name"] =
+            json!("org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+        cluster["config"]["super.users"] = json!("User:admin;User:node;User:broker;User:mm");
+    });
 }
 
 #[test]
