@@ -1,7 +1,7 @@
 //! Starts, signals and removes nodes and clients, and ends what runs in a container together with it.
 
 use sim::scenario::Placement;
-use sim::world::{ProcId, ProcState, TaskId};
+use sim::world::{ProcId, ProcState};
 
 use super::call::{Call, Outcome};
 use crate::cluster::lab::Lab;
@@ -9,7 +9,7 @@ use crate::cluster::step::SessionStep;
 use crate::host::Host;
 use crate::host::plan::{Action, Plan, Signal};
 use crate::host::task::Body;
-use crate::lang::state::{Io, ShellEnv, State};
+use crate::lang::state::{Io, ShellEnv, State, TaskId};
 use crate::options::Spec;
 
 /// The time that a client gets to close before it is killed, in nanoseconds.
