@@ -11,7 +11,7 @@ extern crate alloc;
 mod counted;
 
 // The node's test harness imports these from its crate root.
-use broker_core::{config, event, io, node, raft, testing};
+use broker_core::{Principal, config, event, io, node, raft, testing};
 use counted::{Allocations, BatchAllocations, Cluster, KINDS, OffsetsAllocations, PARTITIONS};
 
 const RECORDS: [i32; 3] = [1, 100, 10_000];

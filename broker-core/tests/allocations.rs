@@ -7,7 +7,7 @@ extern crate alloc;
 mod counted;
 
 // The node's test harness imports these from its crate root.
-use broker_core::{config, event, io, node, raft, testing};
+use broker_core::{Principal, config, event, io, node, raft, testing};
 use counted::{Allocations, Cluster, KINDS, OffsetsAllocations, PARTITIONS};
 use wire::Compression;
 

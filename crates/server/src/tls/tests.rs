@@ -182,7 +182,8 @@ fn rules_map_names_as_in_kafka() {
 fn unusable_settings_are_refused_with_a_remedy() {
     let Certificates { authority, node, client } = Certificates::generate().unwrap();
     let file = |kind| [("ssl.keystore.type", kind), ("ssl.keystore.location", "/no/such.file")];
-    let cases: [(Option<&str>, &[(&str, &str)], &str); 10] = [
+    type Settings<'a> = &'a [(&'a str, &'a str)];
+    let cases: [(Option<&str>, Settings<'_>, &str); 10] = [
         (None, &[], "TLS needs a key"),
         (
             None,
