@@ -85,7 +85,8 @@ fn sources() -> String {
 #[test]
 fn paths_that_the_documents_name_exist() {
     let path = regex(r"^[\w.-]+(/[\w.-]+)+/?$|^[\w-]+\.(md|rs|json|toml)$|^(justfile|LICENSE-\w+)$");
-    let not_ours = regex(r"^(link|disk|process)/|/release/|^(run|my-own|move)\.");
+    let not_ours =
+        regex(r"^(link|disk|process|dc1|strimzi\.io)/|/release/|^(run|my-own|move|lab|\./prepare)\.");
     let (mut checked, mut missing) = (0, Vec::new());
     let others = ["ARCHITECTURE.md", "CHANGELOG.md"].map(str::to_owned);
     for document in pages().into_iter().chain(others) {

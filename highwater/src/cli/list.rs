@@ -28,6 +28,9 @@ Copy from one:   highwater scenarios kill-broker-1 > my-own.json
 All titles:      highwater scenarios --all
 ";
 
+/// The width of the column of names. A longer name gets a line of its own.
+const NAME_WIDTH: usize = 26;
+
 /// Prints the file of a scenario.
 pub fn show(name: &str) -> u8 {
     match source::by_name(name) {
@@ -60,8 +63,12 @@ pub fn list(all_titles: bool) -> u8 {
 
 fn write_entry(text: &mut String, name: &str, source: &str) {
     let title = title(name, source).unwrap_or_else(|error| format!("cannot be read: {error}"));
-    for (index, line) in textwrap::wrap(&title, 50).iter().enumerate() {
-        let _ = writeln!(text, "  {:<26}  {line}", if index == 0 { name } else { "" });
+    let mut name = name;
+    if name.len() > NAME_WIDTH {
+        let _ = writeln!(text, "  {}", std::mem::take(&mut name));
+    }
+    for line in textwrap::wrap(&title, 76 - NAME_WIDTH) {
+        let _ = writeln!(text, "  {:<NAME_WIDTH$}  {line}", std::mem::take(&mut name));
     }
 }
 

@@ -187,8 +187,16 @@ impl Shell {
             // Each round may hold lines again, so the rounds are bounded.
             rereads += 1;
             for line in lines.iter().skip(1).filter(|_| rereads <= 20) {
+                self.continue_after_exit();
                 self.process_line(line);
             }
+        }
+    }
+
+    /// Undoes `exit` in a sheet that is run as a file: the rest of it is meant for another terminal.
+    pub(super) fn continue_after_exit(&mut self) {
+        if self.sheet.echoes && std::mem::take(&mut self.host.exited) {
+            self.host.note("the sheet continues in a new shell");
         }
     }
 }

@@ -107,10 +107,7 @@ impl Sheet {
         if shell.sheet.echoed == echoed && !line.trim().is_empty() && !line.trim_start().starts_with('#') {
             self.skipped.push(number);
         }
-        // The rest of the sheet is meant for another terminal.
-        if std::mem::take(&mut shell.host.exited) {
-            shell.host.note("the sheet continues in a new shell");
-        }
+        shell.continue_after_exit();
         let is_running = shell.host.tabs[shell.host.active_tab].foreground.is_some();
         self.commands += shell.sheet.commands - commands;
         if shell.host.refusals > refusals {

@@ -97,6 +97,8 @@ impl Shell {
             }
             host.tasks.retain(|_, task| task.job != job);
         }
+        // A terminal has got its environment back from a command that may have stopped its container.
+        crate::commands::lifecycle::end_orphans(host);
         let ended = host.jobs.iter().filter(|job| host.has_ended(job.task));
         let ended: Vec<(u32, TaskId, String)> =
             ended.map(|job| (job.number, job.task, job.text.clone())).collect();

@@ -26,8 +26,10 @@ fn lines_print_what_bash_prints() {
         ("echo 'a+b ab' | grep -o 'a+b'", "a+b\n"),
         ("(exit 3) & wait $!; echo $?", "3\n"),
     ] {
-        let printed: String =
-            pasted(line).split_inclusive('\n').filter(|line| !line.starts_with('[')).collect();
+        let printed: String = pasted(line)
+            .split_inclusive('\n')
+            .filter(|line| !line.starts_with('[') && !line.ends_with(" are up\n"))
+            .collect();
         assert_eq!(printed, expected, "{line}");
     }
     assert!(pasted("time sleep 3").contains("\nreal\t0m3.000s\n"));
@@ -121,4 +123,11 @@ fn kcat_partitions_and_prints_as_the_real_one() {
             && printed.contains("partition 2, leader 3, replicas: 3, isrs: 3\n")
     );
     assert_eq!(shell.line("save s.json").files.len(), 1);
+}
+
+#[test]
+fn a_shell_that_removes_its_own_container_runs_the_next_command_on_the_host() {
+    let printed =
+        pasted("docker compose up -d\ndocker exec -ti broker-1 bash\ndocker compose down\necho next");
+    assert!(printed.ends_with("Removed\nnext\n"), "{printed}");
 }
