@@ -66,7 +66,7 @@ impl Shell {
             }
             self.host.status = status;
         } else {
-            self.echo("> ", &text);
+            self.echo(if text.starts_with(' ') { ">" } else { "> " }, &text);
         }
         self.held.lines.push(line.to_owned());
         self.incomplete.push_str(&text);
