@@ -1,6 +1,6 @@
 //! TLS with rustls, configured by Kafka's `ssl.*` settings (`DefaultSslEngineFactory`, KIP-651).
 //!
-//! Nodes and clients know only which connections use TLS. This module turns their settings into [`Session`]s, which
+//! Nodes and clients know only which connections use TLS. This module turns their settings into sessions, which
 //! the sockets drive.
 
 mod error;

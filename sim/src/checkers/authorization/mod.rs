@@ -1,7 +1,7 @@
 //! `AuthorizedAccess`: no request succeeds without a matching ACL.
 //!
 //! The checker reads the frames that nodes receive and send. It has its own list of what each success needs
-//! ([`needs`]) and its own matcher ([`matcher`]), and takes from a node only the stored ACLs and the principal of a
+//! (`needs`) and its own matcher (`matcher`), and takes from a node only the stored ACLs and the principal of a
 //! connection.
 //!
 //! A change of ACLs takes time to reach a broker. A success is therefore justified by any set of ACLs that the
