@@ -287,6 +287,17 @@ fn a_deadline_is_extended_only_while_a_commit_for_a_deleted_partition_is_retried
 }
 
 #[test]
+fn an_idle_group_gets_more_time_only_while_a_member_retries_its_commit() {
+    let recreate = anomaly("A59")["steps"].as_array().unwrap()[..4].to_vec();
+    let run = |mut steps: Vec<Value>| {
+        steps.push(json!({ "wait": "5s" }));
+        stability_exemption(&with_steps("A59", steps.into()))
+    };
+    assert_eq!(run(recreate), Some(LivenessExemption::CommitRetried));
+    assert_eq!(run(vec![stable(), cut_off("billing")]), None);
+}
+
+#[test]
 fn a_copier_to_a_compacted_topic_is_exempt_only_at_a_record_without_a_key() {
     let mut document = json!({
         "title": "t",

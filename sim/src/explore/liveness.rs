@@ -95,6 +95,8 @@ pub struct LivenessPhase {
     stopped_producers: Vec<String>,
     /// The groups whose deadline was extended for [`LivenessExemption::CommitRetried`].
     extended_groups: Vec<String>,
+    /// The groups whose check of stability was repeated for the same reason.
+    postponed_groups: Vec<String>,
     queue: VecDeque<PendingStep>,
     written: ExecutedSteps,
     /// The last step, with its start time.
@@ -115,6 +117,7 @@ impl LivenessPhase {
             idle: generated.idle_period,
             stopped_producers: Vec::new(),
             extended_groups: Vec::new(),
+            postponed_groups: Vec::new(),
             queue: VecDeque::new(),
             written,
             last: None,
@@ -142,6 +145,20 @@ impl LivenessPhase {
         let bounds = LivenessBounds::of(view.runner);
         let lag = view.group(group).ok().and_then(|group| group.lag).unwrap_or(0);
         bounds.for_rebalance(group).0 + bounds.for_lag(group, lag).0
+    }
+
+    /// Repeats the check that a group stays stable, after the time in which a member's commit retries must have ended.
+    /// Returns false if the group has had that time before.
+    fn postpone_stability(&mut self, group: &str, step: &Value, view: &SimView<'_>) -> bool {
+        if self.postponed_groups.iter().any(|postponed| postponed == group) {
+            return false;
+        }
+        self.postponed_groups.push(group.to_owned());
+        let wait = json!({ "wait": LivenessBounds::of(view.runner).for_stable_group(group).to_string() });
+        let subject = Some(Subject::StaysStable(group.to_owned()));
+        self.queue.push_front(PendingStep { step: step.clone(), subject, remaining: 0 });
+        self.queue.push_front(PendingStep { step: wait, subject: None, remaining: 0 });
+        true
     }
 
     /// Queues the steps of the current stage and advances to the next one.
@@ -361,6 +378,9 @@ impl Script for LivenessPhase {
         let (exemption, remaining) = match (&subject, exemption) {
             (Subject::Lag(group), Some(LivenessExemption::CommitRetried)) => {
                 (None, self.extend_deadline(group, remaining, &view))
+            }
+            (Subject::StaysStable(group), Some(LivenessExemption::CommitRetried)) => {
+                (exemption.filter(|_| self.postpone_stability(group, &step, &view)), 0)
             }
             _ => (exemption, remaining),
         };

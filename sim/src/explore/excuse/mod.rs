@@ -135,9 +135,9 @@ pub fn find(subject: &Subject, view: &SimView<'_>) -> Option<LivenessExemption> 
             view,
         ),
         Subject::Group(group) => group_exemption(group, view),
-        Subject::StaysStable(group) => {
-            group_exemption(group, view).or_else(|| stability_exemption(group, view))
-        }
+        Subject::StaysStable(group) => group_exemption(group, view)
+            .or_else(|| stability_exemption(group, view))
+            .or_else(|| commit_retry_exemption(group, view)),
         Subject::Lag(group) => group_exemption(group, view)
             .or_else(|| lag::exemption(group, view))
             .or_else(|| commit_retry_exemption(group, view)),
