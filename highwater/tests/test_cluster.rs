@@ -42,7 +42,11 @@ fn messages_survive_a_failover_and_the_cluster_is_removed() {
 
 #[test]
 fn errors_have_kinds() {
-    for (name, value) in [("num.partition", "3"), ("authorizer.class.name", "x")] {
+    for (name, value) in [
+        ("num.partition", "3"),
+        ("authorizer.class.name", "x"),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ] {
         let error = TestCluster::builder().set(name, value).start().unwrap_err();
         assert!(error.kind() == ClusterErrorKind::Start && error.to_string().contains(name), "{error}");
     }

@@ -52,6 +52,11 @@ pub enum SecurityError {
     )]
     NoAuthentication,
     #[error(
+        "with authorizer.class.name alone, the nodes would deny each other's requests: use --authorizer with --user \
+         NAME:PASSWORD, or also set super.users=User:ANONYMOUS"
+    )]
+    NodesDenied,
+    #[error(
         "{0} cannot be set together with --user or --tls, which set it: for full control, use `highwater broker`"
     )]
     ManagedSetting(String),
@@ -59,6 +64,14 @@ pub enum SecurityError {
     Generate(#[from] rcgen::Error),
     #[error("cannot use {}: {error}", path.display())]
     File { path: PathBuf, error: io::Error },
+}
+
+/// Returns true if an authorizer refuses whoever has not authenticated.
+fn denies_anonymous(settings: &Settings) -> bool {
+    let value = |name: &str| settings.get(name).map_or("", |value| value.trim());
+    value("authorizer.class.name") == AUTHORIZER
+        && !value("super.users").contains("User:ANONYMOUS")
+        && !value("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true")
 }
 
 /// The security of a cluster. The default is none.
@@ -133,7 +146,7 @@ impl Security {
     /// Adds to the settings of a node.
     pub(super) fn configure(&self, settings: &mut Settings) -> Result<(), SecurityError> {
         if !self.is_on() {
-            return Ok(());
+            return if denies_anonymous(settings) { Err(SecurityError::NodesDenied) } else { Ok(()) };
         }
         if let Some(name) = settings.keys().find(|name| self.manages(name)) {
             return Err(SecurityError::ManagedSetting(name.clone()));
