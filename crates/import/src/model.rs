@@ -285,8 +285,8 @@ pub struct Inventory {
     /// Topics that exist from the start.
     pub topics: Vec<Topic>,
     pub groups: Vec<Group>,
-    /// The names of the ZooKeeper servers.
-    pub zookeepers: Vec<String>,
+    /// Number of ZooKeeper servers.
+    pub zookeepers: usize,
     /// Remarks collected so far.
     pub remarks: Remarks,
 }

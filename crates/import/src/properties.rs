@@ -42,7 +42,7 @@ pub fn servers(source: &Source<'_>, inventory: &mut Inventory) -> Result<(), Imp
     let settings = settings(source.name, source.text)?;
     let has = |key: &str| settings.iter().any(|setting| setting.name == key);
     if has("clientPort") || has("dataDir") {
-        inventory.zookeepers.push(source.name.to_owned());
+        inventory.zookeepers += 1;
         let reason = "KRaft controllers replace ZooKeeper since Kafka 4.0";
         inventory.remarks.add(&Location::file(source.name), "zookeeper.properties", reason);
         return Ok(());

@@ -35,7 +35,7 @@ pub fn divide(inventory: &mut Inventory) -> Vec<Members> {
         clusters[distinct.range(..label).count()].servers.push(server);
     }
     if let [only] = &mut clusters[..] {
-        only.zookeepers = inventory.zookeepers.len();
+        only.zookeepers = inventory.zookeepers;
     }
     for topic in std::mem::take(&mut inventory.topics) {
         add_topic(topic, &mut clusters, inventory);

@@ -23,7 +23,7 @@ impl Container<'_> {
         let Service { name, image, .. } = self.details.service.clone();
         self.details.service.role = match self.image() {
             Image::ZooKeeper => {
-                self.inventory.zookeepers.push(name.clone());
+                self.inventory.zookeepers += 1;
                 self.inventory.remarks.add(
                     &location,
                     name,

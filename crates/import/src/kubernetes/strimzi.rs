@@ -148,9 +148,7 @@ struct Cluster<'a> {
 impl Cluster<'_> {
     fn add_pods(mut self, mut pools: Vec<&Rc<Node>>) -> Result<(), ImportError> {
         if let Some(count) = number(self.kafka, "spec.zookeeper.replicas", MAX_REPLICAS)? {
-            self.inventory
-                .zookeepers
-                .extend((0..count).map(|index| format!("{}-zookeeper-{index}", self.name)));
+            self.inventory.zookeepers += count as usize;
             let reason = "KRaft controllers replace ZooKeeper since Kafka 4.0";
             self.inventory.remarks.add(&self.kafka.location(), "spec.zookeeper", reason);
         }
