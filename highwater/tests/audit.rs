@@ -74,6 +74,18 @@ fn a_sound_cluster_passes_and_offsets_with_one_replica_do_not() {
 }
 
 #[test]
+fn the_remedy_for_a_single_controller_is_a_quorum_of_three() {
+    let dir = cluster(json!([{ "name": "orders", "partitions": 2, "replication_factor": 3 }]));
+    let output = highwater(dir.path(), "audit shop.json --max-outage 8s --set /cluster/controllers=1");
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.contains("when controller-101 loses its disk"), "{text}");
+    assert!(
+        text.contains("Remedy: with 3 controllers instead of 1") && !text.contains("No remedy"),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_running_cluster_is_imported_with_its_topics_and_groups() {
     let running = TestCluster::builder().topic("orders", 2, 3).start().unwrap();
     let (dir, at) = (tempfile::tempdir().unwrap(), running.bootstrap());

@@ -23,8 +23,8 @@ impl Audit {
         // A group's remedy includes those of its topics.
         failing.sort_by_key(|finding| &finding.subject);
         for finding in failing {
-            let own = match &finding.subject {
-                Subject::Cluster => repair.quorum(),
+            let mut own = match &finding.subject {
+                Subject::Cluster => Vec::new(),
                 Subject::Topic(name) => repair.topic(name, finding),
                 Subject::Group(name) => {
                     let is_repaired =
@@ -34,11 +34,9 @@ impl Audit {
                         .concat()
                 }
             };
-            let own = if own.is_empty() {
-                changes.get(&Subject::Cluster).cloned().unwrap_or_default()
-            } else {
-                own
-            };
+            if finding.subject == Subject::Cluster || self.depends_on_a_controller(finding) {
+                own.extend(repair.quorum());
+            }
             changes.extend((!own.is_empty()).then(|| (finding.subject.clone(), own)));
         }
         let Value::Object(mut keys) = repair.document else { unreachable!("a scenario is an object") };
@@ -48,6 +46,16 @@ impl Audit {
         let scenario = scenario::parse("repaired.json".as_ref(), document.to_string())?.variant(None)?;
         let changes = changes.into_iter().map(|(subject, all)| (subject, all.join(" and "))).collect();
         Ok((Audit { scenario, document, ..self.clone() }, changes))
+    }
+
+    /// Returns true if the loss of a controller, or of its disk, harms the subject.
+    fn depends_on_a_controller(&self, finding: &Finding) -> bool {
+        finding.faults.iter().any(|fault| match &self.faults[*fault] {
+            Fault::NodeDies(name) | Fault::DiskIsLost(name) => {
+                self.scenario.cluster.nodes.iter().any(|node| node.name == *name && node.controller)
+            }
+            Fault::RackDies { .. } | Fault::RollingRestart => false,
+        })
     }
 }
 
