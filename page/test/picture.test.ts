@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { elasticAxis } from "../src/picture/axis.ts";
 import { curvePath, findPeaks } from "../src/picture/peaks.ts";
+import { distanceToSegment, type Point, polyline, simplified, TOLERANCE } from "../src/picture/polyline.ts";
 import { ribbonShape } from "../src/picture/ribbon-shape.ts";
 import { curveOf } from "../src/run/messages.ts";
 
@@ -78,5 +79,24 @@ test("a short peak is detected and drawn", () => {
     (count) => 1000 - count,
   );
   // The plateau lasts until the responses arrive, and is at least one pixel wide.
-  assert.match(path, /L190 100V100H192L/);
+  assert.match(path, /L190 100L192 100L/);
+});
+
+test("a simplified line passes every sample, and a straight one needs only its ends", () => {
+  for (let seed = 1; seed <= 50; seed++) {
+    const random = seededRandom(seed);
+    let level = 0;
+    const samples = Array.from({ length: 300 }, (_, x): Point => {
+      level += random() * 0.3;
+      return [x, random() < 0.02 ? level + 30 * random() : level];
+    });
+    const kept = simplified(samples);
+    assert.ok(kept.length < samples.length / 2);
+    for (const sample of samples) {
+      const distances = kept.slice(1).map((to, index) => distanceToSegment(sample, kept[index], to));
+      assert.ok(Math.min(...distances) <= TOLERANCE, `seed ${seed}, x ${sample[0]}`);
+    }
+  }
+  assert.equal(polyline(Array.from({ length: 100 }, (_, x): Point => [x, x / 3])), "0 0L99 33");
+  assert.equal(distanceToSegment([7, 4], [0, 0], [4, 0]), 5);
 });

@@ -2,6 +2,7 @@
 
 import { firstFitting, type Layout } from "../picture/layout.ts";
 import { latestLeader, watermarkAt } from "../picture/offset-history.ts";
+import { type Point, polyline } from "../picture/polyline.ts";
 import { consecutiveRuns } from "../picture/ribbon-shape.ts";
 import { formatCount } from "../run/format.ts";
 import { logEnd } from "../run/logs.ts";
@@ -30,9 +31,10 @@ export function watermarkPanel(run: Run, partition: Partition, layout: Layout): 
   const max = Math.max(0, ...samples.map(({ end }) => end));
   if (max === 0 || run.film.watermarks === undefined) return [];
   const height = Math.round(em * (layout.narrow ? 2.6 : 2.2));
-  const y = (offset: number) => Math.round((height - 1 - (offset / max) * (height - 3)) * 4) / 4;
-  const points = (key: "end" | "watermark") => samples.map((sample, index) => `${x0 + index * STEP} ${y(sample[key])}`);
-  const line = `M${points("watermark").join("L")}`;
+  const y = (offset: number) => height - 1 - (offset / max) * (height - 3);
+  const points = (key: "end" | "watermark") =>
+    samples.map((sample, index): Point => [x0 + index * STEP, y(sample[key])]);
+  const line = `M${polyline(points("watermark"))}`;
   const Current = () => {
     const { end, watermark } = offsetsAt(time.value);
     const detail = end === watermark ? "" : `${formatCount(end - watermark)} above it`;
@@ -49,7 +51,7 @@ export function watermarkPanel(run: Run, partition: Partition, layout: Layout): 
       drawing: (
         <>
           <Name layout={layout} y={height / 2} text="high watermark" short="HW" tone="edge" />
-          <path class="above-watermark" d={`${line}L${points("end").reverse().join("L")}Z`} />
+          <path class="above-watermark" d={`${line}L${polyline(points("end").reverse())}Z`} />
           <path class="watermark" d={line} stroke-width={em / 7} />
         </>
       ),

@@ -20,7 +20,7 @@ export interface PlotProps {
 }
 
 export function CurvePlot({ curve, max, end, layout, height }: PlotProps) {
-  const y = (value: number) => Math.round((height - (value / max) * (height - 2)) * 2) / 2;
+  const y = (value: number) => height - (value / max) * (height - 2);
   const line = curvePath(curve, layout.x0, layout.x(end), layout.x, y);
   return (
     <>

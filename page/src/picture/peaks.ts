@@ -2,6 +2,7 @@
 
 import type { Curve } from "../run/messages.ts";
 import type { Micros } from "../run/spans.ts";
+import { type Point, polyline } from "./polyline.ts";
 
 export interface Peak {
   readonly from: Micros;
@@ -42,12 +43,12 @@ export function curvePath(
   x: (at: Micros) => number,
   y: (count: number) => number,
 ) {
-  const parts = [`M${x0} ${y(0)}`];
+  const points: Point[] = [[x0, y(0)]];
   let [pixel, highest, last, i] = [x0, 0, 0, 0];
   const put = (to: number) => {
-    parts.push(`L${pixel} ${y(highest)}`);
+    points.push([pixel, y(highest)]);
     // The count is constant between two changes.
-    if (to > pixel + 1) parts.push(`V${y(last)}H${to - 1}`);
+    if (to > pixel + 1) points.push([pixel, y(last)], [to - 1, y(last)]);
   };
   for (; i < curve.at.length; i++) {
     const here = Math.min(x1, x(curve.at[i]));
@@ -59,5 +60,5 @@ export function curvePath(
     highest = Math.max(highest, last);
   }
   put(x1 + 1);
-  return parts.join("");
+  return `M${polyline(points)}`;
 }
