@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { possibleActs } from "../src/cluster/actor.tsx";
+import { possibleActs, targetsOf } from "../src/cluster/actor.tsx";
 import { blocksOf } from "../src/cluster/blocks.ts";
 import { cutOff, cutsOf, describeCut } from "../src/cluster/cuts.ts";
 import { clusterStateAt } from "../src/cluster/from-film.ts";
 import { gridOf } from "../src/cluster/grid.tsx";
 import { placeLabels, scaleOf } from "../src/cluster/offset-scale.ts";
+import type { Act } from "../src/cluster/state.ts";
 import { recordLabel, shorten, shortenNumbered } from "../src/cluster/text.ts";
 import type { Film } from "../src/film/format.ts";
 import { readFilm } from "../src/film/read.ts";
@@ -151,6 +152,16 @@ test("a pause is no death, and an observer is no voter", () => {
   assert.equal(roles(5)[2], "voter running");
   const acts = possibleActs(stateAt(2, spec), "broker-2").map(({ kind }) => kind);
   assert.ok(acts.includes("resume") && !acts.includes("start") && !acts.includes("pause"));
+});
+
+test("the nodes and clients with a menu are those with an allowed act", () => {
+  const state = largeCluster(3, 1);
+  const names = [...state.nodes, ...state.producers].map(({ name }) => name);
+  for (const allowed of ["kill", "start", "cut", "heal"]) {
+    const can = ({ kind, target }: Act) => kind === allowed && target !== "broker-3";
+    const expected = names.filter((name) => possibleActs(state, name).some(can));
+    assert.deepEqual(targetsOf(state, can), expected, allowed);
+  }
 });
 
 test("a topic's min.insync.replicas overrides the cluster's", () => {

@@ -6,8 +6,8 @@ import type { Act, ClusterState, Status } from "./state.ts";
 import { classes } from "./text.ts";
 
 export interface Actions {
-  /** Returns the acts that are possible for a node or client. */
-  actsOf(name: string): Act[];
+  /** The nodes and clients for which some act is possible. */
+  readonly targets: readonly string[];
   /** The name whose menu is open. */
   readonly opened: string | undefined;
   toggle(name: string, button: HTMLElement): void;
@@ -27,7 +27,7 @@ export function Actor({ name, about, class: kind, children }: ActorProps) {
   const actions = useContext(ActionsContext);
   const label = [name, ...about].filter(Boolean).join(", ");
   const shared = { class: classes("cv-actor", kind), "aria-label": label, title: label };
-  if (actions === null || actions.actsOf(name).length === 0) {
+  if (actions === null || !actions.targets.includes(name)) {
     return (
       <div role="img" {...shared}>
         {children}
@@ -57,6 +57,15 @@ const ACTS_BY_STATUS = {
   dead: ["start"],
   stopped: ["start"],
 } as const satisfies Record<Status, readonly Act["kind"][]>;
+
+/** Returns the names of the nodes and clients that have an act which `can` allows. */
+export function targetsOf(state: ClusterState, can: (act: Act) => boolean): string[] {
+  const all = [...state.nodes, ...state.producers, ...state.consumers, ...(state.others ?? [])];
+  // The status nearly always decides, which saves a list of cuts for every pair.
+  const hasAct = (target: string, status: Status) =>
+    ACTS_BY_STATUS[status].some((kind) => can({ kind, target })) || possibleActs(state, target).some(can);
+  return all.filter(({ name, status }) => hasAct(name, status)).map(({ name }) => name);
+}
 
 export function possibleActs(state: ClusterState, target: string): Act[] {
   const clients = [...state.producers, ...state.consumers, ...(state.others ?? [])];

@@ -123,6 +123,12 @@ function fittingLines(cards: readonly Card[], { beside, cardLines }: Plan): Card
 /** A long alarm shrinks to fit its card. */
 const alarmStyle = (text: string) => `font-size:${Math.min(1.35, 14.5 / text.length).toFixed(2)}em`;
 
+/** Lets a name such as NOT_ENOUGH_REPLICAS wrap after its underscores. */
+function breakable(text: string) {
+  if (!text.includes("_")) return text;
+  return text.split(/(?<=_)/).flatMap((part, index) => (index === 0 ? part : [<wbr key={index} />, part]));
+}
+
 export function Cards({ cards, plan, cutOff }: { cards: readonly Card[]; plan: Plan; cutOff: ReadonlySet<string> }) {
   const isAlarming = ({ lines }: Card) => lines.some(({ kind }) => kind === "alarm");
   const shown = mostImportant(cards, plan.cards, isAlarming);
@@ -138,7 +144,7 @@ export function Cards({ cards, plan, cutOff }: { cards: readonly Card[]; plan: P
             </span>
             {fitting[index].map(({ kind, text }, line) => (
               <span key={line} class={`cv-${kind}`} style={kind === "alarm" ? alarmStyle(text) : ""}>
-                {text.split(/(?<=_)/).flatMap((part, index) => (index === 0 ? part : [<wbr key={index} />, part]))}
+                {breakable(text)}
               </span>
             ))}
           </>

@@ -74,14 +74,14 @@ export function ClusterBlock({ block, plan, focus, onFocus, cutOff }: Props) {
       ))}
       <div class="cv-row cv-axis">
         <span />
-        {columns.map((column) => (
-          <Axis key={column.partition.name} {...column} />
+        {columns.map((column, index) => (
+          <Axis key={index} {...column} />
         ))}
         {grid !== undefined && <GridFooter grid={grid} />}
       </div>
       {block.readers.map((row) => (
         <Reader
-          key={row.consumer?.name ?? `group ${row.group?.name}`}
+          key={row.group === undefined ? row.consumer?.name : `group ${row.group.name}`}
           {...{ row, columns, grid }}
           isCutOff={cutOff.has(row.consumer?.name ?? "")}
         />

@@ -2,12 +2,12 @@
 
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { formatList, pluralize } from "../run/format.ts";
-import { type Actions, ActionsContext, Menu, possibleActs } from "./actor.tsx";
+import { type Actions, ActionsContext, Menu, possibleActs, targetsOf } from "./actor.tsx";
 import { type Block, blocksOf } from "./blocks.ts";
 import { Cards, cardsOf } from "./cards.tsx";
 import { ClusterBlock } from "./cluster-block.tsx";
 import { cutOff, cutsOf, describeCut } from "./cuts.ts";
-import { type Box, planOf, SIZES, shapeOf } from "./plan.ts";
+import { type Box, type Plan, planOf, SIZES, shapeOf } from "./plan.ts";
 import type { Act, ClusterState } from "./state.ts";
 import { classes } from "./text.ts";
 import { Wires } from "./wires.tsx";
@@ -36,20 +36,25 @@ export function ClusterView(props: ClusterViewProps) {
   );
 }
 
-function Contents({ state, focus, onFocus, onAct, can, box }: ClusterViewProps & { box: Box }) {
+function Contents({ state, focus, onFocus, onAct, can = () => true, box }: ClusterViewProps & { box: Box }) {
   const [chosen, choose] = useState<string>();
   const [menu, setMenu] = useState<{ name: string; button: HTMLElement }>();
   const [blocks, cards, cuts] = [blocksOf(state, focus ?? chosen), cardsOf(state), cutsOf(state.links)];
-  const plan = useMemo(() => planOf(blocks, cards.length, box), [shapeOf(blocks), cards.length, box]);
+  const plan = usePlan(blocks, cards.length, box);
   const isolated = cutOff(cuts);
   const flights = state.flights ?? [];
   const hasWires = cuts.length + flights.length > 0;
   const captions = cuts.map((cut) => describeCut(cut, state.nodes)).join(" · ");
-  const actions: Actions = {
-    actsOf: (name) => possibleActs(state, name).filter((act) => can?.(act) ?? true),
-    opened: menu?.name,
-    toggle: (name, button) => setMenu(menu?.button === button ? undefined : { name, button }),
-  };
+  const targets = onAct === undefined ? [] : targetsOf(state, can);
+  // A new value would render every name again.
+  const actions = useMemo(
+    (): Actions => ({
+      targets,
+      opened: menu?.name,
+      toggle: (name, button) => setMenu(menu?.button === button ? undefined : { name, button }),
+    }),
+    [JSON.stringify(targets), menu],
+  );
   const select = (partition: string) => {
     choose(partition);
     onFocus?.(partition);
@@ -65,7 +70,7 @@ function Contents({ state, focus, onFocus, onAct, can, box }: ClusterViewProps &
         )}
         style={`font-size:${plan.font}rem;--per-row:${plan.blocksPerRow};--stretch:${plan.stretch}em;--margin:${plan.margin}em;${SIZE_VARIABLES}`}
       >
-        <ActionsContext.Provider value={onAct === undefined ? null : actions}>
+        <ActionsContext.Provider value={actions}>
           {cards.length > 0 && <Cards cards={cards} plan={plan} cutOff={isolated} />}
           <div class="cv-blocks">
             {blocks.map((block) => {
@@ -93,13 +98,22 @@ function Contents({ state, focus, onFocus, onAct, can, box }: ClusterViewProps &
         <Menu
           key={menu.name}
           {...menu}
-          acts={actions.actsOf(menu.name)}
+          acts={possibleActs(state, menu.name).filter(can)}
           onAct={onAct}
           onClose={() => setMenu(undefined)}
         />
       )}
     </>
   );
+}
+
+/** Keeps the plan of every shape, because seeks go back and forth between the few that a run has. */
+function usePlan(blocks: readonly Block[], cards: number, box: Box): Plan {
+  const plans = useMemo(() => new Map<string, Plan>(), [box]);
+  const shape = `${cards} ${shapeOf(blocks)}`;
+  const plan = plans.get(shape) ?? planOf(blocks, cards, box);
+  plans.set(shape, plan);
+  return plan;
 }
 
 function notShown(blocks: readonly Block[], cards: number): string {

@@ -64,7 +64,7 @@ export function GridFooter({ grid: { all, shown, troubles, width } }: { grid: Gr
   const hidden = all.length > shown.length ? [`${formatCount(all.length - shown.length)} not drawn`] : [];
   const full = [...troubles, ...hidden].join(", ");
   return (
-    <div class="cv-labels" title={full}>
+    <div class="cv-labels cv-grid-footer" title={full}>
       <span class="soft">
         {fitting(width / SMALL, full, ...hidden, ...troubles, hidden.length > 0 ? `first ${shown.length}` : "")}
       </span>

@@ -1,6 +1,10 @@
-/** A replica's log: its history as bars, its last records as cells, and the partition's watermarks as lines. */
+/**
+ * A replica's log: its history as bars, its last records as cells, and the partition's watermarks as lines.
+ *
+ * The parts of a log are plain functions that return keyed elements. A seek changes a hundred of them, and a
+ * component for each would add to its time.
+ */
 
-import type { ComponentChildren } from "preact";
 import { formatCount } from "../run/format.ts";
 import { type Brokers, type ReplicaRole, roleOf } from "./health.ts";
 import { type Label, type OffsetScale, placeLabels, SMALL } from "./offset-scale.ts";
@@ -50,9 +54,11 @@ export function ReplicaLog({ partition, scale, replica, brokers, compact }: Prop
         {!compact && <span class={classes(!!removal && fact.startsWith(removal) && "bad")}>{fact}</span>}
       </div>
       <div class="cv-log">
-        {log !== undefined && <Contents partition={partition} scale={scale} log={log} />}
-        <Line scale={scale} offset={partition.lastStableOffset} kind="cv-stable" />
-        <Line scale={scale} offset={partition.highWatermark} kind="cv-watermark" />
+        {[
+          ...(log === undefined ? [] : contentsOf(partition, scale, log)),
+          line(scale, partition.lastStableOffset, "cv-stable"),
+          line(scale, partition.highWatermark, "cv-watermark"),
+        ]}
       </div>
     </div>
   );
@@ -69,7 +75,7 @@ function roleTexts({ leader, epoch }: PartitionState, replica: ReplicaState, rol
     : ["still in the ISR", "still in ISR", "in ISR"];
 }
 
-function Contents({ partition, scale, log }: Column & { log: LogState }) {
+function contentsOf(partition: PartitionState, scale: OffsetScale, log: LogState) {
   const { stops, firstCell } = scale;
   const history = mergedStretches(
     stops.slice(1).map((next, index) => ({ first: stops[index], next })),
@@ -84,34 +90,23 @@ function Contents({ partition, scale, log }: Column & { log: LogState }) {
   };
   const aborted = (partition.transactions ?? []).filter(({ state, first }) => state === "aborted" && first < firstCell);
   const epochs = (log.epochs ?? []).filter(({ first }) => first > log.start).slice(-8);
-  return (
-    <>
-      {history.map((stretch, index) => (
-        <Span key={index} scale={scale} range={stretch} kind={`cv-stretch ${stretch.kind}`}>
-          {fitting(
-            (scale.x(stretch.next) - scale.x(stretch.first)) / SMALL - 0.4,
-            ...stretchTexts(stretch, lengthOf(stretch), log),
-          )}
-        </Span>
-      ))}
-      {aborted.slice(-MAX_TRANSACTIONS).map(({ first, next }, index) => (
-        <Span
-          key={index}
-          scale={scale}
-          range={{ first: Math.max(first, log.start), next: Math.min(next, firstCell, log.end) }}
-          kind="cv-aborted cv-underline"
-        />
-      ))}
-      <Cells partition={partition} scale={scale} log={log} offsets={cells} />
-      {epochs.map(({ first }, index) => (
-        <Line key={index} scale={scale} offset={first} kind="cv-epoch" />
-      ))}
-    </>
-  );
+  return [
+    ...history.map((stretch, index) => {
+      const room = (scale.x(stretch.next) - scale.x(stretch.first)) / SMALL - 0.4;
+      const text = fitting(room, ...stretchTexts(stretch, lengthOf(stretch), log));
+      return bar(scale, stretch, `cv-stretch ${stretch.kind}`, `stretch ${index}`, text);
+    }),
+    ...aborted.slice(-MAX_TRANSACTIONS).map(({ first, next }, index) => {
+      const range = { first: Math.max(first, log.start), next: Math.min(next, firstCell, log.end) };
+      return bar(scale, range, "cv-aborted cv-underline", `aborted ${index}`);
+    }),
+    cellsOf(partition, scale, log, cells),
+    ...epochs.map(({ first }, index) => line(scale, first, "cv-epoch", `epoch ${index}`)),
+  ];
 }
 
 /** The cells share their box equally, and get a title when they are pointed at: both save work in a seek. */
-function Cells({ partition, scale, log, offsets }: Column & { log: LogState; offsets: readonly number[] }) {
+function cellsOf(partition: PartitionState, scale: OffsetScale, log: LogState, offsets: readonly number[]) {
   const { firstCell } = scale;
   const chars = Math.round((scale.x(firstCell + 1) - scale.x(firstCell) - 0.5) / (CHAR_WIDTH * SMALL));
   const uncompacted = { ...log, compacted: undefined };
@@ -123,6 +118,7 @@ function Cells({ partition, scale, log, offsets }: Column & { log: LogState; off
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the tab Data has the records for keyboard users
     <span
+      key="cells"
       class="cv-cells"
       style={placeOf(scale, { first: firstCell, next: firstCell + offsets.length })}
       onMouseMove={describe}
@@ -201,38 +197,29 @@ function percent(scale: OffsetScale, em: number): string {
   return `${((100 * em) / scale.width).toFixed(2)}%`;
 }
 
-interface SpanProps {
-  readonly scale: OffsetScale;
-  readonly range: OffsetRange;
-  readonly kind: string;
-  readonly children?: ComponentChildren;
-}
-
-function placeOf(scale: OffsetScale, { first, next }: OffsetRange): string {
+/** The style is an object: if only `left` and `width` are set, the browser does not match the element's rules again. */
+function placeOf(scale: OffsetScale, { first, next }: OffsetRange) {
   const left = scale.x(first);
-  return `left:${percent(scale, left)};width:${percent(scale, scale.x(next) - left)}`;
+  return { left: percent(scale, left), width: percent(scale, scale.x(next) - left) };
 }
 
-export function Span({ scale, range, kind, children }: SpanProps) {
-  if (range.next <= range.first) return null;
-  return (
-    <span class={kind} style={placeOf(scale, range)}>
-      {children}
+export function bar(scale: OffsetScale, range: OffsetRange, kind: string, key = kind, text?: string) {
+  return range.next <= range.first ? null : (
+    <span key={key} class={kind} style={placeOf(scale, range)}>
+      {text}
     </span>
   );
 }
 
-export function Line({ scale, offset, kind }: { scale: OffsetScale; offset: number | null | undefined; kind: string }) {
-  return offset === undefined || offset === null ? null : (
-    <i class={kind} style={`left:${percent(scale, scale.x(offset))}`} />
-  );
+export function line(scale: OffsetScale, offset: number | undefined, kind: string, key = kind) {
+  return offset === undefined ? null : <i key={key} class={kind} style={{ left: percent(scale, scale.x(offset)) }} />;
 }
 
-export function Labels({ scale, labels }: { scale: OffsetScale; labels: readonly Label[] }) {
+export function labelRow(scale: OffsetScale, labels: readonly Label[]) {
   return (
     <div class="cv-labels">
       {placeLabels(labels, scale.width).map(({ kind, left, text }) => (
-        <span key={kind} class={kind} style={`left:${percent(scale, left)}`}>
+        <span key={kind} class={kind} style={{ left: percent(scale, left) }}>
           {text}
         </span>
       ))}
@@ -253,5 +240,5 @@ export function Axis({ partition, scale }: Column) {
     ...label(lastStableOffset, "bad strong", "last stable offset", "last stable", "LSO"),
     ...label(start, "soft", "log start", "start", "start"),
   ];
-  return <Labels scale={scale} labels={labels} />;
+  return labelRow(scale, labels);
 }

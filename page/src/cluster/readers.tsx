@@ -4,7 +4,7 @@ import { formatCount, pluralize } from "../run/format.ts";
 import { Actor } from "./actor.tsx";
 import type { ReaderRow } from "./blocks.ts";
 import type { Grid } from "./grid.tsx";
-import { type Column, Labels, Line, Span } from "./log-bar.tsx";
+import { bar, type Column, labelRow, line } from "./log-bar.tsx";
 import type { Label } from "./offset-scale.ts";
 import type { ConsumerState } from "./state.ts";
 import { classes, fitting, localName, STATUS_TEXT, shorten } from "./text.ts";
@@ -32,8 +32,8 @@ export function Reader({ row, columns, grid, isCutOff }: Props) {
       ) : (
         <ConsumerName consumer={consumer} isCutOff={isCutOff} columns={columns} />
       )}
-      {columns.map((column) => (
-        <Progress key={column.partition.name} row={row} {...column} />
+      {columns.map((column, index) => (
+        <Progress key={index} row={row} {...column} />
       ))}
       {grid !== undefined && consumer !== undefined && consumer.positions.length > 0 && (
         <small class="soft">
@@ -106,12 +106,12 @@ function Progress({ row: { consumer, group }, partition, scale }: Column & { row
   return (
     <div class="cv-progress" role="img" aria-label={description} title={description}>
       <div class="cv-track">
-        <Span scale={scale} range={{ first: 0, next: end }} kind="cv-rail" />
-        <Span scale={scale} range={{ first: Math.max(start, offset ?? end), next: end }} kind="cv-behind" />
-        <Line scale={scale} offset={committed} kind="cv-commit" />
-        <Line scale={scale} offset={offset} kind="cv-position" />
+        {bar(scale, { first: 0, next: end }, "cv-rail")}
+        {bar(scale, { first: Math.max(start, offset ?? end), next: end }, "cv-behind")}
+        {line(scale, committed, "cv-commit")}
+        {line(scale, offset, "cv-position")}
       </div>
-      <Labels scale={scale} labels={labels} />
+      {labelRow(scale, labels)}
     </div>
   );
 }

@@ -11,6 +11,7 @@ const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Returns at most `limit` characters, without invisible ones. */
 export function shorten(text: string, limit: number): string {
+  if (text.length <= limit) return text.replace(INVISIBLE, "·");
   const chars = [...text.slice(0, 2 * limit + 2).replace(INVISIBLE, "·")];
   return chars.length > limit ? `${chars.slice(0, limit - 1).join("")}…` : chars.join("");
 }

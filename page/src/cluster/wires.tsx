@@ -26,8 +26,12 @@ export function Wires({ cuts, flights }: { cuts: readonly Cut[]; flights: readon
   const ref = useRef<SVGSVGElement>(null);
   const [measured, setMeasured] = useState({ em: 1, ports: [] as [string, Port][] });
   useLayoutEffect(() => {
-    const next = measure(ref.current?.parentElement as HTMLElement);
-    if (JSON.stringify(next) !== JSON.stringify(measured)) setMeasured(next);
+    // Waits for the rest of the page to render, so that the browser lays it out once.
+    queueMicrotask(() => {
+      const view = ref.current?.parentElement;
+      const next = view ? measure(view) : measured;
+      if (JSON.stringify(next) !== JSON.stringify(measured)) setMeasured(next);
+    });
   });
   const ports = new Map(measured.ports);
   const curveOf = (from: string, to: string) => {
