@@ -82,6 +82,22 @@ test("the cause chain of a leader change leads back to the kill", async () => {
   assert.equal(await headline(page), "In sync: 1, 2 and 3. But 1 is dead.");
 });
 
+test("causes that no longer apply cannot be seen or focused, and return with their moment", async () => {
+  const { page } = await reopen(browser, pages["kill-broker-1"]);
+  const text = () => page.getByRole("tabpanel").innerText();
+  const before = await text();
+  await page.keyboard.press("Home");
+  assert.doesNotMatch(await text(), /Why|Outage/);
+  assert.equal(await page.getByRole("button", { name: /killed|Outage/ }).count(), 0);
+  const takesFocus = (button: HTMLElement) => {
+    button.focus();
+    return document.activeElement === button;
+  };
+  assert.equal(await page.locator(".chain button").first().evaluate(takesFocus), false);
+  for (const key of ["ArrowRight", "ArrowRight"]) await page.keyboard.press(key);
+  assert.equal(await text(), before);
+});
+
 test("a link restores the time and subject, and an invalid one falls back to the defaults", async () => {
   const { page } = await reopen(browser, `${pages["kill-broker-1"]}#t=12.5&show=isr%3Apurchases-1`);
   assert.equal(await page.locator(".player output").innerText(), "12.50 s");

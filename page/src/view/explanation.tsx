@@ -7,6 +7,7 @@ import type { Run } from "../run/run.ts";
 import type { Subject } from "../run/subject.ts";
 import { CommandOutput } from "./command-output.tsx";
 import { Fold } from "./fold.tsx";
+import { Kept } from "./kept.tsx";
 import { goTo, time } from "./state.ts";
 
 const MAX_OUTAGES = 3;
@@ -20,25 +21,31 @@ export function Explanation({ run, subject }: { run: Run; subject: Subject }) {
   const isFolded = chain !== null && chain.links.length > 1;
   return (
     <div class="explanation">
-      {text !== "" && (
-        <section aria-label="The lab says">
-          <h2>{note?.isPast ? `The lab said at ${formatClock(note.fact.at)}` : "The lab says"}</h2>
-          <p class={note?.isPast ? "soft" : undefined}>{text}</p>
-        </section>
-      )}
+      <Kept>
+        {text !== "" && (
+          <section aria-label="The lab says">
+            <h2>{note?.isPast ? `The lab said at ${formatClock(note.fact.at)}` : "The lab says"}</h2>
+            <p class={note?.isPast ? "soft" : undefined}>{text}</p>
+          </section>
+        )}
+      </Kept>
       <CommandOutput run={run} folded={chain !== null || outages.length > 0} />
-      {chain !== null && <Causes run={run} chain={chain} />}
-      {outages.length > 0 && (
-        <section class="outages" aria-label="Outages">
-          {outages.slice(0, MAX_OUTAGES).map((outage, index) => (
-            <OutageCauses key={index} outage={outage} folded={isFolded || index > 0} />
-          ))}
-          {outages.length > MAX_OUTAGES && <p class="soft">And {outages.length - MAX_OUTAGES} more.</p>}
-        </section>
-      )}
-      {chain === null && outages.length === 0 && (
-        <p class="soft">The arrow keys go from one decisive moment to the next.</p>
-      )}
+      <Kept>{chain !== null && <Causes run={run} chain={chain} />}</Kept>
+      <Kept>
+        {outages.length > 0 && (
+          <section class="outages" aria-label="Outages">
+            {outages.slice(0, MAX_OUTAGES).map((outage, index) => (
+              <OutageCauses key={index} outage={outage} folded={isFolded || index > 0} />
+            ))}
+            {outages.length > MAX_OUTAGES && <p class="soft">And {outages.length - MAX_OUTAGES} more.</p>}
+          </section>
+        )}
+      </Kept>
+      <Kept>
+        {chain === null && outages.length === 0 && (
+          <p class="soft">The arrow keys go from one decisive moment to the next.</p>
+        )}
+      </Kept>
     </div>
   );
 }

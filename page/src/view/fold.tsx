@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { Kept } from "./kept.tsx";
 
 interface Props {
   readonly label: string;
@@ -18,7 +19,7 @@ export function Fold({ label, folded, children }: Props) {
       <button type="button" class="fold" aria-expanded={isOpen} onClick={() => choose(!isOpen)}>
         {label}
       </button>
-      {isOpen && children()}
+      <Kept>{isOpen && children()}</Kept>
     </>
   );
 }
