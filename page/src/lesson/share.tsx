@@ -28,6 +28,8 @@ export function Share({ run, answers = [] }: { run: Run; answers?: readonly Answ
       () => prompt("Copy this link:", url),
     );
   };
+  // The link changes with the playhead, so reading it renders this at every seek.
+  const isCopied = copied.value !== "" && copied.value === urlOf(run);
   return (
     <span class="row">
       <button type="button" onClick={saveFile}>
@@ -36,7 +38,7 @@ export function Share({ run, answers = [] }: { run: Run; answers?: readonly Answ
       <button type="button" onClick={copyLink}>
         Copy a link
       </button>{" "}
-      <span aria-live="polite">{copied.value === urlOf(run) ? "Copied." : ""}</span>
+      <span aria-live="polite">{isCopied ? "Copied." : ""}</span>
     </span>
   );
 }

@@ -1,5 +1,6 @@
 /** Panel that shows a partition's ISR over time. */
 
+import { useMemo } from "preact/hooks";
 import { Follow } from "../picture/follow.tsx";
 import { firstFitting, type Layout, rowHeight } from "../picture/layout.ts";
 import { Ribbon, RibbonLabels } from "../picture/ribbon.tsx";
@@ -81,8 +82,11 @@ export function BrokerName({ run, partition, broker, layout, y }: BrokerProps) {
 }
 
 export function BrokerState({ run, partition, broker, layout, y }: BrokerProps) {
-  const state = spanAt(replicaStates(run, partition, broker), time.value).value;
-  const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
+  const [states, log] = useMemo(() => {
+    const log = run.logs.find((log) => log.broker === broker && log.partition === partition.index);
+    return [replicaStates(run, partition, broker), log] as const;
+  }, [run, partition, broker]);
+  const state = spanAt(states, time.value).value;
   const bad = state.hasReplica && (state.status !== "runs" || !state.inSync);
   const end = formatCount(logEnd(log, time.value));
   const details = state.hasReplica ? { detail: `log ends at ${end}`, shortDetail: `log ${end}` } : {};
