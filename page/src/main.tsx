@@ -15,6 +15,7 @@ import { startPlaybackLoop } from "./view/playback.ts";
 import { DEFAULT_LAB, reportMissing, runError, runFirst, runLinked, runner } from "./view/rerun.ts";
 import { listScenarios, openFilms, runList, selectLab } from "./view/run-list.tsx";
 import { applyLink, currentSubject, followedName, link, run, time } from "./view/state.ts";
+import { warmUp } from "./view/warm-up.ts";
 import { listenToNames } from "./view/what-if.tsx";
 
 async function start(root: HTMLElement): Promise<void> {
@@ -36,6 +37,7 @@ async function start(root: HTMLElement): Promise<void> {
   addEventListener("hashchange", () => navigate(hash()));
   root.replaceChildren();
   render(<App />, root);
+  await warmUp();
   listenToKeys();
   listenToNames();
   startPlaybackLoop();
