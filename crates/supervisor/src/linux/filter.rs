@@ -28,9 +28,19 @@ const REFUSED: &[c_long] = &[
 const SYS_FCHMODAT2: c_long = 452;
 const SYS_MAP_SHADOW_STACK: c_long = 453;
 
+/// The most frequent calls that stop, which go to the listener if the host allows one. The supervisor must not execute
+/// them through ptrace, because the filter would then notify again.
+#[rustfmt::skip]
+const NOTIFIED: &[c_long] = &[
+    SYS_futex, SYS_epoll_pwait, SYS_epoll_wait, SYS_poll, SYS_read, SYS_write, SYS_recvmsg, SYS_sendmsg, SYS_gettid,
+    SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield, SYS_readv, SYS_writev, SYS_recvfrom, SYS_sendto, SYS_ppoll,
+    SYS_select, SYS_pselect6, SYS_epoll_ctl, SYS_getpid, SYS_sysinfo, SYS_getrandom, SYS_clock_gettime,
+];
+
 const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 
-pub fn program() -> Vec<sock_filter> {
+/// Returns the filter. `frequent` is its action for the calls of [`NOTIFIED`].
+pub fn program(frequent: u32) -> Vec<sock_filter> {
     let load = |offset| sock_filter { code: (BPF_LD | BPF_W | BPF_ABS) as u16, jt: 0, jf: 0, k: offset };
     let skip = |value, jt, jf| sock_filter { code: (BPF_JMP | BPF_JEQ | BPF_K) as u16, jt, jf, k: value };
     let finish = |action| sock_filter { code: (BPF_RET | BPF_K) as u16, jt: 0, jf: 0, k: action };
@@ -38,7 +48,9 @@ pub fn program() -> Vec<sock_filter> {
 
     // Offset 4 is the architecture, and offset 0 the call's number. Calls of the 32-bit ABI have other numbers.
     let mut program = vec![load(4), skip(AUDIT_ARCH_X86_64, 1, 0), finish(refuse), load(0)];
-    for (calls, action) in [(ALLOWED, SECCOMP_RET_ALLOW), (SKIPPED, SECCOMP_RET_ERRNO), (REFUSED, refuse)] {
+    for (calls, action) in
+        [(NOTIFIED, frequent), (ALLOWED, SECCOMP_RET_ALLOW), (SKIPPED, SECCOMP_RET_ERRNO), (REFUSED, refuse)]
+    {
         program.extend(calls.iter().flat_map(|&call| [skip(call as u32, 0, 1), finish(action)]));
     }
     program.push(finish(SECCOMP_RET_TRACE));

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
+use super::sys::listener::Listener;
 use super::sys::ptrace::{self, Stop, Until};
 use super::sys::spawn::{self, Child, SETUP_FAILED};
 use super::sys::{self, Pid};
@@ -23,8 +25,8 @@ const DEFAULT_ENV: [(&str, &str); 3] =
     [("TERM", "dumb"), ("NO_COLOR", "1"), ("PYTHONDONTWRITEBYTECODE", "1")];
 const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
-/// Returns the program's first process, stopped at [`Stop::Executed`].
-pub fn launch(launch: &Launch) -> Result<Pid, Error> {
+/// Returns the program's first process, stopped at [`Stop::Executed`], and its listener if the host allows one.
+pub fn launch(launch: &Launch) -> Result<(Pid, Option<Listener>), Error> {
     let command = launch.command.first().map_or("", String::as_str);
     let cannot_run = |reason: String| Error::Exec { command: command.to_owned(), reason };
     let c_string = |bytes: &[u8]| {
@@ -50,14 +52,30 @@ pub fn launch(launch: &Launch) -> Result<Pid, Error> {
     sys::start_ticks(TICK_MS).map_err(|error| internal("start its timer", error))?;
     sys::cpu::set_traps().map_err(|error| internal("handle SIGSEGV", error))?;
     let path = c_string(executable.as_os_str().as_bytes())?;
-    let child =
-        spawn::spawn(&Child { executable: &path, args: &args, env: &env, filter: &filter::program() })
-            .map_err(|error| {
-                internal("trace the program", format!("{error}; allow ptrace, or add --live"))
-            })?;
+    let (own_socket, child_socket) =
+        UnixDatagram::pair().map_err(|error| internal("create a socket", error))?;
+    let child = spawn::spawn(&Child {
+        executable: &path,
+        args: &args,
+        env: &env,
+        notifying_filter: &filter::program(libc::SECCOMP_RET_USER_NOTIF),
+        listener_socket: &child_socket,
+        filter: &filter::program(libc::SECCOMP_RET_TRACE),
+    })
+    .map_err(|error| internal("trace the program", format!("{error}; allow ptrace, or add --live")))?;
+    run_to_execve(child, command, &executable)?;
+    let listener = Listener::take(&own_socket).map_err(|error| internal("receive its listener", error))?;
+    if listener.is_some() {
+        sys::watch_children().map_err(|error| internal("handle SIGCHLD", error))?;
+    }
+    Ok((child, listener))
+}
+
+fn run_to_execve(child: Pid, command: &str, executable: &Path) -> Result<(), Error> {
+    let cannot_run = |reason: String| Error::Exec { command: command.to_owned(), reason };
     loop {
         let signal = match ptrace::wait(Some(child)).map(|(_, stop)| stop) {
-            Ok(Stop::Executed) => return Ok(child),
+            Ok(Stop::Executed) => return Ok(()),
             Ok(Stop::Exited(SETUP_FAILED)) => {
                 let reason =
                     "the host refuses seccomp filters, a stack of 8 MiB or 1,024 open files; add --live";

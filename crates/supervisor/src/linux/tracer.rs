@@ -1,9 +1,11 @@
 //! Running one traced thread while all others are stopped.
 
+use std::collections::BTreeMap;
 use std::os::fd::AsRawFd;
 use std::{fs, io};
 
 use super::internal;
+use super::sys::listener::Listener;
 use super::sys::memory::BadAddress;
 use super::sys::ptrace::{self, Registers, Stop, Until};
 use super::sys::{self, Pid};
@@ -13,6 +15,8 @@ use crate::protocol::{Error, ExitStatus};
 pub const TICK_MS: u64 = 20;
 /// The real time for which a thread may sleep in the host's kernel.
 const MAX_BLOCKED_SECONDS: u64 = 10;
+/// The length of the instruction `syscall`.
+pub const SYSCALL_BYTES: u64 = 2;
 
 /// The reason why a system call or a step of a thread has no ordinary result.
 #[derive(Debug)]
@@ -52,8 +56,10 @@ impl From<io::Error> for Failure {
     }
 }
 
-#[derive(Default)]
 pub struct Tracer {
+    listener: Option<Listener>,
+    /// The id of the notification of each thread that waits for a response.
+    notified: BTreeMap<Pid, u64>,
     /// A new thread whose first stop came before its parent's `clone` returned.
     early_child: Option<Pid>,
     /// The consecutive ticks at which the running thread slept.
@@ -61,31 +67,76 @@ pub struct Tracer {
 }
 
 impl Tracer {
-    /// Waits for the running thread's next stop. Returns `None` at a tick.
-    ///
-    /// Reaps all threads that end meanwhile, because the kernel reports the end of a process's first thread last.
+    pub fn new(listener: Option<Listener>) -> Tracer {
+        Tracer { listener, notified: BTreeMap::new(), early_child: None, blocked_ticks: 0 }
+    }
+
+    /// Waits for the running thread's next stop or notification. Returns `None` at a tick.
     pub fn wait_or_tick(&mut self, thread: Pid) -> Result<Option<Stop>> {
+        let mut interrupted = false;
+        loop {
+            if sys::take_child_change() {
+                while let Some((pid, stop)) = ptrace::try_wait()? {
+                    if let Some(stop) = self.on_stop(thread, pid, stop)? {
+                        return Ok(Some(stop));
+                    }
+                }
+            } else if interrupted {
+                return self.tick(thread).map(|()| None);
+            }
+            let Some(listener) = &self.listener else { return self.wait_for_ptrace_or_tick(thread) };
+            // A SIGCHLD just before this call is only noticed at the next tick.
+            match listener.receive() {
+                Ok((pid, notification)) => {
+                    self.notified.insert(pid, notification.id);
+                    if pid == thread {
+                        self.blocked_ticks = 0;
+                        return Ok(Some(Stop::Notified(notification)));
+                    }
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => interrupted = true,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    return self.wait_for_ptrace_or_tick(thread);
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    fn wait_for_ptrace_or_tick(&mut self, thread: Pid) -> Result<Option<Stop>> {
         loop {
             match ptrace::wait(None) {
-                Ok((pid, Stop::Exited(code))) if pid == thread => {
-                    return Err(Failure::Died(ExitStatus::Code(code)));
+                Ok((pid, stop)) => {
+                    if let Some(stop) = self.on_stop(thread, pid, stop)? {
+                        return Ok(Some(stop));
+                    }
                 }
-                Ok((pid, Stop::Killed(signal))) if pid == thread => {
-                    return Err(Failure::Died(ExitStatus::Signal(signal)));
-                }
-                // A thread that calls `execve` takes the id of its process.
-                Ok((pid, stop)) if pid == thread || stop == Stop::Executed => {
-                    self.blocked_ticks = 0;
-                    return Ok(Some(stop));
-                }
-                Ok((pid, Stop::Interrupted)) => self.early_child = Some(pid),
-                Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {
                     return self.tick(thread).map(|()| None);
                 }
                 Err(error) => return Err(error.into()),
             }
         }
+    }
+
+    /// Returns the stop of `pid` if it is that of the running thread.
+    ///
+    /// Other threads that end must be reaped too, because the kernel reports the end of a process's first thread last.
+    fn on_stop(&mut self, running: Pid, pid: Pid, stop: Stop) -> Result<Option<Stop>> {
+        match stop {
+            Stop::Exited(code) if pid == running => return Err(Failure::Died(ExitStatus::Code(code))),
+            Stop::Killed(signal) if pid == running => return Err(Failure::Died(ExitStatus::Signal(signal))),
+            // A thread that calls `execve` takes the id of its process.
+            _ if pid == running || stop == Stop::Executed => {
+                self.blocked_ticks = 0;
+                return Ok(Some(stop));
+            }
+            Stop::Interrupted => self.early_child = Some(pid),
+            // A signal from outside has ended a wait for a response. Without the signal, the thread repeats its call.
+            Stop::Signal(_) => ptrace::resume(pid, Until::Trap, 0)?,
+            _ => {}
+        }
+        Ok(None)
     }
 
     fn tick(&mut self, thread: Pid) -> Result<()> {
@@ -100,12 +151,60 @@ impl Tracer {
         Ok(())
     }
 
+    /// Waits for a thread that cannot notify before its next ptrace stop.
     pub fn wait(&mut self, thread: Pid) -> Result<Stop> {
+        loop {
+            if let Some(stop) = self.wait_for_ptrace_or_tick(thread)? {
+                return Ok(stop);
+            }
+        }
+    }
+
+    pub fn wait_or_notification(&mut self, thread: Pid) -> Result<Stop> {
         loop {
             if let Some(stop) = self.wait_or_tick(thread)? {
                 return Ok(stop);
             }
         }
+    }
+
+    /// Resumes a notified thread with the result of its call, or with `None` lets the host's kernel execute the call.
+    pub fn respond(&mut self, thread: Pid, result: Option<i64>) -> Result<()> {
+        while let Some((listener, id)) = self.listener.as_ref().zip(self.notified.remove(&thread)) {
+            match listener.respond(id, result) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {
+                    self.notified.insert(thread, id);
+                    continue;
+                }
+                sent => return Ok(sent?),
+            }
+            // A signal or a suspension of the host has ended the wait, and the thread repeats its call.
+            while !matches!(self.wait_or_notification(thread)?, Stop::Notified(_)) {
+                ptrace::resume(thread, Until::Trap, 0)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves a notified thread to [`Stop::Seccomp`] at the same call. Returns its registers.
+    pub fn stop_notified(&mut self, thread: Pid) -> Result<Registers> {
+        ptrace::interrupt(thread)?;
+        self.wait(thread)?;
+        self.notified.remove(&thread);
+        let interrupted = ptrace::registers(thread)?;
+        // The thread has left its call. It enters one that the filter traces, which then gets the original number.
+        let (rip, rax) = (interrupted.rip - SYSCALL_BYTES, libc::SYS_getppid as u64);
+        ptrace::set_registers(thread, &Registers { rip, rax, orig_rax: u64::MAX, ..interrupted })?;
+        loop {
+            ptrace::resume(thread, Until::Trap, 0)?;
+            if self.wait(thread)? == Stop::Seccomp {
+                break;
+            }
+        }
+        let registers = Registers { orig_rax: interrupted.orig_rax, ..ptrace::registers(thread)? };
+        ptrace::set_registers(thread, &registers)?;
+        Ok(registers)
     }
 
     pub fn wait_for_first_stop(&mut self, child: Pid) -> Result<()> {

@@ -8,7 +8,7 @@ use super::files::{Epoll, File, FileId, Kind, Peer, Stream, Transport};
 use super::time::MILLISECOND;
 use super::{Call, Id, Kernel, Outcome, SUCCESS};
 use crate::linux::sys::ptrace::{self, Registers};
-use crate::linux::tracer::{Failure, Result, errno};
+use crate::linux::tracer::{Failure, Result, SYSCALL_BYTES, errno};
 
 const LOCK_RETRY_NANOS: u64 = 10 * MILLISECOND;
 
@@ -152,7 +152,7 @@ impl Kernel {
         match self.real_call(call, call.number, &[call.args[0], operation as u64]) {
             Err(Failure::Errno(EAGAIN | libc::EACCES)) if operation != call.int(1) => {
                 let thread = &self.threads[&call.thread];
-                let (rip, rax) = (thread.registers.rip - 2, call.number as u64);
+                let (rip, rax) = (thread.registers.rip - SYSCALL_BYTES, call.number as u64);
                 ptrace::set_registers(
                     thread.real,
                     &Registers { rip, rax, orig_rax: u64::MAX, ..thread.registers },

@@ -2,7 +2,7 @@
 
 use libc::{EAGAIN, EINVAL, ENOSYS, ETIMEDOUT, FUTEX_CLOCK_REALTIME, FUTEX_PRIVATE_FLAG};
 
-use super::process::State;
+use super::thread::State;
 use super::time::{read_timeout, read_timespec};
 use super::wait::{Condition, FutexWait, Timeout, Wait};
 use super::{Call, Id, Kernel, Outcome, SUCCESS};

@@ -17,6 +17,7 @@ mod process;
 mod run;
 mod signal;
 mod socket;
+mod thread;
 mod time;
 mod wait;
 
@@ -32,7 +33,8 @@ use super::vdso::Clock;
 use super::{internal, launch, names};
 use crate::protocol::{Error, ExitStatus, Input, Launch, Notice, Output, Resume, Slice};
 use files::Files;
-use process::{Process, State, Thread, Zombie};
+use process::{Process, Zombie};
+use thread::{State, Thread};
 use wait::Wait;
 
 /// A process or thread id as the program sees it.
@@ -114,14 +116,14 @@ impl Kernel {
         launch.state_dir =
             launch.state_dir.canonicalize().map_err(|error| internal("find HIGHWATER_DIR", error))?;
         let clock = Clock::new().map_err(|error| internal("create the clock", error))?;
-        let first = launch::launch(&launch)?;
+        let (first, listener) = launch::launch(&launch)?;
         let stream = |number| {
             let mut rng = ChaCha8Rng::from_seed(launch.seed);
             rng.set_stream(number);
             rng
         };
         let mut kernel = Kernel {
-            tracer: Tracer::default(),
+            tracer: Tracer::new(listener),
             clock,
             schedule: stream(0),
             entropy: stream(1),
@@ -254,7 +256,6 @@ impl Kernel {
         }
     }
 
-    /// Ends a call, and restores the arguments that [`Kernel::real_call`] has replaced.
     fn finish(&mut self, call: &Call, outcome: Result<Outcome>) -> Result<()> {
         let result = match outcome {
             Ok(Outcome::Return(value)) => Some(value as i64),
@@ -265,12 +266,7 @@ impl Kernel {
         let Some(thread) = self.threads.get_mut(&call.thread) else { return Ok(()) };
         let is_shared = thread.attempt.take().is_some();
         if let Some(result) = result {
-            // The number -1 skips a call that has not started. The kernel needs the real one only to restart it.
-            let orig_rax = if wait::RESTART_CODES.contains(&-result) { call.number } else { -1 } as u64;
-            ptrace::set_registers(
-                thread.real,
-                &Registers { rax: result as u64, orig_rax, ..thread.registers },
-            )?;
+            thread.set_result(result)?;
         }
         if self.launch.trace {
             let (now, name, place) = (self.clock.now(), names::name(call.number), thread.registers.rip);
@@ -285,7 +281,8 @@ impl Kernel {
 
     /// Lets the host's kernel execute a call in place of the one that has stopped. It works once for each stop.
     fn real_call(&mut self, call: &Call, number: i64, args: &[u64]) -> Result<u64> {
-        let thread = &self.threads[&call.thread];
+        let thread = self.threads.get_mut(&call.thread).expect("the thread is alive");
+        thread.stop(&mut self.tracer)?;
         let registers = Registers { orig_rax: number as u64, ..tracer::with_args(&thread.registers, args) };
         ptrace::set_registers(thread.real, &registers)?;
         self.tracer.complete_call(thread.real)?;

@@ -1,4 +1,4 @@
-//! Processes and threads, under ids that are the same in every run.
+//! The life cycle of processes and threads, under ids that are the same in every run.
 //!
 //! In the host's kernel, every process is a child of the supervisor. So no real SIGCHLD or zombie reaches the program.
 
@@ -9,10 +9,10 @@ use rand_core::Rng;
 
 use super::files::{File, FileId, Kind};
 use super::futex::ALL_BITS;
-use super::run::Spin;
 use super::signal::Signal;
+use super::thread::{State, Thread};
 use super::time::Timer;
-use super::wait::{Attempt, Condition, RESTART_ALWAYS, Timeout, Wait, Waiting};
+use super::wait::{Condition, RESTART_ALWAYS, Timeout, Wait};
 use super::{Call, FIRST_ID, Id, Kernel, Outcome, SUCCESS};
 use crate::linux::layout::{self, ANONYMOUS, HEAP};
 use crate::linux::sys::Pid;
@@ -44,70 +44,11 @@ pub struct Process {
     vfork_parent: Option<Id>,
 }
 
-pub struct Thread {
-    pub real: Pid,
-    pub process: Id,
-    pub state: State,
-    /// The registers at the start of the latest system call.
-    pub registers: Registers,
-    /// `Some` while the thread is stopped at a shared call.
-    pub attempt: Option<Attempt>,
-    /// The signals that the supervisor has sent to the real thread, and that may not have been delivered yet.
-    pub sent: BTreeMap<i32, Signal>,
-    pub signal_to_deliver: i32,
-    pub empty_polls: u32,
-    /// The number of consecutive times that the thread was parked for making only local calls.
-    pub local_loops: u32,
-    pub spin: Option<Spin>,
-    /// The futex word that is cleared when the thread ends, or 0.
-    exit_futex: u64,
-}
-
-pub enum State {
-    Ready,
-    Waiting(Waiting),
-    /// Waits until its child calls `execve` or ends.
-    Vfork,
-    /// A process's first thread that has ended before the others. The real one stays stopped.
-    Exited,
-}
-
-impl State {
-    /// Whether only another thread of the program, or a signal, can make this one run.
-    pub fn depends_on_other_threads(&self) -> bool {
-        match self {
-            State::Ready => false,
-            State::Waiting(it) => {
-                it.deadline.is_none() && matches!(it.condition, Condition::Futex(_) | Condition::Child)
-            }
-            State::Vfork | State::Exited => true,
-        }
-    }
-}
-
 pub struct Zombie {
     pub id: Id,
     parent: Id,
     group: Id,
     status: ExitStatus,
-}
-
-impl Thread {
-    fn new(real: Pid, process: Id, registers: Registers) -> Thread {
-        Thread {
-            real,
-            process,
-            state: State::Ready,
-            registers,
-            attempt: None,
-            sent: BTreeMap::new(),
-            signal_to_deliver: 0,
-            empty_polls: 0,
-            local_loops: 0,
-            spin: None,
-            exit_futex: 0,
-        }
-    }
 }
 
 impl Process {

@@ -89,9 +89,12 @@ impl Kernel {
                 Some(Stop::Signal(signal)) => {
                     self.thread(id).signal_to_deliver = self.on_signal(id, signal)?
                 }
-                Some(Stop::Seccomp) => {
+                Some(stop @ (Stop::Seccomp | Stop::Notified(_))) => {
                     let thread = self.thread(id);
-                    thread.registers = ptrace::registers(thread.real)?;
+                    match stop {
+                        Stop::Notified(notification) => thread.on_notification(notification),
+                        _ => thread.registers = ptrace::registers(thread.real)?,
+                    }
                     let call = self.call_of(id);
                     let Some(outcome) = self.local_call(&call) else {
                         let thread = self.thread(id);
@@ -115,7 +118,7 @@ impl Kernel {
     /// Resumes a thread until it stops. Returns `None` if it has been parked instead.
     fn next_stop(&mut self, id: Id) -> Result<Option<Stop>> {
         let thread = self.thread(id);
-        let (real, signal) = (thread.real, std::mem::take(&mut thread.signal_to_deliver));
+        let real = thread.real;
         if let Some(spin) = thread.spin.take() {
             match self.step_to(real, spin)? {
                 Probe::Periodic(spin) => return self.park_spinning(id, spin).map(|()| None),
@@ -123,7 +126,7 @@ impl Kernel {
                 Probe::Progressing => {}
             }
         }
-        ptrace::resume(real, Until::Trap, signal)?;
+        self.threads.get_mut(&id).expect("the thread is alive").resume(&mut self.tracer)?;
         let (mut start_ms, mut probe_ms) = (None, PROBE_MS);
         loop {
             if let Some(stop) = self.tracer.wait_or_tick(real)? {
@@ -217,7 +220,12 @@ impl Kernel {
 
     fn single_step(&mut self, thread: Pid) -> Result<Step> {
         ptrace::resume(thread, Until::NextInstruction, 0)?;
-        let stop = self.tracer.wait(thread)?;
+        let stop = self.tracer.wait_or_notification(thread)?;
+        if matches!(stop, Stop::Notified(_)) {
+            // Only ptrace can end the single-stepping.
+            self.tracer.stop_notified(thread)?;
+            return Ok(Step::Stopped(Stop::Seccomp));
+        }
         // SI_KERNEL marks a breakpoint instruction of the program itself.
         if stop != Stop::Signal(libc::SIGTRAP) || ptrace::signal_info(thread)?[2] == libc::SI_KERNEL {
             return Ok(Step::Stopped(stop));

@@ -11,7 +11,8 @@ use libc::{
 };
 
 use super::files::{File, Kind};
-use super::process::{State, selects};
+use super::process::selects;
+use super::thread::State;
 use super::time::read_timeout;
 use super::wait::{Condition, TemporaryMask, Timeout, Wait};
 use super::{Call, Id, Kernel, Outcome, SUCCESS};
@@ -179,10 +180,7 @@ impl Kernel {
                 State::Waiting(waiting) => waiting.mask,
                 State::Ready => None,
             };
-            if mask.map_or_else(|| ptrace::signal_mask(thread.real), |mask| Ok(mask.signals))?
-                & bit(signal.number)
-                == 0
-            {
+            if thread.blocked_signals(&mut self.tracer, mask)? & bit(signal.number) == 0 {
                 return self.signal_thread(id, signal);
             }
         }
@@ -201,8 +199,9 @@ impl Kernel {
 
     pub(super) fn signal_thread(&mut self, id: Id, signal: Signal) -> Result<()> {
         let process = self.processes[&self.threads[&id].process].real;
+        // This also stops the thread, which the signal would otherwise wake.
+        let is_blocked = self.blocked_signals(id, None)? & bit(signal.number) != 0;
         let thread = self.thread(id);
-        let is_blocked = ptrace::signal_mask(thread.real)? & bit(signal.number) != 0;
         if !is_blocked && is_ignored(thread.real, signal.number)? {
             return Ok(());
         }
@@ -217,11 +216,11 @@ impl Kernel {
 
     /// Moves the pending signals of the process that a thread no longer blocks to that thread.
     pub(super) fn take_process_signals(&mut self, id: Id, mask: Option<TemporaryMask>) -> Result<()> {
-        let (real, process) = (self.threads[&id].real, self.threads[&id].process);
+        let process = self.threads[&id].process;
         if self.processes[&process].pending.is_empty() {
             return Ok(());
         }
-        let blocked = mask.map_or_else(|| ptrace::signal_mask(real), |mask| Ok(mask.signals))?;
+        let blocked = self.blocked_signals(id, mask)?;
         for (number, signal) in std::mem::take(&mut self.process(process).pending) {
             if blocked & bit(number) == 0 {
                 self.signal_thread(id, signal)?;
@@ -246,9 +245,12 @@ impl Kernel {
     /// Whether a signal would be delivered to a thread if it ran.
     pub(super) fn has_signal(&mut self, id: Id, mask: Option<TemporaryMask>) -> Result<bool> {
         self.take_process_signals(id, mask)?;
-        let (pending, real) = (self.thread_signals(id)?, self.threads[&id].real);
-        Ok(pending != 0
-            && pending & !mask.map_or_else(|| ptrace::signal_mask(real), |mask| Ok(mask.signals))? != 0)
+        let pending = self.thread_signals(id)?;
+        Ok(pending != 0 && pending & !self.blocked_signals(id, mask)? != 0)
+    }
+
+    fn blocked_signals(&mut self, id: Id, mask: Option<TemporaryMask>) -> Result<u64> {
+        self.threads.get_mut(&id).expect("the thread is alive").blocked_signals(&mut self.tracer, mask)
     }
 
     pub(super) fn ignores_explicitly(&self, process: Id, signal: i32) -> Result<bool> {

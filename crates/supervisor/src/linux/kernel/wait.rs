@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::process::State;
+use super::thread::State;
 use super::time::SECOND;
 use super::{Call, Id, Kernel, Outcome};
 use crate::linux::tracer::{Failure, Result, errno};

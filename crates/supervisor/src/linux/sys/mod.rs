@@ -1,6 +1,7 @@
 //! Thin, safe wrappers of the system calls and instructions that the standard library lacks.
 
 pub mod cpu;
+pub mod listener;
 pub mod memory;
 pub mod ptrace;
 pub mod spawn;
@@ -9,6 +10,7 @@ pub mod vdso_code;
 use std::fs::File;
 use std::io;
 use std::os::fd::FromRawFd;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{mem, ptr};
 
 /// The id of a process or thread in the host's kernel. A program never sees it.
@@ -87,6 +89,22 @@ pub fn start_ticks(interval_ms: u64) -> io::Result<()> {
     unsafe { set_handler(libc::SIGALRM, ignore as *const () as usize, 0) }?;
     // SAFETY: The kernel reads `timer`; the old value is not requested.
     check(unsafe { libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &timer, 0usize) }).map(drop)
+}
+
+static CHILD_CHANGED: AtomicBool = AtomicBool::new(false);
+
+/// Makes blocking system calls of this process fail with `EINTR` when a child or a traced thread stops or ends.
+pub fn watch_children() -> io::Result<()> {
+    extern "C" fn record(_signal: i32) {
+        CHILD_CHANGED.store(true, Ordering::Relaxed);
+    }
+    // SAFETY: The handler only sets an atomic, and takes the one argument that it gets without SA_SIGINFO.
+    unsafe { set_handler(libc::SIGCHLD, record as *const () as usize, 0) }
+}
+
+/// Whether [`watch_children`] has seen an event since the last call.
+pub fn take_child_change() -> bool {
+    CHILD_CHANGED.swap(false, Ordering::Relaxed)
 }
 
 /// Unblocks all signals and restores their default actions, because both are inherited from the user's shell.

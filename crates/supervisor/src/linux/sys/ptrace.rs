@@ -2,6 +2,7 @@
 
 use std::{io, mem};
 
+use super::listener::Notification;
 use super::{Pid, check};
 
 pub type Registers = libc::user_regs_struct;
@@ -24,6 +25,8 @@ pub enum Until {
 pub enum Stop {
     /// The seccomp filter has stopped a system call before its start.
     Seccomp,
+    /// The thread waits for the listener's response to a system call. This is no stop to ptrace.
+    Notified(Notification),
     CallBoundary,
     Signal(i32),
     Cloned,
@@ -137,9 +140,18 @@ pub fn kill_child(process: Pid) {
 
 /// Waits for the next stop of one thread, or of any. A tick ends the wait with `EINTR`.
 pub fn wait(thread: Option<Pid>) -> io::Result<(Pid, Stop)> {
+    waitpid(thread.map_or(-1, |thread| thread.0), 0)
+}
+
+/// Returns a stop of any thread that has not been reported yet.
+pub fn try_wait() -> io::Result<Option<(Pid, Stop)>> {
+    waitpid(-1, libc::WNOHANG).map(|(thread, stop)| (thread.0 != 0).then_some((thread, stop)))
+}
+
+fn waitpid(selector: i32, flags: i32) -> io::Result<(Pid, Stop)> {
     let mut status = 0;
     // SAFETY: waitpid writes one integer.
-    let thread = unsafe { libc::waitpid(thread.map_or(-1, |thread| thread.0), &mut status, libc::__WALL) };
+    let thread = unsafe { libc::waitpid(selector, &mut status, libc::__WALL | flags) };
     check(thread)?;
     let stop = match status >> 16 {
         _ if libc::WIFEXITED(status) => Stop::Exited(libc::WEXITSTATUS(status)),

@@ -4,9 +4,10 @@ use std::ffi::{CStr, CString, c_char};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixDatagram;
 use std::ptr;
 
-use super::{Pid, check, ptrace, reset_signals};
+use super::{Pid, check, listener, ptrace, reset_signals};
 
 pub const STACK_BYTES: u64 = 8 << 20;
 pub const MAX_FILES: u64 = 1024;
@@ -18,6 +19,10 @@ pub struct Child<'a> {
     pub executable: &'a CStr,
     pub args: &'a [CString],
     pub env: &'a [CString],
+    /// The filter for hosts that allow a listener, and the socket that gets the listener.
+    pub notifying_filter: &'a [libc::sock_filter],
+    pub listener_socket: &'a UnixDatagram,
+    /// The filter for all other hosts.
     pub filter: &'a [libc::sock_filter],
 }
 
@@ -27,8 +32,8 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
         strings.iter().map(|string| string.as_ptr()).chain([ptr::null()]).collect()
     };
     let (args, env) = (pointers(child.args), pointers(child.env));
-    let filter =
-        libc::sock_fprog { len: child.filter.len() as u16, filter: child.filter.as_ptr().cast_mut() };
+    let [notifying_filter, filter] = [child.notifying_filter, child.filter]
+        .map(|filter| libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut() });
     let null = File::options().read(true).write(true).open("/dev/null")?;
     let (gate, mut opener) = io::pipe()?;
     let open_files: Vec<i32> = fs::read_dir("/proc/self/fd")?
@@ -54,7 +59,8 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
         for stream in 0..3 {
             ready &= libc::dup2(null.as_raw_fd(), stream) == stream;
         }
-        for &fd in open_files.iter().filter(|&&fd| fd > 2) {
+        // `execve` closes the socket and the listener.
+        for &fd in open_files.iter().filter(|&&fd| fd > 2 && fd != child.listener_socket.as_raw_fd()) {
             libc::close(fd);
         }
         for (resource, limit) in
@@ -64,9 +70,10 @@ pub fn spawn(child: &Child) -> io::Result<Pid> {
         }
         libc::umask(0o022);
         ready &= libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) == 0;
-        if !ready
-            || libc::prctl(libc::PR_SET_SECCOMP, u64::from(libc::SECCOMP_MODE_FILTER), &raw const filter) != 0
-        {
+        ready &= listener::install(&notifying_filter, child.listener_socket).unwrap_or_else(|| {
+            libc::prctl(libc::PR_SET_SECCOMP, u64::from(libc::SECCOMP_MODE_FILTER), &raw const filter) == 0
+        });
+        if !ready {
             libc::_exit(SETUP_FAILED);
         }
         libc::execve(child.executable.as_ptr(), args.as_ptr(), env.as_ptr());
