@@ -89,7 +89,8 @@ pub enum SocketError {
 /// The result of a [`Resume`].
 ///
 /// A slice ends with the first system call that has an output, so a program that is killed before the slice's end has
-/// had no later effect. It also ends when all threads wait for long, or after a bounded virtual time.
+/// had no later effect. Only after [`Output::Send`] does it go on for a moment: those bytes can be lost on their way in
+/// any case. It also ends when all threads wait for long, or after a bounded virtual time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slice {
     /// The monotonic clock at the end of the slice, when the outputs take effect.

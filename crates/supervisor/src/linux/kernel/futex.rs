@@ -27,14 +27,19 @@ impl Kernel {
                 if self.attempt(call).woken {
                     return SUCCESS;
                 }
-                if call.memory.read_i32(address)? != value {
+                // A wait that is due has timed out, whatever the word is now.
+                let now = self.clock.now();
+                let is_due = self.attempt(call).deadline.is_some_and(|deadline| deadline <= now);
+                if !is_due && call.memory.read_i32(address)? != value {
                     return errno(EAGAIN);
                 }
-                let timeout = if has_bits && timeout != 0 {
-                    self.timeout_at(read_timespec(call.memory, timeout)?, flags & FUTEX_CLOCK_REALTIME != 0)
-                } else {
-                    read_timeout(call.memory, timeout)?
-                };
+                let timeout = self.timeout_of(call, |kernel| {
+                    if !has_bits || timeout == 0 {
+                        return read_timeout(call.memory, timeout);
+                    }
+                    Ok(kernel
+                        .timeout_at(read_timespec(call.memory, timeout)?, flags & FUTEX_CLOCK_REALTIME != 0))
+                })?;
                 let condition = Condition::Futex(FutexWait { address, expected: value, bits, is_private });
                 Ok(Outcome::Wait(Wait::restartable(condition, timeout, ETIMEDOUT)))
             }

@@ -25,6 +25,10 @@ struct Transfer {
     memory: Memory,
     /// The address and length of each buffer, without the part that earlier attempts have moved.
     buffers: Vec<(u64, usize)>,
+    /// The address for the sender's address, and that of its length.
+    sender: (u64, u64),
+    /// Whether a `msghdr` has a length of control data or flags, which `recvmsg` must clear.
+    has_control: bool,
     flags: i32,
     blocks: bool,
 }
@@ -36,22 +40,12 @@ impl Transfer {
 
     fn gather(&self, limit: usize) -> Result<Vec<u8>> {
         let mut bytes = vec![0; self.len().min(limit)];
-        let mut rest = bytes.as_mut_slice();
-        for &(address, length) in &self.buffers {
-            let (part, tail) = rest.split_at_mut(length.min(rest.len()));
-            self.memory.read_into(address, part)?;
-            rest = tail;
-        }
+        self.memory.gather(&self.buffers, &mut bytes)?;
         Ok(bytes)
     }
 
     fn scatter(&self, bytes: &[u8]) -> Result<Outcome> {
-        let mut rest = bytes;
-        for &(address, length) in &self.buffers {
-            let (part, tail) = rest.split_at(length.min(rest.len()));
-            self.memory.write(address, part)?;
-            rest = tail;
-        }
+        self.memory.scatter(&self.buffers, bytes)?;
         Ok(Outcome::Return(bytes.len() as u64))
     }
 }
@@ -69,14 +63,19 @@ impl Kernel {
     fn transfer(&mut self, call: &Call) -> Result<Transfer> {
         let ([_, address, length, ..], memory) = (call.args, call.memory);
         let file = self.file_of(call, libc::ENOTSOCK)?;
+        let (mut sender, mut has_control) = ((0, 0), false);
         let (mut buffers, flags) = match call.number {
             libc::SYS_read | libc::SYS_write => (vec![(address, length as usize)], None),
             libc::SYS_readv | libc::SYS_writev => {
                 (read_buffer_list(memory, address, u64::from(length as u32))?, None)
             }
-            libc::SYS_recvfrom | libc::SYS_sendto => (vec![(address, length as usize)], Some(call.int(3))),
+            libc::SYS_recvfrom | libc::SYS_sendto => {
+                sender = (call.args[4], call.args[5]);
+                (vec![(address, length as usize)], Some(call.int(3)))
+            }
             _ => {
-                let [_, _, list, count, _, control_length] = memory.read_words(address)?;
+                let [name, _, list, count, _, control_length, result_flags] = memory.read_words(address)?;
+                (sender, has_control) = ((name, address + 8), control_length > 0 || result_flags as u32 != 0);
                 if call.number == libc::SYS_sendmsg && control_length > 0 {
                     return self.unsupported("passing descriptors or credentials through a socket", EINVAL);
                 }
@@ -98,7 +97,7 @@ impl Kernel {
                 (address.wrapping_add(skipped as u64), *length - skipped, moved - skipped);
         }
         let blocks = !self.files[file].nonblocking && flags & MSG_DONTWAIT == 0;
-        Ok(Transfer { file, memory, buffers, flags, blocks })
+        Ok(Transfer { file, memory, buffers, sender, has_control, flags, blocks })
     }
 
     /// Waits until the file in the call's first argument has an event. A call that must not block is an empty poll.
@@ -120,9 +119,12 @@ impl Kernel {
     }
 
     pub(super) fn read(&mut self, call: &Call) -> Result<Outcome> {
+        if let Some(wait) = self.wait_for_message(call) {
+            return Ok(Outcome::Wait(wait));
+        }
         let transfer = self.transfer(call)?;
         let (id, length) = (transfer.file, transfer.len());
-        self.write_sender(call, id)?;
+        self.write_sender(call, &transfer)?;
         let bytes = match &mut self.files[id].kind {
             Kind::Stream(_) => return self.read_stream(call, &transfer),
             Kind::Stdout | Kind::Stderr => Some(Vec::new()),
@@ -153,17 +155,25 @@ impl Kernel {
         }
     }
 
+    /// Returns the wait of a plain `recvmsg` on a socket without input. That is common, and needs none of its pointers.
+    fn wait_for_message(&self, call: &Call) -> Option<Wait> {
+        if call.number != libc::SYS_recvmsg || call.int(2) & !MSG_DONTWAIT != 0 {
+            return None;
+        }
+        let id = *self.processes[&call.process].descriptors.get(&call.int(0))?;
+        let blocks = !self.files[id].nonblocking && call.int(2) == 0;
+        (self.files[id].socket.is_some()
+            && matches!(self.files[id].kind, Kind::Stream(_))
+            && self.files.events(id) == WRITABLE)
+            .then(|| self.wait_for_file(call, id, READABLE, blocks))
+    }
+
     /// Fills in the sender's address, which only netlink has, and the empty control data.
-    fn write_sender(&self, call: &Call, id: FileId) -> Result<()> {
-        let (address, length_address) = match call.number {
-            libc::SYS_recvfrom => (call.args[4], call.args[5]),
-            libc::SYS_recvmsg => {
-                call.memory.write(call.args[1] + 40, &[0; 12])?;
-                let [address] = call.memory.read_words(call.args[1])?;
-                (address, call.args[1] + 8)
-            }
-            _ => return Ok(()),
-        };
+    fn write_sender(&self, call: &Call, transfer: &Transfer) -> Result<()> {
+        let (id, (address, length_address)) = (transfer.file, transfer.sender);
+        if transfer.has_control {
+            call.memory.write(call.args[1] + 40, &[0; 12])?;
+        }
         if address != 0 {
             let is_netlink =
                 self.files[id].socket.as_ref().is_some_and(|socket| socket.family == libc::AF_NETLINK);

@@ -44,6 +44,9 @@ const FIRST_ID: Id = 5000;
 /// The virtual time after which a slice ends without an output, and so the longest delay of an input. Shorter waits
 /// stay within the slice, because an exchange with the world costs as much as two system calls.
 const SLICE_NANOS: u64 = 1_000_000;
+/// The virtual time for which a slice goes on after a write to a connection. Most programs wait again by then, which
+/// saves a slice.
+const SEND_DELAY_NANOS: u64 = 100_000;
 const SWITCH_PERCENT: u32 = 10;
 
 /// The virtual time of a shared call. It doubles after each [`CALLS_PER_DOUBLING`] calls that no idle time makes up for,
@@ -155,36 +158,44 @@ impl Kernel {
         for input in resume.inputs {
             self.apply(input).map_err(into_error)?;
         }
-        loop {
-            self.wake_waiters().map_err(into_error)?;
-            self.slice.outputs.append(&mut self.files.outputs);
-            if !self.slice.outputs.is_empty() || self.clock.now() >= start + SLICE_NANOS {
-                break;
-            }
-            let Some(thread) = self.choose_thread() else {
-                let Some(deadline) = self.deadline().filter(|&deadline| deadline < start + SLICE_NANOS)
-                else {
-                    break;
-                };
-                self.idle_until(deadline);
-                continue;
-            };
-            let (process, before) = (self.threads[&thread].process, self.clock.now());
-            match self.step(thread) {
-                Err(Failure::Died(status)) if self.processes.contains_key(&process) => {
-                    self.end_process(process, status)
-                }
-                result => result,
-            }
-            .map_err(into_error)?;
-            self.busy_nanos += self.clock.now().saturating_sub(before);
-        }
+        self.run_until(start + SLICE_NANOS).map_err(into_error)?;
         self.slice.end = self.clock.now().max(start);
         self.slice.deadline = self.deadline().map(|deadline| deadline.max(self.slice.end));
         if self.slice.deadline.is_none() && self.is_deadlocked() {
             self.notice(Notice::Deadlock);
         }
         Ok(std::mem::take(&mut self.slice))
+    }
+
+    /// Runs threads until the slice must end.
+    fn run_until(&mut self, mut limit: u64) -> Result<()> {
+        loop {
+            self.wake_waiters()?;
+            let now = self.clock.now();
+            if !self.files.outputs.is_empty() {
+                limit = limit.min(now + SEND_DELAY_NANOS);
+                self.slice.outputs.append(&mut self.files.outputs);
+            }
+            if now >= limit || self.slice.outputs.iter().any(|output| !matches!(output, Output::Send { .. }))
+            {
+                return Ok(());
+            }
+            let Some(thread) = self.choose_thread() else {
+                match self.deadline() {
+                    Some(deadline) if deadline < limit => self.idle_until(deadline),
+                    _ => return Ok(()),
+                }
+                continue;
+            };
+            let process = self.threads[&thread].process;
+            match self.step(thread) {
+                Err(Failure::Died(status)) if self.processes.contains_key(&process) => {
+                    self.end_process(process, status)?
+                }
+                result => result?,
+            }
+            self.busy_nanos += self.clock.now().saturating_sub(now);
+        }
     }
 
     fn idle_until(&mut self, time: u64) {

@@ -42,7 +42,10 @@ impl Kernel {
         if u64::from(count) > MAX_FILES {
             return errno(EINVAL);
         }
-        let old = call.memory.read(call.args[0], count as usize * POLLFD_BYTES)?;
+        let old = match self.attempt(call).poll_entries.take() {
+            Some(entries) => entries,
+            None => call.memory.read(call.args[0], count as usize * POLLFD_BYTES)?,
+        };
         let (mut new, mut fds, mut ready) = (old.clone(), Vec::new(), 0);
         for entry in new.as_chunks_mut::<POLLFD_BYTES>().0 {
             let word = u64::from_le_bytes(*entry);
@@ -52,17 +55,24 @@ impl Kernel {
             ready += u64::from(events != 0);
             fds.push((fd, wanted));
         }
-        if new != old {
-            call.memory.write(call.args[0], &new)?;
+        if new == old {
+            new.clear();
         }
         if ready > 0 {
+            call.memory.write(call.args[0], &new)?;
             return Ok(Outcome::Return(ready));
         }
+        self.attempt(call).poll_entries = Some(old);
         let (timeout, mask) = match call.number {
             libc::SYS_poll => (timeout_in_ms(call.int(2)), None),
             _ => (read_timeout(call.memory, call.args[2])?, read_mask(call.memory, call.args[3])?),
         };
-        Ok(Outcome::Wait(Wait { mask, ..Wait::new(self.any_of(call.process, fds), timeout) }))
+        let written_at_timeout = vec![(call.args[0], new)];
+        Ok(Outcome::Wait(Wait {
+            mask,
+            written_at_timeout,
+            ..Wait::new(self.any_of(call.process, fds), timeout)
+        }))
     }
 
     pub(super) fn select(&mut self, call: &Call) -> Result<Outcome> {
@@ -97,11 +107,11 @@ impl Kernel {
             return Ok(Outcome::Return(ready));
         }
         let mut wait = Wait::new(self.any_of(call.process, fds), Timeout::Never);
-        wait.cleared_at_timeout = results.iter().map(|(address, _)| (*address, set_bytes)).collect();
+        wait.written_at_timeout = results;
         if time != 0 {
             wait.timeout = Timeout::After(read_duration(call.memory, time, unit)?);
             wait.remaining = Some((time, unit));
-            wait.cleared_at_timeout.push((time, 16));
+            wait.written_at_timeout.push((time, vec![0; 16]));
         }
         if call.number == libc::SYS_pselect6 && call.args[5] != 0 {
             let [mask] = call.memory.read_words(call.args[5])?;

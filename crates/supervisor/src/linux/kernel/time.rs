@@ -135,13 +135,17 @@ impl Kernel {
             libc::SYS_nanosleep => (0, call.args[0], call.args[1]),
             _ => (call.int(1), call.args[2], call.args[3]),
         };
-        let nanos = read_timespec(call.memory, request)?;
-        Ok(Outcome::Wait(if flags & libc::TIMER_ABSTIME != 0 {
-            Wait::new(Condition::Sleep, self.timeout_at(nanos, is_wall_clock(call.int(0))))
-        } else {
-            let remaining = (remaining != 0).then_some((remaining, 1));
-            Wait { remaining, ..Wait::new(Condition::Sleep, Timeout::After(nanos)) }
-        }))
+        let is_absolute = flags & libc::TIMER_ABSTIME != 0;
+        let timeout = self.timeout_of(call, |kernel| {
+            let nanos = read_timespec(call.memory, request)?;
+            Ok(if is_absolute {
+                kernel.timeout_at(nanos, is_wall_clock(call.int(0)))
+            } else {
+                Timeout::After(nanos)
+            })
+        })?;
+        let remaining = (remaining != 0 && !is_absolute).then_some((remaining, 1));
+        Ok(Outcome::Wait(Wait { remaining, ..Wait::new(Condition::Sleep, timeout) }))
     }
 
     pub(super) fn interval_timer(&mut self, call: &Call) -> Result<Outcome> {

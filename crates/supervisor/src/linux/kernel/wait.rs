@@ -17,8 +17,9 @@ pub const RESTART_ALWAYS: i32 = 513;
 pub const RESTART_IF_UNHANDLED: i32 = 514;
 pub const RESTART_CODES: RangeInclusive<i64> = RESTART_IF_ASKED as i64..=RESTART_IF_UNHANDLED as i64;
 
-/// The shortest timeout, about what Linux achieves with its timer slack.
-const MIN_TIMEOUT_NANOS: u64 = 100_000;
+/// The shortest timeout, as on a kernel whose timers have one tick of a millisecond. Shorter ones come from threads that
+/// poll, such as Go's monitor, and would make up a fifth of all calls.
+const MIN_TIMEOUT_NANOS: u64 = 1_000_000;
 
 /// After this many empty polls or yields in a row, each further one waits twice as long as the last, up to
 /// [`MAX_BRAKE_NANOS`]. librdkafka, for one, polls without a timeout for seconds while a broker is down.
@@ -66,8 +67,8 @@ pub struct Wait {
     pub timeout: Timeout,
     /// The error at the timeout, or 0.
     pub timeout_errno: i32,
-    /// The address and length of each buffer to zero at the timeout.
-    pub cleared_at_timeout: Vec<(u64, usize)>,
+    /// The address and the bytes of each result that is written at the timeout.
+    pub written_at_timeout: Vec<(u64, Vec<u8>)>,
     /// The address that gets the remaining time after a signal, and the nanoseconds in a unit of its fraction.
     pub remaining: Option<(u64, u64)>,
     pub restart: i32,
@@ -80,7 +81,7 @@ impl Wait {
             condition,
             timeout,
             timeout_errno: 0,
-            cleared_at_timeout: Vec::new(),
+            written_at_timeout: Vec::new(),
             remaining: None,
             restart: RESTART_IF_UNHANDLED,
             mask: None,
@@ -104,6 +105,8 @@ pub struct Attempt {
     pub progress: usize,
     /// Whether a futex wake has chosen this thread.
     pub woken: bool,
+    /// The entries that `poll` has read from the program.
+    pub poll_entries: Option<Vec<u8>>,
 }
 
 pub struct Waiting {
@@ -116,6 +119,19 @@ pub struct Waiting {
 impl Kernel {
     pub(super) fn attempt(&mut self, call: &Call) -> &mut Attempt {
         self.thread(call.thread).attempt.as_mut().expect("the thread is in a shared call")
+    }
+
+    /// Returns the timeout of a call. Only its first attempt calls `read`, because access to memory is expensive.
+    pub(super) fn timeout_of(
+        &mut self,
+        call: &Call,
+        read: impl FnOnce(&Kernel) -> Result<Timeout>,
+    ) -> Result<Timeout> {
+        match *self.attempt(call) {
+            Attempt { repeated: false, .. } => read(self),
+            Attempt { deadline: Some(time), follows_wall, .. } => Ok(Timeout::At { time, follows_wall }),
+            Attempt { deadline: None, .. } => Ok(Timeout::Never),
+        }
     }
 
     /// Handles an attempt whose condition does not hold: the call times out, is interrupted, or waits.
@@ -138,7 +154,7 @@ impl Kernel {
         } else if is_interrupted && (!is_due || wait.mask.is_some()) {
             self.interrupt(call, &wait, deadline.map_or(0, |deadline| deadline.saturating_sub(now)))
         } else {
-            time_out(call, &wait)
+            write_empty_results(call, &wait).and(errno(wait.timeout_errno))
         };
         self.finish(call, outcome)
     }
@@ -168,6 +184,10 @@ impl Kernel {
     fn interrupt(&mut self, call: &Call, wait: &Wait, remaining_nanos: u64) -> Result<Outcome> {
         if let Some((address, unit)) = wait.remaining {
             call.memory.write_words(address, &[remaining_nanos / SECOND, remaining_nanos % SECOND / unit])?;
+        }
+        // `poll` reports that there are no events, while `select` leaves its sets as they are.
+        if matches!(call.number, libc::SYS_poll | libc::SYS_ppoll) {
+            write_empty_results(call, wait)?;
         }
         let result = match wait.mask {
             // This returns at once, and restores the thread's mask after the handler.
@@ -247,9 +267,9 @@ impl Kernel {
     }
 }
 
-fn time_out(call: &Call, wait: &Wait) -> Result<Outcome> {
-    for &(address, length) in &wait.cleared_at_timeout {
-        call.memory.write(address, &vec![0; length])?;
+fn write_empty_results(call: &Call, wait: &Wait) -> Result<()> {
+    for (address, bytes) in &wait.written_at_timeout {
+        call.memory.write(*address, bytes)?;
     }
-    errno(wait.timeout_errno)
+    Ok(())
 }

@@ -20,24 +20,42 @@ pub struct Memory(pub Pid);
 
 impl Memory {
     pub fn read_into(self, address: u64, buffer: &mut [u8]) -> Result<(), BadAddress> {
+        self.read_ranges(&[iovec(address, buffer.len())], buffer)
+    }
+
+    pub fn write(self, address: u64, bytes: &[u8]) -> Result<(), BadAddress> {
+        self.write_ranges(&[iovec(address, bytes.len())], bytes)
+    }
+
+    /// Fills `buffer` from a list of addresses and lengths, in one system call.
+    pub fn gather(self, ranges: &[(u64, usize)], buffer: &mut [u8]) -> Result<(), BadAddress> {
+        self.read_ranges(&iovecs(ranges), buffer)
+    }
+
+    /// Spreads `bytes` over a list of addresses and lengths, in one system call.
+    pub fn scatter(self, ranges: &[(u64, usize)], bytes: &[u8]) -> Result<(), BadAddress> {
+        self.write_ranges(&iovecs(ranges), bytes)
+    }
+
+    fn read_ranges(self, remote: &[libc::iovec], buffer: &mut [u8]) -> Result<(), BadAddress> {
         if buffer.is_empty() {
             return Ok(());
         }
         let local = libc::iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: buffer.len() };
-        let remote = libc::iovec { iov_base: address as *mut _, iov_len: buffer.len() };
         // SAFETY: `local` describes `buffer`, which is borrowed mutably. `remote` refers to another process.
-        let count = unsafe { libc::process_vm_readv(self.0.0, &local, 1, &remote, 1, 0) };
+        let count =
+            unsafe { libc::process_vm_readv(self.0.0, &local, 1, remote.as_ptr(), remote.len() as _, 0) };
         if count == buffer.len() as isize { Ok(()) } else { Err(BadAddress) }
     }
 
-    pub fn write(self, address: u64, bytes: &[u8]) -> Result<(), BadAddress> {
+    fn write_ranges(self, remote: &[libc::iovec], bytes: &[u8]) -> Result<(), BadAddress> {
         if bytes.is_empty() {
             return Ok(());
         }
         let local = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
-        let remote = libc::iovec { iov_base: address as *mut _, iov_len: bytes.len() };
         // SAFETY: `local` describes `bytes`, which the kernel only reads. `remote` refers to another process.
-        let count = unsafe { libc::process_vm_writev(self.0.0, &local, 1, &remote, 1, 0) };
+        let count =
+            unsafe { libc::process_vm_writev(self.0.0, &local, 1, remote.as_ptr(), remote.len() as _, 0) };
         if count == bytes.len() as isize { Ok(()) } else { Err(BadAddress) }
     }
 
@@ -81,6 +99,14 @@ impl Memory {
         }
         Err(BadAddress)
     }
+}
+
+fn iovec(address: u64, length: usize) -> libc::iovec {
+    libc::iovec { iov_base: address as *mut _, iov_len: length }
+}
+
+fn iovecs(ranges: &[(u64, usize)]) -> Vec<libc::iovec> {
+    ranges.iter().map(|&(address, length)| iovec(address, length)).collect()
 }
 
 /// Maps a page of a memory file for the rest of this process's life.
