@@ -65,6 +65,34 @@ fn a_loop_that_counts_is_preempted_with_a_notice() {
     assert_eq!(run("count_until_flag"), (Ok(Some(ExitStatus::Code(0))), vec![Notice::Preempted]));
 }
 
+/// Returns the only child of a thread, or `None` if this kernel does not list children.
+fn child_of(thread: &str) -> Option<String> {
+    Some(fs::read_to_string(format!("/proc/{thread}/children")).ok()?.trim().to_owned())
+}
+
+fn kill(signal: &str, process: &str) {
+    assert!(
+        Command::new("sh").args(["-c", &format!("kill -{signal} {process}")]).status().unwrap().success()
+    );
+}
+
+#[test]
+fn a_wait_that_the_host_interrupts_leaves_no_trace() {
+    let run = |interrupts: bool| {
+        let mut world = World::start(case("two_sleepers"), 1).unwrap();
+        assert_eq!(world.run(SECOND), Ok(None));
+        if interrupts {
+            let supervisor = child_of("thread-self")?;
+            kill("WINCH", &child_of(&format!("{supervisor}/task/{supervisor}"))?);
+        }
+        Some(world.finish().trace)
+    };
+    let Some(interrupted) = run(true) else {
+        return eprintln!("skipped: this kernel does not list children");
+    };
+    assert_eq!(Some(interrupted), run(false));
+}
+
 /// Starts a program whose two processes hold a named pipe open. Its reader sees the end when both are gone.
 fn start_with_children() -> (World, File) {
     let mut world = World::start(shell("exec 3<>$HIGHWATER_DIR/pipe; sleep 100 & sleep 100"), 1).unwrap();
@@ -85,10 +113,10 @@ fn dropping_the_supervisor_kills_all_processes() {
 fn no_process_outlives_a_killed_supervisor() {
     let (mut world, mut pipe) = start_with_children();
     // The supervisor is the only child of this thread.
-    let Ok(supervisor) = fs::read_to_string("/proc/thread-self/children") else {
+    let Some(supervisor) = child_of("thread-self") else {
         return eprintln!("skipped: this kernel does not list the children of a thread");
     };
-    assert!(Command::new("sh").args(["-c", &format!("kill -9 {supervisor}")]).status().unwrap().success());
+    kill("KILL", &supervisor);
     assert_eq!(pipe.read(&mut [0]).unwrap(), 0);
     assert!(matches!(world.run(2 * SECOND), Err(Error::Internal { .. })));
 }

@@ -8,6 +8,7 @@ use supervisor::protocol::*;
 use tempfile::TempDir;
 
 pub const SECOND: u64 = 1_000_000_000;
+const SUPERVISOR: &str = env!("CARGO_BIN_EXE_highwater-supervisor");
 const WALL_AT_START: i64 = 1_700_000_000 * SECOND as i64;
 const SERVER: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 /// The host `server` echoes at this port, resets a connection to the next at its first byte, and refuses all others.
@@ -46,6 +47,21 @@ pub struct World {
 
 impl World {
     pub fn start(command: Vec<String>, seed: u8) -> Result<World, Error> {
+        World::start_with(
+            &SupervisorCommand { executable: SUPERVISOR.into(), args: Vec::new() },
+            command,
+            seed,
+        )
+    }
+
+    /// Starts a program whose supervisor must use ptrace for all system calls.
+    pub fn start_without_listener(command: Vec<String>, seed: u8) -> Result<World, Error> {
+        let wrapper = case("without_listener");
+        let args = vec![wrapper[1].clone().into(), SUPERVISOR.into()];
+        World::start_with(&SupervisorCommand { executable: wrapper[0].clone().into(), args }, command, seed)
+    }
+
+    fn start_with(supervisor: &SupervisorCommand, command: Vec<String>, seed: u8) -> Result<World, Error> {
         let state_dir = tempfile::tempdir().unwrap();
         let launch = Launch {
             command,
@@ -57,9 +73,8 @@ impl World {
             seed: [seed; 32],
             trace: true,
         };
-        let executable = env!("CARGO_BIN_EXE_highwater-supervisor").into();
         Ok(World {
-            supervisor: Supervisor::start(&SupervisorCommand { executable, args: Vec::new() }, &launch)?,
+            supervisor: Supervisor::start(supervisor, &launch)?,
             state_dir,
             now: 0,
             inputs: vec![Input::Hosts(vec![("server".to_owned(), SERVER)])],
@@ -72,10 +87,14 @@ impl World {
 
     /// Runs a command that must exit with 0 and cause no notice.
     pub fn succeed(command: Vec<String>, seed: u8) -> World {
-        let mut world = World::start(command, seed).unwrap();
-        assert_eq!(world.run(3600 * SECOND), Ok(Some(ExitStatus::Code(0))), "{}", world.printed);
-        assert_eq!(world.notices(), []);
-        world
+        World::start(command, seed).unwrap().finish()
+    }
+
+    /// Runs a started program, which must exit with 0 and cause no notice.
+    pub fn finish(mut self) -> World {
+        assert_eq!(self.run(3600 * SECOND), Ok(Some(ExitStatus::Code(0))), "{}", self.printed);
+        assert_eq!(self.notices(), []);
+        self
     }
 
     /// Runs until the program exits, waits without a deadline, or reaches the given time.

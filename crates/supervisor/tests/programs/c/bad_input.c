@@ -48,3 +48,9 @@ static void count_until_flag(void) {
     start(set_flag_later, NULL);
     for (volatile long turns = 0; !flag; turns++) {}
 }
+
+static void two_sleepers(void) {
+    pthread_t other = start(set_flag_later, NULL);
+    start(sleep_long, NULL);
+    CHECK(sleep(5) == 0 && pthread_join(other, NULL) == 0);
+}

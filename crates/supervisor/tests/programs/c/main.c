@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
@@ -19,6 +21,7 @@
 #include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/select.h>
 #include <sys/signalfd.h>
@@ -54,11 +57,25 @@ static long tenths(void) {
 #include "sockets.c"
 #include "tasks.c"
 
+/* Executes a program as on a host whose kernel has no seccomp listeners. */
+static void without_listener(char **command) {
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_seccomp, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    CHECK(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
+    CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){4, filter}) == 0);
+    CHECK(execv(command[0], command) == 0);
+}
+
 int main(int argc, char **argv) {
+    if (argc == 3 && !strcmp(argv[1], "without_listener")) without_listener(argv + 2);
 #define CASE(name) if (argc == 2 && !strcmp(argv[1], #name)) return name(), 0;
     CASE(identity) CASE(threads) CASE(timers) CASE(signals) CASE(processes) CASE(print_and_pause)
     CASE(readiness) CASE(connections) CASE(server) CASE(interfaces)
     CASE(crash) CASE(unknown_call) CASE(bad_arguments) CASE(deadlock) CASE(many_threads) CASE(many_processes)
-    CASE(spin_for_flag) CASE(spin_alone) CASE(spin_beside_sleeper) CASE(count_until_flag)
+    CASE(spin_for_flag) CASE(spin_alone) CASE(spin_beside_sleeper) CASE(count_until_flag) CASE(two_sleepers)
     return 2;
 }

@@ -37,6 +37,9 @@ static void timers(void) {
     CHECK(poll(NULL, 0, 300) == 0 && tenths() == 3);
     CHECK(select(0, NULL, NULL, NULL, &(struct timeval){2, 0}) == 0 && tenths() == 20);
 
+    for (int i = 0; i < 200; i++) usleep(1);
+    CHECK(tenths() == 2);
+
     struct timespec deadline, left;
     sem_t never;
     sem_init(&never, 0, 0);
@@ -75,6 +78,14 @@ static void signals(void) {
     pthread_t writer = start(write_later, &ends[1]);
     CHECK(read(ends[0], &byte, 1) == 1 && handled == 2);
     pthread_join(writer, NULL);
+
+    /* Both ways in which a poll ends without events clear the old ones. */
+    struct pollfd entry = {ends[0], POLLIN, POLLIN};
+    CHECK(poll(&entry, 1, 10) == 0 && entry.revents == 0);
+    entry.revents = POLLIN;
+    alarm(1);
+    FAILS(poll(&entry, 1, -1), EINTR);
+    CHECK(entry.revents == 0 && handled-- == 3);
 
     signal(SIGALRM, SIG_IGN);
     alarm(1);
