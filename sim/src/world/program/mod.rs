@@ -34,9 +34,12 @@ use crate::scenario::program::{Program, ProgramHost};
 use function::{Function, RunningFunction};
 use sockets::Sockets;
 
-/// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
-/// millions of calls; the start of a JVM takes a few tenths of a second.
+/// The longest virtual time that a program may run without waiting or using the network. A system call takes a
+/// microsecond, so this is very many calls; the start of a JVM takes a few tenths of a second.
 const MAX_BUSY_TIME: Nanos = Nanos::from_secs(3);
+/// The same for a program that has used the network, until it is stopped. Libraries such as kafka-python spin while a
+/// response is overdue, up to their request timeout.
+const MAX_BUSY_TIME_AFTER_REQUEST: Nanos = Nanos::from_secs(60);
 
 /// The most system calls that a trace keeps, which bounds its memory.
 const MAX_TRACED_CALLS: usize = 5_000_000;
@@ -86,10 +89,9 @@ pub enum ProgramError {
     #[error("cannot create HIGHWATER_DIR in the directory for temporary files: {0}")]
     StateDir(String),
     #[error(
-        "has run for {} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls",
-        MAX_BUSY_TIME.0 / 1_000_000_000
+        "has run for {seconds} s of virtual time without waiting for anything; look for a loop that neither sleeps nor polls"
     )]
-    NeverWaits,
+    NeverWaits { seconds: u64 },
     #[error(
         "has tried to connect {} times in one second, last to {address}:{port}; make it wait between attempts",
         sockets::MAX_CONNECTS_PER_SECOND
@@ -144,8 +146,9 @@ pub(super) struct ProgramSlot {
     slice_end: SimTime,
     /// The time at which the program must run even without an input.
     wake_at: Option<SimTime>,
-    /// The virtual time that the program has run since all its threads last waited.
+    /// The virtual time that the program has run since all its threads last waited, or since it last used the network.
     busy: Nanos,
+    max_busy: Nanos,
     /// The generation of the host names that the program knows.
     names_generation: Option<u64>,
     sockets: Sockets,
@@ -158,6 +161,20 @@ impl ProgramSlot {
     #[inline(never)]
     pub fn queue(&mut self, input: QueuedInput) {
         self.inputs.push(input);
+    }
+
+    /// Accounts for the slice that began at `start`. Fails if the program has been busy for too long.
+    fn count_busy_time(&mut self, start: SimTime) -> Result<(), ProgramError> {
+        self.busy = Nanos(self.busy.0 + self.slice_end.since(start).0);
+        if self.busy > self.max_busy {
+            return Err(ProgramError::NeverWaits { seconds: self.busy.0 / 1_000_000_000 });
+        }
+        if self.outputs.iter().any(|output| matches!(output, Output::Send { .. } | Output::Connect { .. })) {
+            (self.busy, self.max_busy) = (Nanos::ZERO, MAX_BUSY_TIME_AFTER_REQUEST);
+        } else if self.wake_at != Some(self.slice_end) {
+            self.busy = Nanos::ZERO;
+        }
+        Ok(())
     }
 
     #[inline(never)]
@@ -179,6 +196,7 @@ impl World {
             slice_end: self.now,
             wake_at: Some(self.now),
             busy: Nanos::ZERO,
+            max_busy: MAX_BUSY_TIME,
             names_generation: None,
             sockets: Sockets::default(),
             stdout: LineBuffer::default(),
@@ -235,6 +253,9 @@ impl World {
         let wall = (WALL_EPOCH_MS * 1_000_000).saturating_add(now.0 as i64).saturating_add(skew);
         self.counts.events += 1;
         let program = self.program(p).expect("only a running program has a deadline");
+        if inputs.contains(&Input::Terminate) {
+            program.max_busy = MAX_BUSY_TIME;
+        }
         let resume = Resume { monotonic: now.0, wall, inputs };
         let slice = match &mut program.executor {
             Executor::Supervisor(supervisor) => supervisor.resume(&resume)?,
@@ -243,16 +264,13 @@ impl World {
         program.slice_end = SimTime(slice.end).max(now);
         program.wake_at = slice.deadline.map(|at| SimTime(at).max(program.slice_end));
         program.outputs = slice.outputs;
-        let is_ready = program.wake_at == Some(program.slice_end);
-        program.busy =
-            if is_ready { Nanos(program.busy.0 + program.slice_end.since(now).0) } else { Nanos::ZERO };
-        let never_waits = program.busy > MAX_BUSY_TIME;
+        let result = program.count_busy_time(now);
         if let Some(calls) = &mut self.traced_calls {
             let (after_item, room) = (self.digest.items(), MAX_TRACED_CALLS - calls.len());
             let call = |text| TracedCall { after_item, proc: ProcId(p), text };
             calls.extend(slice.trace.into_iter().take(room).map(call));
         }
-        if never_waits { Err(ProgramError::NeverWaits) } else { Ok(()) }
+        result
     }
 
     /// Converts the queued inputs for the supervisor, after the host names if they have changed.
