@@ -192,3 +192,17 @@ fn a_shrunk_scenario_finds_its_program_from_another_folder() {
         text(&again)
     );
 }
+
+#[test]
+fn a_program_may_spin_only_for_a_while_after_a_request() {
+    let run = |mode: &str, seconds: &str, wait: &str, code: i32| {
+        let clients = json!({ "app": { "program": { "command": ["./probe", mode, seconds] } } });
+        Project::new(clients, json!([{ "wait": wait }])).run("", code).to_string()
+    };
+    run("spin-later", "40", "50s", 0);
+    assert!(run("spin", "40", "50s", 1).contains("has run for 3 s of virtual time without waiting"));
+    assert!(
+        run("spin-later", "1000", "100s", 1).contains("has run for 60 s of virtual time without waiting")
+    );
+    assert!(run("spin-later", "1000", "10s", 1).contains(" s of virtual time without waiting"));
+}

@@ -2,6 +2,7 @@
 
 #define _GNU_SOURCE
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,6 +65,14 @@ _Noreturn static void idle(void) {
     for (;;) sleep(1);
 }
 
+/* Makes system calls without waiting. A written byte takes a virtual nanosecond, and this device reads none of them. */
+static void spin(long seconds) {
+    static char bytes[100 * 1000 * 1000];
+    int fd = open("/dev/urandom", O_WRONLY);
+    for (time_t end = time(NULL) + seconds; time(NULL) < end;)
+        if (write(fd, bytes, sizeof bytes) < 0) exit(1);
+}
+
 _Noreturn static void client(const char *host, const char *port) {
     char path[4096];
     snprintf(path, sizeof path, "%s/starts", getenv("HIGHWATER_DIR"));
@@ -114,7 +123,9 @@ int main(int argc, char **argv) {
         idle();
     }
     while (!strcmp(mode, "reconnect")) dial("127.0.0.1", "5432");
+    if (!strcmp(mode, "spin")) spin(atol(argv[2]));
     if (!ask_broker("localhost", "9092")) return 1;
+    if (!strcmp(mode, "spin-later")) spin(atol(argv[2]));
     if (!strcmp(mode, "crash-later")) {
         fputs("bad record", stderr);
         abort();
