@@ -204,5 +204,6 @@ fn a_program_may_spin_only_for_a_while_after_a_request() {
     assert!(
         run("spin-later", "1000", "100s", 1).contains("has run for 60 s of virtual time without waiting")
     );
+    assert!(run("spin-and-send", "", "10s", 1).contains(" s of virtual time without waiting"));
     assert!(run("spin-later", "1000", "10s", 1).contains(" s of virtual time without waiting"));
 }

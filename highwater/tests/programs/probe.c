@@ -126,6 +126,10 @@ int main(int argc, char **argv) {
     if (!strcmp(mode, "spin")) spin(atol(argv[2]));
     if (!ask_broker("localhost", "9092")) return 1;
     if (!strcmp(mode, "spin-later")) spin(atol(argv[2]));
+    if (!strcmp(mode, "spin-and-send")) {
+        static const char request[] = {0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0, 0};
+        for (int fd = dial("localhost", "9092");; spin(1)) send(fd, request, sizeof request, MSG_NOSIGNAL);
+    }
     if (!strcmp(mode, "crash-later")) {
         fputs("bad record", stderr);
         abort();

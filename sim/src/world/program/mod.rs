@@ -34,11 +34,11 @@ use crate::scenario::program::{Program, ProgramHost};
 use function::{Function, RunningFunction};
 use sockets::Sockets;
 
-/// The longest virtual time that a program may run without waiting or using the network. A system call takes a
-/// microsecond, so this is very many calls; the start of a JVM takes a few tenths of a second.
+/// The longest virtual time that a program may run without waiting. A system call takes a microsecond, so this is
+/// very many calls; the start of a JVM takes a few tenths of a second.
 const MAX_BUSY_TIME: Nanos = Nanos::from_secs(3);
-/// The same for a program that has used the network, until it is stopped. Libraries such as kafka-python spin while a
-/// response is overdue, up to their request timeout.
+/// Replaces [`MAX_BUSY_TIME`] from a program's first use of the network until SIGTERM. Libraries such as kafka-python
+/// spin while a response is overdue, up to their request timeout.
 const MAX_BUSY_TIME_AFTER_REQUEST: Nanos = Nanos::from_secs(60);
 
 /// The most system calls that a trace keeps, which bounds its memory.
@@ -146,7 +146,7 @@ pub(super) struct ProgramSlot {
     slice_end: SimTime,
     /// The time at which the program must run even without an input.
     wake_at: Option<SimTime>,
-    /// The virtual time that the program has run since all its threads last waited, or since it last used the network.
+    /// The virtual time that the program has run since all its threads last waited.
     busy: Nanos,
     max_busy: Nanos,
     /// The generation of the host names that the program knows.
@@ -170,8 +170,9 @@ impl ProgramSlot {
             return Err(ProgramError::NeverWaits { seconds: self.busy.0 / 1_000_000_000 });
         }
         if self.outputs.iter().any(|output| matches!(output, Output::Send { .. } | Output::Connect { .. })) {
-            (self.busy, self.max_busy) = (Nanos::ZERO, MAX_BUSY_TIME_AFTER_REQUEST);
-        } else if self.wake_at != Some(self.slice_end) {
+            self.max_busy = MAX_BUSY_TIME_AFTER_REQUEST;
+        }
+        if self.wake_at != Some(self.slice_end) {
             self.busy = Nanos::ZERO;
         }
         Ok(())

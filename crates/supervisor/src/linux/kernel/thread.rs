@@ -31,7 +31,7 @@ pub struct Thread {
     pub exit_futex: u64,
 }
 
-/// What keeps a thread from running.
+/// The mechanism that has stopped a thread.
 #[derive(Clone, Copy)]
 pub enum Hold {
     Ptrace,
