@@ -72,6 +72,22 @@ fn records_of_a_command_are_kept_as_short_text() {
 }
 
 #[test]
+fn offsets_that_transactions_commit_are_recorded() {
+    let film = filmed_with("transaction-torn", 7, &[]).1;
+    let commits = rows(&film, "commits", ["group", "partition", "offset"]);
+    let mut last = json!({});
+    for [group, partition, offset] in &commits {
+        let (group, partition) = (&film["groups"][*group as usize], &film["partitions"][*partition as usize]);
+        let name = format!("{}-{}", partition["topic"].as_str().unwrap(), partition["partition"]);
+        last[group.as_str().unwrap()][name] = json!(offset);
+    }
+    let copier = film["clients"].as_array().unwrap().iter().find(|it| it["kind"] == "transactional").unwrap();
+    let group = copier["group"].as_str().unwrap();
+    assert!(last[group].is_object(), "{last}");
+    assert_eq!(last[group], film["results"]["groups"][group]["committed"]);
+}
+
+#[test]
 fn compaction_leaves_what_a_late_consumer_receives() {
     let (_, film) = filmed_with("compacted-topic", 7, &[]);
     assert_eq!(contents(&film).len(), 605);

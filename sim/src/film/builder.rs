@@ -180,7 +180,7 @@ impl FilmBuilder {
             let group = self.group(group);
             for (partition, offset) in offsets {
                 if let Some(index) = self.partition_index(partition) {
-                    self.film.commits.push([at, group, index.into(), *offset]);
+                    self.record_commit(at, group, index, *offset);
                 }
             }
             return true;

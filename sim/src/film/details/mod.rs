@@ -1,6 +1,7 @@
 //! What a picture of the cluster needs besides logs and leaders: faults in force, voters, coordinators, the
 //! errors of clients, and the contents of records. `docs/film.md` describes the format.
 
+mod commits;
 mod faults;
 mod records;
 mod takeover;
@@ -35,6 +36,8 @@ pub struct Details {
     group_coordinators: BTreeMap<ClusterId, takeover::Coordinators>,
     /// The process that coordinates each group now.
     coordinator_of: BTreeMap<i64, u32>,
+    /// The last committed offset that was recorded, by group and partition.
+    committed: BTreeMap<(i64, u32), i64>,
     /// The state of each compacted replica, by process and partition.
     cleaned: BTreeMap<(u32, u32), records::Cleaned>,
 }
@@ -101,6 +104,15 @@ impl FilmBuilder {
                 Event::CoordinatorLoaded { partition, epoch } if &*partition.topic == GROUP_TOPIC => {
                     self.record_loaded_groups(world, at, proc, (partition.partition, *epoch));
                 }
+                Event::TransactionMarkerAppended { partition, commit: true, .. }
+                    if &*partition.topic == GROUP_TOPIC =>
+                {
+                    let coordinators = self.film.details.group_coordinators.entry(self.selected).or_default();
+                    coordinators.transactional.insert(partition.partition);
+                }
+                Event::TransactionStateChanged { to: "CompleteCommit", .. } => {
+                    self.record_transactional_commits(world, at);
+                }
                 Event::ControllerActivated { .. } => {
                     if let Some(node) = world.node(proc) {
                         self.record_loaded_metadata(at, proc.0, node.image());
@@ -128,7 +140,7 @@ impl FilmBuilder {
                 let group = self.group(group);
                 for partition in partitions {
                     if let Some(index) = self.partition_index(partition) {
-                        self.film.details.removed_commits.push([at.0 as i64, group, index.into()]);
+                        self.record_removed_commit(at, group, Some(index));
                     }
                 }
             }
@@ -140,7 +152,7 @@ impl FilmBuilder {
             }
             SimEventKind::Node(Event::GroupDeleted { group }) => {
                 let group = self.group(group);
-                self.film.details.removed_commits.push([at.0 as i64, group, -1]);
+                self.record_removed_commit(at, group, None);
             }
             _ => {}
         }

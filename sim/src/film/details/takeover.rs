@@ -17,12 +17,20 @@ use crate::world::{ProcId, SimTime, World};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Coordinators {
     /// The number of partitions of `__consumer_offsets`.
-    count: i32,
+    pub count: i32,
     /// The leader epoch in which each of them was last loaded, and the process.
     loaded: BTreeMap<i32, (i32, u32)>,
+    /// Those of them in which a transaction has committed offsets.
+    pub transactional: BTreeSet<i32>,
 }
 
 impl Coordinators {
+    /// Returns the partitions in which a transaction has committed offsets, each with its coordinator.
+    pub fn of_transactional_offsets(&self) -> Vec<(i32, ProcId)> {
+        let coordinator = |number: &i32| Some((*number, ProcId(self.loaded.get(number)?.1)));
+        self.transactional.iter().filter_map(coordinator).collect()
+    }
+
     /// Returns true if another process has taken the group over. A broker that is cut off does not know that.
     pub fn is_replaced(&self, group: &str, proc: u32) -> bool {
         self.count > 0
@@ -105,6 +113,7 @@ impl FilmBuilder {
         for group in groups.map(Arc::from).collect::<BTreeSet<Arc<str>>>() {
             self.record_coordinator(at, &group, proc.0);
             if let Some((_, view)) = node.group(&group) {
+                self.record_changed_offsets(at, &group, &view);
                 let kind = FactKind::Group { group, state: view.state, generation: view.generation };
                 self.add_loaded(at, proc.0, kind);
             }
