@@ -7,13 +7,15 @@ import { type Block, blocksOf } from "./blocks.ts";
 import { Cards, cardsOf } from "./cards.tsx";
 import { ClusterBlock } from "./cluster-block.tsx";
 import { cutOff, cutsOf, describeCut } from "./cuts.ts";
-import { type Box, type Plan, planOf, SIZES, shapeOf } from "./plan.ts";
+import { type Box, keyOf, type Plan, planOf, type Shape, SIZES } from "./plan.ts";
 import type { Act, ClusterState } from "./state.ts";
 import { classes } from "./text.ts";
 import { Wires } from "./wires.tsx";
 
 export interface ClusterViewProps {
   readonly state: ClusterState;
+  /** Snapshots of other moments, which get the same layout. Keep the array's identity. */
+  readonly samples?: readonly ClusterState[];
   /** The name of the partition that is shown as logs even if not all fit. */
   readonly focus?: string;
   readonly onFocus?: (partition: string) => void;
@@ -36,11 +38,11 @@ export function ClusterView(props: ClusterViewProps) {
   );
 }
 
-function Contents({ state, focus, onFocus, onAct, can = () => true, box }: ClusterViewProps & { box: Box }) {
+function Contents({ state, samples, focus, onFocus, onAct, can = () => true, box }: ClusterViewProps & { box: Box }) {
   const [chosen, choose] = useState<string>();
   const [menu, setMenu] = useState<{ name: string; button: HTMLElement }>();
   const [blocks, cards, cuts] = [blocksOf(state, focus ?? chosen), cardsOf(state), cutsOf(state.links)];
-  const plan = usePlan(blocks, cards.length, box);
+  const plan = usePlan({ blocks, cards: cards.length }, samples, box);
   const isolated = cutOff(cuts);
   const flights = state.flights ?? [];
   const hasWires = cuts.length + flights.length > 0;
@@ -108,11 +110,15 @@ function Contents({ state, focus, onFocus, onAct, can = () => true, box }: Clust
 }
 
 /** Keeps the plan of every shape, because seeks go back and forth between the few that a run has. */
-function usePlan(blocks: readonly Block[], cards: number, box: Box): Plan {
-  const plans = useMemo(() => new Map<string, Plan>(), [box]);
-  const shape = `${cards} ${shapeOf(blocks)}`;
-  const plan = plans.get(shape) ?? planOf(blocks, cards, box);
-  plans.set(shape, plan);
+function usePlan(shape: Shape, samples: readonly ClusterState[] | undefined, box: Box): Plan {
+  const { plans, others } = useMemo(() => {
+    const shapes = (samples ?? []).map((state) => ({ blocks: blocksOf(state), cards: cardsOf(state).length }));
+    const distinct = new Map(shapes.map((other) => [keyOf(other), other]));
+    return { plans: new Map<string, Plan>(), others: [...distinct.values()] };
+  }, [samples, box]);
+  const key = keyOf(shape);
+  const plan = plans.get(key) ?? planOf(shape, others, box);
+  plans.set(key, plan);
   return plan;
 }
 

@@ -45,3 +45,12 @@ export function clusterStateAt(run: Run, at: Micros, options: { flights?: boolea
     flights: options.flights ? index.flights.at(at) : undefined,
   };
 }
+
+const SAMPLES = 8;
+
+/** Returns snapshots at even distances, the last of them at the end of the run. */
+export function samplesOf(run: Run): readonly ClusterState[] {
+  return memoize(run, "cluster samples", () =>
+    Array.from({ length: SAMPLES }, (_, index) => clusterStateAt(run, (run.end * (index + 1)) / SAMPLES)),
+  );
+}

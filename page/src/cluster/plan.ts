@@ -1,7 +1,8 @@
 /**
  * Chooses the arrangement and the font size at which the view fits its box.
  *
- * The choice depends only on how many things there are, not on their state, so the picture stays still during playback.
+ * The choice depends only on how many things there are, not on their state, and it can be made for all moments of a run at
+ * once. So the picture stays still during playback, and a seek does not restyle all of it.
  */
 
 import { type Block, MANY_BROKERS } from "./blocks.ts";
@@ -81,9 +82,15 @@ export function columnsOf({ racks, partitions, longestName }: Block, { blockWidt
   return { logs, log: (room - grid) / logs - SIZES.gap, grid };
 }
 
-/** Returns a text that differs whenever the plan for these blocks can. */
-export function shapeOf(blocks: readonly Block[]): string {
-  const shape = (block: Block) => {
+/** What a plan must have room for. */
+export interface Shape {
+  readonly blocks: readonly Block[];
+  readonly cards: number;
+}
+
+/** Returns a text that differs whenever the plan for this shape can. */
+export function keyOf({ blocks, cards }: Shape): string {
+  const key = (block: Block) => {
     const { racks, readers, partitions, longestName } = block;
     return [
       racks.map(({ name }) => name !== undefined),
@@ -93,19 +100,24 @@ export function shapeOf(blocks: readonly Block[]): string {
       longestName,
     ];
   };
-  return blocks.map(shape).join(";");
+  return [cards, ...blocks.map(key)].join(";");
 }
 
-export function planOf(blocks: readonly Block[], cards: number, box: Box): Plan {
+/** Returns the plan for a shape, with the arrangement and the font that are best for the worst of it and the `others`. */
+export function planOf(shape: Shape, others: readonly Shape[], box: Box): Plan {
   const scrolls = !Number.isFinite(box.height);
-  const perRow = Array.from({ length: Math.max(1, Math.min(3, blocks.length)) }, (_, index) => index + 1);
-  const plans = (scrolls ? [PHONE_FONT] : FONTS).flatMap((font) =>
+  const perRow = Array.from({ length: Math.max(1, Math.min(3, shape.blocks.length)) }, (_, index) => index + 1);
+  const choices = (scrolls ? [PHONE_FONT] : FONTS).flatMap((font) =>
     (scrolls ? [false] : [true, false]).flatMap((beside) =>
-      [false, true].flatMap((compact) =>
-        perRow.map((blocksPerRow) => rate(blocks, cards, box, { font, beside, compact, blocksPerRow })),
-      ),
+      [false, true].flatMap((compact) => perRow.map((blocksPerRow) => ({ font, beside, compact, blocksPerRow }))),
     ),
   );
+  const plans = choices.map((choice) => {
+    const rated = [shape, ...others].map(({ blocks, cards }) => rate(blocks, cards, box, choice));
+    const stretch = Math.min(...rated.map(({ plan }) => plan.stretch));
+    const margin = Math.min(...rated.map(({ plan }) => plan.margin));
+    return { plan: { ...rated[0].plan, stretch, margin }, score: Math.min(...rated.map(({ score }) => score)) };
+  });
   return plans.reduce((best, next) => (next.score > best.score ? next : best)).plan;
 }
 

@@ -1,7 +1,7 @@
 /** The middle of the screen: the cluster at the playhead, or two runs side by side. */
 
 import { ClusterView } from "../cluster/cluster-view.tsx";
-import { clusterStateAt } from "../cluster/from-film.ts";
+import { clusterStateAt, samplesOf } from "../cluster/from-film.ts";
 import { actsOf } from "../play/acts.ts";
 import type { Run } from "../run/run.ts";
 import { Compare } from "./compare.tsx";
@@ -24,5 +24,5 @@ export function RunStage({ run }: { run: Run }) {
     const partition = run.partitions.findIndex((partition) => partition.name === name);
     selectSubject({ kind: "isr", partition });
   };
-  return <ClusterView state={state} focus={focus} onFocus={onFocus} {...actsOf(run)} />;
+  return <ClusterView state={state} samples={samplesOf(run)} focus={focus} onFocus={onFocus} {...actsOf(run)} />;
 }
