@@ -10,10 +10,15 @@ import { cutOff, cutsOf, describeCut } from "../src/cluster/cuts.ts";
 import { clusterStateAt } from "../src/cluster/from-film.ts";
 import { gridOf } from "../src/cluster/grid.tsx";
 import { placeLabels, scaleOf } from "../src/cluster/offset-scale.ts";
+import { planOf } from "../src/cluster/plan.ts";
 import type { Act } from "../src/cluster/state.ts";
 import { recordLabel, shorten, shortenNumbered } from "../src/cluster/text.ts";
 import type { Film } from "../src/film/format.ts";
 import { readFilm } from "../src/film/read.ts";
+import { describeResponses } from "../src/panels/curve.tsx";
+import { faultsOf } from "../src/picture/faults.ts";
+import { countAt } from "../src/run/messages.ts";
+import { pendingOf } from "../src/run/subject.ts";
 import { disagreements } from "./cluster-results.ts";
 import { largeCluster } from "./cluster-states.ts";
 import { buildFilm, type FilmSpec, KILLED, table } from "./film.ts";
@@ -27,9 +32,31 @@ const stateAt = (seconds: number, spec: Partial<FilmSpec>) =>
   clusterStateAt(readFilm(buildFilm(spec)), seconds * SECOND);
 
 test("the last state of a run agrees with its results", () => {
-  for (const lab of ["kill-broker-1", "unclean-election", "consumer-group-of-two", "transaction-torn"]) {
+  for (const lab of ["kill-broker-1", "unclean-election", "consumer-group-of-two"]) {
     assert.deepEqual(disagreements(readFilm(filmOf(lab))), [], lab);
   }
+  // This film is older than the recording of offsets that transactions commit.
+  assert.deepEqual(disagreements(readFilm(filmOf("transaction-torn"))), [
+    "copier committed in purchases-0 in the results: undefined, not 200",
+  ]);
+});
+
+test("messages stop waiting when their producer is killed, even if it starts again at once", () => {
+  const facts = ["killed", "started", "running"].map((event) => ({
+    at: 5 * SECOND,
+    kind: "process",
+    who: "shop",
+    event,
+  }));
+  const run = readFilm(buildFilm({ facts, messages: [[3, 1, 0, -1, SECOND, -1, 0]] }));
+  const waiting = (at: number) => [countAt(pendingOf(run, "shop"), at), clusterStateAt(run, at).producers[0].waiting];
+  assert.deepEqual(waiting(4 * SECOND), [1, 1]);
+  assert.deepEqual(waiting(6 * SECOND), [0, 0]);
+  assert.equal(describeResponses(run, "shop", 4 * SECOND), "all given up");
+  assert.deepEqual(
+    faultsOf(run).map(({ from, labels }) => [from, labels[0]]),
+    [[5 * SECOND, "shop restarted"]],
+  );
 });
 
 test("a group repeats what its dead member had processed and not committed", () => {
@@ -267,4 +294,16 @@ test("keys and values are shortened and cleaned", () => {
     ].map(recordLabel),
     ["k3", "a:b", "a:∅", "hi"],
   );
+});
+
+test("the layout stays the same while a topic grows", () => {
+  const state = clusterStateAt(readFilm(filmOf("kill-broker-1")), SECOND);
+  const [first] = state.partitions;
+  const [few, many] = [1, 4].map((length) => {
+    const partitions = Array.from({ length }, (_, number) => ({ ...first, name: `purchases-${number}` }));
+    return { blocks: blocksOf({ ...state, partitions }), cards: 1 };
+  });
+  const box = { width: 58, height: 20 };
+  assert.notEqual(planOf(few, [], box).font, planOf(many, [], box).font);
+  assert.deepEqual(planOf(few, [many], box), planOf(many, [few], box));
 });

@@ -57,7 +57,7 @@ export function ClusterBlock({ block, plan, focus, onFocus, cutOff }: Props) {
           />
         ))}
         {grid !== undefined && <GridHeading grid={grid} />}
-        {partitions.length === 0 && <span class="soft">no topics yet</span>}
+        {partitions.length === 0 && <span class="soft">no topics</span>}
       </div>
       {racks.map(({ name, brokers: nodes }) => (
         <div key={name} class={classes("cv-rack", racks.some((rack) => rack.name !== undefined) && "cv-named")}>

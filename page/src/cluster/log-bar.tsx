@@ -186,7 +186,7 @@ function stretchTexts({ first, next, kind }: Stretch, length: number, log: LogSt
     return [`${count} that the leader does not have`, `${count} not on the leader`, `${count} differ`, count];
   if (kind === "cv-pending") return [`${count} above the high watermark`, `${count} above the HW`, `+${count}`];
   if (kind === "cv-open")
-    return [`${count} after the last stable offset`, `${count} after the LSO`, `${count} open`, count];
+    return [`${count} after the last stable offset`, `${count} after the LSO`, `${count} unstable`, count];
   const offsets = next - first === 1 ? formatCount(first) : `${formatCount(first)}–${formatCount(next - 1)}`;
   if (epoch === undefined) return [`offsets ${offsets}`, offsets];
   const hasSeveral = (log.epochs?.length ?? 0) > 1;

@@ -27,7 +27,7 @@ export function Reader({ row, columns, grid, isCutOff }: Props) {
       {consumer === undefined ? (
         <div class="cv-actor cv-name">
           <span>{localName(group?.name ?? "", group?.cluster)}</span>{" "}
-          <small>{group?.committed.length ? "has committed" : "no commit yet"}</small>
+          <small>{group?.committed.length ? "has committed" : "no commit seen"}</small>
         </div>
       ) : (
         <ConsumerName consumer={consumer} isCutOff={isCutOff} columns={columns} />

@@ -1,6 +1,7 @@
 /** Reads a film, the recording of a run that `highwater run --film FILE` writes. */
 
 import type { Frames } from "../run/frames.ts";
+import { ABSENT } from "../run/lifetime.ts";
 import { firstMissingAt, type Log, type LogChange } from "../run/logs.ts";
 import { type Messages, NEVER } from "../run/messages.ts";
 import { type Quorum, quorumOf } from "../run/quorum.ts";
@@ -49,9 +50,7 @@ export function readFilmText(text: string): Run {
 
 export function readFilm(film: Film): Run {
   const { end, scenario } = film;
-  const changes = film.partitions.map((): FilmFact[] => []);
-  for (const fact of film.facts) if (fact.kind === "partition") changes[fact.partition ?? -1]?.push(fact);
-  const partitions = changes.map((facts, index) => readPartition(film, index, facts));
+  const partitions = partitionFacts(film).map((facts, index) => readPartition(film, index, facts));
   const run: Run = {
     film,
     lab: {
@@ -84,7 +83,7 @@ export function readFilm(film: Film): Run {
     partitions,
     groups: readGroups(film, end),
     facts: film.facts.map(readFact),
-    logs: readLogs(film),
+    logs: readLogs(film, partitions),
     messages: readMessages(film),
     frames: readFrames(film),
     reads: rows(film.reads).map((read) => ({
@@ -154,27 +153,33 @@ function readViolation(found: FilmViolation, at: Micros): Violation {
   };
 }
 
+/** Returns the changes of each partition, and the deletions of its topic. */
+function partitionFacts({ partitions, facts }: Film): FilmFact[][] {
+  const changes = partitions.map((): FilmFact[] => []);
+  for (const fact of facts) {
+    if (fact.kind === "partition") changes[fact.partition ?? -1]?.push(fact);
+    if (fact.kind !== "topic" || fact.exists !== false) continue;
+    for (const [index, { topic }] of partitions.entries()) if (topic === fact.topic) changes[index].push(fact);
+  }
+  return changes;
+}
+
 function readPartition(film: Film, index: number, facts: readonly FilmFact[]): Partition {
   const { topic, partition, replicas, cluster = "" } = film.partitions[index];
-  const changes: Change<Leadership>[] = [];
-  for (const fact of facts) {
-    const leader = fact.leader === undefined || fact.leader < 0 ? null : fact.leader;
-    changes.push({
-      at: fact.at,
-      value: {
-        leader,
-        epoch: fact.epoch ?? 0,
-        replicas: fact.replicas ?? replicas,
-        isr: fact.isr ?? [],
-        elr: fact.elr ?? [],
-      },
-    });
-  }
-  if (changes.length === 0)
+  const stateAfter = ({ kind, leader = -1, epoch = 0, isr = [], elr = [], ...fact }: FilmFact): Leadership =>
+    kind === "topic"
+      ? ABSENT
+      : { leader: leader < 0 ? null : leader, epoch, replicas: fact.replicas ?? replicas, isr, elr };
+  const changes: Change<Leadership>[] = facts.map((fact) => ({ at: fact.at, value: stateAfter(fact) }));
+  if (changes.length === 0) {
     changes.push({ at: 0, value: { leader: replicas[0] ?? null, epoch: 0, replicas, isr: replicas, elr: [] } });
+  } else if (changes[0].at > 0) {
+    changes.unshift({ at: 0, value: ABSENT });
+  }
+  const deletions = facts.flatMap(({ kind, at }) => (kind === "topic" ? at : []));
   const history = spansOf(changes, film.end, (a, b) => JSON.stringify(a) === JSON.stringify(b));
   const brokers = [...new Set(history.flatMap(({ value }) => value.replicas))];
-  return { index, topic, number: partition, name: `${topic}-${partition}`, cluster, brokers, history };
+  return { index, topic, number: partition, name: `${topic}-${partition}`, cluster, brokers, history, deletions };
 }
 
 /**
@@ -197,7 +202,8 @@ function readProcess(film: Film, name: string, id: number | null): Process {
     const value = fact.kind === "process" && fact.who === name ? STATUS_AFTER_EVENT[fact.event ?? ""] : undefined;
     if (value !== undefined) changes.push({ at: Math.max(0, fact.at), value });
   }
-  return { name, id, status: spansOf(changes, film.end, (a, b) => a === b) };
+  const exits = changes.slice(1).flatMap(({ at, value }) => (value === "dead" || value === "stopped" ? at : []));
+  return { name, id, status: spansOf(changes, film.end, (a, b) => a === b), exits };
 }
 
 function readGroups(film: Film, end: Micros): Group[] {
@@ -234,7 +240,7 @@ function createGroup(name: string, history: Span<Ownership>[]): Group {
   };
 }
 
-function readLogs(film: Film): Log[] {
+function readLogs(film: Film, partitions: readonly Partition[]): Log[] {
   const ids = new Map(film.nodes.map(({ name, id }) => [film.processes.indexOf(name), id]));
   const logs = new Map<number, { broker: number; partition: number; changes: LogChange[] }>();
   const put = (process: number, partition: number, change: LogChange) => {
@@ -247,7 +253,11 @@ function readLogs(film: Film): Log[] {
     put(process, partition, { at, first: offset, next: offset, epoch: -1 });
   for (const { at, process, partition, first, last, epoch } of rows(film.appends))
     put(process, partition, { at, first, next: last + 1, epoch });
-  return [...logs.values()].map((log) => ({ ...log, changes: sortChanges(log.changes) }));
+  return [...logs.values()].map((log) => {
+    const deletions = partitions[log.partition]?.deletions ?? [];
+    const emptied = deletions.map((at): LogChange => ({ at, first: 0, next: 0, epoch: -1, deleted: true }));
+    return { ...log, changes: sortChanges([...log.changes, ...emptied]) };
+  });
 }
 
 /** Sorts changes by time and drops log-end records that truncate nothing, such as those of a reopened log. */
@@ -256,7 +266,7 @@ function sortChanges(changes: LogChange[]): LogChange[] {
   return changes
     .sort((a, b) => a.at - b.at)
     .filter((change) => {
-      const changed = change.epoch >= 0 || change.next < end;
+      const changed = change.epoch >= 0 || change.next < end || change.deleted;
       if (changed) end = change.next;
       return changed;
     });

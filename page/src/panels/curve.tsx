@@ -147,10 +147,10 @@ function Failures({ times, word, layout }: { times: Float64Array; word: string; 
   );
 }
 
-function describeResponses(run: Run, client: string, at: Micros): string {
-  const { acked, failed } = pendingOutcomes(run.messages, client, at);
-  if (failed === 0) return "all acknowledged";
-  return acked === 0 ? "all failed" : `${formatCount(acked)} acknowledged, ${formatCount(failed)} failed`;
+export function describeResponses(run: Run, client: string, at: Micros): string {
+  const exits = run.clients.find(({ name }) => name === client)?.exits ?? [];
+  const counts = [...pendingOutcomes(run.messages, client, exits, at)].sort(([a], [b]) => (a < b ? -1 : 1));
+  return counts.map(([outcome, count]) => `${counts.length === 1 ? "all" : formatCount(count)} ${outcome}`).join(", ");
 }
 
 /** Returns a component that shows a curve's count at the playhead. Counts above `normal` are highlighted. */

@@ -2,9 +2,8 @@
 
 import { type Layout, rowHeight } from "../picture/layout.ts";
 import { LogStrips, stripsOf } from "../picture/strip.tsx";
-import { readersOf, TransactionLog } from "../picture/transactions.tsx";
+import { readerPositions, readersOf, TransactionLog } from "../picture/transactions.tsx";
 import { formatCount } from "../run/format.ts";
-import { positionAt } from "../run/reads.ts";
 import { brokerRows } from "../run/replica-state.ts";
 import type { Partition, Run } from "../run/run.ts";
 import { followedMessage, time } from "../view/state.ts";
@@ -74,14 +73,17 @@ export function transactionsPanel(run: Run, partition: Partition, layout: Layout
 }
 
 function Transactions({ run, partition, layout, top, row }: Props) {
+  const readers = readerPositions(run, partition, time.value);
   return (
     <>
-      <TransactionLog run={run} partition={partition} layout={layout} at={time.value} top={top} row={row} />
-      {readersOf(run, partition).map(({ name }, index) => {
-        const next = `at ${formatCount(positionAt(run, name, partition.index, time.value))}`;
+      <TransactionLog {...{ readers, run, partition, layout, top, row }} at={time.value} />
+      {readers.map(({ name, next }, index) => {
+        const state = `at ${formatCount(next)}`;
         const isolation = run.film.clients.find(({ processes }) => processes.includes(name))?.isolation ?? "";
         const details = { detail: isolation, shortDetail: isolation.replace("read_", "") };
-        return <State key={name} layout={layout} y={top + (index + 1.5) * row} state={next} bad={false} {...details} />;
+        return (
+          <State key={name} layout={layout} y={top + (index + 1.5) * row} state={state} bad={false} {...details} />
+        );
       })}
     </>
   );

@@ -3,7 +3,7 @@
 import { formatList } from "../run/format.ts";
 import { memoize } from "../run/memoize.ts";
 import type { Process, ProcessStatus, Run } from "../run/run.ts";
-import type { Micros } from "../run/spans.ts";
+import { type Micros, spanAt } from "../run/spans.ts";
 
 export interface Fault {
   readonly kind: Exclude<ProcessStatus, "runs"> | "cut" | "slow" | "disk" | "clock" | "event";
@@ -17,7 +17,9 @@ export interface Fault {
 /** Returns the faults of a run, sorted by their start. */
 export function faultsOf(run: Run): Fault[] {
   return memoize(run, "lane of faults", () =>
-    [...processFaults(run), ...linkFaults(run), ...hostFaults(run), ...events(run)].sort((a, b) => a.from - b.from),
+    [...processFaults(run), ...restarts(run), ...linkFaults(run), ...hostFaults(run), ...events(run)].sort(
+      (a, b) => a.from - b.from,
+    ),
   );
 }
 
@@ -39,6 +41,17 @@ function processFaults(run: Run): Fault[] {
       return [{ kind: value, from, to: last ? Number.POSITIVE_INFINITY : to, labels }];
     });
   return [...run.nodes, ...run.clients].flatMap(faults);
+}
+
+/** A process that starts again at once has no span in which it is down. */
+function restarts(run: Run): Fault[] {
+  const all = [...run.nodes, ...run.clients].flatMap(({ name, status, exits }) =>
+    exits.filter((at) => spanAt(status, at).value === "runs").map((at) => ({ at, name })),
+  );
+  return [...new Set(all.map(({ at }) => at))].map((at) => {
+    const names = all.filter((restart) => restart.at === at).map(({ name }) => name);
+    return { kind: "event", from: at, to: at, labels: [`${formatList(names)} restarted`, "restart"] };
+  });
 }
 
 function linkFaults({ film }: Run): Fault[] {

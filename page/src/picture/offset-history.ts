@@ -1,6 +1,7 @@
 /** High watermarks and removed records of replicas over time. */
 
 import { decodeColumn } from "../film/columns.ts";
+import { lastDeletion } from "../run/lifetime.ts";
 import { memoize } from "../run/memoize.ts";
 import { brokerName, type Partition, type Run } from "../run/run.ts";
 import { type Micros, upperBound } from "../run/spans.ts";
@@ -32,12 +33,13 @@ function rowsOf<Name extends string>(
   });
 }
 
-function offsetAt(rows: readonly { at: Micros; offset: number }[], at: Micros): number {
-  return rows[upperBound(rows, at, (row) => row.at) - 1]?.offset ?? 0;
+function offsetAt(rows: readonly { at: Micros; offset: number }[], partition: Partition, at: Micros): number {
+  const row = rows[upperBound(rows, at, (row) => row.at) - 1];
+  return row === undefined || row.at < lastDeletion(partition, at) ? 0 : row.offset;
 }
 
 export function watermarkAt(run: Run, partition: Partition, broker: number, at: Micros): number {
-  return offsetAt(rowsOf<"offset">(run, "watermarks", run.film.watermarks, partition, broker), at);
+  return offsetAt(rowsOf<"offset">(run, "watermarks", run.film.watermarks, partition, broker), partition, at);
 }
 
 /** Returns the partition's leader, or its last one while it has none. */
@@ -54,9 +56,9 @@ export interface RemovedRange {
 
 /** Returns the ranges that retention and compaction have removed from a replica, in the order of their offsets. */
 export function removedRanges(run: Run, partition: Partition, broker: number, at: Micros): RemovedRange[] {
-  const start = offsetAt(rowsOf<"offset">(run, "starts", run.film.starts, partition, broker), at);
+  const start = offsetAt(rowsOf<"offset">(run, "starts", run.film.starts, partition, broker), partition, at);
   const compacted = rowsOf<"first" | "last">(run, "compactions", run.film.compactions, partition, broker)
-    .filter((row) => row.at <= at && row.last >= start)
+    .filter((row) => lastDeletion(partition, at) < row.at && row.at <= at && row.last >= start)
     .sort((a, b) => a.first - b.first);
   const ranges: RemovedRange[] = start > 0 ? [{ first: 0, next: start, by: "deleted" }] : [];
   for (const { first, last } of compacted) {

@@ -1,5 +1,6 @@
 /** Draws a partition's transactional records at one instant, and each consumer's position. */
 
+import { clusterStateAt } from "../cluster/from-film.ts";
 import { formatCount } from "../run/format.ts";
 import { positionAt } from "../run/reads.ts";
 import type { Client, Partition, Run } from "../run/run.ts";
@@ -14,7 +15,23 @@ export function readersOf(run: Run, partition: Partition): Client[] {
   return run.clients.filter(({ name }) => reads.has(name)).slice(0, 4);
 }
 
+export interface ReaderPosition {
+  readonly name: string;
+  readonly next: number;
+}
+
+/** Returns the positions of the cluster view, which are past markers. A consumer that has left stays at its last read. */
+export function readerPositions(run: Run, partition: Partition, at: Micros): ReaderPosition[] {
+  const { consumers } = clusterStateAt(run, at);
+  return readersOf(run, partition).map(({ name }) => {
+    const positions = consumers.find((consumer) => consumer.name === name)?.positions;
+    const offset = positions?.find((position) => position.partition === partition.name)?.offset;
+    return { name, next: offset ?? positionAt(run, name, partition.index, at) };
+  });
+}
+
 interface Props {
+  readonly readers: readonly ReaderPosition[];
   readonly run: Run;
   readonly partition: Partition;
   readonly layout: Layout;
@@ -26,13 +43,9 @@ interface Props {
 const LABELS = { open: "open", committed: "committed", aborted: "aborted" } as const;
 const CLASSES = { open: "hatch", committed: "isr", aborted: "cut" } as const;
 
-export function TransactionLog({ run, partition, layout, at, top, row }: Props) {
+export function TransactionLog({ readers, run, partition, layout, at, top, row }: Props) {
   const { em, x0, x1 } = layout;
   const intervals = recordRangesAt(run, partition.index, at);
-  const readers = readersOf(run, partition).map(({ name }) => ({
-    name,
-    next: positionAt(run, name, partition.index, at),
-  }));
   const end = Math.max(1, intervals.at(-1)?.next ?? 0, ...readers.map(({ next }) => next));
   const breakpoints = intervals.flatMap(({ first, next }) => [first, next]);
   // Give more space to records of open transactions.

@@ -1,16 +1,18 @@
 /** Counts the partitions of a run that lack a replica in their ISR. */
 
+import { exists } from "../run/lifetime.ts";
 import { memoize } from "../run/memoize.ts";
 import { type Curve, curveOf } from "../run/messages.ts";
 import type { Leadership, Partition, Run } from "../run/run.ts";
 
-function isUnderReplicated({ leader, isr, replicas }: Leadership): boolean {
-  return leader === null || isr.length < replicas.length;
+function isUnderReplicated(state: Leadership): boolean {
+  return exists(state) && (state.leader === null || state.isr.length < state.replicas.length);
 }
 
 /** True if the partition's ISR shrinks or its leader changes at some time. */
 export function isAffected({ history }: Partition): boolean {
-  return history.some(({ value }) => isUnderReplicated(value) || value.leader !== history[0].value.leader);
+  const states = history.map(({ value }) => value).filter(exists);
+  return states.some((state) => isUnderReplicated(state) || state.leader !== states[0].leader);
 }
 
 export function underReplicatedCurve(run: Run): Curve {

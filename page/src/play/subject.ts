@@ -1,5 +1,6 @@
 /** Chooses what free play shows. A lab opens on the point of its whole run; a session on what is wrong now. */
 
+import { exists } from "../run/lifetime.ts";
 import { statusAt } from "../run/replica-state.ts";
 import { nodeOf, type Partition, type Run } from "../run/run.ts";
 import { spanAt } from "../run/spans.ts";
@@ -12,10 +13,12 @@ export function presentSubject(run: Run): Subject | null {
     return node === undefined || statusAt(node, run.end) !== "runs";
   };
   const weight = (partition: Partition) => {
-    const { leader, replicas, isr } = spanAt(partition.history, run.end).value;
+    const now = spanAt(partition.history, run.end).value;
+    if (!exists(now)) return -1;
+    const { leader, replicas, isr } = now;
     const isHit = isr.length < replicas.length || replicas.some((id) => isAway(partition, id));
     // A partition whose leader has changed stays in view after it has recovered.
-    const hasMoved = partition.history.some(({ value }) => value.leader !== leader);
+    const hasMoved = partition.history.some(({ value }) => exists(value) && value.leader !== leader);
     return 4 * Number(isAway(partition, leader)) + 2 * Number(isHit) + Number(hasMoved);
   };
   const weights = run.partitions.map(weight);

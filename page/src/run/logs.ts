@@ -10,6 +10,8 @@ export interface LogChange {
   readonly next: number;
   /** Leader epoch of the records; -1 for a truncation. */
   readonly epoch: number;
+  /** True if the log was emptied because its topic was deleted. */
+  readonly deleted?: boolean;
 }
 
 export interface Log {
@@ -46,9 +48,10 @@ export function firstMissingAt(log: Log | undefined, offset: number, from: Micro
 /** Returns a log's contents at the given time, and the ranges truncated until then. */
 export function logAt(log: Log, at: Micros): { ranges: EpochRange[]; lost: TruncatedRange[] } {
   let ranges: EpochRange[] = [];
-  const lost: TruncatedRange[] = [];
+  let lost: TruncatedRange[] = [];
   for (const change of log.changes) {
     if (change.at > at) break;
+    if (change.deleted) [ranges, lost] = [[], []];
     const last = ranges.at(-1);
     if (last !== undefined && last.next > change.first) {
       const [kept, removed] = splitAt(ranges, change.first);

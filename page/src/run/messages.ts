@@ -55,6 +55,10 @@ export function countAt(curve: Curve, at: Micros): number {
   return known === 0 ? 0 : curve.count[known - 1];
 }
 
+function settledAt({ sent, answered }: Messages, index: number, exits: readonly Micros[]): Micros | undefined {
+  return answered[index] === NEVER ? exits.find((at) => at >= sent[index]) : answered[index];
+}
+
 /** Counts a producer's messages that await a response. Those without one count until its next exit. */
 export function pendingCurve(messages: Messages, producer: string, exits: readonly Micros[] = []): Curve {
   const index = messages.producers.indexOf(producer);
@@ -63,8 +67,7 @@ export function pendingCurve(messages: Messages, producer: string, exits: readon
   for (let i = 0; i < messages.sent.length; i++) {
     if (messages.producer[i] !== index) continue;
     sent.push(messages.sent[i]);
-    const settled =
-      messages.answered[i] === NEVER ? exits.find((at) => at > 0 && at >= messages.sent[i]) : messages.answered[i];
+    const settled = settledAt(messages, i, exits);
     if (settled !== undefined) answered.push(settled);
   }
   return curveOf(sent, answered);
@@ -86,14 +89,28 @@ export function messageName(messages: Messages, index: number): string {
   return `${messages.producers[messages.producer[index]]}-${messages.number[index]}`;
 }
 
-/** Counts the outcomes of the messages that awaited a response at the given time. */
-export function pendingOutcomes(messages: Messages, producer: string, at: Micros): { acked: number; failed: number } {
+export type Outcome = "acknowledged" | "failed" | "in doubt" | "given up" | "unanswered";
+
+/** Counts the outcomes of the messages that awaited a response at the given time. `exits` is as for `pendingCurve`. */
+export function pendingOutcomes(
+  messages: Messages,
+  producer: string,
+  exits: readonly Micros[],
+  at: Micros,
+): Map<Outcome, number> {
   const index = messages.producers.indexOf(producer);
-  const found = { acked: 0, failed: 0 };
+  const outcomeOf = (i: number, settled: Micros | undefined): Outcome => {
+    if (messages.answered[i] === NEVER) return settled === undefined ? "unanswered" : "given up";
+    if (messages.acked[i] !== NEVER) return "acknowledged";
+    return messages.fate[i] === "indefinite" ? "in doubt" : "failed";
+  };
+  const counts = new Map<Outcome, number>();
   for (let i = 0; i < messages.sent.length; i++) {
-    if (messages.producer[i] !== index || messages.sent[i] > at || messages.answered[i] < at) continue;
-    if (messages.acked[i] === NEVER) found.failed++;
-    else found.acked++;
+    if (messages.producer[i] !== index || messages.sent[i] > at) continue;
+    const settled = settledAt(messages, i, exits);
+    if (settled !== undefined && settled < at) continue;
+    const outcome = outcomeOf(i, settled);
+    counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
   }
-  return found;
+  return counts;
 }

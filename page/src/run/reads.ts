@@ -1,5 +1,6 @@
 /** Records delivered to consumers. */
 
+import { lifetimeOf } from "./lifetime.ts";
 import { memoize } from "./memoize.ts";
 import { NEVER } from "./messages.ts";
 import type { Run } from "./run.ts";
@@ -21,14 +22,20 @@ export function firstReads(run: Run, clients: readonly string[]): Float64Array {
 
 function findReads(run: Run, clients: readonly string[]): Float64Array {
   const { partition, offset, sent } = run.messages;
-  const times = new Map<number, number[]>();
+  const times = new Map<number, Micros[][]>();
   for (const read of run.reads) {
     if (!clients.includes(read.client)) continue;
     const known = times.get(read.partition) ?? [];
     times.set(read.partition, known);
-    for (let at = read.first; at < read.next; at++) known[at] ??= read.at;
+    for (let offset = read.first; offset < read.next; offset++) {
+      known[offset] ??= [];
+      known[offset].push(read.at);
+    }
   }
-  return Float64Array.from(sent, (_, i) => times.get(partition[i])?.[offset[i]] ?? NEVER);
+  return Float64Array.from(sent, (_, index) => {
+    const { from, to } = lifetimeOf(run, index);
+    return times.get(partition[index])?.[offset[index]]?.find((at) => from <= at && at < to) ?? NEVER;
+  });
 }
 
 /** Returns a consumer's position at the given time: the offset after the last record it has read. */

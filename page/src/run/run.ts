@@ -32,6 +32,8 @@ export interface Partition {
   /** All brokers that had a replica at some time. */
   readonly brokers: readonly number[];
   readonly history: readonly Span<Leadership>[];
+  /** The times at which its topic was deleted. */
+  readonly deletions: readonly Micros[];
 }
 
 /** A node or a client. */
@@ -40,6 +42,8 @@ export interface Process {
   /** The id of a node; a client has none. */
   readonly id: number | null;
   readonly status: readonly Span<ProcessStatus>[];
+  /** The times at which it ended. `status` omits those at which it was started again at once. */
+  readonly exits: readonly Micros[];
 }
 
 export interface ClusterNode extends Process {

@@ -98,8 +98,7 @@ export function storedCurve(run: Run, index: number): Curve {
 /** Counts a client's messages that await a response. */
 export function pendingOf(run: Run, client: string): Curve {
   return memoize(run, `waits ${client}`, () => {
-    const status = run.clients.find(({ name }) => name === client)?.status ?? [];
-    const exits = status.filter(({ value }) => value === "dead" || value === "stopped").map(({ from }) => from);
+    const exits = run.clients.find(({ name }) => name === client)?.exits;
     return pendingCurve(run.messages, client, exits);
   });
 }

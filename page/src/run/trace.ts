@@ -1,5 +1,6 @@
 /** Traces one message: sent, appended, replicated, acknowledged, read, truncated or lost. */
 
+import { incarnationAt, lifetimeOf } from "./lifetime.ts";
 import { presenceInLog } from "./logs.ts";
 import { messageName, NEVER } from "./messages.ts";
 import { brokerName, type Run } from "./run.ts";
@@ -34,24 +35,34 @@ export function traceMessage(run: Run, index: number): TraceEvent[] {
   const events: TraceEvent[] = [
     { at: sent[index], who, text: `sends ${messageName(run.messages, index)}`, bad: false },
   ];
-  const epoch = epochOf(run, index);
+  const [epoch, lifetime] = [epochOf(run, index), lifetimeOf(run, index)];
   for (const log of run.logs) {
     if (log.partition !== partition[index] || epoch === null) continue;
-    const name = brokerName(run, run.partitions[log.partition], log.broker);
+    const own = run.partitions[log.partition];
+    const name = brokerName(run, own, log.broker);
     for (const { from, to } of presenceInLog(log, offset[index], epoch)) {
-      const leads = spanAt(run.partitions[log.partition].history, from).value.leader === log.broker;
+      if (incarnationAt(own, from) !== incarnationAt(own, lifetime.from)) continue;
+      const leads = spanAt(own.history, from).value.leader === log.broker;
       events.push({
         at: from,
         who: name,
         text: `${leads ? "appends" : "copies"} it at offset ${offset[index]}`,
         bad: false,
       });
-      if (to !== null) events.push({ at: to, who: name, text: "cuts it off", bad: true });
+      if (to === null) continue;
+      const isDeleted = own.deletions.includes(to);
+      events.push({
+        at: to,
+        who: name,
+        text: isDeleted ? "deletes it with its topic" : "cuts it off",
+        bad: !isDeleted,
+      });
     }
   }
   if (acked[index] !== NEVER) events.push({ at: acked[index], who, text: "has the acknowledgement", bad: false });
   for (const read of run.reads) {
     if (read.partition !== partition[index] || read.first > offset[index] || offset[index] >= read.next) continue;
+    if (read.at < lifetime.from || read.at >= lifetime.to) continue;
     if (!events.some(({ who, text }) => who === read.client && text === "reads it")) {
       events.push({ at: read.at, who: read.client, text: "reads it", bad: false });
     }

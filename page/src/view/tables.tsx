@@ -5,6 +5,7 @@ import { useMemo, useState } from "preact/hooks";
 import { recordsOf } from "../cluster/film/records.ts";
 import { clusterStateAt } from "../cluster/from-film.ts";
 import { formatCount, formatTime, pluralize } from "../run/format.ts";
+import { exists } from "../run/lifetime.ts";
 import { messageName, NEVER } from "../run/messages.ts";
 import { firstReads } from "../run/reads.ts";
 import type { Run } from "../run/run.ts";
@@ -156,7 +157,9 @@ function Topics({ run }: { run: Run }) {
       headings={["Partition", "Leader", "Epoch", "Replicas", "ISR", "ELR", "High watermark", "Log ends"]}
     >
       {run.partitions.map((partition) => {
-        const { leader, epoch, replicas, isr, elr } = spanAt(partition.history, time.value).value;
+        const now = spanAt(partition.history, time.value).value;
+        if (!exists(now)) return null;
+        const { leader, epoch, replicas, isr, elr } = now;
         const state = states.get(partition.name);
         return (
           <tr key={partition.name}>

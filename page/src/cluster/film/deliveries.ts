@@ -1,6 +1,7 @@
 /** Finds the records that the members of a group processed twice, or passed without processing them. */
 
 import { rows } from "../../film/columns.ts";
+import { incarnationAt, lifetimeOf } from "../../run/lifetime.ts";
 import { memoize } from "../../run/memoize.ts";
 import type { Run } from "../../run/run.ts";
 import type { Micros } from "../../run/spans.ts";
@@ -44,18 +45,23 @@ export function deliveriesOf(run: Run, processes: Processes, members: readonly s
   const inOrder = <T extends { at: Micros }>(byName: ReadonlyMap<string, T[]>) =>
     members.flatMap((name) => byName.get(name) ?? []).sort((a, b) => a.at - b.at);
 
-  const processed = new Set<number>();
+  const offsets = new Map<number, Set<number>>();
+  const processedIn = (partition: number, at: Micros) => {
+    const key = pair(incarnationAt(run.partitions[partition], at), partition);
+    if (!offsets.has(key)) offsets.set(key, new Set());
+    return offsets.get(key) as Set<number>;
+  };
   const repeated: Micros[] = [];
   for (const { at, process, partition, first, last, delay, each } of inOrder(polls)) {
     const ends = each === 0 ? [] : processes.endsOf(film.processes[process]);
     const end = ends.find((end) => end.at >= at)?.at ?? Number.POSITIVE_INFINITY;
     // After a truncation, another record has the same offset.
     const removed = truncations.get(partition) ?? [];
+    const processed = processedIn(partition, at);
     for (let offset = first; offset <= last; offset++) {
-      const record = pair(offset, partition);
       const done = at + delay + (offset - first + 1) * each;
       if (done > end) break;
-      if (!processed.has(record)) processed.add(record);
+      if (!processed.has(offset)) processed.add(offset);
       else if (!removed.some(({ from = 0, to = 0 }) => to <= offset && offset < from)) repeated.push(done);
     }
   }
@@ -66,8 +72,10 @@ export function deliveriesOf(run: Run, processes: Processes, members: readonly s
     const offset = messages.offset[index];
     const partition = messages.partition[index];
     const isReadable = READABLE.includes(messages.fate[index]) && !compacted.has(partition);
-    if (offset < 0 || !isReadable || processed.has(pair(offset, partition))) continue;
-    const passed = moves.get(partition)?.find((move) => move.offset > offset && move.at >= messages.sent[index]);
+    if (offset < 0 || !isReadable) continue;
+    const { from, to } = lifetimeOf(run, index);
+    if (processedIn(partition, from).has(offset)) continue;
+    const passed = moves.get(partition)?.find((move) => move.offset > offset && from <= move.at && move.at < to);
     if (passed !== undefined) skipped.push(passed.at);
   }
   return { repeated: Float64Array.from(repeated).sort(), skipped: Float64Array.from(skipped).sort() };

@@ -27,6 +27,8 @@ interface Gaps {
 
 export class Logs {
   private readonly versions = new Map<number, Version[]>();
+  /** The versions that are shorter than the one before. */
+  private readonly shrunk = new Map<number, Version[]>();
   private readonly gaps = new Map<number, Gaps[]>();
   private readonly starts;
   private readonly watermarks;
@@ -40,7 +42,12 @@ export class Logs {
       const name = nodeOf(run, run.partitions[partition], broker)?.name ?? "";
       const isTruncation = (at: Micros) => truncated.has(`${at} ${name} ${partition}`);
       const ends = processes.endsOf(name);
-      this.versions.set(pair(processes.indexOf(name), partition), versionsOf(changes, isTruncation, ends));
+      const [replica, versions] = [pair(processes.indexOf(name), partition), versionsOf(changes, isTruncation, ends)];
+      this.versions.set(replica, versions);
+      this.shrunk.set(
+        replica,
+        versions.filter(({ end }, index) => end < (versions[index - 1]?.end ?? 0)),
+      );
     }
     for (const [replica, removed] of byReplica(rows(film.compactions))) this.gaps.set(replica, gapsOf(removed));
     this.starts = byReplica(rows(film.starts));
@@ -48,19 +55,20 @@ export class Logs {
     this.records = new Records(run);
   }
 
-  /** Returns the high watermark that a replica knows. */
-  watermarkAt(process: number, partition: number, at: Micros): number {
+  /** Returns the high watermark that a replica knows. `created` is as for `logAt`. */
+  watermarkAt(process: number, partition: number, at: Micros, created: Micros): number {
     const replica = pair(process, partition);
     const end = latest(this.versions.get(replica), at)?.end ?? 0;
-    return Math.min(end, latest(this.watermarks.get(replica), at)?.offset ?? 0);
+    const known = latest(this.watermarks.get(replica), at);
+    return known === undefined || known.at < created ? 0 : Math.min(end, known.offset);
   }
 
   /** Returns the first time after `from` at which a replica's log no longer has an offset. */
   removedAt(process: number, partition: number, offset: number, from: Micros): Micros {
-    const versions = this.versions.get(pair(process, partition)) ?? [];
-    const final = versions.at(-1);
-    if (final === undefined || (final.truncated === undefined && final.end > offset)) return Number.POSITIVE_INFINITY;
-    return versions.find(({ at, end }) => at > from && end <= offset)?.at ?? Number.POSITIVE_INFINITY;
+    return (
+      (this.shrunk.get(pair(process, partition)) ?? []).find(({ at, end }) => at > from && end <= offset)?.at ??
+      Number.POSITIVE_INFINITY
+    );
   }
 
   /** `created` is the time at which the topic was created: an earlier topic may have had its name. */
@@ -91,12 +99,13 @@ function versionsOf(
   ends: readonly { at: Micros }[],
 ): Version[] {
   let last = EMPTY;
-  return changes.map(({ at, first, next, epoch }) => {
+  return changes.map(({ at, first, next, epoch, deleted }) => {
+    if (deleted) last = EMPTY;
     let { epochs, truncated } = last;
     if (first < last.end) {
       epochs = epochs.filter((range) => range.first < first);
       const atRestart = !isTruncation(at);
-      // A log that shrinks for neither reason belongs to a new topic, or to a replica that was moved away and back.
+      // A log that shrinks for neither reason belongs to a replica that was moved away and back.
       const hasRestarted = (latest(ends, at)?.at ?? -1) >= last.at;
       truncated = atRestart && !hasRestarted ? undefined : { first, next: last.end, atRestart };
     }

@@ -145,8 +145,9 @@ class LazyPartition implements PartitionState {
   }
 
   get highWatermark() {
-    const { source, metadata } = this;
-    return source.run.film.watermarks && source.logs.watermarkAt(metadata.process, metadata.partition.index, this.at);
+    const { run, logs } = this.source;
+    const { process, partition, created } = this.metadata;
+    return run.film.watermarks && logs.watermarkAt(process, partition.index, this.at, created);
   }
 
   get transactions() {
