@@ -8,11 +8,12 @@ import { readFilm } from "../src/film/read.ts";
 import { watermarkAt } from "../src/picture/offset-history.ts";
 import { isAffected, underReplicatedCurve } from "../src/picture/under-replicated.ts";
 import { logAt, logEnd } from "../src/run/logs.ts";
-import { NEVER } from "../src/run/messages.ts";
-import { firstReads } from "../src/run/reads.ts";
+import { countAt, NEVER } from "../src/run/messages.ts";
+import { firstReads, positionAt } from "../src/run/reads.ts";
 import { replicaLabel, replicaStates } from "../src/run/replica-state.ts";
 import type { Run } from "../src/run/run.ts";
 import { traceMessage } from "../src/run/trace.ts";
+import { openCurve, recordRangesAt } from "../src/run/transactions.ts";
 import { buildFilm, buildRun, table } from "./film.ts";
 
 const SECOND = 1e6;
@@ -75,6 +76,36 @@ test("a message is traced in its own topic only", () => {
   assert.deepEqual(traceOf(run, 0), [...written(1, "shop-0"), "3 deletes it with its topic"]);
   assert.deepEqual(traceOf(run, 1), [...written(6, "shop-1"), "7 reads it"]);
   assert.deepEqual([...firstReads(run, ["billing"])], [NEVER, 7 * SECOND]);
+});
+
+test("transactions and positions end with their topic", () => {
+  const run = buildRun({
+    facts: CREATED_AGAIN,
+    transactional: table(
+      ["at", "process", "partition", "first", "last", "producer"],
+      [
+        [SECOND, 0, 0, 0, 1, 0],
+        [2 * SECOND, 0, 0, 3, 3, 0],
+        [6 * SECOND, 0, 0, 0, 1, 0],
+      ],
+    ),
+    markers: [
+      [1.5 * SECOND, 0, 0, 2, 1],
+      [7 * SECOND, 0, 0, 2, 0],
+    ],
+    reads: [[2 * SECOND, 4, 0, 0, 1]],
+  });
+  const stateAt = (seconds: number) => [
+    recordRangesAt(run, 0, seconds * SECOND).map(({ verdict }) => verdict),
+    countAt(openCurve(run, 0), seconds * SECOND),
+    positionAt(run, "billing", 0, seconds * SECOND),
+  ];
+  assert.deepEqual([2, 4, 6, 7].map(stateAt), [
+    [["committed", "open"], 1, 2],
+    [[], 0, 0],
+    [["open"], 2, 0],
+    [["aborted"], 0, 0],
+  ]);
 });
 
 test("a lost message is not read when another one has taken its offset", () => {

@@ -1,7 +1,7 @@
 /** Reads a film, the recording of a run that `highwater run --film FILE` writes. */
 
 import type { Frames } from "../run/frames.ts";
-import { ABSENT } from "../run/lifetime.ts";
+import { ABSENT, incarnationAt } from "../run/lifetime.ts";
 import { firstMissingAt, type Log, type LogChange } from "../run/logs.ts";
 import { type Messages, NEVER } from "../run/messages.ts";
 import { type Quorum, quorumOf } from "../run/quorum.ts";
@@ -93,7 +93,7 @@ export function readFilm(film: Film): Run {
       first: read.first,
       next: read.last + 1,
     })),
-    markers: readMarkers(film),
+    markers: readMarkers(film, partitions),
     violations: film.violations.map((found, index) => readViolation(found, violationTime(film, index, found))),
   };
   findLosses(run);
@@ -272,11 +272,11 @@ function sortChanges(changes: LogChange[]): LogChange[] {
     });
 }
 
-function readMarkers(film: Film): Run["markers"] {
+function readMarkers(film: Film, partitions: readonly Partition[]): Run["markers"] {
   const seen = new Set<string>();
   return rows(film.markers).flatMap(({ at, partition, offset, commit }) => {
     // Followers replicate each marker; the first occurrence is the leader's.
-    const key = `${partition} ${offset}`;
+    const key = `${partition} ${incarnationAt(partitions[partition], at)} ${offset}`;
     if (seen.has(key)) return [];
     seen.add(key);
     return [{ at, partition, offset, commit: commit === 1 }];

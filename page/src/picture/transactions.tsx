@@ -2,6 +2,7 @@
 
 import { clusterStateAt } from "../cluster/from-film.ts";
 import { formatCount } from "../run/format.ts";
+import { lastDeletion } from "../run/lifetime.ts";
 import { positionAt } from "../run/reads.ts";
 import type { Client, Partition, Run } from "../run/run.ts";
 import type { Micros } from "../run/spans.ts";
@@ -71,7 +72,10 @@ export function TransactionLog({ readers, run, partition, layout, at, top, row }
         />
       ))}
       {run.markers
-        .filter((marker) => marker.partition === partition.index && marker.at <= at)
+        .filter(
+          (marker) =>
+            marker.partition === partition.index && lastDeletion(partition, at) < marker.at && marker.at <= at,
+        )
         .map(({ offset, commit }) => {
           const text = firstFitting(
             [commit ? "commit" : "abort", commit ? "✓" : "✕"],

@@ -1,6 +1,6 @@
 /** Records delivered to consumers. */
 
-import { lifetimeOf } from "./lifetime.ts";
+import { lastDeletion, lifetimeOf } from "./lifetime.ts";
 import { memoize } from "./memoize.ts";
 import { NEVER } from "./messages.ts";
 import type { Run } from "./run.ts";
@@ -41,5 +41,5 @@ function findReads(run: Run, clients: readonly string[]): Float64Array {
 /** Returns a consumer's position at the given time: the offset after the last record it has read. */
 export function positionAt(run: Run, client: string, partition: number, at: Micros): number {
   const last = run.reads.findLast((read) => read.at <= at && read.client === client && read.partition === partition);
-  return last?.next ?? 0;
+  return last === undefined || last.at < lastDeletion(run.partitions[partition], at) ? 0 : last.next;
 }

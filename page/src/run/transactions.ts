@@ -1,6 +1,7 @@
 /** State of the transactional records in a partition: committed, aborted or open. */
 
 import { rows } from "../film/columns.ts";
+import { incarnationAt } from "./lifetime.ts";
 import { memoize } from "./memoize.ts";
 import { type Curve, curveOf, NEVER } from "./messages.ts";
 import type { Run } from "./run.ts";
@@ -30,24 +31,29 @@ interface TransactionalRecord {
   readonly marker: Marker | undefined;
 }
 
-function transactionalRecords(run: Run, partition: number): TransactionalRecord[] {
-  return memoize(run, `written ${partition}`, () =>
-    run.film.transactional === undefined ? acknowledgedRecords(run, partition) : appendedRecords(run, partition),
+type Timed = Pick<Marker, "at" | "partition">;
+
+/** `incarnation` tells topics of the same name apart. */
+function transactionalRecords(run: Run, partition: number, incarnation: number): TransactionalRecord[] {
+  const isOwn = (row: Timed) =>
+    row.partition === partition && incarnationAt(run.partitions[partition], row.at) === incarnation;
+  return memoize(run, `written ${partition} ${incarnation}`, () =>
+    run.film.transactional === undefined ? acknowledgedRecords(run, isOwn) : appendedRecords(run, isOwn),
   );
 }
 
 /** Returns the records that replicas appended. Of several at one offset, the last replaced the others. */
-function appendedRecords(run: Run, partition: number): TransactionalRecord[] {
+function appendedRecords(run: Run, isOwn: (row: Timed) => boolean): TransactionalRecord[] {
   const [batches, ends] = memoize(
     run,
     "transactional",
     () => [rows(run.film.transactional), rows(run.film.markers)] as const,
   );
-  const markers = new Map(run.markers.filter((it) => it.partition === partition).map((it) => [it.offset, it]));
-  const own = ends.filter((end) => end.partition === partition).sort((a, b) => a.offset - b.offset);
+  const markers = new Map(run.markers.filter(isOwn).map((it) => [it.offset, it]));
+  const own = ends.filter(isOwn).sort((a, b) => a.offset - b.offset);
   const records = new Map<number, TransactionalRecord & { producer: number }>();
-  for (const { at, partition: of, first, last, producer } of batches) {
-    if (of !== partition || records.get(first)?.producer === producer) continue;
+  for (const { at, first, last, producer } of batches.filter(isOwn)) {
+    if (records.get(first)?.producer === producer) continue;
     const end = own.find((end) => end.offset > last && end.producer === producer);
     const marker = end === undefined ? undefined : markers.get(end.offset);
     for (let offset = first; offset <= last; offset++) records.set(offset, { offset, from: at, marker, producer });
@@ -56,29 +62,28 @@ function appendedRecords(run: Run, partition: number): TransactionalRecord[] {
 }
 
 /** An old film has only the records that were acknowledged or read. */
-function acknowledgedRecords(run: Run, partition: number): TransactionalRecord[] {
+function acknowledgedRecords(run: Run, isOwn: (row: Timed) => boolean): TransactionalRecord[] {
   const { messages } = run;
-  const markers = run.markers.filter((marker) => marker.partition === partition).sort((a, b) => a.offset - b.offset);
+  const markers = run.markers.filter(isOwn).sort((a, b) => a.offset - b.offset);
   const records: TransactionalRecord[] = [];
   for (let i = 0; i < messages.sent.length; i++) {
     const fate = messages.fate[i];
-    if (messages.partition[i] !== partition || messages.offset[i] < 0 || !messages.transactional[i]) continue;
+    const from = messages.acked[i] === NEVER ? messages.sent[i] : messages.acked[i];
+    if (!isOwn({ at: from, partition: messages.partition[i] }) || messages.offset[i] < 0 || !messages.transactional[i])
+      continue;
     const marker = markers.find(
       ({ offset, commit }) =>
         offset > messages.offset[i] && (fate === "aborted" ? !commit : fate !== "committed" || commit),
     );
-    records.push({
-      offset: messages.offset[i],
-      from: messages.acked[i] === NEVER ? messages.sent[i] : messages.acked[i],
-      marker,
-    });
+    records.push({ offset: messages.offset[i], from, marker });
   }
   return records.sort((a, b) => a.offset - b.offset);
 }
 
 export function recordRangesAt(run: Run, partition: number, at: Micros): RecordRange[] {
   const ranges: RecordRange[] = [];
-  for (const { offset, from, marker } of transactionalRecords(run, partition)) {
+  const incarnation = incarnationAt(run.partitions[partition], at);
+  for (const { offset, from, marker } of transactionalRecords(run, partition, incarnation)) {
     if (from > at) continue;
     const verdict = marker === undefined || marker.at > at ? "open" : marker.commit ? "committed" : "aborted";
     const last = ranges.at(-1);
@@ -93,10 +98,13 @@ export function recordRangesAt(run: Run, partition: number, at: Micros): RecordR
 
 /** Counts the records in the log that belong to an open transaction. */
 export function openCurve(run: Run, partition: number): Curve {
-  const records = transactionalRecords(run, partition);
-  const ended = records.flatMap(({ marker, from }) => (marker === undefined ? [] : [Math.max(marker.at, from)]));
-  return curveOf(
-    records.map(({ from }) => from),
-    ended,
-  );
+  const [starts, ends]: Micros[][] = [[], []];
+  for (const [incarnation, deleted] of [...run.partitions[partition].deletions, undefined].entries()) {
+    for (const { from, marker } of transactionalRecords(run, partition, incarnation)) {
+      const end = marker?.at ?? deleted;
+      starts.push(from);
+      if (end !== undefined) ends.push(Math.max(end, from));
+    }
+  }
+  return curveOf(starts, ends);
 }
