@@ -34,7 +34,8 @@ async function start(root: HTMLElement): Promise<void> {
     await startWithoutFilm(root, hash());
   }
   applyLink(hash());
-  addEventListener("hashchange", () => navigate(hash()));
+  // By the time of the event, `syncUrl` may have replaced the new fragment.
+  addEventListener("hashchange", ({ newURL }) => navigate(new URLSearchParams(new URL(newURL).hash.slice(1))));
   root.replaceChildren();
   render(<App />, root);
   await warmUp();

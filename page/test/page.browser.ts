@@ -66,8 +66,11 @@ test("a page with several labs shows the one that is chosen, and links lead to i
   await page.waitForFunction(() => location.hash.includes("lab=unclean-election"));
   const linked = await reopen(browser, `${all}#lab=unclean-election`);
   assert.equal(await headline(linked.page), "378 acknowledged messages are gone.");
-  // A link that is pasted into the open page leads there too.
-  await linked.page.evaluate(() => (location.hash = "#lab=kill-broker-1&t=12"));
+  // A link that is pasted into the open page leads there too, even if the page updates its URL at that moment.
+  await linked.page.evaluate(() => {
+    location.hash = "#lab=kill-broker-1&t=12";
+    history.replaceState(null, "", "#lab=unclean-election");
+  });
   await linked.page.getByText("But 1 is dead.").waitFor();
   await linked.page.evaluate(() => (location.hash = "#lab=min-isr"));
   await linked.page.getByRole("alert").getByText("This page has no lab named min-isr. This is another run.").waitFor();
