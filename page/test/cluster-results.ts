@@ -16,7 +16,7 @@ interface Results {
   readonly groups: Record<string, { committed: Record<string, number>; reprocessed: number }>;
 }
 
-/** What is compared, its value in the cluster view, and its value elsewhere. */
+/** A label, the value in the cluster view, and the expected value. */
 type Comparison = readonly [string, number | boolean | undefined, number | boolean];
 
 const MAX_MOMENTS = 60;

@@ -7,7 +7,7 @@ import { type Block, blocksOf } from "./blocks.ts";
 import { Cards, cardsOf } from "./cards.tsx";
 import { ClusterBlock } from "./cluster-block.tsx";
 import { cutOff, cutsOf, describeCut } from "./cuts.ts";
-import { type Box, keyOf, type Plan, planOf, type Shape, SIZES } from "./plan.ts";
+import { type Box, type Plan, planOf, type Shape, SIZES, shapeKey } from "./plan.ts";
 import type { Act, ClusterState } from "./state.ts";
 import { classes } from "./text.ts";
 import { Wires } from "./wires.tsx";
@@ -113,10 +113,10 @@ function Contents({ state, samples, focus, onFocus, onAct, can = () => true, box
 function usePlan(shape: Shape, samples: readonly ClusterState[] | undefined, box: Box): Plan {
   const { plans, others } = useMemo(() => {
     const shapes = (samples ?? []).map((state) => ({ blocks: blocksOf(state), cards: cardsOf(state).length }));
-    const distinct = new Map(shapes.map((other) => [keyOf(other), other]));
+    const distinct = new Map(shapes.map((other) => [shapeKey(other), other]));
     return { plans: new Map<string, Plan>(), others: [...distinct.values()] };
   }, [samples, box]);
-  const key = keyOf(shape);
+  const key = shapeKey(shape);
   const plan = plans.get(key) ?? planOf(shape, others, box);
   plans.set(key, plan);
   return plan;

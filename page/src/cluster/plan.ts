@@ -82,14 +82,14 @@ export function columnsOf({ racks, partitions, longestName }: Block, { blockWidt
   return { logs, log: (room - grid) / logs - SIZES.gap, grid };
 }
 
-/** What a plan must have room for. */
+/** The contents that a layout must fit. */
 export interface Shape {
   readonly blocks: readonly Block[];
   readonly cards: number;
 }
 
 /** Returns a text that differs whenever the plan for this shape can. */
-export function keyOf({ blocks, cards }: Shape): string {
+export function shapeKey({ blocks, cards }: Shape): string {
   const key = (block: Block) => {
     const { racks, readers, partitions, longestName } = block;
     return [
@@ -103,7 +103,7 @@ export function keyOf({ blocks, cards }: Shape): string {
   return [cards, ...blocks.map(key)].join(";");
 }
 
-/** Returns the plan for a shape, with the arrangement and the font that are best for the worst of it and the `others`. */
+/** Returns the plan for `shape`. The arrangement and the font are chosen so that `others` fit too. */
 export function planOf(shape: Shape, others: readonly Shape[], box: Box): Plan {
   const scrolls = !Number.isFinite(box.height);
   const perRow = Array.from({ length: Math.max(1, Math.min(3, shape.blocks.length)) }, (_, index) => index + 1);

@@ -9,7 +9,7 @@ import { formatCount } from "../run/format.ts";
 import { type Curve, countAt, NEVER, pendingOutcomes } from "../run/messages.ts";
 import type { Group, Partition, Run } from "../run/run.ts";
 import { type Micros, upperBound } from "../run/spans.ts";
-import { lagOf, pendingOf } from "../run/subject.ts";
+import { exitsOf, lagOf, pendingOf } from "../run/subject.ts";
 import { openCurve } from "../run/transactions.ts";
 import { time } from "../view/state.ts";
 import { Name, type Panel, State } from "./panel.tsx";
@@ -148,8 +148,8 @@ function Failures({ times, word, layout }: { times: Float64Array; word: string; 
 }
 
 export function describeResponses(run: Run, client: string, at: Micros): string {
-  const exits = run.clients.find(({ name }) => name === client)?.exits ?? [];
-  const counts = [...pendingOutcomes(run.messages, client, exits, at)].sort(([a], [b]) => (a < b ? -1 : 1));
+  const outcomes = pendingOutcomes(run.messages, client, exitsOf(run, client), at);
+  const counts = [...outcomes].sort(([a], [b]) => (a < b ? -1 : 1));
   return counts.map(([outcome, count]) => `${counts.length === 1 ? "all" : formatCount(count)} ${outcome}`).join(", ");
 }
 

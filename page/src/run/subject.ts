@@ -97,10 +97,11 @@ export function storedCurve(run: Run, index: number): Curve {
 
 /** Counts a client's messages that await a response. */
 export function pendingOf(run: Run, client: string): Curve {
-  return memoize(run, `waits ${client}`, () => {
-    const exits = run.clients.find(({ name }) => name === client)?.exits;
-    return pendingCurve(run.messages, client, exits);
-  });
+  return memoize(run, `waits ${client}`, () => pendingCurve(run.messages, client, exitsOf(run, client)));
+}
+
+export function exitsOf(run: Run, client: string): readonly Micros[] {
+  return run.clients.find(({ name }) => name === client)?.exits ?? [];
 }
 
 /** Counts the acknowledged messages that a group has yet to process. */

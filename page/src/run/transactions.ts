@@ -33,7 +33,7 @@ interface TransactionalRecord {
 
 type Timed = Pick<Marker, "at" | "partition">;
 
-/** `incarnation` tells topics of the same name apart. */
+/** `incarnation` distinguishes a recreated topic from deleted ones of the same name. */
 function transactionalRecords(run: Run, partition: number, incarnation: number): TransactionalRecord[] {
   const isOwn = (row: Timed) =>
     row.partition === partition && incarnationAt(run.partitions[partition], row.at) === incarnation;

@@ -65,10 +65,8 @@ export class Logs {
 
   /** Returns the first time after `from` at which a replica's log no longer has an offset. */
   removedAt(process: number, partition: number, offset: number, from: Micros): Micros {
-    return (
-      (this.shrunk.get(pair(process, partition)) ?? []).find(({ at, end }) => at > from && end <= offset)?.at ??
-      Number.POSITIVE_INFINITY
-    );
+    const shrunk = this.shrunk.get(pair(process, partition)) ?? [];
+    return shrunk.find(({ at, end }) => at > from && end <= offset)?.at ?? Number.POSITIVE_INFINITY;
   }
 
   /** `created` is the time at which the topic was created: an earlier topic may have had its name. */
