@@ -9,7 +9,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant as Clock};
 
-use client::io::{Input, Output, Outputs, Process};
+use client::Process;
+use client::io::{Input, Output, Outputs};
 use client::mutant::Mutants;
 use client::workload::{
     Assignment, Commit, ConsumerClient, ConsumerSpec, From, Names, ProducerClient, ProducerSpec, Rate,

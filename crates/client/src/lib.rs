@@ -8,29 +8,45 @@
 #![no_std]
 extern crate alloc;
 
-pub mod admin;
+// The modules are in layers: each imports only those above it.
 pub mod backoff;
-pub mod command;
-pub mod config;
-pub mod consumer;
 pub mod error;
-pub mod event;
-pub mod io;
-pub mod metadata;
-pub mod mirror;
 pub mod mutant;
+
+pub mod metadata;
+
+pub mod config;
+
+pub mod event;
+
+pub mod io;
+
 pub mod net;
+
+// Kafka's clients.
+pub mod admin;
+pub mod consumer;
 pub mod producer;
+
+// Programs that use them.
+pub mod mirror;
+
+pub mod command;
+
+pub mod workload;
+
+mod process;
+
 #[cfg(test)]
 mod testing;
-pub mod workload;
 
 pub use event::{
     ClientEvent, FailureOutcome, MessageId, Polled, PolledRecord, ResetReason, SubmittedMessage,
     TopicPartition, WholeRecord,
 };
-pub use io::{Input, Output, Outputs, Process};
+pub use io::{Input, Output, Outputs};
 pub use net::NO_BOOTSTRAP;
+pub use process::Process;
 
 /// A client's only source of randomness. The driver supplies one per process and incarnation.
 pub type Rng = rand_chacha::ChaCha8Rng;

@@ -672,3 +672,14 @@ fn coordinator_error(key: &str, code: i16, message: Option<&str>) -> ClientError
 fn all_failed<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClientError) -> ResultMap<K, V> {
     keys.into_iter().map(|key| (key, Err(error.clone()))).collect()
 }
+
+/// Unwraps the expected `AdminResult` variant. Any other variant is a bug in the admin client.
+macro_rules! result_of {
+    ($result:expr, $kind:ident) => {
+        match $result {
+            $crate::admin::AdminResult::$kind(result) => result,
+            other => unreachable!("unexpected admin result: {other:?}"),
+        }
+    };
+}
+pub(crate) use result_of;

@@ -10,8 +10,8 @@ use wire::sorted::SortedMap;
 
 use super::java::{DEFAULT_CAPACITY, hash_order, node_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Session, ToolResult, future_get, result_of};
-use crate::admin::{NodeInfo, VersionRange};
+use super::session::{Console, Session, ToolResult, future_get};
+use crate::admin::{NodeInfo, VersionRange, result_of};
 
 const ABOUT: &str = "This tool helps to retrieve broker version information.";
 

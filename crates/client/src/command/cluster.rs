@@ -7,7 +7,8 @@ use alloc::vec;
 use wire::error::ErrorCode;
 
 use super::arguments::{self, Arg, Arguments, Parser, arg, switch};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::result_of;
 
 const TOOL: Parser = Parser {
     name: "",

@@ -10,7 +10,8 @@ use wire::sorted::SortedMap;
 use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code};
 use super::json::{self, Value};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Session, ToolResult, result_of};
+use super::session::{Console, Exception, Session, ToolResult};
+use crate::admin::result_of;
 use crate::event::TopicPartition;
 
 const ABOUT: &str = "This tool helps to delete records of the given partitions down to the specified offset.";

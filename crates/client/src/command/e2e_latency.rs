@@ -17,10 +17,10 @@ use super::java::Random;
 use super::options::{Help, Options};
 use super::running::{self, startup_exit_code};
 use super::session::{
-    Console, Exception, Interrupt, Terminal, ToolResult, construction_error, normalize_settings, result_of,
+    Console, Exception, Interrupt, Terminal, ToolResult, construction_error, normalize_settings,
 };
 use crate::Rng;
-use crate::admin::{Admin, NewTopic, TopicOptions};
+use crate::admin::{Admin, NewTopic, TopicOptions, result_of};
 use crate::backoff::fork;
 use crate::config::{AdminConfig, ClientKind, ConsumerConfig, ProducerConfig, Settings};
 use crate::consumer::{Consumer, StartAt};

@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use wire::sorted::SortedMap;
 
 use super::arguments::{Arg, Arguments, ParseError, Parser, arg, switch};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::UpgradeType;
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{UpgradeType, result_of};
 
 const METADATA_VERSION: &str = "metadata.version";
 

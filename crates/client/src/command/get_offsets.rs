@@ -8,9 +8,10 @@ use wire::sorted::SortedMap;
 
 use super::java::describe_topics_order;
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
 use super::topic_filter::TopicFilter;
-use crate::config::Isolation;
+use crate::admin::result_of;
+use crate::config::{Isolation, endpoint};
 use crate::event::TopicPartition;
 
 const ABOUT: &str = "An interactive shell for getting topic-partition offsets.";
@@ -88,7 +89,7 @@ pub(super) fn check_bootstrap(text: &str) -> Result<(), String> {
     if text.trim().is_empty() {
         return Err("Error while validating the bootstrap address\n".into());
     }
-    match text.split(',').all(|url| super::session::endpoint(url).is_some()) {
+    match text.split(',').all(|url| endpoint(url).is_some()) {
         true => Ok(()),
         false => Err("Please provide valid host:port like host1:9091,host2:9092\n".into()),
     }

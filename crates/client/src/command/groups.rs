@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 use super::consumer_groups::capitalized;
 use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::result_of;
 
 const ABOUT: &str = "This tool helps to list groups of all types.";
 

@@ -12,8 +12,8 @@ use wire::sorted::SortedSet;
 use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code};
 use super::json::{self, Value};
 use super::options::{Help, Options, cannot_parse};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, result_of};
-use crate::admin::ElectionType;
+use super::session::{Console, Exception, Interrupt, Session, ToolResult};
+use crate::admin::{ElectionType, result_of};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 

@@ -12,8 +12,8 @@ use wire::sorted::SortedSet;
 
 use super::java::{DEFAULT_CAPACITY, hash_order, partition_hash_code, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::LogDirDescription;
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{LogDirDescription, result_of};
 
 const ABOUT: &str = "This tool helps to query log directory usage on the specified brokers.";
 

@@ -10,8 +10,8 @@ use wire::sans_io::Endpoint;
 
 use super::arguments::{Arg, Arguments, ParseError, Parser, arg, switch, usage_error};
 use super::java::table;
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::{QuorumInfo, QuorumReplica};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{QuorumInfo, QuorumReplica, result_of};
 use crate::config::Settings;
 
 const CONNECTION: [&str; 2] = ["--bootstrap-server", "--bootstrap-controller"];

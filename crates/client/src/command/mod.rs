@@ -74,8 +74,6 @@ use mirror_maker::MirrorMaker;
 use producer_perf::ProducerPerf;
 use replica_verification::ReplicaVerification;
 use running::ToolProcess;
-pub use session::endpoint;
-pub(crate) use session::result_of;
 use session::{AdminTool, Exception, ToolFn};
 use verifiable_consumer::VerifiableConsumer;
 use verifiable_producer::VerifiableProducer;

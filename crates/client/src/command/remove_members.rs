@@ -5,10 +5,10 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::session::{AdminTool, Console, Interrupt, Session, ToolResult, result_of};
+use super::session::{AdminTool, Console, Interrupt, Session, ToolResult};
 use super::{CommandProcess, CommandSpec, State};
 use crate::Rng;
-use crate::admin::MemberDescription;
+use crate::admin::{MemberDescription, result_of};
 use crate::config::Settings;
 
 impl CommandProcess {

@@ -21,7 +21,7 @@ use super::options::{Help, Options};
 use crate::Rng;
 use crate::admin::{Admin, AdminResult, CallId};
 use crate::backoff::fork;
-use crate::config::{AdminConfig, ClientKind, ConfigError, Settings, setting};
+use crate::config::{AdminConfig, ClientKind, ConfigError, Settings, endpoint, setting};
 use crate::error::ClientError;
 use crate::io::{Input, Output, Outputs};
 use crate::net::NO_BOOTSTRAP;
@@ -602,28 +602,7 @@ impl CommandSpec {
     }
 }
 
-/// Parses `host:port`, with an optional protocol prefix and optional brackets around the host. Java resolves
-/// an empty host to the loopback address.
-pub fn endpoint(url: &str) -> Option<Endpoint> {
-    let address = url.split_once("://").map_or(url, |(_, address)| address);
-    let (host, port) = address.rsplit_once(':')?;
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    let port = port.parse::<u16>().ok()?;
-    Some(Endpoint::new(if host.is_empty() { "localhost" } else { host }, port))
-}
-
 /// Converts a result as `Future.get` does, wrapping an error in an `ExecutionException`.
 pub(super) fn future_get<T>(result: Result<T, ClientError>) -> Result<T, Exception> {
     result.map_err(Exception::execution)
 }
-
-/// Unwraps the expected `AdminResult` variant. Any other variant is a bug in the admin client.
-macro_rules! result_of {
-    ($result:expr, $kind:ident) => {
-        match $result {
-            $crate::admin::AdminResult::$kind(result) => result,
-            other => unreachable!("unexpected admin result: {other:?}"),
-        }
-    };
-}
-pub(crate) use result_of;

@@ -12,8 +12,8 @@ use super::consumer_groups::duration_ms;
 use super::help;
 use super::java::{DEFAULT_CAPACITY, hash_order, parse_date_time, partition_hash_code, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::{MemberDescription, TopicOptions};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{MemberDescription, TopicOptions, result_of};
 use crate::config::{self, ClientKind, Isolation, OffsetReset, Settings};
 use crate::event::TopicPartition;
 

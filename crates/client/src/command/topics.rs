@@ -12,11 +12,11 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::java::{DEFAULT_CAPACITY, describe_topics_order, hash_order, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
 use super::topic_filter::{TopicFilter, is_internal};
 use crate::admin::{
     ConfigEntry, ConfigResource, DEFAULT_PAGE_SIZE, NewPartitions, NewTopic, PartitionDescription,
-    Reassignment, TopicDescription, TopicListing, TopicOptions,
+    Reassignment, TopicDescription, TopicListing, TopicOptions, result_of,
 };
 use crate::error::ClientError;
 use crate::event::TopicPartition;

@@ -10,8 +10,10 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::arguments::{self, Arguments, ParseError, Parser, arg, switch};
 use super::java::{DEFAULT_CAPACITY, describe_topics_order, hash_order, partition_hash_code, table};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, result_of};
-use crate::admin::{AbortSpec, AdminResult, ProducerInfo, TransactionDescription, TransactionFilter};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult};
+use crate::admin::{
+    AbortSpec, AdminResult, ProducerInfo, TransactionDescription, TransactionFilter, result_of,
+};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 

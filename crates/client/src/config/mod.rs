@@ -5,6 +5,8 @@
 //! validated with the rules and messages of Kafka's `ConfigDef`. Settings that do not apply to a state
 //! machine (socket buffers, metrics, serializers) are accepted and ignored.
 
+mod assignor;
+pub mod mirror;
 mod security;
 mod table;
 mod typed;
@@ -12,12 +14,15 @@ mod typed;
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 
+use wire::sans_io::Endpoint;
 use wire::sorted::SortedMap;
 
+pub use assignor::Assignor;
 pub use security::ClientSecurity;
 pub use table::{SETTINGS, Setting};
 pub use typed::{
-    Acks, AdminConfig, CommonConfig, ConsumerConfig, GroupProtocol, Isolation, OffsetReset, ProducerConfig,
+    Acks, AdminConfig, CommonConfig, ConsumerConfig, GroupProtocol, Isolation, NetSettings, OffsetReset,
+    ProducerConfig,
 };
 
 /// Setting values by name.
@@ -111,6 +116,16 @@ pub fn check(kind: ClientKind, name: &str, value: &str) -> Result<(), ConfigErro
         });
     };
     setting.check(value)
+}
+
+/// Parses `host:port`, with an optional protocol prefix and optional brackets around the host. Java resolves
+/// an empty host to the loopback address.
+pub fn endpoint(url: &str) -> Option<Endpoint> {
+    let address = url.split_once("://").map_or(url, |(_, address)| address);
+    let (host, port) = address.rsplit_once(':')?;
+    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+    let port = port.parse::<u16>().ok()?;
+    Some(Endpoint::new(if host.is_empty() { "localhost" } else { host }, port))
 }
 
 #[cfg(test)]

@@ -7,12 +7,10 @@ use alloc::vec::Vec;
 use wire::Compression;
 use wire::sans_io::Nanos;
 
-use super::{ClientKind, ClientSecurity, ConfigError, Settings, check, setting};
+use super::{Assignor, ClientKind, ClientSecurity, ConfigError, Settings, check, setting};
 use crate::backoff::Backoff;
-use crate::consumer::assignor::Assignor;
 use crate::metadata::MetadataSettings;
 use crate::mutant::Mutants;
-use crate::net::NetSettings;
 
 /// One client's validated settings, with fallback to the defaults.
 struct Values<'a> {
@@ -127,6 +125,26 @@ impl CommonConfig {
             allow_auto_create,
         }
     }
+}
+
+/// Connection settings.
+#[derive(Clone, Debug)]
+pub struct NetSettings {
+    /// `client.id`.
+    pub client_id: Arc<str>,
+    /// `request.timeout.ms`.
+    pub request_timeout: Nanos,
+    /// `reconnect.backoff.ms`, `reconnect.backoff.max.ms`.
+    pub reconnect_backoff: Backoff,
+    /// `socket.connection.setup.timeout.ms`, `socket.connection.setup.timeout.max.ms`.
+    pub setup_timeout: Backoff,
+    /// `connections.max.idle.ms`.
+    pub max_idle: Nanos,
+    /// Maximum number of requests in flight per connection.
+    pub max_in_flight: usize,
+    /// True if `metadata.recovery.strategy` is `rebootstrap`.
+    pub rebootstrap: bool,
+    pub security: ClientSecurity,
 }
 
 /// The acknowledgement that a producer waits for.

@@ -9,8 +9,8 @@ use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Uuid};
 
+use crate::Process;
 use crate::event::{ClientEvent, MessageId, ResetReason, TopicPartition};
-use crate::io::Process;
 use crate::mutant::Mutants;
 use crate::testing::{FakeCluster, RequestAction, TOPIC, bootstrap, ms, rng, settings};
 use crate::workload::{

@@ -8,9 +8,10 @@ use wire::acl::{AclBinding, AclFilter, Operation, PatternType, Permission, Resou
 use wire::error::ErrorCode;
 
 use super::Level;
-use super::config::{FlowConfig, Side};
-use super::jobs::{JobResult, Jobs, result_of};
+use super::jobs::{JobResult, Jobs};
 use super::task::Context;
+use crate::admin::result_of;
+use crate::config::mirror::{FlowConfig, Side};
 
 const LOGGER: &str = "org.apache.kafka.connect.mirror.MirrorSourceConnector";
 
@@ -55,7 +56,7 @@ pub(super) fn sync<J: Clone + PartialEq>(
 }
 
 /// Returns the ACL for the target, if this one is copied.
-pub(super) fn copy(flow: &FlowConfig, mut acl: AclBinding) -> Option<AclBinding> {
+fn copy(flow: &FlowConfig, mut acl: AclBinding) -> Option<AclBinding> {
     let pattern = &acl.pattern;
     let is_of_one_topic =
         pattern.resource_type == ResourceType::Topic && pattern.pattern_type == PatternType::Literal;
@@ -69,4 +70,35 @@ pub(super) fn copy(flow: &FlowConfig, mut acl: AclBinding) -> Option<AclBinding>
     }
     acl.pattern.name = flow.remote_topic(&acl.pattern.name);
     Some(acl)
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::acl::{AclEntry, ResourcePattern};
+
+    use super::*;
+    use crate::config::mirror::MirrorConfig;
+
+    #[test]
+    fn acls_are_copied_without_permission_to_write() {
+        use {Operation::*, Permission::*};
+        let properties = b"clusters = dc1, dc2\ndc1.bootstrap.servers = a:1\ndc2.bootstrap.servers = b:2\n\
+                           dc1->dc2.enabled = true";
+        let flow = MirrorConfig::parse(&wire::properties::load(properties).unwrap()).unwrap().flows.remove(0);
+        let copy = |pattern_type, permission, operation| {
+            let pattern = ResourcePattern {
+                resource_type: ResourceType::Topic,
+                name: "purchases".into(),
+                pattern_type,
+            };
+            let entry = AclEntry { principal: "User:alice".into(), host: "*".into(), operation, permission };
+            let copied = super::copy(&flow, AclBinding { pattern, entry })?;
+            assert_eq!((&*copied.pattern.name, copied.entry.permission), ("dc1.purchases", permission));
+            Some(copied.entry.operation)
+        };
+        let literal = [(Allow, Read), (Allow, Write), (Allow, All), (Deny, Write), (Deny, All)];
+        let copied = literal.map(|(permission, operation)| copy(PatternType::Literal, permission, operation));
+        assert_eq!(copied, [Some(Read), None, Some(Read), Some(Write), Some(All)]);
+        assert_eq!(copy(PatternType::Prefixed, Allow, Read), None);
+    }
 }

@@ -13,8 +13,7 @@ use wire::error::ErrorCode;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 
-use super::config::Side;
-use super::jobs::{JobResult, Jobs, all, only, result_of};
+use super::jobs::{JobResult, Jobs, all, only};
 use super::log_reader::LogReader;
 use super::records::{Checkpoint, OffsetSync, PositionKey};
 use super::sender::internal_record;
@@ -23,7 +22,8 @@ use super::translation::OffsetSyncStore;
 use super::worker::PooledTask;
 use super::writer::Writer;
 use super::{Level, MirrorEventKind};
-use crate::admin::CommittedOffset;
+use crate::admin::{CommittedOffset, result_of};
+use crate::config::mirror::Side;
 use crate::event::TopicPartition;
 
 const LOGGER: &str = "org.apache.kafka.connect.mirror.MirrorCheckpointTask";

@@ -173,7 +173,7 @@ impl Copier {
         let key = |partition: &Partition| PositionKey::Source(partition.source.clone()).encode(&flow.name);
         if matches!(self.input, Input::AwaitingWriter) {
             let id = format!("{}-{}-offsets", flow.group_id, flow.name);
-            let reader = LogReader::new(&flow.offset_storage.topic.name, &flow.worker, &id, cx);
+            let reader = LogReader::new(&flow.offset_storage.name, &flow.worker, &id, cx);
             self.input = Input::Loading(reader, self.partitions.iter().map(|p| (key(p), None)).collect());
         }
         let Input::Loading(reader, positions) = &mut self.input else { return };

@@ -7,10 +7,10 @@ use alloc::vec::Vec;
 use wire::sans_io::Instant;
 
 use super::Level;
-use super::config::Side;
-use super::jobs::{JobResult, Jobs, only, result_of};
+use super::jobs::{JobResult, Jobs, only};
 use super::task::{Context, Driven, Period, Task};
-use crate::admin::GroupListing;
+use crate::admin::{GroupListing, result_of};
+use crate::config::mirror::Side;
 
 const NAME: &str = "MirrorCheckpointConnector";
 const LOGGER: &str = "org.apache.kafka.connect.mirror.MirrorCheckpointConnector";

@@ -2,12 +2,12 @@
 
 use wire::sans_io::{Instant, Nanos};
 
-use super::policy::HEARTBEATS;
 use super::records::{Heartbeat, PositionKey};
 use super::sender::internal_record;
 use super::task::{Context, Driven, Task};
 use super::worker::PooledTask;
 use super::writer::Writer;
+use crate::config::mirror::HEARTBEATS;
 
 #[derive(Clone)]
 pub(super) struct Heartbeats {

@@ -15,9 +15,9 @@ use wire::sans_io::{Instant, Now};
 use wire::sorted::SortedMap;
 
 use super::Level;
-use super::config::Side;
 use super::task::{Context, Driven, Hosted};
-use crate::admin::{Admin, AdminResult, CallId, NewTopic, ResultMap, TopicOptions};
+use crate::admin::{Admin, AdminResult, CallId, NewTopic, ResultMap, TopicOptions, result_of};
+use crate::config::mirror::Side;
 use crate::error::ClientError;
 
 const LOGGER: &str = "org.apache.kafka.connect.mirror.Scheduler";
@@ -222,5 +222,3 @@ pub(super) fn all<K: Ord, V>(results: ResultMap<K, V>) -> Result<SortedMap<K, V>
 pub(super) fn only<K, V>(results: ResultMap<K, V>) -> Result<V, ClientError> {
     results.into_values().next().unwrap_or_else(|| Err(ClientError::kafka("The response has no result")))
 }
-
-pub(super) use crate::command::result_of;

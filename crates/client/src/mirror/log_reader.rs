@@ -11,11 +11,11 @@ use wire::error::ErrorCode;
 use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 
-use super::config::ClientConfigs;
-use super::jobs::{all, result_of};
+use super::jobs::all;
 use super::task::{Context, Driven, Hosted};
-use crate::admin::Admin;
+use crate::admin::{Admin, result_of};
 use crate::config::Isolation;
+use crate::config::mirror::ClientConfigs;
 use crate::consumer::{Consumer, StartAt};
 use crate::error::ClientError;
 use crate::event::TopicPartition;

@@ -16,15 +16,12 @@
 
 mod acls;
 mod checkpoints;
-mod config;
 mod copier;
-mod event;
 mod groups;
 mod heartbeats;
 mod jobs;
 mod log_reader;
 mod offset_syncs;
-mod policy;
 pub mod records;
 mod sender;
 mod setup;
@@ -41,12 +38,13 @@ use wire::Codecs;
 use wire::sans_io::{Instant, Now};
 
 use crate::Rng;
+pub use crate::config::mirror::{
+    ClusterConfig, Flow, FlowConfig, MirrorConfig, MirrorConfigError, ReplicationPolicy, is_own_topic,
+};
 use crate::event::ClientEvent;
+pub use crate::event::mirror::{Level, MirrorEvent, MirrorEventKind};
 use crate::io::{Input, Output, Outputs};
 use crate::mutant::Mutants;
-pub use config::{ClusterConfig, FlowConfig, MirrorConfig, MirrorConfigError, is_own_topic};
-pub use event::{Flow, Level, MirrorEvent, MirrorEventKind};
-pub use policy::ReplicationPolicy;
 use setup::Setup;
 use task::{Context, Scheduled};
 use worker::Worker;

@@ -7,11 +7,10 @@ use wire::error::ErrorCode;
 use wire::sans_io::Instant;
 
 use super::Level;
-use super::config::{Side, Storage};
-use super::jobs::{Interrupt, JobResult, Jobs, only, result_of};
-use super::policy::HEARTBEATS;
+use super::jobs::{Interrupt, JobResult, Jobs, new_topic, only};
 use super::task::{Context, Driven, Task};
-use crate::admin::ConfigResource;
+use crate::admin::{ConfigResource, result_of};
+use crate::config::mirror::{HEARTBEATS, Side, Storage};
 use crate::error::ClientError;
 
 const LOGGER: &str = "org.apache.kafka.connect.util.TopicAdmin";
@@ -19,7 +18,7 @@ const LOGGER: &str = "org.apache.kafka.connect.util.TopicAdmin";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Job {
     Connect,
-    /// With an index into [`FlowConfig::storages`](super::FlowConfig::storages).
+    /// With an index into [`FlowConfig::storages`](crate::config::mirror::FlowConfig::storages).
     CreateStorage(usize),
     CreateHeartbeats,
 }
@@ -112,9 +111,10 @@ impl Setup {
     fn create_storage(&mut self, index: usize, cx: &mut Context<'_>) -> JobResult {
         let (flow, now) = (cx.flow, cx.now);
         let storage = flow.storages()[index];
-        let name = &storage.topic.name;
+        let name = &storage.name;
         let until = *self.give_up_at.get_or_insert(now.mono + flow.worker.admin.api_timeout);
-        match self.jobs.create_compacted(Side::Target, storage.topic.clone(), now) {
+        let topic = new_topic(name, storage.partitions, storage.replicas, storage.configs.clone());
+        match self.jobs.create_compacted(Side::Target, topic, now) {
             Ok(true) => {
                 cx.log(Level::Info, LOGGER, format!("Created topic '{name}' on {}", flow.name.target))
             }
@@ -148,7 +148,7 @@ impl Setup {
 
     /// Fails if an existing topic would lose its records to retention.
     fn check_compacted(&mut self, storage: &Storage, cx: &Context<'_>) -> JobResult {
-        let (name, now) = (&storage.topic.name, cx.now);
+        let (name, now) = (&storage.name, cx.now);
         let resources = [ConfigResource::topic(name)];
         let described =
             self.jobs.call(Side::Target, |admin| admin.describe_configs(now, &resources, false, false))?;

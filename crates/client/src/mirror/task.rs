@@ -14,11 +14,11 @@ use smallvec::SmallVec;
 use wire::Codecs;
 use wire::sans_io::{ConnId, Endpoint, Instant, Nanos, Now};
 
-use super::config::{ClientConfigs, ClusterConfig, FlowConfig};
 use super::{Level, MirrorEvent, MirrorEventKind};
 use crate::Rng;
 use crate::admin::{Admin, AdminResult, CallId};
 use crate::backoff::fork;
+use crate::config::mirror::{ClientConfigs, ClusterConfig, FlowConfig};
 use crate::config::{CommonConfig, ProducerConfig};
 use crate::consumer::Consumer;
 use crate::error::ClientError;

@@ -10,13 +10,13 @@ use wire::error::ErrorCode;
 use wire::sans_io::{Instant, Now};
 use wire::sorted::SortedMap;
 
-use super::config::{FlowConfig, Side};
-use super::jobs::{JobResult, Jobs, all, new_topic, result_of};
+use super::jobs::{JobResult, Jobs, all, new_topic};
 use super::task::{Context, Driven, Period, Task};
 use super::{Level, MirrorEventKind};
 use crate::admin::{
-    AlterConfig, AlterOp, ConfigEntry, ConfigResource, NewPartitions, NewTopic, TopicOptions,
+    AlterConfig, AlterOp, ConfigEntry, ConfigResource, NewPartitions, NewTopic, TopicOptions, result_of,
 };
+use crate::config::mirror::{FlowConfig, Side};
 use crate::event::TopicPartition;
 
 const NAME: &str = "MirrorSourceConnector";

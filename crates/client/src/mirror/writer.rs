@@ -299,7 +299,7 @@ impl Writer {
 
     fn send_positions(&mut self, cx: &mut Context<'_>) {
         let sender = self.store.as_mut().unwrap_or(&mut self.sender);
-        let topic = sender.topic(&cx.flow.offset_storage.topic.name);
+        let topic = sender.topic(&cx.flow.offset_storage.name);
         for (key, offset) in core::mem::take(&mut self.positions) {
             let bytes = (key.encode(&cx.flow.name), encode_position(offset));
             sender.send(cx.now, topic, &internal_record(cx.now, None, &bytes));

@@ -34,8 +34,7 @@ use wire::sans_io::{Endpoint, Instant, Nanos};
 use wire::{ApiKey, DecodeError, Request, Rope, VersionRange};
 
 use crate::Rng;
-use crate::backoff::Backoff;
-use crate::config::ClientSecurity;
+use crate::config::NetSettings;
 use crate::io::{Input, Output, Outputs};
 use crate::metadata::{Metadata, MetadataSettings};
 pub use authentication::AuthenticationFailure;
@@ -45,26 +44,6 @@ use node::{InFlight, Node, RequestKind};
 
 /// Error message of a client that can resolve none of its bootstrap servers.
 pub const NO_BOOTSTRAP: &str = "No resolvable bootstrap urls given in bootstrap.servers";
-
-/// Connection settings.
-#[derive(Clone, Debug)]
-pub struct NetSettings {
-    /// `client.id`.
-    pub client_id: Arc<str>,
-    /// `request.timeout.ms`.
-    pub request_timeout: Nanos,
-    /// `reconnect.backoff.ms`, `reconnect.backoff.max.ms`.
-    pub reconnect_backoff: Backoff,
-    /// `socket.connection.setup.timeout.ms`, `socket.connection.setup.timeout.max.ms`.
-    pub setup_timeout: Backoff,
-    /// `connections.max.idle.ms`.
-    pub max_idle: Nanos,
-    /// Maximum number of requests in flight per connection.
-    pub max_in_flight: usize,
-    /// True if `metadata.recovery.strategy` is `rebootstrap`.
-    pub rebootstrap: bool,
-    pub security: ClientSecurity,
-}
 
 /// Endpoint type of controllers in DescribeCluster.
 pub(crate) const CONTROLLER_ENDPOINT_TYPE: i8 = 2;

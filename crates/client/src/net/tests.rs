@@ -10,8 +10,8 @@ use wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse
 use wire::sans_io::{Instant, Nanos};
 use wire::{ApiKey, Message};
 
+use crate::Process;
 use crate::event::ClientEvent;
-use crate::io::Process;
 use crate::mutant::Mutants;
 use crate::testing::{FakeCluster, TOPIC_ID, bootstrap, ms, rng, settings, topic};
 use crate::workload::{ProducerClient, ProducerSpec, Rate};

@@ -30,10 +30,10 @@ use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Codecs, Message, Reader, Rope, Uuid};
 
-use crate::Rng;
 use crate::backoff::below;
 use crate::event::{ClientEvent, FailureOutcome, SubmittedMessage};
-use crate::io::{Input, Output, Outputs, Process};
+use crate::io::{Input, Output, Outputs};
+use crate::{Process, Rng};
 pub use partition::Partition;
 
 pub const TOPIC: &str = "t";

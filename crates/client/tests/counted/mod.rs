@@ -6,12 +6,12 @@
 mod testing;
 
 use allocation_counter::measure;
-use client::io::{Input, Outputs, Process};
+use client::io::{Input, Outputs};
 use client::mutant::Mutants;
 use client::workload::{
     Assignment, Commit, ConsumerClient, ConsumerSpec, From, Names, ProducerClient, ProducerSpec, Rate,
 };
-use client::{ClientEvent, TopicPartition};
+use client::{ClientEvent, Process, TopicPartition};
 use testing::{FakeCluster, Machine, bootstrap, ms, rng, settings, topic};
 use wire::sans_io::{Instant, Nanos, Now};
 use wire::{ApiKey, Codecs};

@@ -20,7 +20,7 @@ pub fn import(address: &str, command_config: Option<&Path>) -> Result<Imported, 
         format!("error: --bootstrap-server {address}: {problem}\n  = help: {help}")
     };
     let bootstrap =
-        address.split(',').map(|url| client::command::endpoint(url.trim())).collect::<Option<Vec<_>>>();
+        address.split(',').map(|url| client::config::endpoint(url.trim())).collect::<Option<Vec<_>>>();
     let bootstrap = bootstrap.ok_or_else(|| fail("expected HOST:PORT", "such as localhost:9092"))?;
     let results = describe(admin_config(command_config)?, bootstrap)
         .map_err(|error| fail(&error.to_string(), "try again"))?;

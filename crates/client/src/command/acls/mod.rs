@@ -13,7 +13,8 @@ use wire::acl::{AclBinding, AclEntry, AclFilter, PatternType, ResourcePattern};
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::result_of;
 
 const ABOUT: &str = "This tool helps to manage acls on kafka.";
 

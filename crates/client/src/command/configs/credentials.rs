@@ -9,9 +9,9 @@ use wire::error::ErrorCode;
 use wire::security::scram::{self, Hash, MAX_ITERATIONS, MIN_ITERATIONS};
 use wire::sorted::SortedMap;
 
-use super::super::session::{Console, Exception, Session, ToolResult, future_get, result_of};
+use super::super::session::{Console, Exception, Session, ToolResult, future_get};
 use super::{Entity, invalid};
-use crate::admin::{ScramChange, ScramInfo};
+use crate::admin::{ScramChange, ScramInfo, result_of};
 use crate::error::ClientError;
 
 /// Prints the credentials of the entity, if it is one user or all users.

@@ -14,8 +14,8 @@ use wire::sorted::{SortedMap, SortedSet};
 
 use super::java::{DEFAULT_CAPACITY, hash_order, scala_set_order, string_hash_code};
 use super::options::{Help, Options};
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::{AlterConfig, AlterOp, ConfigEntry, ConfigResource};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{AlterConfig, AlterOp, ConfigEntry, ConfigResource, result_of};
 
 const ABOUT: &str = "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, \
                      client-metrics or group";

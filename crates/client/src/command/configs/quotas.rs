@@ -9,9 +9,9 @@ use wire::security::scram::Hash;
 use wire::sorted::SortedMap;
 
 use super::super::options::Options;
-use super::super::session::{Console, Exception, Session, ToolResult, future_get, result_of};
+use super::super::session::{Console, Exception, Session, ToolResult, future_get};
 use super::{Entity, added_configs, credentials, invalid, print_updated, removed_configs};
-use crate::admin::{QuotaEntity, QuotaMatch};
+use crate::admin::{QuotaEntity, QuotaMatch, result_of};
 
 /// Quota keys of clients and users.
 const CLIENT_QUOTA_KEYS: [&str; 4] =

@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 use wire::sorted::{SortedMap, SortedSet};
 
 use super::{MISSING, future_get_unchecked, group_ids, print_error};
-use crate::admin::{CommittedOffset, GroupDescription, MemberDescription};
+use crate::admin::{CommittedOffset, GroupDescription, MemberDescription, result_of};
 use crate::command::options::Options;
-use crate::command::session::{Console, Session, ToolResult, future_get, result_of};
+use crate::command::session::{Console, Session, ToolResult, future_get};
 use crate::config::Isolation;
 use crate::event::TopicPartition;
 

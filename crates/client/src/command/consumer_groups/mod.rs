@@ -13,8 +13,8 @@ use alloc::vec::Vec;
 
 use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::Options;
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::GroupListing;
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{GroupListing, result_of};
 use crate::error::ClientError;
 use options::OPTIONS;
 pub(super) use reset::duration_ms;

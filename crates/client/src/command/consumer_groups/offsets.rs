@@ -8,9 +8,10 @@ use wire::error::ErrorCode;
 use wire::sorted::SortedMap;
 
 use super::{MISSING, print_error};
+use crate::admin::result_of;
 use crate::command::java::describe_topics_order;
 use crate::command::options::Options;
-use crate::command::session::{Console, Exception, Session, ToolResult, result_of};
+use crate::command::session::{Console, Exception, Session, ToolResult};
 use crate::event::TopicPartition;
 
 /// Parses `topic:0,1`.

@@ -11,9 +11,10 @@ use super::describe::{log_offsets, partition_leaders};
 use super::offsets::resolve_partitions;
 use super::options::{OPTIONS, scenarios};
 use super::{future_get_unchecked, group_ids, print_error};
+use crate::admin::result_of;
 use crate::command::java::{DEFAULT_CAPACITY, hash_order, log_time, parse_date_time, partition_hash_code};
 use crate::command::options::Options;
-use crate::command::session::{Console, Exception, Interrupt, Session, ToolResult, result_of};
+use crate::command::session::{Console, Exception, Interrupt, Session, ToolResult};
 use crate::event::TopicPartition;
 
 type Offsets = SortedMap<TopicPartition, i64>;

@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 use wire::sorted::SortedMap;
 
 use super::{Arguments, Mode, UNREACHABLE, describe, json_string, unsupported};
-use crate::admin::{ClusterDescription, NodeInfo, PartitionDescription};
-use crate::command::session::{Console, Interrupt, Session, ToolResult, endpoint, result_of};
-use crate::config::Isolation;
+use crate::admin::{ClusterDescription, NodeInfo, PartitionDescription, result_of};
+use crate::command::session::{Console, Interrupt, Session, ToolResult};
+use crate::config::{Isolation, endpoint};
 use crate::event::TopicPartition;
 
 /// A topic's name, and its partitions or librdkafka's text for its error.

@@ -9,9 +9,10 @@ use wire::error::ErrorCode;
 use wire::sans_io::Nanos;
 use wire::sorted::{SortedMap, SortedSet};
 
-use super::super::session::{Console, Exception, Session, ToolResult, future_get, result_of};
+use super::super::session::{Console, Exception, Session, ToolResult, future_get};
 use super::plan::{Dirs, failed};
 use super::terse;
+use crate::admin::result_of;
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 

@@ -17,8 +17,10 @@ use self::options::{ABOUT, OPTIONS};
 use self::plan::{Assignment, Candidate, Dirs, ReassignmentFile, failed, ids};
 use super::java::{DEFAULT_CAPACITY, hash_order, string_hash_code};
 use super::options::Options;
-use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get, result_of};
-use crate::admin::{AlterConfig, AlterOp, ConfigResource, NodeInfo, Reassignment, TopicDescription};
+use super::session::{Console, Exception, Interrupt, Session, ToolResult, future_get};
+use crate::admin::{
+    AlterConfig, AlterOp, ConfigResource, NodeInfo, Reassignment, TopicDescription, result_of,
+};
 use crate::error::ClientError;
 use crate::event::TopicPartition;
 

@@ -34,7 +34,8 @@ use wire::sorted::SortedMap;
 use wire::{ApiKey, Message, Uuid};
 
 use super::{CommandProcess, CommandSpec};
-use crate::io::{Input, Process};
+use crate::Process;
+use crate::io::Input;
 use crate::testing::{FakeCluster, RequestAction, TOPIC, ms, rng};
 
 // --- the harness

@@ -18,6 +18,7 @@ use core::cmp::Ordering;
 
 use wire::sorted::SortedMap;
 
+use crate::config::Assignor;
 use crate::event::TopicPartition;
 
 /// The racks of each partition's replicas, by topic. Topics without metadata are not in it.
@@ -59,49 +60,7 @@ impl Member {
     }
 }
 
-/// `partition.assignment.strategy`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Assignor {
-    /// A contiguous range of each topic's partitions; topics with equal partition counts are co-partitioned.
-    Range,
-    /// All partitions, dealt to the members in turn.
-    RoundRobin,
-    /// Balanced, and members keep their partitions where possible.
-    Sticky,
-    /// Like `Sticky`, but incremental: a moving partition is revoked in one rebalance and assigned in the
-    /// next (KIP-429).
-    CooperativeSticky,
-}
-
 impl Assignor {
-    const PACKAGE: &str = "org.apache.kafka.clients.consumer.";
-
-    /// Parses a fully qualified Java class name.
-    pub fn from_class_name(class: &str) -> Option<Assignor> {
-        match class.strip_prefix(Assignor::PACKAGE)? {
-            "RangeAssignor" => Some(Assignor::Range),
-            "RoundRobinAssignor" => Some(Assignor::RoundRobin),
-            "StickyAssignor" => Some(Assignor::Sticky),
-            "CooperativeStickyAssignor" => Some(Assignor::CooperativeSticky),
-            _ => None,
-        }
-    }
-
-    /// The protocol's name in JoinGroup.
-    pub fn name(self) -> &'static str {
-        match self {
-            Assignor::Range => "range",
-            Assignor::RoundRobin => "roundrobin",
-            Assignor::Sticky => "sticky",
-            Assignor::CooperativeSticky => "cooperative-sticky",
-        }
-    }
-
-    /// Returns true if members may keep their partitions during a rebalance.
-    pub fn is_cooperative(self) -> bool {
-        self == Assignor::CooperativeSticky
-    }
-
     /// Returns the user data for this member's subscription, given its last assignment and generation, if
     /// any.
     pub fn user_data(self, assigned: Option<(&[TopicPartition], i32)>) -> Option<Vec<u8>> {

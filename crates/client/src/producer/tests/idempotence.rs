@@ -9,9 +9,9 @@ use wire::error::ErrorCode;
 use wire::sans_io::Nanos;
 
 use super::{numbers, process, produce_script, spec};
+use crate::Process;
 use crate::backoff::below;
 use crate::event::{ClientEvent, FailureOutcome};
-use crate::io::Process;
 use crate::testing::{FakeCluster, RequestAction, SeenRequest, ms, rng, settings};
 use crate::workload::{ProducerSpec, Rate};
 

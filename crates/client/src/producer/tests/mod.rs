@@ -12,8 +12,8 @@ use wire::ApiKey;
 use wire::error::ErrorCode;
 use wire::sans_io::Nanos;
 
+use crate::Process;
 use crate::event::{ClientEvent, FailureOutcome};
-use crate::io::Process;
 use crate::mutant::Mutants;
 use crate::testing::{FakeCluster, RequestAction, SeenRequest, bootstrap, ms, rng, settings, topic};
 use crate::workload::{ProducerClient, ProducerSpec, Rate};

@@ -37,8 +37,8 @@ use wire::sans_io::Nanos;
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Message, Reader, Rope};
 
+use crate::Process;
 use crate::event::{ClientEvent, TopicPartition};
-use crate::io::Process;
 use crate::mutant::Mutants;
 use crate::testing::{FakeCluster, TOPIC, bootstrap, ms, rng, settings};
 use crate::workload::{Assignment, Commit, ConsumerClient, ConsumerSpec, From, Names};

@@ -5,6 +5,7 @@
 
 mod clients;
 mod names;
+mod policy;
 mod read;
 #[cfg(test)]
 mod tests;
@@ -13,14 +14,13 @@ use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::fmt;
 
 use wire::sans_io::{Endpoint, Nanos};
 
-use super::Flow;
-use super::policy::ReplicationPolicy;
-use crate::admin::NewTopic;
 use crate::config::{AdminConfig, ConfigError, ConsumerConfig, Isolation, ProducerConfig, Settings};
 use crate::metadata::TopicPattern;
+pub use policy::{HEARTBEATS, ReplicationPolicy};
 
 /// The reason that properties were rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -79,6 +79,19 @@ impl PartialEq for MirrorConfig {
 
 impl Eq for MirrorConfig {}
 
+/// A direction of replication, by the aliases of its clusters.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Flow {
+    pub source: Arc<str>,
+    pub target: Arc<str>,
+}
+
+impl fmt::Display for Flow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}->{}", self.source, self.target)
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
     pub alias: Arc<str>,
@@ -87,7 +100,7 @@ pub struct ClusterConfig {
 
 /// One of the two clusters of a flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Side {
+pub(crate) enum Side {
     Source,
     Target,
 }
@@ -109,50 +122,54 @@ pub struct FlowConfig {
     pub sync_acls: Option<Nanos>,
     /// `offset.flush.interval.ms`.
     pub flush_interval: Nanos,
-    pub(super) flush_timeout: Nanos,
-    pub(super) poll_timeout: Nanos,
-    pub(super) admin_timeout: Nanos,
-    pub(super) topics: Filter,
-    pub(super) groups: Filter,
-    pub(super) excluded_configs: Patterns,
+    pub(crate) flush_timeout: Nanos,
+    pub(crate) poll_timeout: Nanos,
+    pub(crate) admin_timeout: Nanos,
+    pub(crate) topics: Filter,
+    pub(crate) groups: Filter,
+    pub(crate) excluded_configs: Patterns,
     /// `heartbeats.replication.enabled`.
-    pub(super) copies_heartbeats: bool,
+    pub(crate) copies_heartbeats: bool,
     /// `use.defaults.from` is `source`.
-    pub(super) copies_defaults: bool,
+    pub(crate) copies_defaults: bool,
     /// `errors.tolerance` is `all`.
     pub skips_failed_records: bool,
-    pub(super) emits_offset_syncs: bool,
+    pub(crate) emits_offset_syncs: bool,
     /// `offset-syncs.topic.location`.
-    pub(super) syncs_side: Side,
-    pub(super) max_offset_lag: i64,
-    pub(super) max_tasks: usize,
-    pub(super) replication_factor: i16,
-    pub(super) syncs_replicas: i16,
-    pub(super) checkpoints_replicas: i16,
-    pub(super) heartbeats_replicas: i16,
+    pub(crate) syncs_side: Side,
+    pub(crate) max_offset_lag: i64,
+    pub(crate) max_tasks: usize,
+    pub(crate) replication_factor: i16,
+    pub(crate) syncs_replicas: i16,
+    pub(crate) checkpoints_replicas: i16,
+    pub(crate) heartbeats_replicas: i16,
     /// Connect's `group.id`, the prefix of transactional ids.
-    pub(super) group_id: String,
-    pub(super) offset_storage: Storage,
-    pub(super) status_storage: Storage,
-    pub(super) config_storage: Storage,
-    pub(super) source: ClientConfigs,
-    pub(super) target: ClientConfigs,
+    pub(crate) group_id: String,
+    pub(crate) offset_storage: Storage,
+    pub(crate) status_storage: Storage,
+    pub(crate) config_storage: Storage,
+    pub(crate) source: ClientConfigs,
+    pub(crate) target: ClientConfigs,
     /// The clients of Connect's topics on the target.
-    pub(super) worker: ClientConfigs,
+    pub(crate) worker: ClientConfigs,
     /// The producer of copies, heartbeats and checkpoints.
-    pub(super) task_producer: ProducerConfig,
+    pub(crate) task_producer: ProducerConfig,
 }
 
 /// One of Connect's topics.
 #[derive(Clone, Debug)]
-pub(super) struct Storage {
+pub(crate) struct Storage {
     /// The start of its properties' names, such as `offset.storage`.
     pub prefix: &'static str,
-    pub topic: NewTopic,
+    pub name: String,
+    /// -1 means the broker's default, as for `replicas`.
+    pub partitions: i32,
+    pub replicas: i16,
+    pub configs: Settings,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct ClientConfigs {
+pub(crate) struct ClientConfigs {
     /// Index into [`MirrorConfig::clusters`].
     pub cluster: usize,
     pub producer: ProducerConfig,
@@ -162,10 +179,10 @@ pub(super) struct ClientConfigs {
 
 /// A list of regular expressions. An empty list matches nothing.
 #[derive(Clone, Debug)]
-pub(super) struct Patterns(Option<TopicPattern>);
+pub(crate) struct Patterns(Option<TopicPattern>);
 
 #[derive(Clone, Debug)]
-pub(super) struct Filter {
+pub(crate) struct Filter {
     include: Patterns,
     exclude: Patterns,
 }
@@ -194,7 +211,7 @@ impl MirrorConfig {
 /// offset syncs, checkpoints and Connect's state.
 pub fn is_own_topic(config: &MirrorConfig, alias: &str, topic: &str) -> bool {
     config.flows.iter().any(|flow| {
-        let is_storage = || flow.storages().iter().any(|storage| storage.topic.name == topic);
+        let is_storage = || flow.storages().iter().any(|storage| storage.name == topic);
         flow.policy.is_heartbeats_topic(topic)
             || (*flow.name.target == *alias && (is_storage() || topic == flow.policy.checkpoints_topic()))
             || (**flow.alias(flow.syncs_side) == *alias && topic == flow.offset_syncs_topic())
@@ -231,28 +248,28 @@ impl FlowConfig {
 
     /// Returns the topic on the target that stores the positions.
     pub fn positions_topic(&self) -> &str {
-        &self.offset_storage.topic.name
+        &self.offset_storage.name
     }
 
     /// Returns the name of a source topic in checkpoints (`renameTopicPartition`).
-    pub(super) fn checkpointed_topic(&self, topic: &str) -> String {
+    pub(crate) fn checkpointed_topic(&self, topic: &str) -> String {
         match self.policy.upstream(topic) {
             Some((alias, _)) if *alias == *self.name.target => self.policy.original_topic(topic).into(),
             _ => self.remote_topic(topic),
         }
     }
 
-    pub(super) fn offset_syncs_topic(&self) -> String {
+    pub(crate) fn offset_syncs_topic(&self) -> String {
         let other = if self.syncs_side == Side::Source { Side::Target } else { Side::Source };
         self.policy.offset_syncs_topic(self.alias(other))
     }
 
     /// Returns Connect's topics in the order of their creation.
-    pub(super) fn storages(&self) -> [&Storage; 3] {
+    pub(crate) fn storages(&self) -> [&Storage; 3] {
         [&self.offset_storage, &self.status_storage, &self.config_storage]
     }
 
-    pub(super) fn clients(&self, side: Side) -> &ClientConfigs {
+    pub(crate) fn clients(&self, side: Side) -> &ClientConfigs {
         if side == Side::Source { &self.source } else { &self.target }
     }
 

@@ -7,11 +7,10 @@ use alloc::string::{String, ToString};
 use wire::sorted::SortedMap;
 
 use super::names::is_shared;
-use super::{ClientConfigs, MirrorConfigError, Side};
+use super::{ClientConfigs, Flow, MirrorConfigError, Side};
 use crate::config::{
     AdminConfig, ClientKind, ConfigError, ConsumerConfig, ProducerConfig, Settings, setting,
 };
-use crate::mirror::Flow;
 
 /// Connect retries a record for ever, and keeps the order without idempotence.
 const CONNECT_PRODUCER: [(&str, &str); 4] = [

@@ -8,12 +8,12 @@ use wire::sans_io::{Endpoint, Nanos};
 
 use super::clients::Clients;
 use super::names::{self, CONNECTOR, FLOW_ONLY, STORAGES, WORKER};
-use super::{ClusterConfig, Filter, FlowConfig, MirrorConfig, MirrorConfigError, Patterns, Side, Storage};
-use crate::command::endpoint;
-use crate::config::Settings;
+use super::{
+    ClusterConfig, Filter, Flow, FlowConfig, MirrorConfig, MirrorConfigError, Patterns, ReplicationPolicy,
+    Side, Storage,
+};
+use crate::config::{Settings, endpoint};
 use crate::metadata::TopicPattern;
-use crate::mirror::jobs::new_topic;
-use crate::mirror::{Flow, ReplicationPolicy};
 
 type Result<T> = core::result::Result<T, MirrorConfigError>;
 
@@ -204,7 +204,7 @@ impl FlowValues<'_> {
         let configs = names
             .filter(|name| !matches!(*name, "topic" | "partitions" | "replication.factor"))
             .filter_map(|name| Some((name.to_string(), given(name)?.text.to_string())));
-        Ok(Storage { prefix, topic: new_topic(&name, partitions, replicas, configs.collect()) })
+        Ok(Storage { prefix, name, partitions, replicas, configs: configs.collect() })
     }
 
     fn filter(&self, name: &str) -> Result<Filter> {

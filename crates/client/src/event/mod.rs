@@ -4,6 +4,8 @@
 //! partition, never one per record. Together they record for each message its producer, its partition, the
 //! result that the producer received, and the consumers that read it at which offset.
 
+pub mod mirror;
+
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -309,7 +311,7 @@ pub enum ClientEvent {
     },
 
     // --- mirrors
-    Mirror(Box<crate::mirror::MirrorEvent>),
+    Mirror(Box<mirror::MirrorEvent>),
 
     // --- all
     /// A broker rejected a request, or the client abandoned it. The latest such error is reported as

@@ -1,7 +1,6 @@
 use alloc::string::ToString;
 
 use rand_core::{Rng as _, SeedableRng};
-use wire::acl::{AclBinding, AclEntry, Operation, PatternType, Permission, ResourcePattern, ResourceType};
 
 use super::*;
 
@@ -27,7 +26,7 @@ fn defaults_are_those_of_mirror_maker() {
     assert_eq!(intervals, [Some(1), Some(60), Some(600), None].map(|seconds| seconds.map(Nanos::from_secs)));
     assert_eq!((flow.replication_factor, flow.syncs_replicas, flow.max_offset_lag), (2, 3, 100));
     assert_eq!(
-        flow.storages().map(|it| (&*it.topic.name, it.topic.partitions.unwrap())),
+        flow.storages().map(|it| (&*it.name, it.partitions)),
         [("mm2-offsets.dc1.internal", 25), ("mm2-status.dc1.internal", 5), ("mm2-configs.dc1.internal", 1)]
     );
     assert!(
@@ -138,22 +137,4 @@ fn random_properties_are_accepted_or_refused_by_name() {
         }
     }
     assert!(accepted > 10, "{accepted}");
-}
-
-#[test]
-fn acls_are_copied_without_permission_to_write() {
-    use {Operation::*, Permission::*};
-    let flow = forward("");
-    let copy = |pattern_type, permission, operation| {
-        let pattern =
-            ResourcePattern { resource_type: ResourceType::Topic, name: "purchases".into(), pattern_type };
-        let entry = AclEntry { principal: "User:alice".into(), host: "*".into(), operation, permission };
-        let copied = crate::mirror::acls::copy(&flow, AclBinding { pattern, entry })?;
-        assert_eq!((&*copied.pattern.name, copied.entry.permission), ("dc1.purchases", permission));
-        Some(copied.entry.operation)
-    };
-    let literal = [(Allow, Read), (Allow, Write), (Allow, All), (Deny, Write), (Deny, All)];
-    let copied = literal.map(|(permission, operation)| copy(PatternType::Literal, permission, operation));
-    assert_eq!(copied, [Some(Read), None, Some(Read), Some(Write), Some(All)]);
-    assert_eq!(copy(PatternType::Prefixed, Allow, Read), None);
 }

@@ -3,23 +3,9 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::fmt;
 
-use super::MirrorConfig;
-use crate::event::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
-
-/// A direction of replication, by the aliases of its clusters.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Flow {
-    pub source: Arc<str>,
-    pub target: Arc<str>,
-}
-
-impl fmt::Display for Flow {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}->{}", self.source, self.target)
-    }
-}
+use super::{ClientEvent, ResetReason, SubmittedMessage, TopicPartition};
+use crate::config::mirror::{Flow, MirrorConfig};
 
 /// Severity of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
