@@ -6,15 +6,14 @@
 use wire::Codecs;
 use wire::sans_io::Now;
 
+use crate::access::Access;
 use crate::config::NodeConfig;
-use crate::coordinator::CoordinatorTopics;
 use crate::disk::Disk;
 use crate::event::Event;
 use crate::io::Outputs;
-use crate::net::Net;
-
-/// Seeded RNG of one incarnation of a node.
-pub type Rng = rand_chacha::ChaCha8Rng;
+use crate::metadata::{CoordinatorTopics, MetadataImage};
+use crate::net::{Net, RequestToken};
+use crate::{Principal, Requester, Rng};
 
 /// Resources available to a node's components while they handle an input.
 pub struct Ctx<'a> {
@@ -38,5 +37,15 @@ impl Ctx<'_> {
     #[inline]
     pub fn event(&mut self, make: impl FnOnce() -> Event) {
         self.out.event(make);
+    }
+
+    /// Returns the rights of a request's sender, or `None` if the node has no authorizer, so that everything is
+    /// allowed.
+    pub(crate) fn access(&self, image: &MetadataImage, token: RequestToken) -> Option<Access> {
+        let config = self.config.authorizer.clone()?;
+        // A request whose connection has gone must not get the rights of any real principal.
+        let nobody = || Requester { principal: Principal::new("", ""), host: Default::default() };
+        let requester = self.net.requester(token).cloned().unwrap_or_else(nobody);
+        Some(Access::new(config, image.security.acls.clone(), requester))
     }
 }

@@ -500,7 +500,7 @@ pub enum Event {
         throttle_ms: u64,
     },
     /// The authorizer denied an operation, for the first time since the ACLs changed.
-    AuthorizationDenied(Box<crate::authorizer::Denial>),
+    AuthorizationDenied(Box<crate::denial::Denial>),
     /// A condition that Kafka logs as a warning or error and that no other event covers.
     Warning { text: String },
 }

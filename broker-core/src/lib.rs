@@ -8,29 +8,54 @@
 #![no_std]
 extern crate alloc;
 
-pub mod api;
-pub mod authorizer;
-pub mod config;
-pub mod controller;
-pub mod coordinator;
-pub mod ctx;
+// The modules are in layers: each imports only those above it.
 pub mod disk;
-pub mod event;
+pub mod error;
 mod hash;
+pub mod mutant;
+mod principal;
+
+// The contract with the driver.
+pub mod denial;
+
+pub mod event;
+
 pub mod io;
-pub mod lifecycle;
+
+// State and its storage.
 pub mod log;
 pub mod metadata;
-pub mod mutant;
-pub mod net;
-pub mod node;
-mod principal;
-pub mod producer_ids;
+
+pub mod config;
+
+mod access;
 pub mod quota;
+
+// Connections, and the context that handlers run in.
+pub mod net;
+
+pub mod ctx;
+
+// The components.
+pub mod lifecycle;
 pub mod raft;
+
+pub mod api;
+pub mod producer_ids;
+
+pub mod authorizer;
+pub mod controller;
+
 pub mod replica;
 
-pub use principal::Principal;
+pub mod coordinator;
+
+pub mod node;
+
+pub use principal::{Principal, Requester};
+
+/// Seeded RNG of one incarnation of a node.
+pub type Rng = rand_chacha::ChaCha8Rng;
 
 /// Test helpers for this crate and others. Not used by a node.
 pub mod testing {

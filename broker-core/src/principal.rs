@@ -1,6 +1,7 @@
 //! The identity under which a connection's requests are authorized and metered (`KafkaPrincipal`).
 
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
 
@@ -45,4 +46,12 @@ impl fmt::Display for Principal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
+}
+
+/// The sender of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Requester {
+    pub principal: Principal,
+    /// The IP address, as Kafka prints it.
+    pub host: String,
 }

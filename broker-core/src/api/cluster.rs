@@ -8,7 +8,8 @@ use wire::error::ErrorCode;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 
-use super::{CLUSTER_OPERATIONS, NO_OPERATIONS, View};
+use super::{CLUSTER_OPERATIONS, View};
+use crate::access::NO_OPERATIONS;
 use crate::io::Listener;
 
 /// Returns the wire id and the name of a listener's endpoint type.

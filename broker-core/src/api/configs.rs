@@ -15,9 +15,8 @@ use wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::View;
+use super::{View, validate_topic_name};
 use crate::config::{ConfigEntry, Dynamic, documentation};
-use crate::controller::validate_topic_name;
 use crate::metadata::ResourceType;
 
 /// Handles a DescribeConfigs request.

@@ -9,8 +9,7 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use wire::messages::EnvelopeRequest;
 use wire::{DecodeError, ErrorCode, Reader, Writer};
 
-use crate::Principal;
-use crate::net::Requester;
+use crate::{Principal, Requester};
 
 pub fn encode_principal(principal: &Principal) -> Vec<u8> {
     let mut writer = Writer::with_capacity(32);

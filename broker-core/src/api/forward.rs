@@ -19,14 +19,14 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::{ApiKey, Message, Reader, Rope};
 
 use super::envelope::{encode_host, encode_principal};
-use super::error::ApiError;
-use super::error_response::fail;
-use crate::Principal;
+use super::fail;
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
+use crate::error::ApiError;
 use crate::lifecycle::{Attempt, Next};
-use crate::metadata::MetadataImage;
-use crate::net::{Call, CallOutcome, Peer, RequestToken, Requester};
+use crate::metadata::{GROUP_TOPIC, MetadataImage, TRANSACTION_TOPIC};
+use crate::net::{Call, CallOutcome, ForwardCall, Peer, RequestToken};
+use crate::{Principal, Requester};
 
 /// Maximum time to retry a request (the `NodeToControllerChannelManager` named "forwarding").
 const RETRY_TIMEOUT: Nanos = Nanos::from_secs(60);
@@ -46,8 +46,8 @@ impl InternalTopic {
     /// Returns the topic name and the prefix of its broker settings.
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            InternalTopic::Offsets => (crate::coordinator::GROUP_TOPIC, "offsets.topic"),
-            InternalTopic::Transactions => (crate::coordinator::TRANSACTION_TOPIC, "transaction.state.log"),
+            InternalTopic::Offsets => (GROUP_TOPIC, "offsets.topic"),
+            InternalTopic::Transactions => (TRANSACTION_TOPIC, "transaction.state.log"),
         }
     }
 
@@ -58,12 +58,6 @@ impl InternalTopic {
             InternalTopic::Transactions => "uncompressed",
         }
     }
-}
-
-/// Context of an in-flight Envelope request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForwardCall {
-    id: u64,
 }
 
 #[derive(Clone)]

@@ -11,7 +11,8 @@ use wire::messages::metadata_response::{
 use wire::messages::{MetadataRequest, MetadataResponse};
 use wire::sorted::SortedSet;
 
-use super::{CLUSTER_OPERATIONS, NO_OPERATIONS, TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
+use super::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS, View, is_internal, is_valid_topic};
+use crate::access::NO_OPERATIONS;
 use crate::metadata::{BrokerRegistration, PartitionRegistration, TopicImage};
 
 /// A Metadata response, with the topics to auto-create.

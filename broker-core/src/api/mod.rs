@@ -10,8 +10,6 @@ pub mod acls;
 pub mod cluster;
 pub mod configs;
 pub mod envelope;
-pub mod error;
-pub mod error_response;
 pub mod forward;
 pub mod incoming;
 pub mod metadata;
@@ -20,8 +18,19 @@ pub mod security;
 pub mod topic_partitions;
 pub mod versions;
 
+use alloc::format;
+use alloc::string::ToString;
+
+use wire::messages::AnyRequest;
+use wire::{ErrorCode, Reader, Rope};
+
 use crate::config::NodeConfig;
+use crate::ctx::Ctx;
+use crate::error::ApiError;
+use crate::error::response::error_response;
+pub use crate::error::{self, response as error_response};
 use crate::metadata::MetadataImage;
+use crate::net::RequestToken;
 
 /// `AuthorizedOperations` of a topic when everything is allowed: read, write, create, delete, alter,
 /// describe, describe configs and alter configs.
@@ -29,8 +38,6 @@ const TOPIC_OPERATIONS: i32 = 3576;
 /// `AuthorizedOperations` of the cluster: create, alter, describe, cluster action, describe configs, alter
 /// configs and idempotent write.
 const CLUSTER_OPERATIONS: i32 = 8096;
-/// Authorized operations were not requested or are unknown.
-pub(crate) const NO_OPERATIONS: i32 = i32::MIN;
 
 /// Read-only state available to the handlers of this module.
 #[derive(Clone, Copy)]
@@ -66,6 +73,37 @@ pub(crate) fn is_internal(topic: &str) -> bool {
 pub(crate) fn is_valid_topic(name: &str) -> bool {
     let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
     !matches!(name, "" | "." | "..") && name.len() <= 249 && name.bytes().all(legal)
+}
+
+/// Sends the error response for a request. `body` excludes the header and must have been decoded successfully
+/// before.
+pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiError) {
+    let request = AnyRequest::decode(token.key, token.version, &mut Reader::new(body));
+    let request = request.expect("the request was decoded successfully before");
+    match error_response(&request, token.version, error) {
+        Some(response) => ctx.net.respond_any(ctx.out, token, &response),
+        None => {
+            ctx.net.close(ctx.out, token.conn, alloc::format!("{} failed: {}", token.key, error.code.name()))
+        }
+    }
+}
+
+/// Validates a topic name, with Kafka's messages (`Topic.validate`).
+pub(crate) fn validate_topic_name(name: &str) -> Result<(), ApiError> {
+    const MAX_NAME_LENGTH: usize = 249;
+    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    let reason = if name.is_empty() {
+        "the empty string is not allowed".to_string()
+    } else if name == "." || name == ".." {
+        format!("'{name}' is not allowed")
+    } else if name.chars().count() > MAX_NAME_LENGTH {
+        format!("the length of '{name}' is longer than the max allowed length {MAX_NAME_LENGTH}")
+    } else if !name.chars().all(allowed) {
+        format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, format!("Topic name is invalid: {reason}")))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use super::View;
 use super::incoming::{advertised, apis};
 use crate::io::Listener;
 use crate::metadata::feature;
+use crate::net::is_valid_api_versions;
 
 /// Handles a request of a supported version.
 pub fn handle<'a>(
@@ -19,7 +20,7 @@ pub fn handle<'a>(
     version: i16,
     request: &ApiVersionsRequest<'_>,
 ) -> ApiVersionsResponse<'a> {
-    if !is_valid_request(version, request) {
+    if !is_valid_api_versions(version, request) {
         return ApiVersionsResponse {
             error_code: ErrorCode::INVALID_REQUEST.0,
             ..ApiVersionsResponse::default()
@@ -79,17 +80,4 @@ pub fn unsupported_version_response(listener: Listener) -> ApiVersionsResponse<'
 
 fn api(key: ApiKey, range: VersionRange) -> ApiVersion {
     ApiVersion { api_key: key as i16, min_version: range.min, max_version: range.max }
-}
-
-/// Returns true if the name and version of the client's software are well-formed.
-pub fn is_valid_request(version: i16, request: &ApiVersionsRequest<'_>) -> bool {
-    version < 3 || is_valid(&request.client_software_name) && is_valid(&request.client_software_version)
-}
-
-/// `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?`
-fn is_valid(software: &str) -> bool {
-    let edge = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
-    let bytes = software.as_bytes();
-    let inner = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.');
-    edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(inner)
 }

@@ -9,14 +9,15 @@ use wire::acl::{CLUSTER_NAME, Operation, ResourceType};
 use wire::messages::{AnyRequest, AnyResponse};
 use wire::{ApiKey, ErrorCode, Uuid};
 
-use super::amendment::Changes;
-use super::{Access, Denial, refusal};
-use crate::api::error::ApiError;
+use super::refusal;
+use crate::access::Access;
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
+use crate::denial::Denial;
+use crate::error::ApiError;
 use crate::event::Event;
 use crate::metadata::MetadataImage;
-use crate::net::RequestToken;
+use crate::net::{Changes, RequestToken};
 
 /// Number of denials of one request that are reported.
 const MAX_DENIALS: usize = 16;
@@ -93,7 +94,7 @@ pub(crate) struct Check<'a> {
 impl<'a> Check<'a> {
     /// Returns `None` if the node has no authorizer.
     pub fn new<'c: 'a>(ctx: &Ctx<'c>, image: &'a MetadataImage, token: RequestToken) -> Option<Check<'a>> {
-        let access = Access::of(ctx, image, token)?;
+        let access = ctx.access(image, token)?;
         Some(Check {
             access,
             image,

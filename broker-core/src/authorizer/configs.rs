@@ -9,7 +9,7 @@ use wire::messages::describe_configs_response::DescribeConfigsResult;
 use wire::messages::*;
 
 use super::check::{Check, CheckResult, Outcome, denial_code, repeated};
-use crate::api::error::owned;
+use crate::error::owned;
 use crate::metadata;
 
 /// Returns the error if the operation is denied on the settings of a resource. Handlers refuse unknown types.

@@ -13,12 +13,11 @@ use wire::messages::offset_fetch_response::{
 };
 use wire::messages::*;
 
-use super::amendment::Changes;
 use super::check::{Check, CheckResult, Outcome, Refusal, check_each, take_denied};
 use super::refusal;
-use crate::api::error::owned;
-use crate::coordinator::find;
-use crate::coordinator::group::consumer;
+use crate::error::owned;
+use crate::metadata::key_type;
+use crate::net::Changes;
 
 /// The first version of OffsetCommit and OffsetFetch that identifies topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
@@ -28,8 +27,8 @@ pub(super) fn find_coordinator(
     request: &mut FindCoordinatorRequest<'_>,
 ) -> CheckResult {
     let kind = match request.key_type {
-        find::GROUP => Group,
-        find::TRANSACTION => TransactionalId,
+        key_type::GROUP => Group,
+        key_type::TRANSACTION => TransactionalId,
         // The handler refuses other types.
         _ => return Ok(Outcome::Allowed),
     };
@@ -73,7 +72,7 @@ pub(super) fn consumer_heartbeat(
     check: &mut Check<'_>,
     request: &mut ConsumerGroupHeartbeatRequest<'_>,
 ) -> CheckResult {
-    if !consumer::is_enabled(check.config, check.image) {
+    if !check.config.enables_consumer_protocol(&check.image.features) {
         return Err(Refusal::Error(ErrorCode::UNSUPPORTED_VERSION));
     }
     check.require(Read, Group, &request.group_id)?;
@@ -97,7 +96,7 @@ pub(super) fn describe_consumer_groups(
     check: &mut Check<'_>,
     request: &mut ConsumerGroupDescribeRequest<'_>,
 ) -> CheckResult {
-    if !consumer::is_enabled(check.config, check.image) {
+    if !check.config.enables_consumer_protocol(&check.image.features) {
         return Err(Refusal::Error(ErrorCode::UNSUPPORTED_VERSION));
     }
     Ok(check_each!(

@@ -13,52 +13,26 @@
 //! A forwarded request is checked at the controller twice: the Envelope for the broker, and its content for the
 //! client.
 
-mod access;
-mod amendment;
 mod check;
 mod configs;
-mod denial;
 mod groups;
 mod refusal;
 mod rules;
 mod topics;
 mod transactions;
 
-use alloc::string::String;
-use alloc::vec::Vec;
-
 use wire::messages::AnyRequest;
 use wire::{DecodeError, ErrorCode, Reader, Rope, Writer};
 
-pub use access::Access;
-pub use amendment::Amendment;
 pub(crate) use check::Check;
 use check::{Outcome, Refusal};
-pub use denial::{Denial, DenialLog};
 use rules::Rule;
 
-use crate::Principal;
+pub use crate::config::{AuthorizerConfig, STANDARD_AUTHORIZER};
 use crate::ctx::Ctx;
+pub use crate::denial::Denial;
 use crate::metadata::MetadataImage;
-use crate::net::RequestToken;
-
-/// The only supported value of `authorizer.class.name`.
-pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-
-/// The settings of the authorizer.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct AuthorizerConfig {
-    /// `super.users`, each as `User:admin`.
-    pub super_users: Vec<String>,
-    /// `allow.everyone.if.no.acl.found`.
-    pub allow_if_no_acl: bool,
-}
-
-impl AuthorizerConfig {
-    pub fn is_super_user(&self, principal: &Principal) -> bool {
-        self.super_users.iter().any(|user| user == principal.as_str())
-    }
-}
+use crate::net::{Amendment, RequestToken};
 
 /// What the node must do with a request after its check.
 pub(crate) enum Verdict {

@@ -11,8 +11,8 @@ use wire::messages::offset_fetch_response::{OffsetFetchResponsePartition, Offset
 use wire::messages::*;
 use wire::{ErrorCode, Rope};
 
-use crate::api::error::{ApiError, owned};
-use crate::api::error_response::error_response;
+use crate::error::response::error_response;
+use crate::error::{ApiError, owned};
 
 /// Builds a struct whose other fields have their defaults.
 macro_rules! new {

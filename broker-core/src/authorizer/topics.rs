@@ -14,13 +14,13 @@ use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::*;
 use wire::{ErrorCode, Uuid};
 
-use super::amendment::Changes;
 use super::check::{Check, CheckResult, Outcome, check_each, repeated, take_denied};
 use super::refusal;
-use crate::api::error::{ApiError, owned};
 use crate::api::metadata::invalid_request_errors;
 use crate::api::{is_internal, is_valid_topic, topic_partitions};
-use crate::controller::CLUSTER_METADATA_TOPIC;
+use crate::error::{ApiError, owned};
+use crate::net::Changes;
+use crate::raft::METADATA_TOPIC;
 
 const DENIED: ErrorCode = ErrorCode::TOPIC_AUTHORIZATION_FAILED;
 
@@ -172,7 +172,7 @@ pub(super) fn describe_topic_partitions(
 pub(super) fn create_topics(check: &mut Check<'_>, request: &mut CreateTopicsRequest<'_>) -> CheckResult {
     let is_repeated = repeated(request.topics.iter().map(|topic| topic.name.clone()).collect());
     let topics = take_denied(&mut request.topics, |topic| {
-        is_repeated(&topic.name) || topic.name == CLUSTER_METADATA_TOPIC || may_create(check, &topic.name)
+        is_repeated(&topic.name) || topic.name == METADATA_TOPIC || may_create(check, &topic.name)
     });
     let denied = AnyRequest::CreateTopics(CreateTopicsRequest { topics, ..Default::default() });
     let error = ApiError::new(DENIED, "Authorization failed.");

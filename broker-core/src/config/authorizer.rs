@@ -6,7 +6,25 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::{ConfigError, ValidatedProps, conflict};
-use crate::authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
+use crate::Principal;
+
+/// The only supported value of `authorizer.class.name`.
+pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// The settings of the authorizer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AuthorizerConfig {
+    /// `super.users`, each as `User:admin`.
+    pub super_users: Vec<String>,
+    /// `allow.everyone.if.no.acl.found`.
+    pub allow_if_no_acl: bool,
+}
+
+impl AuthorizerConfig {
+    pub fn is_super_user(&self, principal: &Principal) -> bool {
+        self.super_users.iter().any(|user| user == principal.as_str())
+    }
+}
 
 impl ValidatedProps<'_> {
     /// An unknown class is an error, as in Kafka: a node that ignored it would allow everything.

@@ -25,7 +25,7 @@ const CONNECTIONS: &str = "connections are not limited yet";
 #[rustfmt::skip]
 const NODE: &[Unsupported] = &[
     ("alter.config.policy.class.name", &[], CLASS),
-    ("authorizer.class.name", &[crate::authorizer::STANDARD_AUTHORIZER], "Java classes cannot be loaded: use org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("authorizer.class.name", &[super::STANDARD_AUTHORIZER], "Java classes cannot be loaded: use org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("client.quota.callback.class", &[], CLASS),
     ("config.providers", &[], CLASS),
     ("cordoned.log.dirs", &[], "brokers do not report cordoned log directories to the controller yet"),

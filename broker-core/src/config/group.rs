@@ -8,7 +8,7 @@ use super::{
     Check, ConfigEntry, ConfigKey, ConfigSource, Dynamic, Kind, NodeConfig, Overrides, Synonym, Update,
     node_key,
 };
-use crate::metadata::{ConfigurationsImage, ResourceType};
+use crate::metadata::{ConfigurationsImage, FeaturesImage, ResourceType};
 
 /// A group setting with the node settings that give its default and its bounds.
 #[derive(Clone, Copy, Debug)]
@@ -141,5 +141,14 @@ impl NodeConfig {
             }
         };
         GROUP_KEYS.iter().map(describe).collect()
+    }
+}
+
+impl NodeConfig {
+    /// Returns true if the consumer protocol is enabled both in the cluster and on this broker.
+    pub(crate) fn enables_consumer_protocol(&self, features: &FeaturesImage) -> bool {
+        let protocols = self.node_value(Default::default(), "group.coordinator.rebalance.protocols");
+        let offered = protocols.is_none_or(|protocols| protocols.split(',').any(|p| p.trim() == "consumer"));
+        offered && features.level("group.version") >= 1
     }
 }

@@ -28,6 +28,7 @@ use wire::sans_io::{Endpoint, Nanos};
 use wire::sorted::SortedMap;
 
 pub use assignor::Assignor;
+pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
 pub use documentation::documentation;
 pub use dynamic::{
     ConfigEntry, ConfigSource, Dynamic, Overrides, Synonym, validate_broker_override, validate_topic,
@@ -42,7 +43,6 @@ pub use node_keys::{BROKER_QUOTA_KEYS, NODE_KEYS};
 pub use security::{ListenerSecurity, SaslConfig, SecurityConfig};
 pub use wire::config::{Check, ConfigKey, InvalidValue, Kind, TOPIC_KEYS, Update, Value};
 
-use crate::authorizer::AuthorizerConfig;
 use crate::io::Listener;
 use crate::mutant::Mutants;
 use quota::SampleWindow;

@@ -405,7 +405,7 @@ fn real_node_warns_of_every_value_without_effect() {
 
 #[test]
 fn authorizer_settings_are_parsed_or_refused() {
-    let class = ("authorizer.class.name", crate::authorizer::STANDARD_AUTHORIZER);
+    let class = ("authorizer.class.name", super::STANDARD_AUTHORIZER);
     let config = broker(&[class, ("super.users", " User:a; ;User:CN=b,O=c;")]).unwrap();
     assert_eq!(config.authorizer.unwrap().super_users, ["User:a", "User:CN=b,O=c"]);
     assert!(broker(&[("super.users", "User:a")]).unwrap().authorizer.is_none());

@@ -22,7 +22,7 @@ use super::ControllerResult;
 use super::state::{Env, State};
 use super::topics::{MAX_RECORDS_PER_USER_OP, check_record_limit};
 use crate::api::acls::filter_of;
-use crate::api::error::{ApiError, code_and_message, owned};
+use crate::error::{ApiError, code_and_message, owned};
 use crate::metadata::{AclImage, acl_to_record};
 
 impl State {

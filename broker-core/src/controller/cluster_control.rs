@@ -17,7 +17,7 @@ use super::ControllerResult;
 use super::heartbeat::{BrokerControlState, Heartbeat};
 use super::replication::BrokerChange;
 use super::state::{Env, State};
-use crate::api::error::ApiError;
+use crate::error::ApiError;
 use crate::event::{ChangeReason, FenceReason};
 use crate::metadata::{FeatureRange, directory, feature};
 use crate::mutant::Mutant;

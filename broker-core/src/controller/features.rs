@@ -9,7 +9,7 @@ use wire::records::{FeatureLevelRecord, MetadataRecord};
 
 use super::ControllerResult;
 use super::state::{Env, State};
-use crate::api::error::{ApiError, owned};
+use crate::error::{ApiError, owned};
 use crate::metadata::{FeatureRange, feature};
 
 /// Direction in which a feature level may change (`FeatureUpdate.UpgradeType`).

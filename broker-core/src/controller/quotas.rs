@@ -15,8 +15,8 @@ use wire::sorted::SortedMap;
 
 use super::ControllerResult;
 use super::state::State;
-use crate::api::error::{ApiError, code_and_message};
-use crate::api::error_response::response_entry;
+use crate::error::response::response_entry;
+use crate::error::{ApiError, code_and_message};
 use crate::metadata::QuotaEntity;
 
 /// Numeric type of a quota's value.

@@ -22,8 +22,8 @@ use wire::sorted::SortedMap;
 use super::ControllerResult;
 use super::partition_change::Election;
 use super::state::{Env, State};
-use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::NodeConfig;
+use crate::error::{ApiError, code_and_message, owned};
 use crate::event::ChangeReason;
 use crate::metadata::{PartitionRegistration, Replicas, TopicIdPartition, TopicImage};
 

@@ -12,8 +12,8 @@ use wire::sorted::SortedSet;
 use super::ControllerResult;
 use super::partition_change::Election;
 use super::state::{Env, State};
-use crate::api::error::{ApiError, code_and_message, owned};
 use crate::config::NodeConfig;
+use crate::error::{ApiError, code_and_message, owned};
 use crate::event::ChangeReason;
 use crate::metadata::{
     LeaderRecoveryState, NO_LEADER_CHANGE, PartitionRegistration, Replicas, TopicIdPartition, TopicImage,

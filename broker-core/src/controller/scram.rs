@@ -15,7 +15,7 @@ use wire::security::scram::{Credential, Hash, MAX_ITERATIONS, MIN_ITERATIONS};
 
 use super::ControllerResult;
 use super::state::State;
-use crate::api::error::{ApiError, code_and_message, owned};
+use crate::error::{ApiError, code_and_message, owned};
 
 /// 3.5-IV2, the first `metadata.version` with SCRAM records.
 const SCRAM_METADATA_VERSION: i16 = 11;

@@ -15,9 +15,9 @@ use super::heartbeat::HeartbeatManager;
 use super::index::PartitionIndex;
 use super::partition_change::PartitionChangeBuilder;
 use super::placement::UsableBroker;
-use crate::api::error::ApiError;
+use crate::Rng;
 use crate::config::{Dynamic, NodeConfig};
-use crate::ctx::Rng;
+use crate::error::ApiError;
 use crate::metadata::{
     BrokerRegistration, ImageDelta, MetadataImage, NO_LEADER, PartitionRegistration, TopicIdPartition,
     directory,

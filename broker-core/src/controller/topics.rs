@@ -19,13 +19,12 @@ use super::configs::ConfigOp;
 use super::placement::{PlacementError, place};
 use super::replication::active_replicas;
 use super::state::{Env, State, has_collision_chars, unify_collision_chars};
-use crate::api::error::{ApiError, code_and_message, owned};
+use crate::api::validate_topic_name;
 use crate::config::{Dynamic, NodeConfig, Overrides};
+use crate::error::{ApiError, code_and_message, owned};
 use crate::event::ChangeReason;
 use crate::metadata::{ConfigKey, PartitionRegistration, Replicas, TopicIdPartition};
-
-pub(crate) const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
-const MAX_NAME_LENGTH: usize = 249;
+use crate::raft::METADATA_TOPIC;
 
 /// Maximum number of records, and of new partitions, for one request.
 pub(super) const MAX_RECORDS_PER_USER_OP: usize = 10_000;
@@ -47,8 +46,8 @@ impl State {
         let duplicates = duplicates(&names);
         let (mut records, mut results) = (Vec::new(), Vec::new());
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
-            let created = if topic.name == CLUSTER_METADATA_TOPIC {
-                let message = format!("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.");
+            let created = if topic.name == METADATA_TOPIC {
+                let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
                 Err(ApiError::new(ErrorCode::INVALID_REQUEST, message))
             } else {
                 self.create_topic(env, topic)
@@ -489,21 +488,4 @@ fn creation_configs<'a>(topic: &'a CreatableTopic<'_>) -> Result<SortedMap<&'a s
         return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
     }
     Ok(topic.configs.iter().filter_map(|c| Some((&*c.name, c.value.as_deref()?))).collect())
-}
-
-/// Validates a topic name, with Kafka's messages (`Topic.validate`).
-pub fn validate_topic_name(name: &str) -> Result<(), ApiError> {
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let reason = if name.is_empty() {
-        "the empty string is not allowed".to_string()
-    } else if name == "." || name == ".." {
-        format!("'{name}' is not allowed")
-    } else if name.chars().count() > MAX_NAME_LENGTH {
-        format!("the length of '{name}' is longer than the max allowed length {MAX_NAME_LENGTH}")
-    } else if !name.chars().all(allowed) {
-        format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
-    } else {
-        return Ok(());
-    };
-    Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, format!("Topic name is invalid: {reason}")))
 }

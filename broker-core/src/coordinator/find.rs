@@ -12,11 +12,9 @@ use wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use super::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use crate::api::forward::{Forwarder, InternalTopic};
 use crate::ctx::Ctx;
+use crate::metadata::key_type::{GROUP, TRANSACTION};
 use crate::metadata::{BrokerRegistration, MetadataImage, NO_LEADER};
 use crate::net::RequestToken;
-
-pub(crate) const GROUP: i8 = 0;
-pub(crate) const TRANSACTION: i8 = 1;
 
 /// Handles a FindCoordinator request.
 pub fn handle(

@@ -3,7 +3,7 @@
 use rand_core::Rng as _;
 use wire::sans_io::Nanos;
 
-use crate::ctx::Rng;
+use crate::Rng;
 
 /// Returns 100 ms, doubled for each failure and capped at `max`, with ±2 % jitter.
 pub(super) fn after_failures(failures: u32, max: Nanos, rng: &mut Rng) -> Nanos {

@@ -12,12 +12,12 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{Message, Reader, Request, Uuid};
 
-use super::{Attempt, LifecycleCall, Next};
+use super::{Attempt, Next};
 use crate::config::NodeConfig;
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::metadata::feature;
-use crate::net::{Call, CallOutcome, Peer};
+use crate::net::{Call, CallOutcome, LifecycleCall, Peer};
 
 /// Maximum time that a controlled shutdown waits for the controller's approval (`KafkaBroker.shutdown`).
 const CONTROLLED_SHUTDOWN_TIMEOUT: Nanos = Nanos::from_secs(300);

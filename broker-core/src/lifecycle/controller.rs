@@ -7,10 +7,10 @@ use wire::sans_io::{Instant, Nanos};
 use wire::{Message, Reader, Uuid};
 
 use super::broker::latest_version;
-use super::{Attempt, LifecycleCall, Next, backoff};
+use super::{Attempt, Next, backoff};
 use crate::ctx::Ctx;
 use crate::metadata::{MetadataImage, feature};
-use crate::net::{Call, CallOutcome, Peer};
+use crate::net::{Call, CallOutcome, LifecycleCall, Peer};
 
 /// Maximum backoff between attempts.
 const BACKOFF_MAX: Nanos = Nanos::from_secs(120);

@@ -13,14 +13,3 @@ mod to_controller;
 pub use broker::{BrokerLifecycle, BrokerState, Identity, Progress};
 pub use controller::ControllerRegistrar;
 pub(crate) use to_controller::{Attempt, Next};
-
-/// Identifies an in-flight lifecycle request to the active controller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LifecycleCall {
-    /// BrokerRegistration.
-    Register,
-    /// BrokerHeartbeat.
-    Heartbeat,
-    /// ControllerRegistration.
-    RegisterController,
-}

@@ -14,6 +14,7 @@
 mod acls;
 mod cluster;
 mod configs;
+mod coordinators;
 mod delta;
 mod features;
 mod image;
@@ -28,6 +29,7 @@ pub use acls::AclImage;
 pub(crate) use acls::acl_to_record;
 pub use cluster::{BrokerRegistration, ControllerRegistration, FeatureRange, ListenerEndpoint};
 pub use configs::{ConfigKey, ConfigurationsImage, ResourceType};
+pub use coordinators::{CoordinatorTopics, GROUP_TOPIC, TRANSACTION_TOPIC, key_type, partition_for};
 pub use delta::ImageDelta;
 pub use features::{FeaturesImage, feature};
 pub use image::{ImageError, MetadataImage, PartitionRun, ProducerIdsImage};

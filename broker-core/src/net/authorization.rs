@@ -1,14 +1,16 @@
 //! The authorizer's state that lives as long as a connection.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 
 use wire::sans_io::ConnId;
-use wire::{EncodeError, Rope};
+use wire::sorted::SortedSet;
+use wire::{EncodeError, Rope, Uuid};
 
-use super::{Conn, Net, RequestToken, Requester};
-use crate::authorizer::{Amendment, DenialLog};
+use super::{Amendment, Conn, Net, RequestToken};
+use crate::Requester;
+use crate::denial::DenialLog;
 use crate::io::Listener;
-use crate::replica::WriteGrants;
 
 /// The authorizer's state for one inbound connection.
 #[derive(Clone, Debug, Default)]
@@ -16,6 +18,14 @@ pub(super) struct ConnAuthorization {
     /// A connection has one request in progress, and so at most one amendment.
     amendment: Option<Amendment>,
     write_grants: WriteGrants,
+}
+
+/// What one connection was allowed to write under one version of the ACLs.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WriteGrants {
+    pub acl_version: i64,
+    pub topics: SortedSet<Uuid>,
+    pub transactional_id: Option<String>,
 }
 
 impl Net {

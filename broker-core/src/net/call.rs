@@ -3,14 +3,7 @@
 use wire::Rope;
 use wire::sans_io::ConnError;
 
-pub use crate::lifecycle::LifecycleCall;
-pub use crate::raft::RaftCall;
-
-pub use crate::replica::{AlterPartitionCall, FetchCall, VerifyCall};
-
-pub use crate::api::forward::ForwardCall;
-
-pub use crate::coordinator::transaction::TransactionCall;
+use crate::metadata::TopicIdPartition;
 
 /// Another node. Endpoints of voters come from the configuration, and those of brokers from the metadata
 /// image.
@@ -74,6 +67,91 @@ impl Call {
             Call::Transaction(_) => ConnClass::Markers,
         }
     }
+}
+
+/// Context of an in-flight Raft request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RaftCall {
+    pub(crate) peer: i32,
+    pub(crate) call: u64,
+    pub(crate) api: RaftApi,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(clippy::enum_variant_names, reason = "ApiVersions is what Kafka calls it")]
+pub(crate) enum RaftApi {
+    Vote,
+    BeginQuorumEpoch,
+    EndQuorumEpoch,
+    Fetch,
+    FetchSnapshot,
+    ApiVersions,
+    AddVoter,
+    RemoveVoter,
+    UpdateVoter,
+}
+
+/// Identifies a fetcher's in-flight request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FetchCall {
+    pub(crate) leader: i32,
+    /// Id of the fetcher, which distinguishes responses to a stopped fetcher from those to its successor.
+    pub(crate) fetcher_id: u64,
+    pub(crate) kind: FetchCallKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FetchCallKind {
+    Records,
+    /// ListOffsets for the leader's log end offset, after this replica's position was out of range.
+    LatestOffset {
+        partition: TopicIdPartition,
+        leader_epoch: i32,
+    },
+    /// ListOffsets for the leader's log start offset.
+    EarliestOffset {
+        partition: TopicIdPartition,
+        leader_epoch: i32,
+    },
+}
+
+/// Identifies an in-flight request to the controller. At most one of each kind is in flight, and the replica
+/// manager holds its details.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AlterPartitionCall {
+    AlterPartition,
+    AssignReplicasToDirs,
+}
+
+/// Identifies an in-flight lifecycle request to the active controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LifecycleCall {
+    /// BrokerRegistration.
+    Register,
+    /// BrokerHeartbeat.
+    Heartbeat,
+    /// ControllerRegistration.
+    RegisterController,
+}
+
+/// Context of an in-flight Envelope request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForwardCall {
+    pub(crate) id: u64,
+}
+
+/// Identifies an in-flight verification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VerifyCall(pub(crate) u32);
+
+/// Context of an in-flight WriteTxnMarkers request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TransactionCall {
+    /// The coordinator's partition.
+    pub(crate) partition: i32,
+    pub(crate) coordinator_epoch: i32,
+    /// The broker that the request was sent to.
+    pub(crate) leader: i32,
 }
 
 /// Outcome of a request. It is delivered to the sender exactly once, unless the node stops first.

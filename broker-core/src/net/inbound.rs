@@ -17,11 +17,10 @@ use alloc::sync::Arc;
 use wire::Rope;
 use wire::sans_io::{ConnId, Instant};
 
-use super::Requester;
 use super::authenticator::Authenticator;
-use crate::Principal;
 use crate::io::{Listener, Output, Outputs};
 use crate::quota::limits::Tags;
+use crate::{Principal, Requester};
 
 /// Number of queued requests at which the connection is paused.
 const MAX_QUEUED: usize = 16;

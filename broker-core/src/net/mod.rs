@@ -9,6 +9,7 @@
 //! No work here is proportional to the number of connections, except when a timer is due. The deadline is a lower bound:
 //! it may fire early, never late.
 
+mod amendment;
 mod authenticator;
 mod authorization;
 mod call;
@@ -31,14 +32,18 @@ use wire::sans_io::{ConnError, ConnId, Endpoint, Instant, Nanos, Now};
 use wire::sorted::DueSet;
 use wire::{ApiKey, EncodeError, Message, Request, Rope};
 
+pub(crate) use amendment::{Amendment, Changes};
+pub(crate) use authenticator::is_valid_api_versions;
+pub(crate) use authorization::WriteGrants;
 pub use call::{
-    AlterPartitionCall, Call, CallOutcome, ConnClass, FetchCall, Peer, RaftCall, TransactionCall, VerifyCall,
+    AlterPartitionCall, Call, CallOutcome, ConnClass, FetchCall, ForwardCall, LifecycleCall, Peer, RaftCall,
+    TransactionCall, VerifyCall,
 };
-pub use security::Requester;
+pub(crate) use call::{FetchCallKind, RaftApi};
 pub use token::{EnvelopeToken, RequestToken};
 
-use crate::authorizer::DenialLog;
 use crate::config::NodeConfig;
+use crate::denial::DenialLog;
 use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
 use crate::quota::clients::ClientQuotas;

@@ -2,7 +2,6 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
 use alloc::sync::Arc;
 
 use rand_core::{Rng as _, SeedableRng};
@@ -13,22 +12,13 @@ use wire::sorted::DueSet;
 
 use super::authenticator::{Authenticator, Environment, Verdict};
 use super::{Conn, ConnClass, Net, Peer, RequestToken};
-use crate::Principal;
 use crate::config::{SaslConfig, SecurityConfig};
-use crate::ctx::Rng;
 use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
 use crate::metadata::SecurityImage;
+use crate::{Principal, Requester, Rng};
 
 const ENABLED: &str = "a node that uses SASL has called enable_sasl";
-
-/// The sender of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Requester {
-    pub principal: Principal,
-    /// The IP address, as Kafka prints it.
-    pub host: String,
-}
 
 /// The state that only a node with SASL has.
 #[derive(Clone)]

@@ -5,7 +5,6 @@ use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, EnvelopeRequest, E
 use wire::sorted::SortedMap;
 
 use super::*;
-use crate::lifecycle::LifecycleCall;
 
 const CALL: Call = Call::Lifecycle(LifecycleCall::Heartbeat);
 const SECOND: u64 = 1_000;

@@ -23,22 +23,22 @@ use wire::sans_io::{ConnId, Instant, Now};
 use wire::security::TlsSettings;
 use wire::{Codecs, Rope};
 
-use crate::Principal;
 use crate::api::forward::Forwarder;
 use crate::config::{ListenerSpec, NodeConfig};
 use crate::controller::Controller;
 use crate::coordinator::group::GroupView;
-use crate::coordinator::{BrokerParts, CoordinatorTopics, GroupCoordinator, TransactionCoordinator};
-use crate::ctx::{Ctx, Rng};
+use crate::coordinator::{BrokerParts, GroupCoordinator, TransactionCoordinator};
+use crate::ctx::Ctx;
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::event::Event;
 use crate::io::{Input, Listener, Output, Outputs};
 use crate::lifecycle::{BrokerLifecycle, BrokerState, ControllerRegistrar, Progress};
-use crate::metadata::{ImageDelta, MetadataImage};
-use crate::net::{Call, CallOutcome, ConnClass, Net, Peer, Received};
+use crate::metadata::{CoordinatorTopics, ImageDelta, MetadataImage};
+use crate::net::{Call, CallOutcome, ConnClass, LifecycleCall, Net, Peer, Received};
 use crate::producer_ids::ProducerIds;
 use crate::raft::Raft;
 use crate::replica::ReplicaManager;
+use crate::{Principal, Rng};
 
 pub use open::{FormatError, NewCluster, OpenError};
 use stop::Shutdown;
@@ -262,7 +262,7 @@ impl Node {
     }
 
     /// Returns the listener and the peer of an open inbound connection.
-    pub fn requester(&self, conn: ConnId) -> Option<(Listener, &crate::net::Requester)> {
+    pub fn requester(&self, conn: ConnId) -> Option<(Listener, &crate::Requester)> {
         self.net.inbound_peer(conn)
     }
 
@@ -495,7 +495,6 @@ impl Core {
     /// Routes the outcome of an outgoing request to the component that sent it.
     #[inline(never)]
     fn on_call_outcome(&mut self, ctx: &mut Ctx<'_>, call: Call, outcome: CallOutcome) {
-        use crate::lifecycle::LifecycleCall;
         let offset = self.image.offset;
         match (call, &mut self.broker, &mut self.controller) {
             (Call::Raft(call), _, _) => self.raft.handle_outcome(ctx, call, outcome),

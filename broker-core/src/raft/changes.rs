@@ -29,10 +29,10 @@ use super::records::voters_record;
 use super::rpc::{LeaderAndEpoch, Request, Response};
 use super::state::Role;
 use super::voters::{ReplicaKey, VoterNode, VoterSet};
-use super::{Effect, Io, Raft, RaftCall};
+use super::{Effect, Io, Raft};
 use crate::ctx::Ctx;
 use crate::event::Event;
-use crate::net::RequestToken;
+use crate::net::{RaftCall, RequestToken};
 
 /// The levels of kraft.version that this release supports.
 pub(super) const SUPPORTED_KRAFT_VERSIONS: (i16, i16) = (0, 1);

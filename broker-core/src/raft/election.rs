@@ -11,9 +11,10 @@ use super::log::MAX_BATCH_BYTES;
 use super::records::{kraft_version, leader_change, voters_record};
 use super::rpc::{BeginQuorumEpoch, EndQuorumEpoch, LeaderAndEpoch, Request, Response, Vote};
 use super::state::Role;
-use super::{Api, AppendError, AppendedAt, Io, METADATA_VERSION, Raft, RaftCall};
+use super::{Api, AppendError, AppendedAt, Io, METADATA_VERSION, Raft};
 use crate::event::Event;
 use crate::mutant::Mutant;
+use crate::net::RaftCall;
 
 /// Result of the handling that all responses share.
 enum CommonHandling {

@@ -63,12 +63,13 @@ use wire::records::MetadataRecord;
 use wire::sans_io::{Endpoint, Instant, Now};
 use wire::sorted::SortedMap;
 
-use crate::ctx::{Ctx, Rng};
+use crate::Rng;
+use crate::ctx::Ctx;
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::event::RaftRole;
 use crate::io::Outputs;
 use crate::log::{Log, LogError};
-use crate::net::{CallOutcome, RequestToken};
+use crate::net::{CallOutcome, RaftApi as Api, RaftCall, RequestToken};
 
 pub use self::config::RaftConfig;
 pub use self::leader::ReplicaProgress;
@@ -97,28 +98,6 @@ const SHUTDOWN_TIMEOUT_MS: u64 = 5_000;
 const CLEAN_INTERVAL_MS: u64 = 60_000;
 /// The `metadata.version` level of this release, 4.3-IV0, which determines the record versions.
 const METADATA_VERSION: i16 = 30;
-
-/// Context of an in-flight Raft request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RaftCall {
-    peer: i32,
-    call: u64,
-    api: Api,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(clippy::enum_variant_names, reason = "ApiVersions is what Kafka calls it")]
-enum Api {
-    Vote,
-    BeginQuorumEpoch,
-    EndQuorumEpoch,
-    Fetch,
-    FetchSnapshot,
-    ApiVersions,
-    AddVoter,
-    RemoveVoter,
-    UpdateVoter,
-}
 
 /// The parts of the node's `Ctx` that a replica uses to handle an input: everything except the connections.
 struct Io<'a> {

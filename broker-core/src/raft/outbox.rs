@@ -4,9 +4,9 @@ use wire::sans_io::Endpoint;
 
 use super::open::FIRST_BOOTSTRAP_PEER;
 use super::rpc::{MessageWriter, Request, Response};
-use super::{Api, Io, Raft, RaftCall, transport};
+use super::{Api, Io, Raft, transport};
 use crate::ctx::Ctx;
-use crate::net::{Peer, RequestToken};
+use crate::net::{Peer, RaftCall, RequestToken};
 
 /// A message waiting to be sent.
 #[derive(Clone, Debug)]

@@ -13,12 +13,12 @@ use super::quorum_state_file::FILE_NAME;
 use super::rpc::{Request, Response};
 use super::signal::Signal;
 use super::state::Role;
-use super::{Api, Io, Raft, RaftCall};
+use super::{Api, Io, Raft};
 use crate::disk::{Disk, DiskError, Ticket};
 use crate::event::Event;
 use crate::log::SyncOutcome;
 use crate::mutant::Mutant;
-use crate::net::RequestToken;
+use crate::net::{RaftCall, RequestToken};
 
 /// An input of a replica.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use rand_core::Rng as _;
 use wire::sans_io::{Instant, Nanos};
 
-use crate::ctx::Rng;
+use crate::Rng;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Connection {

@@ -23,7 +23,7 @@ use super::leader::LeaderState;
 use super::quorum_state_file::ElectionState;
 use super::snapshot::FetchingSnapshot;
 use super::voters::{ReplicaKey, VoterHistory, VoterSet};
-use crate::ctx::Rng;
+use crate::Rng;
 use crate::event::RaftRole;
 use crate::mutant::{Mutant, Mutants};
 

@@ -7,11 +7,11 @@ use wire::messages as m;
 use wire::sans_io::Nanos;
 use wire::{ApiKey, Message, Reader, Rope};
 
+use super::Api;
 use super::change_rpc::{self, read_api_versions_response, read_update_voter_response};
 use super::rpc::{self, MessageWriter, Request, Response};
-use super::{Api, RaftCall};
 use crate::ctx::Ctx;
-use crate::net::{Call, Peer, RequestToken};
+use crate::net::{Call, Peer, RaftCall, RequestToken};
 
 /// Sends the response to a peer's request, in the request's version.
 pub(super) fn reply(ctx: &mut Ctx<'_>, token: RequestToken, response: &Response, w: &MessageWriter<'_>) {

@@ -18,20 +18,12 @@ use super::partition::PartitionIx;
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::metadata::MetadataImage;
-use crate::net::{Call, CallOutcome};
+use crate::net::{AlterPartitionCall, Call, CallOutcome};
 
 /// The first version with broker epochs (KIP-903).
 const ALTER_PARTITION_VERSION: i16 = 3;
 /// Backoff after a top-level failure of the request.
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(50);
-
-/// Identifies an in-flight request to the controller. At most one of each kind is in flight, and the replica
-/// manager holds its details.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AlterPartitionCall {
-    AlterPartition,
-    AssignReplicasToDirs,
-}
 
 /// A proposal in the in-flight request.
 #[derive(Clone, Copy, Debug)]

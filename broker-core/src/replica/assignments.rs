@@ -9,11 +9,10 @@ use wire::sorted::SortedMap;
 use wire::{ErrorCode, Message, Reader, Uuid};
 
 use super::ReplicaManager;
-use super::alter::AlterPartitionCall;
 use super::partition::PartitionIx;
 use crate::ctx::Ctx;
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicIdPartition};
-use crate::net::{Call, CallOutcome};
+use crate::net::{AlterPartitionCall, Call, CallOutcome};
 
 const VERSION: i16 = 0;
 /// Maximum number of assignments per request.

@@ -9,7 +9,6 @@
 use alloc::string::String;
 
 use wire::acl::{Operation, ResourceType};
-use wire::sorted::SortedSet;
 use wire::{ErrorCode, Uuid};
 
 use super::append::ProducePartition;
@@ -20,20 +19,15 @@ use crate::authorizer::Check;
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
 use crate::mutant::Mutant;
-use crate::net::RequestToken;
+use crate::net::{RequestToken, WriteGrants};
 
 /// Number of topics that a connection remembers.
 const MAX_GRANTED_TOPICS: usize = 1024;
 
-/// What one connection was allowed to write under one version of the ACLs.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct WriteGrants {
-    acl_version: i64,
-    topics: SortedSet<Uuid>,
-    transactional_id: Option<String>,
-}
-
 /// Marks the partitions of a Produce request that are refused, and drops their records.
+///
+/// If the connection's grants cover the request, its batches are not read here. `start_produce` refuses a
+/// transactional batch without a transactional id in any case, as Kafka does even without an authorizer.
 #[inline(never)]
 pub(super) fn authorize_produce(
     ctx: &mut Ctx<'_>,

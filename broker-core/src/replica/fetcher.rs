@@ -22,31 +22,7 @@ use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::log::{AppendError, AppendInfo};
 use crate::metadata::{MetadataImage, TopicIdPartition};
-use crate::net::{Call, CallOutcome, ConnClass, Peer};
-
-/// Identifies a fetcher's in-flight request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FetchCall {
-    pub(super) leader: i32,
-    /// Id of the fetcher, which distinguishes responses to a stopped fetcher from those to its successor.
-    pub(super) fetcher_id: u64,
-    pub(super) kind: FetchCallKind,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FetchCallKind {
-    Records,
-    /// ListOffsets for the leader's log end offset, after this replica's position was out of range.
-    LatestOffset {
-        partition: TopicIdPartition,
-        leader_epoch: i32,
-    },
-    /// ListOffsets for the leader's log start offset.
-    EarliestOffset {
-        partition: TopicIdPartition,
-        leader_epoch: i32,
-    },
-}
+use crate::net::{Call, CallOutcome, ConnClass, FetchCall, FetchCallKind, Peer};
 
 /// A replica's fetch position at the time of the request.
 #[derive(Clone, Copy, Debug)]

@@ -8,7 +8,6 @@ use wire::sans_io::Instant;
 use wire::sorted::{Cursor, SortedMap};
 use wire::{ErrorCode, Uuid};
 
-use super::fetcher::FetchCall;
 use super::partition::{Partition, PartitionIx};
 use super::session::{FINAL_EPOCH, INVALID_SESSION_ID, next_epoch};
 use super::slab::Slab;
@@ -17,6 +16,7 @@ use crate::hash::{LookupMap, LookupSet};
 use crate::log::Log;
 use crate::metadata::TopicIdPartition;
 use crate::mutant::Mutant;
+use crate::net::FetchCall;
 
 /// Determines whether a partition is included in the next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -18,11 +18,10 @@ use wire::{ErrorCode, Rope};
 use super::ReplicaManager;
 use super::append::{AppendEffect, AppendParams, PartitionResult, PartitionResults, ResponseKind, topic_key};
 use super::session::{TopicKey, TopicRef};
-use crate::coordinator::GROUP_TOPIC;
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::log::{LeaderAppendParams, Origin, Verification};
-use crate::metadata::MetadataImage;
+use crate::metadata::{GROUP_TOPIC, MetadataImage};
 use crate::net::RequestToken;
 
 /// A marker appended to a partition of `__consumer_offsets`, which commits or aborts the offsets of its

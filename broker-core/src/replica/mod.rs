@@ -64,8 +64,6 @@ mod truncation;
 mod verify;
 mod watch;
 
-pub(crate) use authorize::WriteGrants;
-
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -73,13 +71,11 @@ use wire::sans_io::{Instant, Nanos, Now};
 use wire::sorted::DueSet;
 use wire::{Codecs, ErrorCode, Uuid};
 
-pub use alter::AlterPartitionCall;
-pub use fetcher::FetchCall;
 pub use markers::OffsetsMarker;
 pub use state_log::{StateChange, StateLogOffsets, StatePartition, StatePartitionEvent};
 pub use storage::LogRecovery;
 pub(crate) use storage::{Loader, StoredSettings};
-pub use verify::{OffsetsVerified, VerifyCall};
+pub use verify::OffsetsVerified;
 
 use alter::AlterPartitions;
 use assignments::Assignments;

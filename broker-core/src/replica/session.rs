@@ -23,7 +23,7 @@ use wire::{ErrorCode, Uuid};
 
 use super::fetch::{FetchOp, Isolation, PartitionRead};
 use super::partition::PartitionIx;
-use crate::ctx::Rng;
+use crate::Rng;
 use crate::hash::{LookupMap, hash_of};
 
 /// Index into [`FetchContexts`].

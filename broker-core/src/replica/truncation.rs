@@ -10,14 +10,14 @@ use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use wire::{ErrorCode, Message, Reader};
 
 use super::ReplicaManager;
-use super::fetcher::{FetchCall, FetchCallKind, FetchError};
+use super::fetcher::FetchError;
 use super::fetcher_state::State;
 use super::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use super::partition::PartitionIx;
 use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::log::{EpochEnd, Log};
-use crate::net::{Call, CallOutcome, Peer};
+use crate::net::{Call, CallOutcome, FetchCall, FetchCallKind, Peer};
 
 const LIST_OFFSETS_VERSION: i16 = 11;
 

@@ -28,12 +28,11 @@ use super::partition::PartitionIx;
 use super::purgatory::DelayedOp;
 use super::session::TopicRef;
 use crate::config::Dynamic;
-use crate::coordinator::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use crate::ctx::Ctx;
 use crate::log::{Verification, VerificationGuard};
-use crate::metadata::MetadataImage;
+use crate::metadata::{GROUP_TOPIC, MetadataImage, TRANSACTION_TOPIC};
 use crate::mutant::Mutant;
-use crate::net::{Call, CallOutcome, Peer};
+use crate::net::{Call, CallOutcome, Peer, VerifyCall};
 
 /// The AddPartitionsToTxn version used between brokers.
 const VERSION: i16 = 5;
@@ -41,10 +40,6 @@ const VERSION: i16 = 5;
 const RETRY_BACKOFF: Nanos = Nanos::from_millis(20);
 /// `add.partitions.to.txn.retry.backoff.max.ms`: after this time the error is returned to the producer.
 const RETRY_TIMEOUT: Nanos = Nanos::from_millis(100);
-
-/// Identifies an in-flight verification.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct VerifyCall(u32);
 
 /// Error returned to the producer when verification fails.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use wire::sorted::SortedMap;
 
 use super::super::state::{Env, State};
 use super::harness::Cluster;
-use crate::ctx::Rng;
+use crate::Rng;
 use crate::metadata::{MetadataImage, record_version};
 use crate::quota::clients::MutationQuota;
 

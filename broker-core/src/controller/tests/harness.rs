@@ -14,7 +14,7 @@ use wire::sorted::SortedMap;
 use wire::{ErrorCode, Rope, Uuid};
 
 use super::super::*;
-use crate::ctx::Rng;
+use crate::Rng;
 use crate::io::{Listener, Output, Outputs};
 use crate::metadata::{ImageDelta, PartitionRegistration, TopicIdPartition};
 use crate::net::Net;

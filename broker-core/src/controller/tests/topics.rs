@@ -8,8 +8,8 @@ use wire::messages::create_topics_request::CreatableTopicConfig;
 use wire::messages::*;
 use wire::{ErrorCode, Uuid};
 
-use super::super::validate_topic_name;
 use super::harness::Cluster;
+use crate::api::validate_topic_name;
 use crate::event::Event;
 
 fn sized<'a>(

@@ -253,7 +253,7 @@ impl GroupCoordinator {
         sender: Sender<'_>,
         request: &ConsumerGroupHeartbeatRequest<'_>,
     ) {
-        let result = match consumer::is_enabled(parts.ctx.config, parts.image) {
+        let result = match parts.ctx.config.enables_consumer_protocol(&parts.image.features) {
             false => Err(ErrorCode::UNSUPPORTED_VERSION),
             true if request.group_id.is_empty() => Err(ErrorCode::INVALID_REQUEST),
             true => self.coordinated_partition(parts.ctx, &request.group_id),
@@ -280,7 +280,7 @@ impl GroupCoordinator {
         request: &ConsumerGroupDescribeRequest<'_>,
     ) {
         use wire::messages::consumer_group_describe_response::DescribedGroup;
-        let enabled = consumer::is_enabled(parts.ctx.config, parts.image);
+        let enabled = parts.ctx.config.enables_consumer_protocol(&parts.image.features);
         let error_entry = |id: &str, error: ErrorCode, message: Option<String>| DescribedGroup {
             error_code: error.0,
             error_message: message.map(Cow::Owned),

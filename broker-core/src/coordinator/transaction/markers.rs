@@ -14,11 +14,10 @@ use wire::sans_io::{Instant, Nanos};
 use wire::sorted::SortedMap;
 use wire::{ErrorCode, Message as _, Reader};
 
-use super::TransactionCall;
 use super::state::{Partition, Transaction, TransactionState};
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
-use crate::net::{Call, CallOutcome, Peer};
+use crate::net::{Call, CallOutcome, Peer, TransactionCall};
 
 /// WriteTxnMarkers version used between brokers.
 const VERSION: i16 = 2;

@@ -36,7 +36,7 @@ use wire::sorted::{SortedMap, SortedSet};
 use super::{GROUP_TOPIC, TRANSACTION_TOPIC};
 use crate::ctx::Ctx;
 use crate::metadata::MetadataImage;
-use crate::net::{CallOutcome, RequestToken};
+use crate::net::{CallOutcome, RequestToken, TransactionCall};
 use crate::producer_ids::{self, ProducerIds};
 use crate::replica::{ReplicaManager, StatePartition};
 use decide::EndRequest;
@@ -47,16 +47,6 @@ pub use state::TransactionState;
 
 const NO_CLAIM: ProducerIdAndEpoch =
     ProducerIdAndEpoch { producer_id: NO_PRODUCER_ID, epoch: NO_PRODUCER_EPOCH };
-
-/// Context of an in-flight WriteTxnMarkers request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TransactionCall {
-    /// The coordinator's partition.
-    partition: i32,
-    coordinator_epoch: i32,
-    /// The broker that the request was sent to.
-    leader: i32,
-}
 
 /// Result of one transaction of an AddPartitionsToTxn request.
 #[derive(Clone, Copy, Debug)]

@@ -17,17 +17,15 @@ use wire::sans_io::{Instant, Nanos};
 use wire::{ErrorCode, Rope};
 
 use super::AddResult;
-use super::TransactionCall;
 use super::decide::{EndRequest, Entry, InitDecision};
 use super::markers::{MarkerResult, Markers};
 use super::state::{Partition, ProducerIdAndEpoch, Transaction, TransactionState};
-use crate::coordinator::TRANSACTION_TOPIC;
 use crate::ctx::Ctx;
 use crate::event::{Event, TopicPartition};
 use crate::log::Verification;
-use crate::metadata::MetadataImage;
+use crate::metadata::{MetadataImage, TRANSACTION_TOPIC};
 use crate::mutant::Mutant;
-use crate::net::{CallOutcome, RequestToken};
+use crate::net::{CallOutcome, RequestToken, TransactionCall};
 use crate::producer_ids::ProducerIds;
 use crate::replica::{ReplicaManager, StatePartition};
 

@@ -18,13 +18,11 @@ use wire::security::scram::{self, ScramError};
 use wire::security::{Mechanism, Secret};
 use wire::{ApiKey, DecodeError, ErrorCode, Message, Reader, Rope};
 
-use crate::Principal;
-use crate::api::error::ApiError;
-use crate::api::error_response::error_response;
-use crate::api::versions;
 use crate::config::SaslConfig;
-use crate::ctx::Rng;
+use crate::error::ApiError;
+use crate::error::response::error_response;
 use crate::metadata::SecurityImage;
+use crate::{Principal, Rng};
 
 /// A connection may start to re-authenticate at most this often.
 const MIN_REAUTHENTICATION_INTERVAL: Nanos = Nanos::from_secs(1);
@@ -227,8 +225,7 @@ impl Authenticator {
                 // A request that gets an error may be repeated, for example at a lower version.
                 let is_supported =
                     request.key.info().stable().is_some_and(|range| range.contains(request.version));
-                let has_versions =
-                    is_supported && versions::is_valid_request(request.version, &request.decode()?);
+                let has_versions = is_supported && is_valid_api_versions(request.version, &request.decode()?);
                 self.state = State::Handshake { has_versions };
                 Ok(Verdict::Pass)
             }
@@ -379,6 +376,21 @@ fn verify_plain(config: &SaslConfig, token: &[u8]) -> Result<String, String> {
         return Ok(name.into_owned());
     };
     Err(format!("Authentication failed: {problem}"))
+}
+
+/// Returns true if the name and version of the client's software are well-formed.
+pub(crate) fn is_valid_api_versions(version: i16, request: &ApiVersionsRequest<'_>) -> bool {
+    version < 3
+        || is_valid_software(&request.client_software_name)
+            && is_valid_software(&request.client_software_version)
+}
+
+/// `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?`
+fn is_valid_software(software: &str) -> bool {
+    let edge = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
+    let bytes = software.as_bytes();
+    let inner = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.');
+    edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(inner)
 }
 
 #[cfg(test)]

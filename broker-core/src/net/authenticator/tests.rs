@@ -16,8 +16,8 @@ use wire::security::{ClientSession, Login, Mechanism, SessionContext, jaas};
 use wire::sorted::SortedMap;
 use wire::{ApiKey, Request, Rope};
 
+use crate::Rng;
 use crate::config::{ConfigError, NodeConfig};
-use crate::ctx::Rng;
 use crate::io::{Listener, Output, Outputs};
 use crate::metadata::SecurityImage;
 use crate::net::{Net, Received, RequestToken};

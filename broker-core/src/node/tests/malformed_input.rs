@@ -12,7 +12,7 @@ use wire::messages::*;
 use wire::{ApiKey, Rope};
 
 use super::lab::TestCluster;
-use crate::ctx::Rng;
+use crate::Rng;
 use crate::event::Event;
 use crate::io::{Input, Listener};
 

@@ -16,11 +16,11 @@ use wire::sorted::{SortedMap, SortedSet};
 use wire::{Message, Reader, Request, Rope};
 
 use super::lab::TestCluster;
-use crate::coordinator::CoordinatorTopics;
 use crate::coordinator::transaction::TransactionState;
 use crate::disk::DiskError;
 use crate::event::Event;
 use crate::io::Listener;
+use crate::metadata::CoordinatorTopics;
 use crate::testing::{Fault, Op};
 
 const STATE: &str = "__transaction_state";

@@ -11,7 +11,7 @@ use wire::messages::{FetchRequest, ProduceRequest};
 use wire::sans_io::Instant;
 
 use super::cluster::{Cluster, TOPIC_ID, batch};
-use crate::ctx::Rng;
+use crate::Rng;
 use crate::event::Event;
 
 /// Picks a random element.

@@ -9,7 +9,7 @@ use super::super::session::{
     ContextIx, FetchContexts, FollowerId, PartitionFetch, ResolvedContext, SHARDS, SessionRequest, TopicKey,
     TopicRef, next_epoch,
 };
-use crate::ctx::Rng;
+use crate::Rng;
 
 fn at_s(seconds: u64) -> Instant {
     Instant(seconds * 1_000_000_000)

@@ -52,13 +52,6 @@ pub struct PendingWrite {
     left: Vec<(Arc<str>, &'static str)>,
 }
 
-/// Returns true if the consumer protocol is enabled both in the cluster and on this broker.
-pub(crate) fn is_enabled(config: &NodeConfig, image: &MetadataImage) -> bool {
-    let protocols = config.node_value(Default::default(), "group.coordinator.rebalance.protocols");
-    let offered = protocols.is_none_or(|protocols| protocols.split(',').any(|p| p.trim() == "consumer"));
-    offered && image.features.level("group.version") >= 1
-}
-
 fn session_timeout(config: &NodeConfig, image: &MetadataImage, group: &str) -> Nanos {
     Nanos::from_millis(GroupSetting::SESSION_TIMEOUT.effective_ms(config, &image.configs, group).max(1) as u64)
 }

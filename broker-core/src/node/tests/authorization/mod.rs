@@ -16,7 +16,7 @@ use wire::{ApiKey, Reader};
 use super::lab::{Client, TestCluster};
 use crate::Principal;
 use crate::api::incoming::apis;
-use crate::authorizer::STANDARD_AUTHORIZER;
+use crate::config::STANDARD_AUTHORIZER;
 use crate::event::Event;
 use crate::io::Listener;
 use crate::metadata::MetadataImage;

@@ -28,8 +28,9 @@ use wire::sorted::SortedMap;
 use wire::{ApiKey, ErrorCode, Message, Reader, Request, Rope, Uuid};
 
 use super::super::{ReplicaManager, ReplicaRole, ReplicaView};
+use crate::Rng;
 use crate::config::NodeConfig;
-use crate::ctx::{Ctx, Rng};
+use crate::ctx::Ctx;
 use crate::event::Event;
 use crate::io::{Listener, Output, Outputs};
 use crate::log::LogDir;

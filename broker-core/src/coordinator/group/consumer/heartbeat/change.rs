@@ -17,7 +17,6 @@ use super::super::records::*;
 use super::super::state::*;
 use super::super::{Cx, preferred_assignor};
 use super::may_assign;
-use crate::authorizer::Access;
 use crate::coordinator::runtime::Records;
 use crate::mutant::Mutant;
 use crate::net::RequestToken;
@@ -153,7 +152,7 @@ impl GroupDraft<'_> {
         }
         let patterns: SortedSet<Arc<str>> =
             self.members().map(|member| member.regex.clone()).filter(|pattern| !pattern.is_empty()).collect();
-        let access = Access::of(cx.ctx, cx.image, self.change.token);
+        let access = cx.ctx.access(cx.image, self.change.token);
         let may_see = |topic: &str| {
             access.as_ref().is_none_or(|a| a.allows(Operation::Describe, ResourceType::Topic, topic))
         };

@@ -1,26 +1,13 @@
 //! Builds the error response for a request that failed entirely (`AbstractRequest.getErrorResponse`). Some
 //! APIs have a top-level error code, others one per requested item.
 
+mod security;
+
+use wire::Uuid;
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData};
 use wire::messages::*;
-use wire::{Reader, Rope, Uuid};
 
-use super::error::{ApiError, owned};
-use crate::ctx::Ctx;
-use crate::net::RequestToken;
-
-/// Sends the error response for a request. `body` excludes the header and must have been decoded successfully
-/// before.
-pub fn fail(ctx: &mut Ctx<'_>, token: RequestToken, body: &Rope, error: &ApiError) {
-    let request = AnyRequest::decode(token.key, token.version, &mut Reader::new(body));
-    let request = request.expect("the request was decoded successfully before");
-    match error_response(&request, token.version, error) {
-        Some(response) => ctx.net.respond_any(ctx.out, token, &response),
-        None => {
-            ctx.net.close(ctx.out, token.conn, alloc::format!("{} failed: {}", token.key, error.code.name()))
-        }
-    }
-}
+use super::{ApiError, owned};
 
 /// Returns the error response for a request, or `None` for APIs that never fail entirely here: all but those
 /// of the controller and of security.
@@ -69,7 +56,7 @@ pub fn error_response(
         }
         _ => {
             return per_item_error_response(request, error)
-                .or_else(|| super::security::error_response(request, version, error));
+                .or_else(|| security::error_response(request, version, error));
         }
     })
 }

@@ -1,5 +1,7 @@
 //! An error code with its message, as carried in responses.
 
+pub mod response;
+
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 use wire::ErrorCode;

@@ -13,20 +13,19 @@ use wire::messages::{AnyResponse, MetadataResponse, OffsetFetchResponse};
 use wire::sorted::SortedSet;
 use wire::{EncodeError, ErrorCode, Reader, Rope, Uuid};
 
-use super::Access;
-use crate::api::NO_OPERATIONS;
-use crate::net::RequestToken;
+use super::RequestToken;
+use crate::access::{Access, NO_OPERATIONS};
 
 /// The changes that the response to one request needs.
 #[derive(Clone, Debug)]
-pub struct Amendment {
-    pub(crate) token: RequestToken,
-    pub(super) access: Access,
-    pub(super) changes: Changes,
+pub(crate) struct Amendment {
+    pub token: RequestToken,
+    pub access: Access,
+    pub changes: Changes,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Changes {
+pub(crate) struct Changes {
     /// A response of the same API with the results of the denied items.
     pub denied: Option<Box<AnyResponse<'static>>>,
     /// True if the handler's topics must be dropped. Metadata version 0 cannot request no topic.
@@ -37,7 +36,7 @@ pub(super) struct Changes {
 
 impl Amendment {
     /// Amends a response frame that includes its size prefix.
-    pub(crate) fn apply(mut self, frame: &Rope) -> Result<Rope, EncodeError> {
+    pub(super) fn apply(mut self, frame: &Rope) -> Result<Rope, EncodeError> {
         let RequestToken { key, version, correlation_id, .. } = self.token;
         let mut reader = Reader::new(frame);
         let decoded = reader

@@ -7,31 +7,27 @@ use wire::acl::{
     AclBinding, AclEntry, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
 };
 
-use super::AuthorizerConfig;
-use crate::Principal;
-use crate::ctx::Ctx;
-use crate::metadata::{AclImage, MetadataImage};
-use crate::net::{RequestToken, Requester};
+use crate::Requester;
+use crate::config::AuthorizerConfig;
+use crate::metadata::AclImage;
 
 /// The principal of an ACL that applies to everybody.
 const EVERYBODY: &str = "User:*";
+
+/// Authorized operations were not requested or are unknown.
+pub const NO_OPERATIONS: i32 = i32::MIN;
 
 /// The rights of the sender of a request, under the ACLs of the moment at which it was created.
 #[derive(Clone, Debug)]
 pub struct Access {
     config: Arc<AuthorizerConfig>,
-    pub(super) acls: AclImage,
-    pub(super) requester: Requester,
+    pub acls: AclImage,
+    pub requester: Requester,
 }
 
 impl Access {
-    /// Returns `None` if the node has no authorizer, so that everything is allowed.
-    pub fn of(ctx: &Ctx<'_>, image: &MetadataImage, token: RequestToken) -> Option<Access> {
-        let config = ctx.config.authorizer.clone()?;
-        // A request whose connection has gone must not get the rights of any real principal.
-        let nobody = || Requester { principal: Principal::new("", ""), host: Default::default() };
-        let requester = ctx.net.requester(token).cloned().unwrap_or_else(nobody);
-        Some(Access { config, acls: image.security.acls.clone(), requester })
+    pub fn new(config: Arc<AuthorizerConfig>, acls: AclImage, requester: Requester) -> Access {
+        Access { config, acls, requester }
     }
 
     pub fn allows(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
@@ -43,7 +39,7 @@ impl Access {
     }
 
     /// Returns an error if the operation is denied, with the ACL that denies it if there is one.
-    pub(super) fn decide<'a>(
+    pub fn decide<'a>(
         &'a self,
         operation: Operation,
         kind: ResourceType,
@@ -71,14 +67,14 @@ impl Access {
     }
 
     /// Returns the allowed operations as the bit field of Kafka's `AuthorizedOperations`.
-    pub(super) fn operations(&self, kind: ResourceType, name: &str) -> i32 {
+    pub fn operations(&self, kind: ResourceType, name: &str) -> i32 {
         let allowed = kind.operations().iter().filter(|operation| self.allows(**operation, kind, name));
         allowed.fold(0, |bits, operation| bits | (1 << operation.code()))
     }
 
     /// Returns true if the operation is allowed on at least one resource of a type, whether it exists or not
     /// (`Authorizer.authorizeByResourceType`).
-    pub(super) fn allows_on_any(&self, operation: Operation, kind: ResourceType) -> bool {
+    pub fn allows_on_any(&self, operation: Operation, kind: ResourceType) -> bool {
         // Kafka tries this name first, which covers super users and `allow.everyone.if.no.acl.found`.
         if self.allows(operation, kind, "hardcode") {
             return true;
@@ -124,6 +120,7 @@ mod tests {
     use wire::acl::ResourcePattern;
 
     use super::*;
+    use crate::Principal;
 
     /// Returns alice's access from 10.0.0.7. An ACL is `Allow User:alice * Read Literal orders`.
     fn access(allow_if_no_acl: bool, lines: &[&str]) -> Access {
