@@ -19,6 +19,7 @@ mod histories;
 mod import;
 mod keep_disks;
 mod kills;
+mod layers;
 mod library;
 mod live;
 mod live_programs;

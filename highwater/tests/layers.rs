@@ -1,0 +1,374 @@
+//! Checks the layers that Cargo cannot enforce: the top-level modules of `client`, `broker-core` and the
+//! crates under `sim/` import each other without a cycle, and no crate under `sim/` is too large to read.
+//!
+//! The checks read the sources as tokens, and leave out everything under `#[cfg(test)]`.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::{Path, PathBuf};
+
+/// The limit for one crate under `sim/`, with comments and blank lines.
+const MAX_PRODUCT_LINES: usize = 25_000;
+
+/// Stands for the items that `lib.rs` defines itself, as if they were one more module.
+const ROOT: &str = "lib.rs";
+
+#[test]
+fn no_import_cycle_spans_top_level_modules() {
+    let mut report = String::new();
+    for src in ["crates/client/src".into(), "broker-core/src".into()].into_iter().chain(sim_crates()) {
+        for cycle in Crate::on_disk(&src).cycles() {
+            report += &format!("{}: {cycle}", src.display());
+        }
+    }
+    assert!(report.is_empty(), "move what the lower module needs down, or its user up:\n{report}");
+}
+
+#[test]
+fn no_crate_of_the_simulator_is_too_large() {
+    let mut report = String::new();
+    for src in sim_crates() {
+        let lines = Crate::on_disk(&src).lines;
+        if lines > MAX_PRODUCT_LINES {
+            report += &format!("{} has {lines} lines of product code\n", src.display());
+        }
+    }
+    assert!(report.is_empty(), "the limit is {MAX_PRODUCT_LINES} lines; split the crate:\n{report}");
+}
+
+#[test]
+fn every_form_of_import_closes_a_cycle() {
+    for import in [
+        "use crate::high::Thing;",
+        "use crate::{low::{a, b}, high::{self, Thing}};",
+        "use super::high;",
+        "use super::*;",
+        "mod inner { use super::super::high::Thing; }",
+        "use crate::Thing;",
+        "use crate::Renamed;",
+        "use crate::Wrapper;",
+        "fn f<'a>(_: &'a str) { ('\"', '\\''); crate::high::run() }",
+        "#[cfg(test)] fn t<A, B>() {} use crate::high;",
+        "#[cfg(not(test))] use crate::high;",
+    ] {
+        assert_eq!(example(import).cycles().len(), 1, "{import}");
+    }
+    assert_eq!(
+        example("use crate::Thing;").cycles(),
+        [
+            "import cycle high -> low -> high\n  high imports low in high/part.rs\n  low imports high in low.rs\n"
+        ]
+    );
+}
+
+#[test]
+fn tests_comments_and_literals_import_nothing() {
+    for text in [
+        "#[cfg(test)] mod tests;",
+        "#[cfg(test)] mod tests { use crate::high; }",
+        "#[cfg(all(test, feature = \"x\"))] #[inline] fn t<A, B>() -> Result<A, B> { crate::high::run() }",
+        "/// [`crate::high`]\n/* crate::high */",
+        "const A: [&str; 2] = [\"\\\" crate::high\", r#\"\" crate::high\"#];",
+        "mod inner { use super::high; }",
+        "pub(crate) use crate::Foreign;",
+    ] {
+        assert_eq!(example(text).cycles(), [""; 0], "{text}");
+    }
+    assert_eq!(example("a\n#[cfg(test)]\nmod tests {\n}\nb").lines, example("a\nb").lines);
+}
+
+/// Returns a crate whose module `high` imports `low`, which has this text.
+fn example(low: &str) -> Crate {
+    let lib = "mod low; mod high; pub use high::{Thing, Other as Renamed}; pub use wire::Foreign;
+               pub struct Wrapper(Thing);";
+    let files =
+        [("lib.rs", lib), ("low.rs", low), ("high/mod.rs", "mod part;"), ("high/part.rs", "use crate::low;")];
+    Crate::read(&|name| files.iter().find(|file| file.0 == name).map(|file| file.1.to_owned()))
+}
+
+fn workspace() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace")
+}
+
+/// Returns the source folders of the crates under `sim/`, relative to the workspace.
+fn sim_crates() -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(workspace().join("sim")).expect("sim is readable");
+    let mut found: Vec<PathBuf> = entries
+        .map(|entry| Path::new("sim").join(entry.expect("the entry is readable").file_name()).join("src"))
+        .filter(|src| workspace().join(src).join("lib.rs").exists())
+        .collect();
+    found.push("sim/src".into());
+    found.sort();
+    found
+}
+
+/// The product code of one crate.
+#[derive(Default)]
+struct Crate {
+    lines: usize,
+    modules: BTreeSet<String>,
+    /// For each name that `lib.rs` imports, the first segment of its path.
+    origins: BTreeMap<String, String>,
+    uses: Vec<Use>,
+}
+
+/// A mention of a name at the root of the crate.
+struct Use {
+    /// The top-level module that `file` belongs to.
+    module: String,
+    file: String,
+    name: String,
+}
+
+/// For each module, the modules that it imports and the files that do so.
+type Imports<'a> = BTreeMap<&'a str, BTreeMap<&'a str, BTreeSet<&'a str>>>;
+
+impl Crate {
+    fn on_disk(src: &Path) -> Crate {
+        Crate::read(&|name| std::fs::read_to_string(workspace().join(src).join(name)).ok())
+    }
+
+    /// Reads `lib.rs` and every file that its `mod` declarations lead to.
+    fn read(text_of: &dyn Fn(&str) -> Option<String>) -> Crate {
+        let mut found = Crate::default();
+        let mut pending = vec![Vec::new()];
+        while let Some(module) = pending.pop() {
+            let path = if module.is_empty() { "lib".to_owned() } else { module.join("/") };
+            let (file, text) = [format!("{path}.rs"), format!("{path}/mod.rs")]
+                .into_iter()
+                .find_map(|file| text_of(&file).map(|text| (file, text)))
+                .unwrap_or_else(|| panic!("found neither {path}.rs nor {path}/mod.rs"));
+            let (tokens, test_lines) = without_tests(&tokenize(&text));
+            found.lines += text.lines().count() - test_lines;
+            pending.extend(found.scan(&file, module, &tokens));
+        }
+        found
+    }
+
+    /// Records the imports of one file, and returns the modules that it declares in other files.
+    fn scan(&mut self, file: &str, mut module: Vec<String>, tokens: &[&str]) -> Vec<Vec<String>> {
+        let mut declared = Vec::new();
+        // The index of the closing brace of each open inline module.
+        let mut ends = Vec::new();
+        let mut at = 0;
+        while at < tokens.len() {
+            let mut names = Vec::new();
+            match tokens[at..] {
+                ["mod", name, next @ (";" | "{"), ..] => {
+                    module.push(name.to_owned());
+                    self.modules.insert(module[0].clone());
+                    if next == "{" {
+                        ends.push(at + 2 + item_len(&tokens[at + 2..]) - 1);
+                    } else {
+                        declared.push(module.clone());
+                        module.pop();
+                    }
+                    at += 2;
+                }
+                ["}", ..] if ends.last() == Some(&at) => {
+                    ends.pop();
+                    module.pop();
+                }
+                ["use", ..] if module.is_empty() => {
+                    let len = tokens[at..].iter().position(|token| *token == ";").expect("`use` ends");
+                    names = self.scan_root_use(&tokens[at + 1..at + len]);
+                    at += len;
+                }
+                [name, ..] if module.is_empty() => names.push(name),
+                ["crate", "::", ..] => names = first_segments(&tokens[at + 2..]),
+                ["super", "::", ..] => {
+                    let supers = tokens[at..].chunks(2).take_while(|pair| *pair == ["super", "::"]).count();
+                    if supers == module.len() {
+                        names = first_segments(&tokens[at + 2 * supers..]);
+                    }
+                    at += 2 * supers - 1;
+                }
+                _ => {}
+            }
+            let top = module.first().map_or(ROOT, String::as_str);
+            for name in names {
+                self.uses.push(Use { module: top.to_owned(), file: file.to_owned(), name: name.to_owned() });
+            }
+            at += 1;
+        }
+        declared
+    }
+
+    /// Records where the names of a `use` in `lib.rs` come from. A glob hides its names, so they count as
+    /// items of `lib.rs`, and this returns the module that they depend on.
+    fn scan_root_use<'a>(&mut self, path: &[&'a str]) -> Vec<&'a str> {
+        let path = if matches!(path[0], "crate" | "self") { &path[2..] } else { path };
+        assert_ne!(path[0], "{", "lib.rs needs one `use` for each module");
+        for (at, name) in path.iter().enumerate() {
+            if matches!(path.get(at + 1), None | Some(&("," | "}"))) {
+                self.origins.insert((*name).to_owned(), path[0].to_owned());
+            }
+        }
+        if path.contains(&"*") { vec![path[0]] } else { Vec::new() }
+    }
+
+    fn imports(&self) -> Imports<'_> {
+        let mut imports = Imports::new();
+        for Use { module, file, name } in &self.uses {
+            let targets = if name == "*" && module != ROOT {
+                self.modules.iter().map(String::as_str).collect()
+            } else if self.modules.contains(name) {
+                vec![name.as_str()]
+            } else {
+                vec![self.origins.get(name).map_or(ROOT, String::as_str)]
+            };
+            for target in targets.into_iter().filter(|target| target != module) {
+                imports.entry(module).or_default().entry(target).or_default().insert(file);
+            }
+        }
+        imports
+    }
+
+    /// Describes a shortest cycle through each module that is in one.
+    fn cycles(&self) -> Vec<String> {
+        let imports = self.imports();
+        let mut reported = BTreeSet::new();
+        let mut cycles = Vec::new();
+        for module in imports.keys() {
+            let Some(cycle) = shortest_cycle(&imports, module).filter(|_| !reported.contains(module)) else {
+                continue;
+            };
+            let mut text = format!("import cycle {}\n", cycle.join(" -> "));
+            for pair in cycle.windows(2) {
+                let files = Vec::from_iter(imports[pair[0]][pair[1]].iter().copied());
+                text += &format!("  {} imports {} in {}\n", pair[0], pair[1], files.join(", "));
+            }
+            reported.extend(cycle);
+            cycles.push(text);
+        }
+        cycles
+    }
+}
+
+/// Returns a shortest path from `start` back to itself, with both ends.
+fn shortest_cycle<'a>(imports: &Imports<'a>, start: &'a str) -> Option<Vec<&'a str>> {
+    let mut seen = BTreeSet::new();
+    let mut paths = VecDeque::from([vec![start]]);
+    while let Some(path) = paths.pop_front() {
+        for &next in imports.get(path[path.len() - 1]).into_iter().flat_map(BTreeMap::keys) {
+            let longer = [path.as_slice(), &[next]].concat();
+            if next == start {
+                return Some(longer);
+            }
+            if seen.insert(next) {
+                paths.push_back(longer);
+            }
+        }
+    }
+    None
+}
+
+/// Returns the first segment of a path, or of each path in a group such as `{a::b, c::{d, e}}`.
+fn first_segments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
+    if tokens[0] != "{" {
+        return vec![tokens[0]];
+    }
+    let mut names = Vec::new();
+    let mut depth = 0;
+    for pair in tokens[..item_len(tokens)].windows(2) {
+        depth += nesting(pair[0]);
+        if depth == 1 && matches!(pair[0], "{" | ",") && pair[1] != "}" {
+            names.push(pair[1]);
+        }
+    }
+    names
+}
+
+/// Returns the tokens outside `#[cfg(test)]`, and the number of lines inside.
+fn without_tests<'a>(tokens: &[(&'a str, usize)]) -> (Vec<&'a str>, usize) {
+    let words: Vec<&str> = tokens.iter().map(|token| token.0).collect();
+    let mut kept = Vec::new();
+    let mut test_lines = 0;
+    let mut at = 0;
+    while at < words.len() {
+        if let ["#", "[", "cfg", "(", "test", ..] | ["#", "[", "cfg", "(", "all", "(", "test", ..] =
+            words[at..]
+        {
+            let end = at + item_len(&words[at..]);
+            test_lines += tokens[end - 1].1 - tokens[at].1 + 1;
+            at = end;
+        } else {
+            kept.push(words[at]);
+            at += 1;
+        }
+    }
+    (kept, test_lines)
+}
+
+/// Returns the number of tokens in the item, block, statement or field at the start of `tokens`.
+fn item_len(tokens: &[&str]) -> usize {
+    let mut depth = 0;
+    // A comma ends a field, but not an item with generic parameters.
+    let mut is_item = false;
+    for (at, &token) in tokens.iter().enumerate() {
+        depth += nesting(token);
+        match (depth, token) {
+            (-1, _) => return at,
+            (0, ";" | "}") => return at + 1,
+            (0, ",") if !is_item => return at + 1,
+            (0, "fn" | "impl" | "struct" | "enum" | "trait" | "type" | "const" | "static" | "let") => {
+                is_item = true
+            }
+            _ => {}
+        }
+    }
+    tokens.len()
+}
+
+fn nesting(token: &str) -> i32 {
+    match token {
+        "{" | "(" | "[" => 1,
+        "}" | ")" | "]" => -1,
+        _ => 0,
+    }
+}
+
+/// Splits source text into words, literals and punctuation, each with its line. Drops comments.
+fn tokenize(text: &str) -> Vec<(&str, usize)> {
+    let mut tokens = Vec::new();
+    let mut line = 1;
+    let mut rest = text;
+    while !rest.is_empty() {
+        let (token, after) = rest.split_at(token_len(rest));
+        if !(token.starts_with("//") || token.starts_with("/*") || token.starts_with(char::is_whitespace)) {
+            tokens.push((token, line));
+        }
+        line += token.bytes().filter(|byte| *byte == b'\n').count();
+        rest = after;
+    }
+    tokens
+}
+
+fn token_len(text: &str) -> usize {
+    let through =
+        |from: usize, end: &str| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
+    let word = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());
+    if matches!(&text[..word], "r" | "br" | "cr") {
+        let quote = text.len() - text[word..].trim_start_matches('#').len();
+        if text[quote..].starts_with('"') {
+            return through(quote + 1, &format!("\"{}", &text[word..quote]));
+        }
+    }
+    match text.as_bytes() {
+        _ if word > 0 => word,
+        [b'/', b'/', ..] => through(2, "\n"),
+        [b'/', b'*', ..] => through(2, "*/"),
+        [b':', b':', ..] => 2,
+        [b'\'', b'\\', ..] => through(3, "'"),
+        // Without the second quote it starts a lifetime.
+        [b'\'', ..] if text.chars().nth(2) == Some('\'') => through(1, "'"),
+        bytes @ [b'"', ..] => {
+            let mut at = 1;
+            while bytes[at] != b'"' {
+                at += if bytes[at] == b'\\' { 2 } else { 1 };
+            }
+            at + 1
+        }
+        [b' ' | b'\n', ..] => text.len() - text.trim_start().len(),
+        _ => text.chars().next().map_or(0, char::len_utf8),
+    }
+}
