@@ -3,14 +3,17 @@
 //! Nodes and clients know only which connections use TLS. This module turns their settings into sessions, which
 //! the sockets drive.
 
+mod certificate;
 mod error;
 mod generate;
+mod names;
 mod node;
 mod principal;
 mod session;
 mod store;
 #[cfg(test)]
 mod tests;
+mod trust;
 mod verify;
 
 use std::sync::Arc;
@@ -27,7 +30,8 @@ pub(crate) use generate::Certificates;
 pub(crate) use node::NodeTls;
 pub use principal::PrincipalMapper;
 pub(crate) use session::{HandshakeError, Session};
-use verify::{ClientVerifier, ServerVerifier, Trust};
+use trust::Trust;
+use verify::{ClientVerifier, ServerVerifier};
 
 /// Settings that select parts of Java's TLS implementation, with the values that mean what rustls does.
 const JAVA_SETTINGS: [(&str, &[&str]); 5] = [
@@ -69,8 +73,8 @@ impl Acceptor {
         let builder = match is_required {
             None => builder.with_no_client_auth(),
             Some(is_required) => {
-                let trust = Trust::new(trusted.ok_or(TlsError::NoTrustStore)?, &provider)?;
-                builder.with_client_cert_verifier(Arc::new(ClientVerifier::new(trust, is_required, provider)))
+                let trust = Trust::new(&trusted.ok_or(TlsError::NoTrustStore)?, &provider)?;
+                builder.with_client_cert_verifier(Arc::new(ClientVerifier::new(trust, is_required)))
             }
         };
         let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
@@ -123,7 +127,7 @@ fn client_config(settings: &TlsSettings) -> Result<ClientConfig, TlsError> {
     };
     let key = store::key_store(settings, &provider)?;
     let trusted = store::trust_store(settings)?.map_or_else(store::system_trust_store, Ok)?;
-    let verifier = ServerVerifier { trust: Trust::new(trusted, &provider)?, checks_name };
+    let verifier = ServerVerifier { trust: Trust::new(&trusted, &provider)?, checks_name };
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&versions(settings, false)?)
         .map_err(|_| TlsError::NoCommonSuite)?

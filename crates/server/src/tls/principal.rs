@@ -51,7 +51,7 @@ fn attribute(attribute: &AttributeTypeAndValue) -> String {
 }
 
 /// Decodes a value. Returns `None` unless it is valid text, so that two values never give the same name.
-fn text(attribute: &AttributeTypeAndValue) -> Option<String> {
+pub(super) fn text(attribute: &AttributeTypeAndValue) -> Option<String> {
     let bytes = attribute.value.value();
     match attribute.value.tag() {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => String::from_utf8(bytes.to_vec()).ok(),

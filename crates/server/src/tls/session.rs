@@ -7,7 +7,8 @@ use broker_core::Principal;
 use bytes::{Bytes, BytesMut};
 use rustls::{AlertDescription, CertificateError, Connection, Error};
 
-use super::{PrincipalMapper, principal, verify};
+use super::certificate::Certificate;
+use super::{PrincipalMapper, principal};
 
 /// Why a connection was not secured, or why its TLS failed later.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -23,16 +24,18 @@ fn describe(error: &Error) -> String {
     let text = match error {
         Error::InvalidMessage(_) => "the peer does not use TLS; check security.protocol",
         Error::NoCertificatesPresented => "the client has no certificate, and ssl.client.auth is required",
-        Error::InvalidCertificate(Expired | ExpiredContext { .. }) => "the peer's certificate has expired",
-        Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
-            "the peer's certificate is not valid yet"
-        }
+        Error::InvalidCertificate(Expired) => "the peer's certificate has expired",
+        Error::InvalidCertificate(NotValidYet) => "the peer's certificate is not valid yet",
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => {
             "the peer's certificate is not signed by a trusted one; check ssl.truststore.location"
         }
         Error::InvalidCertificate(NotValidForName) => {
             "the peer's certificate is for another host; connect by a name that it has"
         }
+        Error::InvalidCertificate(InvalidPurpose) => {
+            "the key usage of the peer's certificate lacks digitalSignature, or clientAuth or serverAuth for its side"
+        }
+        Error::InvalidCertificate(Other(refusal)) => return refusal.to_string(),
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
             "the peer requires a certificate; set ssl.keystore.location"
         }
@@ -117,7 +120,8 @@ impl Session {
         let (Some(mapper), Some([own, ..])) = (&self.mapper, self.connection.peer_certificates()) else {
             return Ok(None);
         };
-        let subject = principal::distinguished_name(verify::parse(own)?.tbs_certificate().subject());
+        let own = Certificate::parse(own).map_err(Error::from)?;
+        let subject = principal::distinguished_name(own.content().subject());
         let name = mapper.apply(&subject).ok_or(HandshakeError::Unmapped(subject))?;
         Ok(Some(Principal::user(&name)))
     }

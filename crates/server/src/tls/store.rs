@@ -8,9 +8,9 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use wire::security::TlsSettings;
-use x509_cert::der::Encode;
 
-use super::{TlsError, value, verify};
+use super::certificate::Certificate;
+use super::{TlsError, value};
 
 /// Where Linux distributions and macOS keep the certificates that they trust.
 const SYSTEM_BUNDLES: [&str; 4] = [
@@ -87,9 +87,8 @@ pub(super) fn key_store(
     let chain_pem = chain.as_ref().unwrap_or(&pem);
     let chain = chain_pem.certificates()?;
     // The check of rustls cannot parse a certificate of version 1.
-    let own = verify::parse(&chain[0]).map_err(|_| chain_pem.lacks("certificate", "CERTIFICATE"))?;
-    let certified_key = own.tbs_certificate().subject_public_key_info().to_der().ok();
-    if key.public_key().is_some_and(|public| Some(public.as_ref()) != certified_key.as_deref()) {
+    let own = Certificate::parse(&chain[0]).map_err(|_| chain_pem.lacks("certificate", "CERTIFICATE"))?;
+    if key.public_key().is_some_and(|public| public.as_ref() != own.public_key()) {
         return Err(TlsError::KeyMismatch(pem.origin));
     }
     Ok(Some(CertifiedKey::new(chain, key)))

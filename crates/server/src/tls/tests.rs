@@ -4,7 +4,10 @@ use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 
+use super::certificate::Certificate;
 use super::generate::named;
 use super::*;
 
@@ -80,6 +83,70 @@ fn client_certificate_is_verified_in_both_versions() {
         let foreign = other.issue("alice", &[], |_| {});
         assert!(connect(Some(&foreign), "required").unwrap_err().contains("not signed by a trusted one"));
     }
+}
+
+/// The answers of Apache Kafka, which `tests/interop/certificates` records.
+const RECORDED: &str = include_str!("../../tests/data/certificates.txt");
+
+/// The cases that Kafka accepts and Highwater refuses, as docs/tls.md says.
+const UNSUPPORTED: [&str; 5] = [
+    "a required policy that the leaf has",
+    "a signature with RSA and SHA-1",
+    "a signature with RSA of 1024 bits",
+    "a signature with P-256 and SHA-512",
+    "a signature with P-521",
+];
+
+#[test]
+fn chains_are_accepted_and_refused_as_by_apache_kafka() {
+    let (key, cases) = RECORDED.split_once("\ncase ").unwrap();
+    let Certificates { authority, node, .. } = Certificates::generate().unwrap();
+    let mut differences = Vec::new();
+    for case in cases.split("\ncase ") {
+        let pem = |prefix: &str| -> String {
+            let encoded = case.lines().filter_map(|line| line.strip_prefix(prefix));
+            encoded
+                .map(|it| format!("-----BEGIN CERTIFICATE-----\n{it}\n-----END CERTIFICATE-----\n"))
+                .collect()
+        };
+        let sender = settings(Some(&(key.to_owned() + &pem("sent "))), &authority, &[]);
+        let judge = settings(Some(&node), &pem("trusted "), &[REQUIRED]);
+        let results = [
+            ("client", "server: ", connect(&sender, &judge)),
+            ("server", "client: ", connect(&judge, &sender)),
+        ];
+        let (name, answers) = case.lines().next().unwrap().split_once(" | ").unwrap();
+        for (side, judged_by, result) in results {
+            assert!(
+                result.as_ref().err().is_none_or(|error| error.starts_with(judged_by)),
+                "{name}: {result:?}"
+            );
+            let is_accepted = answers.contains(&format!("{side} accepted"));
+            let is_unsupported = UNSUPPORTED.contains(&name);
+            assert!(is_accepted || !is_unsupported, "Kafka refuses {name} too");
+            if result.is_ok() != (is_accepted && !is_unsupported) {
+                differences.push(format!("{name}, from a {side}: {result:?}"));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "Kafka decides otherwise:\n{}", differences.join("\n"));
+}
+
+#[test]
+fn wildcard_stands_for_one_label_and_an_address_needs_an_alternative_name() {
+    let authority = Authority::new();
+    let has_host = |common_name: &str, hosts: &[&str], host: &str| {
+        let pem = authority.issue(common_name, hosts, |_| {});
+        let certificate =
+            Certificate::parse(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
+        names::has_host(&certificate, &ServerName::try_from(host).unwrap()).unwrap()
+    };
+    assert!(has_host("broker", &["*.a.test"], "b.A.test"));
+    assert!(!has_host("broker", &["*.a.test"], "a.test"));
+    assert!(!has_host("broker", &["*.a.test"], "c.b.a.test"));
+    assert!(has_host("broker", &["127.0.0.1", "::1"], "::1"));
+    assert!(!has_host("broker", &["127.0.0.1"], "127.0.0.2"));
+    assert!(!has_host("127.0.0.1", &[], "127.0.0.1"));
 }
 
 #[test]
